@@ -56,6 +56,7 @@
 #include "server/front/directory/directory_follower.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/directory/rights_follower.h"
+#include "server/front/directory/slot_watch.h"
 #include "server/front/directory/store_watch.h"
 #include "server/front/directory/upgrader.h"
 #include "server/front/etcd/etcd_calls.h"
@@ -95,7 +96,8 @@ class FrontEnd::Impl {
         cluster_version(&options, ports, &meta),
         upgrader(&options, ports.store, &cluster_version, &meta, &dispatcher),
         follower(options, &meta, &dispatcher, &router, &counters),
-        store_watch(options, ports.store->manifest(), ports.stores, &meta, &dispatcher, &router),
+        store_watch(options, ports.store->manifest(), ports.stores, &cluster_version, &meta,
+                    &dispatcher, &router),
         publisher(ports.store, &meta, &dispatcher),
         rights_follower(options.rights_period, ports.rights, &meta),
         closer(&meta, &dispatcher),
@@ -197,6 +199,7 @@ class FrontEnd::Impl {
   ClusterVersion cluster_version;
   Upgrader upgrader;
   DirectoryFollower follower;
+  SlotWatch slot_watch{&options, &follower, &router};
   StoreWatch store_watch;
   DescriptorPublisher publisher;
   RightsFollower rights_follower;
@@ -500,6 +503,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= delivered > 0;
   }
   impl_->heat.Run(now);
+  impl_->slot_watch.Run();
 }
 
 Instant FrontEnd::NextDeadline() const {

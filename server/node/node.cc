@@ -43,6 +43,7 @@ namespace {
 using storage::v1::StoreManifest;
 
 constexpr std::chrono::milliseconds kHealthPollPeriod(250);
+constexpr std::chrono::seconds kKeyspaceCreationTimeout(10);
 
 // Tells the operator of a node without a store what its seed list implies.
 void LogSeedAdvice(const NodeInfo& node, bool single_node) {
@@ -200,6 +201,10 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   front.own_key_id = [this] { return tls_.KeyId(); };
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
+  front.own_store.set_etcd_port(flags_.etcd_port_first);
+  if (flags_.etcd_port_first != 0) {
+    front.on_keyspaces = [this](auto slots) { keyspace_ports_.OnKeyspaces(std::move(slots)); };
+  }
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());
   front.program = reporter_.program();
   reporter_.OnStores({front.book.stores().begin(), front.book.stores().end()});
@@ -230,6 +235,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
             << " is open. event=store-opened";
   membership_.Start();
   departure_.Start(manifest.store_id());
+  keyspace_ports_.Start();
   scrubber_.Start();
   clock_record_.Start();
   replacement_.Start(manifest.store_id());
@@ -348,7 +354,8 @@ Readiness::Ports Node::ReadinessPorts() {
   ports.fault = [this] {
     std::string trouble = runtime_.Trouble();
     if (trouble.empty()) trouble = listeners_.Trouble();
-    return trouble.empty() ? rights_keeper_.Trouble() : trouble;
+    if (trouble.empty()) trouble = rights_keeper_.Trouble();
+    return trouble.empty() ? keyspace_ports_.NotReadyText() : trouble;
   };
   ports.arrival = runtime_.access()->ArrivalPorts();
   ports.isolation = IsolationPorts();
@@ -401,10 +408,24 @@ NodeReporter::Ports Node::ReporterPorts() {
   ports.not_ready = [this] { return readiness_.NotReadyText(); };
   ports.damage = [this] { return rejoiner_.damage_text(); };
   ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };
+  ports.closed_keyspace_ports = [this] { return keyspace_ports_.ListClosed(); };
   ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };
   ports.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   ports.clients = [this](Duration wait) { return listeners_.ListClients(wait); };
   ports.addresses = [this] { return store_list_.Addresses(); };
+  return ports;
+}
+
+KeyspacePorts::Ports Node::KeyspaceListeners() {
+  KeyspacePorts::Ports ports;
+  ports.open = [this](const KeyspaceSlot& slot, int port) {
+    return listeners_.client_port()->OpenKeyspace(slot, port);
+  };
+  ports.close = [this](uint64_t keyspace) { listeners_.client_port()->CloseKeyspace(keyspace); };
+  ports.create = [this](const auto& request, const auto& done) {
+    runtime_.access()->StartCall(Method::kCreateCollection, absl::Cord(request.SerializeAsString()),
+                                 kKeyspaceCreationTimeout, done);
+  };
   return ports;
 }
 

@@ -29,6 +29,7 @@
 #include "server/node/bootstrap/bootstrap_service.h"
 #include "server/node/bootstrap/join_loop.h"
 #include "server/node/bootstrap/node_info.h"
+#include "server/node/keyspaces/keyspace_ports.h"
 #include "server/node/membership/clock_record.h"
 #include "server/node/membership/departure.h"
 #include "server/node/membership/identity_check.h"
@@ -88,6 +89,7 @@ class Node {
   Readiness::Ports ReadinessPorts();
   Isolation::Ports IsolationPorts();
   NodeReporter::Ports ReporterPorts();
+  KeyspacePorts::Ports KeyspaceListeners();
   Listeners::Handlers PortHandlers();
   // See CallDispatch::SetStartSlow.
   bool StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request);
@@ -117,6 +119,7 @@ class Node {
   Listeners listeners_;
   PeerLinks links_;
   CallDispatch dispatch_;
+  KeyspacePorts keyspace_ports_{flags_, &slow_work_, KeyspaceListeners()};
 
   BootstrapService bootstrap_;
   JoinLoop join_loop_;

@@ -20,9 +20,12 @@ namespace {
 constexpr size_t kRememberedMax = 1 << 15;
 
 // Returns the text behind the scheme, whose letter case does not matter (RFC 9110), or nothing.
-absl::string_view TokenText(absl::string_view header) {
+absl::string_view TokenText(const CallCredentials& credentials) {
   constexpr absl::string_view kScheme = "Bearer ";
-  if (!absl::StartsWithIgnoreCase(header, kScheme)) return {};
+  const absl::string_view header = credentials.authorization.value_or("");
+  if (!absl::StartsWithIgnoreCase(header, kScheme)) {
+    return credentials.scheme_optional ? absl::StripAsciiWhitespace(header) : absl::string_view();
+  }
   return absl::StripAsciiWhitespace(header.substr(kScheme.size()));
 }
 
@@ -46,7 +49,7 @@ Caller Named(const std::string& user, const std::string& credential_id, uint64_t
 }  // namespace
 
 absl::string_view TokenIdOf(const CallCredentials& credentials) {
-  const auto token = client::ParseToken(TokenText(credentials.authorization.value_or("")));
+  const auto token = client::ParseToken(TokenText(credentials));
   return token.has_value() ? token->id : absl::string_view();
 }
 
@@ -79,7 +82,7 @@ Authenticator::Result Authenticator::Authenticate(const CallCredentials& credent
     Result holder = ByCertificate(*credentials.certificate, now_seconds);
     if (!holder.ok() || !has_token) return holder;
   }
-  if (has_token) return ByToken(TokenText(*credentials.authorization), now_seconds);
+  if (has_token) return ByToken(TokenText(credentials), now_seconds);
   return absl::UnauthenticatedError(
       "the call has neither a certificate nor a token; get one with `rasputin certs user` or "
       "`rasputin token create`");

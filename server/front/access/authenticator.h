@@ -28,6 +28,7 @@ struct CallCredentials {
   const client::Identity* certificate = nullptr;   // The handshake has verified it.
   std::optional<absl::string_view> authorization;  // The value of that header.
   bool authorization_repeated = false;
+  bool scheme_optional = false;  // etcd's clients send the bare token.
 };
 
 // Returns the id in the token of a call, valid or not, or nothing.

@@ -2,9 +2,11 @@
 
 #include "server/front/access/call_check.h"
 
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/front/access/item_names.h"
 
 namespace rasputin::server {
 namespace {
@@ -12,6 +14,14 @@ namespace {
 bool SeesRangesOf(const Principal& one, const Principal& other) {
   return one.ShowsAllRanges() ||
          (!other.ShowsAllRanges() && one.grants().CoversKeysOf(other.grants()));
+}
+
+// The rows of a keyspace need the whole collection, whatever the bounds (keyspace_rows.h). Nobody
+// here knows the type, so a subscription to any collection must be opened again after this loss.
+bool LosesWholeCollection(const Principal& before, const Principal& after, absl::Cord* request) {
+  const absl::string_view given = FindName(request->Flatten(), 1).value_or("");
+  const std::string name(given.empty() ? "default" : given);
+  return before.MayRead(name, "", "") && !after.MayRead(name, "", "");
 }
 
 absl::Status RightIsGone(const Principal& principal, Denials* denials) {
@@ -50,6 +60,13 @@ absl::Status CallCheck::StillAllows(const Principal& changed, Denials* denials) 
     return RightIsGone(changed, denials);
   }
   if (!request_.has_value()) return absl::OkStatus();
+  if (rule_.demand == Demand::kEtcdCall || rule_.demand == Demand::kEtcdStream) {
+    const Grants& before = principal_->grants();
+    const bool same = changed.grants().CoversKeysOf(before) &&
+                      (rule_.demand == Demand::kEtcdCall || before.CoversKeysOf(changed.grants()));
+    // After this code, clients resume their watches, and each is then judged anew.
+    if (!same) return absl::UnavailableError("the caller's rights have changed; call again");
+  }
   // The front end cuts the directory by the grants with which the stream began.
   if (rule_.demand == Demand::kAnyKeys) {
     if (!SeesRangesOf(changed, *principal_)) return RightIsGone(changed, denials);
@@ -58,7 +75,12 @@ absl::Status CallCheck::StillAllows(const Principal& changed, Denials* denials) 
     }
   }
   absl::Cord no_results;
-  return CheckRequest(changed, rule_.demand, &*request_, &no_results, denials);
+  absl::Status status = CheckRequest(changed, rule_.demand, &*request_, &no_results, denials);
+  const bool follows = rule_.demand == Demand::kSubscribe || rule_.demand == Demand::kWatch;
+  if (status.ok() && follows && LosesWholeCollection(*principal_, changed, &*request_)) {
+    return absl::UnavailableError("the caller's rights have changed; call again");
+  }
+  return status;
 }
 
 }  // namespace rasputin::server

@@ -161,6 +161,20 @@ TEST_F(CallCheckTest, AStreamEndsOnlyWhenARightThatConcernsItIsGone) {
   EXPECT_EQ(After(Rpc::kHealthWatch, "", some, {}), Code::kUnauthenticated);
 }
 
+TEST_F(CallCheckTest, ACallOfEtcdMustBeMadeAgainWhenItsGrantsHaveChanged) {
+  const auto some = BookOf({Allow(kRead, "def*", "a", "c")});
+  const auto same = BookOf({Allow(kRead, "def*", "b", "c"), Allow(kRead, "def*", "a", "b")});
+  const auto all = BookOf({Allow(kRead, "def*", "", "")});
+  for (const Rpc rpc : {Rpc::kEtcdWatch, Rpc::kEtcdObserve}) {
+    EXPECT_EQ(After(rpc, "", some, same), Code::kOk);
+    EXPECT_EQ(After(rpc, "", all, some), Code::kUnavailable);
+    EXPECT_EQ(After(rpc, "", some, all), rpc == Rpc::kEtcdWatch ? Code::kUnavailable : Code::kOk);
+  }
+  const std::string from_a_to_c = std::string("\x12\x01") + "a" + "\x1a\x01" + "c";
+  EXPECT_EQ(After(Rpc::kChangeSubscribe, from_a_to_c, some, same), Code::kOk);
+  EXPECT_EQ(After(Rpc::kChangeSubscribe, from_a_to_c, all, some), Code::kUnavailable);
+}
+
 TEST_F(CallCheckTest, ARefusalRepeatsNoKeyAndNoInvalidName) {
   const auto refusal = [this](const std::string& collection) {
     kv::v1::SetRequest set;

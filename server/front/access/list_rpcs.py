@@ -50,8 +50,13 @@ def read_paths(descriptor_set: bytes) -> list[str]:
 
 
 def enumerator(path: str) -> str:
-    """Turns "/rasputin.kv.v1.KvService/Get" into "kKvGet". Any version but v1 is appended."""
+    """Turns "/rasputin.kv.v1.KvService/Get" into "kKvGet". Any version but v1 is appended.
+
+    etcd's packages have no version, and its methods have unique names, as in "kEtcdRange".
+    """
     _, full_service, method = path.split("/")
+    if full_service.startswith(("etcdserverpb.", "v3lockpb.", "v3electionpb.")):
+        return f"kEtcd{method}"
     version, service = full_service.split(".")[-2:]
     service = service.removesuffix("Service")
     suffix = "" if version == "v1" else version.capitalize()

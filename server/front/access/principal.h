@@ -40,6 +40,14 @@ class Principal final : public Sight {
   bool ShowsCollection(const std::string& name) const override { return grants_.Names(name); }
   bool ShowsAllRanges() const override;
   bool Cut(const std::string& collection, range::RangeDescriptor* range) const override;
+  bool MayRead(const std::string& collection, const std::string& start,
+               const std::string& end) const override {
+    return grants_.Covers(type::v1::ACTION_READ, collection, {start, end});
+  }
+  bool MayWrite(const std::string& collection, const std::string& start,
+                const std::string& end) const override {
+    return grants_.Covers(type::v1::ACTION_WRITE, collection, {start, end});
+  }
 
  private:
   const Proof proof_;

@@ -61,6 +61,9 @@ bool MayBeLarge(Demand demand) {
     case Demand::kExport:
     case Demand::kFillItem:
     case Demand::kAdmin:
+    case Demand::kWriteKeyspace:
+    case Demand::kEtcdCall:
+    case Demand::kEtcdStream:
       return true;
     default:
       return false;
@@ -132,6 +135,7 @@ class Check {
   }
   absl::Status Record();
   absl::Status Export();
+  absl::Status Keyspace(Demand demand);
 
  private:
   absl::Status Item(Demand demand, absl::string_view message);
@@ -371,6 +375,17 @@ absl::Status Check::Export() {
                  RealName(collection));
 }
 
+absl::Status Check::Keyspace(Demand demand) {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const auto given = FindName(request_.Flatten(), 1);
+  if (!given.ok()) return given.status();
+  const absl::string_view collection = RealName(*given);
+  if (demand == Demand::kSeeKeyspace) return Require(grants_.Names(collection), "see", collection);
+  const bool writes = demand == Demand::kWriteKeyspace;
+  return Require(grants_.Covers(writes ? ACTION_WRITE : ACTION_READ, collection, {}),
+                 writes ? "write all keys in" : "read all keys in", collection);
+}
+
 rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
   switch (code) {
     case absl::StatusCode::kUnauthenticated:
@@ -386,33 +401,9 @@ rasputin::v1::ErrorReason ReasonOf(absl::StatusCode code) {
   }
 }
 
-}  // namespace
-
-absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
-                          absl::Cord* results, Denials* denials) {
-  if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
-    return TooLarge(request->size());
-  }
-  const Grants& grants = principal.grants();
-  Check check(principal, request, denials);
+// Judges the demands that depend on the request.
+absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
   switch (demand) {
-    case Demand::kNothing:
-      return absl::OkStatus();
-    case Demand::kUser:
-      return check.Require(principal.is_user(), "use the calls for tokens");
-    case Demand::kAnyKeys:
-      return check.Require(
-          grants.Has(ACTION_READ) || grants.Has(ACTION_WRITE) || grants.Has(ACTION_INSPECT),
-          "read or write in any range");
-    case Demand::kClientLeases:
-      return check.Require(grants.Has(ACTION_WRITE) || grants.Has(type::v1::ACTION_OPERATE),
-                           "use client leases without a grant to write or to operate");
-    case Demand::kInspect:
-      return check.Require(grants.Has(ACTION_INSPECT), "inspect the cluster");
-    case Demand::kOperate:
-      return check.Require(grants.Has(type::v1::ACTION_OPERATE), "operate the cluster");
-    case Demand::kAdmin:
-      return check.Require(grants.Has(type::v1::ACTION_ADMIN), "administer users and rights");
     case Demand::kGet:
       return check.Keys(kv::Operation::kGet);
     case Demand::kSet:
@@ -455,8 +446,47 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
     case Demand::kReadAndWriteItem:
     case Demand::kListItems:
       return check.Item(demand);
+    case Demand::kSeeKeyspace:
+    case Demand::kReadKeyspace:
+    case Demand::kWriteKeyspace:
+      return check.Keyspace(demand);
+    default:
+      return check.Require(false, "make this call");
   }
-  return check.Require(false, "make this call");
+}
+
+}  // namespace
+
+absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
+                          absl::Cord* results, Denials* denials) {
+  if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
+    return TooLarge(request->size());
+  }
+  const Grants& grants = principal.grants();
+  Check check(principal, request, denials);
+  switch (demand) {
+    case Demand::kNothing:
+    case Demand::kEtcdCall:
+    case Demand::kEtcdStream:
+      return absl::OkStatus();
+    case Demand::kUser:
+      return check.Require(principal.is_user(), "use the calls for tokens");
+    case Demand::kAnyKeys:
+      return check.Require(
+          grants.Has(ACTION_READ) || grants.Has(ACTION_WRITE) || grants.Has(ACTION_INSPECT),
+          "read or write in any range");
+    case Demand::kClientLeases:
+      return check.Require(grants.Has(ACTION_WRITE) || grants.Has(type::v1::ACTION_OPERATE),
+                           "use client leases without a grant to write or to operate");
+    case Demand::kInspect:
+      return check.Require(grants.Has(ACTION_INSPECT), "inspect the cluster");
+    case Demand::kOperate:
+      return check.Require(grants.Has(type::v1::ACTION_OPERATE), "operate the cluster");
+    case Demand::kAdmin:
+      return check.Require(grants.Has(type::v1::ACTION_ADMIN), "administer users and rights");
+    default:
+      return CheckContent(check, demand, results);
+  }
 }
 
 CallResult ToRefusal(const absl::Status& status) {

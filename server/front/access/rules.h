@@ -48,6 +48,14 @@ enum class Demand : uint8_t {
   kFillItem,  // This is kWriteItem for requests that carry data, and may thus be large.
   kReadAndWriteItem,
   kListItems,  // The name is a prefix.
+  // These depend on the collection that a request of KeyspaceService names.
+  kSeeKeyspace,
+  kReadKeyspace,
+  kWriteKeyspace,
+  // The front end judges the calls of etcd's API, by the grants with which they began. So they end
+  // when their caller loses a right. A stream that takes many requests also ends when he gains one.
+  kEtcdCall,
+  kEtcdStream,
 };
 
 // Says what a call may change.

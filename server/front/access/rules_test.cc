@@ -2,10 +2,12 @@
 
 #include "server/front/access/rules.h"
 
+#include <algorithm>
 #include <iterator>
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -22,7 +24,7 @@ using Fields = std::map<std::string, std::string>;
 void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
   std::string name = message.name();
   // These packages have messages with the same names as others.
-  for (const char* package : {"lease.", "log.", "object.", "timeseries."}) {
+  for (const char* package : {"keyspace.", "lease.", "log.", "object.", "timeseries."}) {
     if (message.file()->package() == absl::StrCat("rasputin.", package, "v1"))
       name.insert(0, package);
   }
@@ -116,7 +118,15 @@ const Fields kJudged = {
     {"CreateCollectionRequest", "name type options"},
     {"CollectionOptions",
      "replication_factor split placement history_retention_ms real_time_order durability "
-     "quota_bytes retention_ms retention_bytes partitions keep_ms levels restore_note"},
+     "quota_bytes retention_ms retention_bytes partitions keep_ms levels restore_note keyspace"},
+    {"KeyspaceOptions", "slot_number client_urls request_bytes_max operations_max"},
+    {"keyspace.DescribeRequest", "collection at_version"},
+    {"keyspace.DumpRequest", "collection at_version revision resume_key leases"},
+    {"keyspace.ListChangesRequest", "collection from_revision until_revision skipped"},
+    {"keyspace.LoadRequest", "collection begin leases keys end_revision"},
+    {"keyspace.Lease", "id ttl_ms user"},
+    {"keyspace.Key", "key create_revision mod_revision version value lease"},
+    {"keyspace.DeletePrefixRequest", "collection prefix resume_key"},
     {"SplitThresholds",
      "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
      "written_bytes_per_second"},
@@ -165,7 +175,10 @@ const Fields kJudged = {
 
 TEST(Rules, KnowEveryFieldOfEveryRequest) {
   Fields found;
+  const std::vector<std::string> of_etcd = Catalog().of_etcd();
   for (const char* path : kRpcPaths) {
+    // The front end judges these on the messages that it executes.
+    if (std::find(of_etcd.begin(), of_etcd.end(), path) != of_etcd.end()) continue;
     // OTLP needs the right to write a whole collection, which a header names.
     if (FindRpc(path) == Rpc::kMetricsExport) continue;
     const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(

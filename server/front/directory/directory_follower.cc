@@ -32,6 +32,7 @@ DirectoryFollower::DirectoryFollower(const FrontOptions& options, MetaClient* me
                                      const FrontCounters* counters)
     : period_(options.directory_period),
       seed_(options.seed),
+      serves_keyspaces_(options.on_keyspaces != nullptr),
       meta_(meta),
       dispatcher_(dispatcher),
       router_(router),
@@ -120,6 +121,7 @@ void DirectoryFollower::ReadCollections(const ClockReading& now) {
                            storage::v1::MetaQueryResult all;
                            *all.mutable_collections() = {collections.begin(), collections.end()};
                            meta_->Learn(all);
+                           knows_collections_ = true;
                            ScheduleRead(when, true);
                          });
 }
@@ -132,7 +134,8 @@ void DirectoryFollower::AbortReload(const ClockReading& now) {
 void DirectoryFollower::ScheduleRead(const ClockReading& now, bool changed) {
   busy_ = false;
   const uint64_t stale = counters_->stale_routes;
-  const bool wanted = changed || subscribers_ > 0 || stale != stale_routes_seen_;
+  const bool wanted =
+      changed || serves_keyspaces_ || subscribers_ > 0 || stale != stale_routes_seen_;
   stale_routes_seen_ = stale;
   wait_ = wanted ? period_ : std::min(wait_ * 2, period_ * kPeriodsMax);
   dispatcher_->After(now, WithJitter(wait_, seed_ ^ reads_),

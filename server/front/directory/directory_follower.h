@@ -1,9 +1,10 @@
 // Keeps this node's copy of the directory and its router up to date by polling the meta range's
 // change feed. So the meta range has one reader for each node, however many clients there are.
 //
-// The feed is read every FrontOptions::directory_period after a change, while clients subscribe, or
-// while routes turn out to be stale. Otherwise the wait grows to four periods. With a period of
-// zero the feed is never read, and subscribers receive nothing. The class is not thread-safe.
+// The feed is read every FrontOptions::directory_period after a change, while clients subscribe,
+// while routes turn out to be stale, or if the node has ports for keyspaces. Otherwise the wait
+// grows to four periods. With a period of zero the feed is never read, and subscribers receive
+// nothing. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_DIRECTORY_FOLLOWER_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_DIRECTORY_FOLLOWER_H_
@@ -31,6 +32,8 @@ class DirectoryFollower {
   // Makes a read due now, unless the follower is turned off.
   void ReadSoon() { due_ |= period_ > Duration::zero(); }
   DirectoryCopy* copy() { return &copy_; }
+  // Returns whether the router has been given all collections once.
+  bool knows_collections() const { return knows_collections_; }
 
  private:
   void Read(const ClockReading& now);
@@ -46,6 +49,7 @@ class DirectoryFollower {
 
   const Duration period_;
   const uint64_t seed_;
+  const bool serves_keyspaces_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;
@@ -56,6 +60,7 @@ class DirectoryFollower {
   uint64_t feed_position_ = 0;      // The position in the feed. It is 0 before the first read.
   bool due_ = false;
   bool busy_ = false;
+  bool knows_collections_ = false;
   Duration wait_;
   uint64_t reads_ = 0;
   uint64_t stale_routes_seen_ = 0;

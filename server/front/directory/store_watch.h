@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/routing/dispatcher.h"
 
@@ -20,7 +21,8 @@ class StoreWatch {
  public:
   // `port` may be null.
   StoreWatch(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-             StoresPort* port, MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
+             StoresPort* port, const ClusterVersion* cluster_version, MetaClient* meta,
+             Dispatcher* dispatcher, client::Router* router);
 
   // Has the list read soon. Reads are at least a second apart.
   void ReadSoon() { due_ = period_ > Duration::zero(); }
@@ -34,6 +36,8 @@ class StoreWatch {
               const std::vector<type::v1::StoreDescriptor>& stores);
   // Schedules a read after `wait`, unless another read starts before.
   void ScheduleRead(const ClockReading& now, Duration wait);
+  // Returns what this store's row should hold.
+  type::v1::StoreDescriptor OwnRow() const;
   // Returns true if the list has a row for this store and that row is outdated.
   bool MustRegister(const std::vector<type::v1::StoreDescriptor>& stores) const;
   void Register(const ClockReading& now);
@@ -42,6 +46,7 @@ class StoreWatch {
   const type::v1::StoreDescriptor own_;
   const uint64_t cluster_id_;
   StoresPort* const port_;
+  const ClusterVersion* const cluster_version_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
   client::Router* const router_;

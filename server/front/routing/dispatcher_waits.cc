@@ -18,6 +18,7 @@ admin::v1::Waiter WaiterOf(kv::Operation operation) {
     case kv::Operation::kChanges:
       return admin::v1::WAITER_SUBSCRIPTION;
     case kv::Operation::kWatch:
+    case kv::Operation::kKeyspaceChanges:
       return admin::v1::WAITER_WATCH;
     case kv::Operation::kTxnRead:
     case kv::Operation::kCommit:

@@ -10,6 +10,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "client/route/retry_policy.h"
 #include "kv/pairs/limits.h"
@@ -19,6 +20,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/type/v1/load.pb.h"
 #include "server/front/admission/fair_queue.h"
+#include "server/front/ports/keyspace_port.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
@@ -218,6 +220,9 @@ struct FrontOptions {
   std::function<std::optional<type::v1::ProcessorLoad>(Instant now)> processor_load;
   // Returns the key id of the node's certificate. The function may be null, and must not block.
   std::function<std::string()> own_key_id;
+  // Learns all keyspaces, once the directory has been read and whenever they change. It is null at
+  // a node without ports for them, and must not block.
+  std::function<void(std::vector<KeyspaceSlot>)> on_keyspaces;
   // These draw from a cryptographic source, never from `seed`, and must not block. Without them the
   // front end refuses to change the rights.
   std::function<uint64_t()> secret_number;

@@ -108,6 +108,34 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.auth.v1.AuthService/ListTokens", Method::kListTokens},
     {"/rasputin.auth.v1.AuthService/RefuseCertificate", Method::kRefuseCertificate},
     {"/rasputin.auth.v1.AuthService/ListRefusedCertificates", Method::kListRefusedCertificates},
+    {"/rasputin.keyspace.v1.KeyspaceService/Describe", Method::kKeyspaceDescribe},
+    {"/rasputin.keyspace.v1.KeyspaceService/Dump", Method::kKeyspaceDump},
+    {"/rasputin.keyspace.v1.KeyspaceService/ListChanges", Method::kKeyspaceListChanges},
+    {"/rasputin.keyspace.v1.KeyspaceService/Load", Method::kKeyspaceLoad},
+    {"/rasputin.keyspace.v1.KeyspaceService/DeletePrefix", Method::kKeyspaceDeletePrefix},
+    {"/etcdserverpb.KV/Range", Method::kEtcdRange},
+    {"/etcdserverpb.KV/RangeStream", Method::kEtcdRangeStream},
+    {"/etcdserverpb.KV/Put", Method::kEtcdPut},
+    {"/etcdserverpb.KV/DeleteRange", Method::kEtcdDeleteRange},
+    {"/etcdserverpb.KV/Txn", Method::kEtcdTxn},
+    {"/etcdserverpb.KV/Compact", Method::kEtcdCompact},
+    {"/etcdserverpb.Watch/Watch", Method::kEtcdWatch},
+    {"/etcdserverpb.Lease/LeaseGrant", Method::kEtcdLeaseGrant},
+    {"/etcdserverpb.Lease/LeaseRevoke", Method::kEtcdLeaseRevoke},
+    {"/etcdserverpb.Lease/LeaseKeepAlive", Method::kEtcdLeaseKeepAlive},
+    {"/etcdserverpb.Lease/LeaseTimeToLive", Method::kEtcdLeaseTimeToLive},
+    {"/etcdserverpb.Lease/LeaseLeases", Method::kEtcdLeaseLeases},
+    {"/etcdserverpb.Cluster/MemberList", Method::kEtcdMemberList},
+    {"/etcdserverpb.Maintenance/Status", Method::kEtcdStatus},
+    {"/etcdserverpb.Maintenance/Alarm", Method::kEtcdAlarm},
+    {"/etcdserverpb.Maintenance/Defragment", Method::kEtcdDefragment},
+    {"/v3lockpb.Lock/Lock", Method::kEtcdLock},
+    {"/v3lockpb.Lock/Unlock", Method::kEtcdUnlock},
+    {"/v3electionpb.Election/Campaign", Method::kEtcdCampaign},
+    {"/v3electionpb.Election/Proclaim", Method::kEtcdProclaim},
+    {"/v3electionpb.Election/Leader", Method::kEtcdLeader},
+    {"/v3electionpb.Election/Observe", Method::kEtcdObserve},
+    {"/v3electionpb.Election/Resign", Method::kEtcdResign},
 };
 
 CallResult Answer(const google::protobuf::MessageLite& message) {
@@ -399,7 +427,9 @@ void CallDispatch::SetRetired(std::string text) {
 bool CallDispatch::Follows(const ServerCall* call) const {
   const Method method = routes_[call->method].method;
   return method == Method::kFollowRanges || method == Method::kSubscribe ||
-         method == Method::kWatch || method == Method::kLogRead;
+         method == Method::kWatch || method == Method::kLogRead || method == Method::kEtcdWatch ||
+         method == Method::kEtcdLeaseKeepAlive || method == Method::kEtcdObserve ||
+         method == Method::kEtcdLock || method == Method::kEtcdCampaign;
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {

@@ -69,10 +69,11 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   LOG_IF(WARNING, !shortage.empty())
       << "This node may open too few files: " << shortage << ". event=too-few-files";
   const size_t executors = flags.executors != 0 ? flags.executors : ExecutorsFor(UsableCores());
-  absl::StatusOr<std::unique_ptr<ClientPort>> client_port = ClientPort::Listen(
-      ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
-      {handlers.catalog->frequent(), handlers.catalog->others(), Catalog::endless()},
-      handlers.client_calls, executors, handlers.direct_servers, handlers.guard);
+  absl::StatusOr<std::unique_ptr<ClientPort>> client_port =
+      ClientPort::Listen(ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
+                         {handlers.catalog->frequent(), handlers.catalog->others(),
+                          Catalog::endless(), handlers.catalog->of_etcd()},
+                         handlers.client_calls, executors, handlers.direct_servers, handlers.guard);
   if (!client_port.ok()) return client_port.status();
   client_port_ = *std::move(client_port);
 

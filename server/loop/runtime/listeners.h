@@ -65,6 +65,7 @@ class Listeners {
   std::vector<ClientTally::Group> ListClients(consensus::Duration wait) {
     return client_port_->ListClients(wait);
   }
+  ClientPort* client_port() { return client_port_.get(); }
   // Returns why connections are not being accepted, or an empty string.
   std::string Trouble() const;
 

@@ -179,6 +179,8 @@ void EventLoop::StartCalls(const ClockReading& now) {
     client_call.deadline = call->deadline();
     client_call.completion = call;
     client_call.caller = call->caller;
+    client_call.keyspace = call->keyspace;
+    client_call.needs_leader = call->needs_leader;
     call->tag = front_->Start(now, std::move(client_call));
   }
   calls_.clear();

@@ -25,7 +25,8 @@ class WriteGate {
 
   void OnCall(Method method) {
     if (method == Method::kSet || method == Method::kCas || method == Method::kDelete ||
-        method == Method::kObjectPut) {
+        method == Method::kObjectPut || method == Method::kEtcdPut ||
+        method == Method::kEtcdDeleteRange || method == Method::kEtcdTxn) {
       ++writes_;
     } else {
       has_other_ = true;

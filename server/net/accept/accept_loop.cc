@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -56,6 +57,11 @@ bool IsOfListener(int error) {
   return error == EINVAL || error == EBADF || error == ENOTSOCK || error == EFAULT;
 }
 
+void CloseListener(int fd) {
+  shutdown(fd, SHUT_RDWR);  // The loop may be waiting there, which keeps it open for a while.
+  close(fd);
+}
+
 bool IsNoDescriptors(int error) {
   return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
@@ -63,6 +69,11 @@ bool IsNoDescriptors(int error) {
 }  // namespace
 
 struct AcceptLoop::Door {
+  struct Side {
+    int port = 0;
+    HandOver hand_over;
+  };
+
   Door(const Port& port, std::vector<int> sockets)
       : about(port), listeners(std::move(sockets)), places(port.places) {}
 
@@ -73,6 +84,13 @@ struct AcceptLoop::Door {
   void Count() {
     open = places.open();
     strangers = places.strangers();
+  }
+  void CloseSide(int port) {
+    for (auto side = sides.begin(); side != sides.end();) {
+      const bool goes = side->second.port == port;
+      if (goes) CloseListener(side->first);
+      side = goes ? sides.erase(side) : std::next(side);
+    }
   }
 
   Port about;
@@ -89,6 +107,9 @@ struct AcceptLoop::Door {
   Places places;
   std::string failure;           // Why it could not be opened again.
   consensus::Instant full_at{};  // When a newcomer was refused last.
+
+  // The key is the listener. A change takes both mutexes of the loop, so either guards a reader.
+  std::map<int, Side> sides;
 
   // The loop's own.
   consensus::Instant reopen_at{};
@@ -160,12 +181,42 @@ void AcceptLoop::Close(int number) {
   const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
   const std::lock_guard<std::mutex> lock(mutex_);
   Door* door = doors_[number].get();
-  for (const int fd : door->listeners) {
-    shutdown(fd, SHUT_RDWR);  // The loop may be waiting there, which keeps it open for a while.
-    close(fd);
-  }
+  for (const int fd : door->listeners) CloseListener(fd);
+  for (const auto& [fd, side] : door->sides) CloseListener(fd);
   door->listeners.clear();
+  door->sides.clear();
   door->hand_over = nullptr;
+}
+
+absl::Status AcceptLoop::OpenSide(int number, int side_port, const std::string& port_flag,
+                                  HandOver hand_over) {
+  CHECK_GT(side_port, 0);
+  Door* door = doors_[number].get();
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    for (const auto& [fd, side] : door->sides) {
+      if (side.port == side_port) return absl::OkStatus();
+    }
+  }
+  const absl::StatusOr<std::vector<int>> listeners =
+      ListenOn(door->about.host, side_port, port_flag);
+  if (!listeners.ok()) return listeners.status();
+  const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!door->hand_over) {
+    for (const int fd : *listeners) close(fd);
+    return absl::UnavailableError("the node stops; use another one");
+  }
+  for (const int fd : *listeners) door->sides[fd] = {side_port, hand_over};
+  eventfd_write(wake_fd_, 1);
+  return absl::OkStatus();
+}
+
+void AcceptLoop::CloseSide(int number, int side_port) {
+  const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  doors_[number]->CloseSide(side_port);
+  eventfd_write(wake_fd_, 1);
 }
 
 int AcceptLoop::PortNumber(int number) const { return doors_[number]->about.port; }
@@ -241,6 +292,10 @@ std::vector<std::pair<AcceptLoop::Door*, int>> AcceptLoop::Await() {
         fds.push_back({listener, POLLIN, 0});
         waiting.emplace_back(door.get(), listener);
       }
+      for (const auto& [listener, side] : door->sides) {
+        fds.push_back({listener, POLLIN, 0});
+        waiting.emplace_back(door.get(), listener);
+      }
     }
   }
   poll(fds.data(), fds.size(), wait_ms);
@@ -258,7 +313,7 @@ void AcceptLoop::AcceptSome(Door* door, int listener) {
   for (int n = 0; n < kAcceptedPerRound && MayAccept(door, listener); ++n) {
     const int error = AcceptOne(door, listener);
     if (error == EAGAIN) return;
-    if (IsOfListener(error)) return Reopen(door, strerror(error));
+    if (IsOfListener(error)) return OnListenerFailed(door, listener, strerror(error));
     if (IsNoDescriptors(error)) return OnNoDescriptors(door, listener);
   }
 }
@@ -268,7 +323,8 @@ bool AcceptLoop::MayAccept(Door* door, int listener) {
   if (door->places.EndingIsFull()) door->places.SweepEnding(IsOpen);
   const auto& listeners = door->listeners;
   return !door->places.EndingIsFull() &&
-         std::find(listeners.begin(), listeners.end(), listener) != listeners.end();
+         (door->sides.count(listener) != 0 ||
+          std::find(listeners.begin(), listeners.end(), listener) != listeners.end());
 }
 
 int AcceptLoop::AcceptOne(Door* door, int listener) {
@@ -277,9 +333,13 @@ int AcceptLoop::AcceptOne(Door* door, int listener) {
   auto* plain = reinterpret_cast<sockaddr*>(&address);
   const int fd = accept4(listener, plain, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (fd < 0) return errno;
-  if (Admit(door, fd, OriginOf(plain))) {
+  const auto side = door->sides.find(listener);
+  const bool at_side = side != door->sides.end();
+  Origin from = OriginOf(plain);
+  if (at_side) from.side_port = static_cast<uint16_t>(side->second.port);
+  if (Admit(door, fd, from)) {
     door->accepted->Increment();
-    door->hand_over(fd);
+    (at_side ? side->second.hand_over : door->hand_over)(fd);
   } else {
     door->refused->Increment();
     close(fd);
@@ -347,6 +407,15 @@ void AcceptLoop::OnNoDescriptors(Door* door, int listener) {
   spare_fd_ = OpenSpare();
   door->refused->Increment();
   door->full_at = Now();
+}
+
+void AcceptLoop::OnListenerFailed(Door* door, int listener, const std::string& cause) {
+  const auto side = door->sides.find(listener);
+  if (side == door->sides.end()) return Reopen(door, cause);
+  LOG(ERROR) << "The port " << side->second.port << " is opened again: " << cause
+             << ". event=port-reopened";
+  const std::lock_guard<std::mutex> lock(mutex_);
+  door->CloseSide(side->second.port);
 }
 
 void AcceptLoop::Reopen(Door* door, const std::string& cause) {

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -50,6 +51,12 @@ class AcceptLoop {
   void Serve(int number, HandOver hand_over);
   // Closes the port; no socket is handed over any more when it returns. Open connections stay.
   void Close(int number);
+  // Lets a port that serves also listen at `side_port` of its host, unless it does already. The
+  // connections there share its places. A side that fails is closed, so callers repeat this.
+  absl::Status OpenSide(int number, int side_port, const std::string& port_flag,
+                        HandOver hand_over);
+  // Does for one side what Close does for the port and all its sides.
+  void CloseSide(int number, int side_port);
   // Where the port listens, if any free one was wanted.
   int PortNumber(int number) const;
 
@@ -78,6 +85,7 @@ class AcceptLoop {
   bool Admit(Door* door, int fd, const Origin& from);
   // No descriptor is left: a stranger goes, or who waits is refused.
   void OnNoDescriptors(Door* door, int listener);
+  void OnListenerFailed(Door* door, int listener, const std::string& cause);
   void Reopen(Door* door, const std::string& cause);
   // Forgets all connections that were closed.
   void Sweep(Door* door);

@@ -25,12 +25,16 @@ namespace rasputin::server {
 struct Origin {
   std::array<uint8_t, 16> address{};
   uint16_t port = 0;
+  // A client may use one port for connections to several of ours. This tells them apart, and is 0
+  // for the main one; see AcceptLoop::OpenSide.
+  uint16_t side_port = 0;
 
   bool operator<(const Origin& other) const {
-    return std::tie(address, port) < std::tie(other.address, other.port);
+    return std::tie(address, port, side_port) <
+           std::tie(other.address, other.port, other.side_port);
   }
   bool operator==(const Origin& other) const {
-    return address == other.address && port == other.port;
+    return address == other.address && port == other.port && side_port == other.side_port;
   }
 };
 

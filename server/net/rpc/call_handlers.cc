@@ -1,5 +1,5 @@
-// Implements call_handlers.h with handlers for a single request, a client's stream and many
-// requests.
+// Implements call_handlers.h with handlers for a single request, a client's stream, a duplex
+// and many requests.
 
 #include "server/net/rpc/call_handlers.h"
 
@@ -15,8 +15,11 @@
 #include "absl/strings/string_view.h"
 #include "server/front/access/request_check.h"
 #include "server/front/access/rules.h"
+#include "server/front/etcd/link/etcd_errors.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/ports/ports.h"
+#include "server/net/rpc/etcd_login.h"
+#include "server/net/rpc/etcd_refusals.h"
 #include "server/net/rpc/stream_guard.h"
 
 namespace rasputin::server {
@@ -35,13 +38,6 @@ bool IsProbe(const ServerStream& stream, Rpc rpc) {
 
 absl::Status NodeStops() {
   return absl::UnavailableError("the node stops; open the stream again at another node");
-}
-
-// This replaces a refusal, which would say that nothing was executed.
-CallResult LostWhileRunning() {
-  return ToRefusal(
-      absl::UnknownError("the caller's rights ended before the answer came; what has no answer may "
-                         "or may not have been executed"));
 }
 
 uint64_t NewStreamNumber() {
@@ -109,6 +105,17 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
 
  protected:
   bool refused() const { return !refusal_.ok(); }
+  CallResult Refusal() const {
+    return method_.of_etcd ? WordAccessForEtcd(refusal_, guard_->credentials())
+                           : ToRefusal(refusal_);
+  }
+  // This replaces a refusal, which would say that nothing was executed.
+  CallResult LostOutcome() const {
+    if (method_.of_etcd) return EtcdRefusal(EtcdError::kTimeout);
+    return ToRefusal(absl::UnknownError(
+        "the caller's rights ended before the answer came; what has no answer may "
+        "or may not have been executed"));
+  }
   // Returns whether the caller may go on.
   bool Review() {
     if (guard_.has_value() && !refused()) refusal_ = guard_->Review();
@@ -126,11 +133,15 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   // Ends a stream of which the event loop has no call.
   void Refuse() {
     NewCall()->ReportRefusal(refusal_.code());
-    Finish(ToRefusal(refusal_));
+    Finish(Refusal());
   }
   void Start(RelayedCall* call, absl::Cord request) {
     if (guard_.has_value()) guard_->Prepare(request, call);
     call->cluster_id = stream_->headers().cluster_id;
+    if (method_.of_etcd) {
+      call->keyspace = stream_->remote().door->keyspace;
+      call->needs_leader = stream_->headers().needs_leader;
+    }
     call->Start(std::move(request), stream_->deadline(), this);
   }
   // Ends the stream without waiting for the event loop.
@@ -138,11 +149,29 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     OnGone();
     Finish(std::move(result));
   }
+  // Ends an endless stream because its connection drains.
+  void SendAway() {
+    if (method_.of_etcd) return CutOff(EtcdRefusal(EtcdError::kStopped));
+    OnGone();
+    stream_->Finish(NodeStops());
+  }
+  // Must be told of the result that the event loop has for the only call of the stream.
+  void NoteEnd(const CallResult& result) {
+    if (!guard_.has_value()) return;
+    guard_->OnEnded();
+    if (method_.of_etcd && result.code == absl::StatusCode::kPermissionDenied) guard_->OnDenied();
+  }
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
     const bool offered =
         method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
     if (stream_->headers().cluster_id != 0) return false;  // Only the sink knows the cluster.
-    return offered && direct_ != nullptr && direct_->Serve(method_.path, request, response);
+    if (!offered || direct_ == nullptr) return false;
+    if (!method_.of_etcd) return direct_->Serve(method_.path, request, response);
+    const KeyspaceDoor& door = *stream_->remote().door;
+    const auto may_read = [this, &door](absl::string_view key) {
+      return !guard_.has_value() || guard_->MayRead(door.name, key);
+    };
+    return direct_->ServeKeyspace(method_.path, door.keyspace, may_read, request, response);
   }
   std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
     return std::make_shared<RelayedCall>(calls_, stream_->queue(), method_.path, method_.shape,
@@ -170,8 +199,7 @@ class OneRequestHandler final : public CallHandler {
 
   bool Advance() override {
     if (method_.endless && stream_->draining()) {
-      OnGone();
-      stream_->Finish(NodeStops());
+      SendAway();
     } else if (call_ == nullptr) {
       TakeRequest();
     }
@@ -181,22 +209,22 @@ class OneRequestHandler final : public CallHandler {
   void OnReview() override {
     if (Review()) return;
     if (call_ == nullptr) return Refuse();
-    if (guard_->effect() == Effect::kNone) return CutOff(ToRefusal(refusal_));
-    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
+    if (guard_->effect() == Effect::kNone) return CutOff(Refusal());
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
     // Whoever revokes his own token or role must still learn that he has done so.
-    if (guard_->effect() != Effect::kRights) CutOff(LostWhileRunning());
+    if (guard_->effect() != Effect::kRights) CutOff(LostOutcome());
   }
   void OnGone() override {
     if (guard_.has_value()) guard_->OnEnded();
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
-    if (!Review()) return CutOff(ToRefusal(refusal_));
+    if (!Review()) return CutOff(Refusal());
     stream_->WatchRelease(page);
     stream_->Send(std::move(page));
   }
   void OnDone(RelayedCall*, CallResult result) override {
-    if (guard_.has_value()) guard_->OnEnded();
+    NoteEnd(result);
     if (method_.shape != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
       return Finish(std::move(result));
     }
@@ -223,7 +251,7 @@ class OneRequestHandler final : public CallHandler {
 };
 
 // Serves kClientStream. The call has no effect before the sink has learnt of the stream's end.
-class ClientStreamHandler final : public CallHandler {
+class ClientStreamHandler : public CallHandler {
  public:
   using CallHandler::CallHandler;
 
@@ -242,9 +270,9 @@ class ClientStreamHandler final : public CallHandler {
   void OnReview() override {
     if (Review()) return;
     if (call_ == nullptr) return Refuse();
-    if (!ended_) return CutOff(ToRefusal(refusal_));
-    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(ToRefusal(refusal_));
-    CutOff(LostWhileRunning());
+    if (!ended_) return CutOff(Refusal());
+    if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
+    CutOff(LostOutcome());
   }
   void OnGone() override {
     if (guard_.has_value()) guard_->OnEnded();
@@ -257,6 +285,9 @@ class ClientStreamHandler final : public CallHandler {
     if (result.code != absl::StatusCode::kOk) return Finish(std::move(result));
     stream_->Answer(std::move(result.body));
   }
+
+ protected:
+  std::shared_ptr<RelayedCall> call_;
 
  private:
   static constexpr size_t kFeedBytes = 1 << 20;
@@ -273,7 +304,7 @@ class ClientStreamHandler final : public CallHandler {
     Start(call_.get(), *std::move(request));
   }
   void Feed() {
-    if (!Review()) return CutOff(ToRefusal(refusal_));
+    if (!Review()) return CutOff(Refusal());
     // The connection unpacks only the next message in small steps.
     const size_t count = stream_->headers().encoding == Encoding::kZlib ? 1 : kFeedMessagesMax;
     CallInput input;
@@ -291,9 +322,53 @@ class ClientStreamHandler final : public CallHandler {
     call_->Feed(std::move(input));
   }
 
-  std::shared_ptr<RelayedCall> call_;
   bool wanted_ = false;
   bool ended_ = false;  // The sink has been sent the end.
+};
+
+// Serves kDuplex, which takes its input as a client's stream does. Only etcd's API has this shape.
+class DuplexHandler final : public ClientStreamHandler {
+ public:
+  using ClientStreamHandler::ClientStreamHandler;
+
+  bool Advance() override {
+    stream_->BeginResponse();  // Some clients wait for the headers before they send.
+    if (stream_->draining()) {
+      SendAway();
+    } else if (call_ == nullptr && stream_->input().AtEnd()) {
+      stream_->Finish(stream_->input().status());
+    } else {
+      ClientStreamHandler::Advance();
+    }
+    return false;
+  }
+  // A report costs a turn. The rest that is left unreported is too small to hold the sink up.
+  void OnWritten() override {
+    if (unreported_cost_ < kDuplexCostMax / 2) return;
+    call_->ReportPagesWritten(std::exchange(unreported_cost_, 0));
+  }
+  void OnReview() override {
+    if (Review()) return;
+    if (call_ == nullptr) return Refuse();
+    CutOff(Refusal());
+  }
+  void OnGone() override {
+    if (guard_.has_value()) guard_->OnEnded();
+    if (call_ != nullptr) call_->Abandon(/*cancel=*/true);
+  }
+  void OnPage(RelayedCall*, absl::Cord page) override {
+    if (!Review()) return CutOff(Refusal());
+    unreported_cost_ += CostOfPage(page);
+    stream_->WatchRelease(page);
+    stream_->Send(std::move(page));
+  }
+  void OnDone(RelayedCall*, CallResult result) override {
+    NoteEnd(result);
+    Finish(std::move(result));
+  }
+
+ private:
+  size_t unreported_cost_ = 0;
 };
 
 // Serves kPipeline and kDialogue. A dialogue has one request under way, and its pages stay apart.
@@ -311,8 +386,8 @@ class ManyRequestsHandler final : public CallHandler {
   void OnReview() override {
     if (Review()) return;
     if (unanswered_.empty()) return FinishIfOver();
-    if (std::exchange(withdrawn_, true)) return CutOff(LostWhileRunning());
-    for (const Message& message : unanswered_) message.call->Withdraw(ToRefusal(refusal_));
+    if (std::exchange(withdrawn_, true)) return CutOff(LostOutcome());
+    for (const Message& message : unanswered_) message.call->Withdraw(Refusal());
   }
   void OnGone() override {
     // Operations hold memory until they end, so they must count against the sink's limits so long.
@@ -401,11 +476,20 @@ class ManyRequestsHandler final : public CallHandler {
 std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const MethodTraits& method,
                                                OpenCalls* calls, DirectServer* direct,
                                                ExecutorGuard* guard) {
+  if (method.of_etcd) {
+    if (IsLogin(*method.rpc)) return MakeLoginHandler(stream, *method.rpc, guard);
+    if (absl::Status unserved = RefuseIfUnserved(*method.rpc); !unserved.ok()) {
+      stream->Finish(std::move(unserved));
+      return nullptr;
+    }
+  }
   std::unique_ptr<CallHandler> handler;
   if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
     handler = std::make_unique<OneRequestHandler>(stream, method, calls, direct);
   } else if (method.shape == CallShape::kClientStream) {
     handler = std::make_unique<ClientStreamHandler>(stream, method, calls, direct);
+  } else if (method.shape == CallShape::kDuplex) {
+    handler = std::make_unique<DuplexHandler>(stream, method, calls, direct);
   } else {
     handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }

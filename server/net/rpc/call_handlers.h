@@ -32,10 +32,11 @@ inline constexpr size_t kUnansweredOperationsMax = 3072;
 // See ClientPort::Methods.
 struct MethodTraits {
   std::string path;
-  std::optional<Rpc> rpc;  // It is set if the port has a guard.
+  std::optional<Rpc> rpc;  // It is set if the port has a guard, and for etcd's API.
   CallShape shape = CallShape::kUnary;
   bool frequent = false;
   bool endless = false;
+  bool of_etcd = false;  // It is served only at the ports of keyspaces.
 };
 
 // `method` must outlive the handler. `direct` and `guard` may be null. If the guard does not know

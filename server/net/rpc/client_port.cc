@@ -8,6 +8,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "server/front/access/rules.h"
 #include "server/net/rpc/call_handlers.h"
 #include "server/net/rpc/relayed_call.h"
@@ -19,6 +20,14 @@
 namespace rasputin::server {
 namespace {
 
+// etcd reads a message that exceeds its limit by up to so much, and then says that it is too large.
+constexpr size_t kEtcdOverheadBytes = 512 << 10;
+
+bool IsServedAt(const MethodTraits& method, const Remote& remote) {
+  if (remote.door == nullptr) return !method.of_etcd;
+  return method.of_etcd || absl::StartsWith(method.path, "/grpc.health.");
+}
+
 class Port final : public ClientPort, public ServerPort::Service {
  public:
   Port(const PortOptions& options, const Methods& methods, CallSink* sink, size_t executors,
@@ -27,10 +36,12 @@ class Port final : public ClientPort, public ServerPort::Service {
     for (const std::string& path : methods.frequent) methods_[path].frequent = true;
     for (const auto& [path, shape] : methods.others) methods_[path].shape = shape;
     for (const std::string& path : methods.endless) methods_.at(path).endless = true;
+    for (const std::string& path : methods.of_etcd) methods_.at(path).of_etcd = true;
     for (auto& [path, method] : methods_) {  // Any order will do.
       method.path = path;
       method.rpc = FindRpc(path);
-      CHECK(method.rpc.has_value() || !guard.has_value()) << path << " has no rule";
+      CHECK(method.rpc.has_value() || !(guard.has_value() || method.of_etcd))
+          << path << " has no rule";
     }
     for (size_t lane = 0; lane < executors; ++lane) {
       guards_.push_back(guard.has_value() ? std::make_unique<ExecutorGuard>(*guard) : nullptr);
@@ -49,6 +60,11 @@ class Port final : public ClientPort, public ServerPort::Service {
     return all;
   }
   void Serve() override { port_.Serve(); }
+  absl::Status OpenKeyspace(const KeyspaceSlot& slot, int port) override {
+    return port_.OpenDoor(slot.keyspace, slot.name, port,
+                          slot.request_bytes_max + kEtcdOverheadBytes);
+  }
+  void CloseKeyspace(uint64_t keyspace) override { port_.CloseDoor(keyspace); }
   std::vector<ClientTally::Group> ListClients(consensus::Duration wait) override {
     return port_.ListClients(wait);
   }
@@ -58,11 +74,16 @@ class Port final : public ClientPort, public ServerPort::Service {
 
   std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
     const auto method = methods_.find(stream->headers().path);
-    if (method != methods_.end()) {
+    if (method != methods_.end() && IsServedAt(method->second, stream->remote())) {
       return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(),
                              guards_[lane].get());
     }
-    stream->Finish(absl::UnimplementedError("no such method on this port"));
+    stream->Finish(absl::UnimplementedError(
+        method == methods_.end() ? "no such method on this port"
+        : method->second.of_etcd
+            ? "this is the port of Rasputin's own API; send etcd's calls to the port of a keyspace "
+              "(--etcd-ports)"
+            : "this port serves etcd's API; send Rasputin's calls to --cli-port"));
     std::make_shared<RelayedCall>(&calls_, stream->queue(), "unknown", CallShape::kUnary)
         ->ReportRefusal(absl::StatusCode::kUnimplemented);
     return nullptr;

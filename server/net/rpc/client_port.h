@@ -8,6 +8,7 @@
 #define RASPUTIN_SERVER_NET_RPC_CLIENT_PORT_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -17,6 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
+#include "server/front/ports/keyspace_port.h"
 #include "server/net/rpc/client_tally.h"
 #include "server/net/rpc/guard_options.h"
 #include "server/net/rpc/port_options.h"
@@ -39,6 +41,9 @@ class ClientPort {
     std::map<std::string, CallShape> others;
     // These are among the others. Their streams never end, so a shutdown does not wait for them.
     std::vector<std::string> endless;
+    // These are among the above. They are served at the ports of keyspaces, and only there. Of all
+    // other methods, those ports have only gRPC's health service.
+    std::vector<std::string> of_etcd = {};
   };
 
   // Listens. Calls wait until Serve. The sink must outlive the port. Without `guard`, every
@@ -51,6 +56,9 @@ class ClientPort {
 
   virtual std::vector<EventQueue*> queues() = 0;
   virtual void Serve() = 0;
+  // See ServerPort::OpenDoor and CloseDoor.
+  virtual absl::Status OpenKeyspace(const KeyspaceSlot& slot, int port) = 0;
+  virtual void CloseKeyspace(uint64_t keyspace) = 0;
   // See ServerPort::ListClients. It must not be called by an executor.
   virtual std::vector<ClientTally::Group> ListClients(consensus::Duration wait) = 0;
   // Stops listening and tells clients to go elsewhere, without blocking. A pipeline ends once the

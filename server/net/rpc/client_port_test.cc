@@ -74,6 +74,7 @@ class ClientPortTest : public ::testing::Test, public CallSink {
                                        {"/scan", CallShape::kServerStream},
                                        {"/follow", CallShape::kServerStream},
                                        {"/talk", CallShape::kDialogue},
+                                       {"/duplex", CallShape::kDuplex},
                                        {"/pipe", CallShape::kPipeline}},
                                       {"/follow"}};
     int made = 0;
@@ -151,6 +152,32 @@ class ClientPortTest : public ::testing::Test, public CallSink {
   std::condition_variable changed_;
   std::vector<ServerCall*> held_;
 };
+
+TEST_F(ClientPortTest, ADuplexHoldsItsSinkBackAndOutlivesTheClientsSide) {
+  RawClient client(port());
+  const uint32_t id = client.Open("/duplex");
+  client.Data(id, RawClient::Message("hold"));
+  AwaitHeld(1);
+  size_t pages = 1;
+  InLoop([&] {
+    while (held_[0]->Page(absl::Cord(std::string(1024, 'x')))) ++pages;
+    EXPECT_TRUE(held_[0]->IsPageWaiting());
+    EXPECT_FALSE(held_[0]->TakeInput().ended);
+  });
+  EXPECT_LE(pages, kDuplexCostMax / 1024);
+  ASSERT_TRUE(client.ReadUntil([&] { return client.streams[id].messages.size() == pages; }));
+  Await([&] { return !held_[0]->IsPageWaiting(); });
+
+  client.Data(id, RawClient::Message("more"), /*end=*/true);
+  Await([&] { return written_ == 2; });
+  InLoop([&] {
+    EXPECT_EQ(held_[0]->TakeInput().messages, std::vector<absl::Cord>{absl::Cord("more")});
+    held_[0]->Page(absl::Cord("last"));
+  });
+  FinishHeld();
+  EXPECT_EQ(client.AwaitStatus(id), "0");
+  EXPECT_EQ(client.streams[id].messages.back(), "last");
+}
 
 TEST_F(ClientPortTest, MessagesOfAllSizesComeBackUnchanged) {
   RawClient client(port());

@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "server/net/rpc/etcd_refusals.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -54,6 +55,17 @@ void RelayedCall::ReportRefusal(absl::StatusCode code) {
 void RelayedCall::ReportPageWritten() {
   queue_->Deliver([call = shared_from_this()] {
     if (call->open_) call->calls_->sink_->OnPageWritten(call.get());
+  });
+}
+
+void RelayedCall::ReportPagesWritten(size_t cost) {
+  queue_->Deliver([call = shared_from_this(), cost] {
+    if (!call->open_) return;
+    CHECK_GE(call->unwritten_cost_, cost);
+    call->unwritten_cost_ -= cost;
+    if (!call->page_waiting_ || call->unwritten_cost_ >= kDuplexCostMax) return;
+    call->page_waiting_ = false;
+    call->calls_->sink_->OnPageWritten(call.get());
   });
 }
 
@@ -115,14 +127,20 @@ CallInput RelayedCall::TakeInput() {
 
 bool RelayedCall::Page(absl::Cord page) {
   if (!open_ || shape_ == CallShape::kUnary) return false;
+  if (shape_ == CallShape::kDuplex) {
+    unwritten_cost_ += CostOfPage(page);
+    page_waiting_ = unwritten_cost_ >= kDuplexCostMax;
+  }
   queue_->Post([call = shared_from_this(), page = std::move(page)]() mutable {
     if (call->receiver_ != nullptr) call->receiver_->OnPage(call.get(), std::move(page));
   });
   if (shape_ == CallShape::kDialogue) Done({});
-  return shape_ == CallShape::kPipeline;
+  return shape_ == CallShape::kPipeline || (shape_ == CallShape::kDuplex && !page_waiting_);
 }
 
 void RelayedCall::Done(CallResult result) {
+  // The front end words its own errors for etcd's clients.
+  if (keyspace != 0 && !at_front) result = WordIntakeForEtcd(std::move(result));
   End(result);
   result_ = std::move(result);
   queue_->Post([call = shared_from_this()] {

@@ -26,6 +26,10 @@ namespace rasputin::server {
 
 class RelayedCall;
 
+// A kDuplex takes no further page while those that are not reported as written cost so much.
+inline constexpr size_t kDuplexCostMax = 256 << 10;
+inline size_t CostOfPage(const absl::Cord& page) { return page.size() + 128; }
+
 // The calls of one port that its sink has. It is used inside the event loop only.
 class OpenCalls {
  public:
@@ -51,7 +55,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
    public:
     virtual void OnPage(RelayedCall* call, absl::Cord page) = 0;
     virtual void OnDone(RelayedCall* call, CallResult result) = 0;
-    // The sink of a kClientStream asks for one Feed.
+    // The sink of a kClientStream or kDuplex asks for one Feed.
     virtual void OnInputWanted() {}
 
    protected:
@@ -71,7 +75,9 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
   void ReportPageWritten();
-  // Says, before Start, that the request of a kClientStream is its only message.
+  // Says that pages of a kDuplex are written whose costs add up to `cost`.
+  void ReportPagesWritten(size_t cost);
+  // Says, before Start, that the request of a kClientStream or kDuplex is its only message.
   void EndInput() { input_.ended = true; }
   void Feed(CallInput input);
   // See CallSink::OnWithdrawn.
@@ -82,6 +88,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // These are called inside the event loop.
   CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
+  bool IsPageWaiting() const override { return page_waiting_; }
   void Done(CallResult result) override;
 
  private:
@@ -98,6 +105,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   CallResult result_;
   CallInput input_;
   bool input_wanted_ = false;
+  size_t unwritten_cost_ = 0;
+  bool page_waiting_ = false;
   std::function<void(const CallResult&)> witness_;
 };
 

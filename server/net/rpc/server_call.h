@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
@@ -32,6 +33,9 @@ enum class CallShape : uint8_t {
   // Many messages, one response. The first message is the request, which the rights judge. The sink
   // fetches the others with TakeInput, so flow control makes the client wait for it.
   kClientStream = 5,
+  // Both sides send at any time. The input is that of kClientStream. Page returns false while much
+  // is unwritten. The call goes on after the client has ended its side, until the sink ends it.
+  kDuplex = 6,
 };
 
 class ServerCall : public CallCompletion {
@@ -49,6 +53,9 @@ class ServerCall : public CallCompletion {
   std::shared_ptr<const Principal> principal;
   const Caller* caller = nullptr;
   uint64_t cluster_id = 0;  // Only this cluster may serve the call; 0: any.
+  // These are set for the calls of etcd's API; see ClientCall.
+  uint64_t keyspace = 0;
+  bool needs_leader = false;
 
   // For the sink's use.
   uint64_t tag = 0;
@@ -73,6 +80,7 @@ class CallSink {
   virtual void OnCall(ServerCall* call) = 0;
   // kServerStream: the page was taken by the network; the next may follow.
   // kClientStream: the input that TakeInput has asked for is there.
+  // kDuplex: either of these.
   virtual void OnPageWritten(ServerCall* call) = 0;
   // The client has gone or the deadline has passed: the call must be forgotten.
   virtual void OnGone(ServerCall* call) = 0;
@@ -93,6 +101,12 @@ class DirectServer {
   // successful answer. Otherwise `request` goes to the sink. A kPipeline request may be answered in
   // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.
   virtual bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) = 0;
+  // Does the same for a kUnary request at the port of a keyspace, whose keys nobody has judged yet.
+  using MayRead = absl::FunctionRef<bool(absl::string_view key)>;
+  virtual bool ServeKeyspace(absl::string_view /*path*/, uint64_t /*keyspace*/, MayRead,
+                             absl::Cord* /*request*/, absl::Cord* /*response*/) {
+    return false;
+  }
   // Ends the round. The executor is outside the event loop.
   virtual void EndRound() = 0;
 };

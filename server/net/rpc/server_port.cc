@@ -2,6 +2,7 @@
 
 #include "server/net/rpc/server_port.h"
 
+#include <glog/logging.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "server/net/accept/limit_tally.h"
+#include "server/net/accept/listen.h"
 #include "server/net/accept/places.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/connection_limit.h"
@@ -28,6 +30,13 @@ constexpr size_t kLaneStrangerBytesMin = 1 << 20;
 constexpr int64_t kSimilarBytes = 160 << 10;
 // This is less than Session::kDistrustGrace, after which the socket fails.
 constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
+// The calls at a door that closes have so long to end. A keyspace that has only moved answers them.
+constexpr consensus::Duration kDoorDrainTime = std::chrono::seconds(8);
+
+void DrainIfDoorIsClosed(ServerConnection* connection) {
+  const KeyspaceDoor* door = connection->remote().door.get();
+  if (door != nullptr && door->closed) connection->Drain(Now() + kDoorDrainTime);
+}
 
 Handshaker::Port KindOf(bool between_nodes) {
   return between_nodes ? Handshaker::Port::kPeers : Handshaker::Port::kClients;
@@ -55,6 +64,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   void OnAdded(ServerConnection* connection) override {
     const consensus::Instant closes_at = port_->closes_at_;
     if (closes_at != consensus::Instant::max()) connection->Drain(closes_at);
+    DrainIfDoorIsClosed(connection);
   }
   EventQueue* HomeOf(const std::string& path) override { return port_->service_->HomeOf(path); }
   std::unique_ptr<StreamHandler> Open(ServerStream* stream) override {
@@ -69,9 +79,13 @@ class ServerPort::Lane final : public ServerConnection::Owner {
     sockaddr_storage address{};
     socklen_t size = sizeof(address);
     auto* plain = reinterpret_cast<sockaddr*>(&address);
-    if (getpeername(fd, plain, &size) == 0) {
-      port_->options_.accept_loop->OnCall(port_->number_, OriginOf(plain));
-    }
+    if (getpeername(fd, plain, &size) != 0) return;
+    AcceptLoop* const loop = port_->options_.accept_loop;
+    Origin from = OriginOf(plain);
+    const int local_port = PortOf(fd);
+    if (local_port != loop->PortNumber(port_->number_))
+      from.side_port = static_cast<uint16_t>(local_port);
+    loop->OnCall(port_->number_, from);
   }
   void OnLimit(ConnectionLimit limit, const Remote& remote) override {
     port_->tally_->Count(static_cast<size_t>(limit), remote.address);
@@ -162,10 +176,43 @@ void ServerPort::Serve() {
         KindOf(between_nodes_),
         {[this](Socket socket) { Accept(std::move(socket)); }, [this] { DrainDistrusted(); }});
   }
-  options_.accept_loop->Serve(number_, [this](int fd) {
-    if (options_.handshaker == nullptr) return Accept(Socket(fd));
-    options_.handshaker->Accept(KindOf(between_nodes_), Socket(fd));
+  options_.accept_loop->Serve(number_, [this](int fd) { Greet(Socket(fd)); });
+}
+
+void ServerPort::Greet(Socket socket) {
+  if (options_.handshaker == nullptr) return Accept(std::move(socket));
+  options_.handshaker->Accept(KindOf(between_nodes_), std::move(socket));
+}
+
+absl::Status ServerPort::OpenDoor(uint64_t keyspace, const std::string& name, int port,
+                                  size_t message_bytes_max) {
+  std::shared_ptr<KeyspaceDoor>& door = doors_[keyspace];
+  if (door == nullptr) {
+    door = std::make_shared<KeyspaceDoor>();
+    door->keyspace = keyspace;
+    door->name = name;
+    door->port = port;
+  }
+  CHECK_EQ(door->port, port);
+  door->message_bytes_max = message_bytes_max;
+  return options_.accept_loop->OpenSide(number_, port, "--etcd-ports", [this, door](int fd) {
+    Socket socket(fd);
+    socket.SetDoor(door);
+    Greet(std::move(socket));
   });
+}
+
+void ServerPort::CloseDoor(uint64_t keyspace) {
+  const auto entry = doors_.extract(keyspace);
+  if (entry.empty()) return;
+  options_.accept_loop->CloseSide(number_, entry.mapped()->port);
+  entry.mapped()->closed = true;
+  for (EventQueue* queue : queues_) {
+    queue->Post([this, queue] {
+      for (ServerConnection* connection : ConnectionsOf(queue)) DrainIfDoorIsClosed(connection);
+    });
+    queue->Interrupt();
+  }
 }
 
 void ServerPort::StopAccepting() {

@@ -10,6 +10,8 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -21,6 +23,7 @@
 #include "server/net/rpc/client_tally.h"
 #include "server/net/rpc/port_options.h"
 #include "server/net/transport/event_queue.h"
+#include "server/net/transport/remote.h"
 #include "server/net/transport/server_connection.h"
 #include "server/net/transport/socket.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -51,7 +54,15 @@ class ServerPort {
   // An error names the address, the cause and the flag to change. Connections wait until Serve.
   absl::Status Listen();
   void Serve();
-  // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen.
+  // Also listens at `port` for a keyspace, whose connections then have its door in their Remote. A
+  // repeat with the same port only sets the limit, and opens a listener again that has failed.
+  // These two methods may be called by any one thread at a time, after Serve.
+  absl::Status OpenDoor(uint64_t keyspace, const std::string& name, int port,
+                        size_t message_bytes_max);
+  // Stops listening for the keyspace, and drains its connections.
+  void CloseDoor(uint64_t keyspace);
+  // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen. Every connection
+  // passes here once, after TLS and before any byte of its protocol is read or written.
   void Accept(Socket socket);
   // Returns who is connected. It leaves out the queues that do not run within `wait`.
   std::vector<ClientTally::Group> ListClients(consensus::Duration wait);
@@ -64,6 +75,8 @@ class ServerPort {
  private:
   class Lane;
 
+  // Takes a socket from the accept loop, and passes it to Accept, through TLS if the port has that.
+  void Greet(Socket socket);
   void StopAccepting();
   void DrainDistrusted();
   void OnBufferedBytes(size_t before, size_t now);
@@ -80,6 +93,7 @@ class ServerPort {
   std::unique_ptr<AcceptLoop> own_loop_;
   int number_ = -1;  // The port's number in the accept loop.
   LimitTally* tally_ = nullptr;
+  std::map<uint64_t, std::shared_ptr<KeyspaceDoor>> doors_;  // The key is the keyspace.
 
   std::atomic<size_t> buffered_bytes_{0};
   std::atomic<size_t> buffering_connections_{0};

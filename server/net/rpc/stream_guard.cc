@@ -27,11 +27,20 @@ Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
       absl::StrCat("reason=\"", reason, "\""));
 }
 
-CallCredentials CredentialsOf(const ServerStream& stream) {
-  const Remote& remote = stream.remote();
+CallCredentials CredentialsOf(const Remote& remote) {
   CallCredentials credentials;
   credentials.encrypted = remote.encrypted;
   if (remote.identity.has_value()) credentials.certificate = &*remote.identity;
+  credentials.scheme_optional = remote.door != nullptr;
+  return credentials;
+}
+
+CallCredentials CredentialsOf(const ServerStream& stream) {
+  CallCredentials credentials = CredentialsOf(stream.remote());
+  if (stream.remote().door != nullptr && !stream.headers().etcd_token.empty()) {
+    credentials.authorization = stream.headers().etcd_token;
+    return credentials;
+  }
   credentials.authorization = stream.headers().authorization;
   credentials.authorization_repeated = stream.headers().authorization_repeated;
   return credentials;
@@ -45,6 +54,26 @@ ExecutorGuard::ExecutorGuard(const GuardOptions& options)
       unauthenticated_(AddRefusals(options.registry, "unauthenticated")),
       denied_(AddRefusals(options.registry, "denied")),
       unavailable_(AddRefusals(options.registry, "unavailable")) {}
+
+absl::Status ExecutorGuard::LogIn(const Remote& remote, const std::string& user,
+                                  const std::string& password) {
+  CallCredentials credentials = CredentialsOf(remote);
+  credentials.authorization = password;
+  const Authenticator::Result found = authenticator_.Authenticate(credentials, std::time(nullptr));
+  absl::Status status = found.status();
+  if (found.ok() && (*found)->caller().user != user) {
+    status = absl::UnauthenticatedError("the token belongs to another user; give his name");
+  }
+  if (absl::IsUnavailable(status)) unavailable_->Increment();
+  if (!absl::IsUnauthenticated(status)) return status;
+  unauthenticated_->Increment();
+  if (audit_ != nullptr) {
+    audit_->OnRefusal({"", std::string(TokenIdOf(credentials)), remote.address,
+                       PathOf(Rpc::kEtcdAuthenticate), remote.door->name},
+                      status.code());
+  }
+  return status;
+}
 
 StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
     : executor_(executor),
@@ -88,6 +117,12 @@ void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
   });
 }
 
+void StreamGuard::OnDenied() {
+  Denials denials;
+  denials.count = 1;
+  Report(absl::PermissionDeniedError(""), denials);
+}
+
 AuditedCall StreamGuard::Describe() const {
   AuditedCall call;
   call.address = stream_->remote().address;
@@ -112,7 +147,8 @@ void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
   if (executor_->audit_ == nullptr || (denials.count == 0 && !absl::IsUnauthenticated(status)))
     return;
   AuditedCall call = Describe();
-  call.collection = denials.collection;
+  const KeyspaceDoor* door = stream_->remote().door.get();
+  call.collection = door != nullptr ? door->name : denials.collection;
   executor_->audit_->OnRefusal(
       call, denials.count > 0 ? absl::StatusCode::kPermissionDenied : status.code());
 }

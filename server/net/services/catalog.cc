@@ -5,8 +5,12 @@
 #include <algorithm>
 #include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "etcd/election.pb.h"
+#include "etcd/lock.pb.h"
+#include "etcd/rpc.pb.h"
 #include "google/protobuf/descriptor.pb.h"
 #include "grpc/health/v1/health.pb.h"
 #include "grpc/reflection/v1/reflection.pb.h"
@@ -15,6 +19,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/change/v1/change.pb.h"
+#include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
 #include "rasputin/log/v1/log.pb.h"
@@ -61,17 +66,21 @@ void AnswerFile(const FileDescriptor* file, ServerReflectionResponse* response) 
   AddWithImports(file, &added, response);
 }
 
+bool IsOfEtcd(const FileDescriptor& file) { return absl::StartsWith(file.name(), "etcd/"); }
+
 CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
   if (method.full_name() == "rasputin.kv.v1.KvService.Pipeline") return CallShape::kPipeline;
   if (method.client_streaming() && !method.server_streaming()) return CallShape::kClientStream;
-  if (method.client_streaming()) return CallShape::kDialogue;
+  if (method.client_streaming())
+    return IsOfEtcd(*method.file()) ? CallShape::kDuplex : CallShape::kDialogue;
   return method.server_streaming() ? CallShape::kServerStream : CallShape::kUnary;
 }
 
 bool CarriesValues(const google::protobuf::MethodDescriptor& method) {
   const std::string& name = method.full_name();
   return method.service()->full_name() == "rasputin.kv.v1.KvService" ||
-         name == "rasputin.txn.v1.TxnService.Commit" ||
+         name == "etcdserverpb.KV.Put" || name == "etcdserverpb.KV.DeleteRange" ||
+         name == "etcdserverpb.KV.Txn" || name == "rasputin.txn.v1.TxnService.Commit" ||
          name == "rasputin.log.v1.LogService.Append" ||
          name == "rasputin.object.v1.ObjectService.PutPiece" ||
          name == "rasputin.timeseries.v1.TimeseriesService.Record";
@@ -80,9 +89,16 @@ bool CarriesValues(const google::protobuf::MethodDescriptor& method) {
 }  // namespace
 
 std::vector<std::string> Catalog::endless() {
-  return {"/grpc.health.v1.Health/Watch", "/rasputin.admin.v1.DirectoryService/FollowRanges",
-          "/rasputin.change.v1.ChangeService/Subscribe", "/rasputin.change.v1.ChangeService/Watch",
-          "/rasputin.log.v1.LogService/Read"};
+  return {"/grpc.health.v1.Health/Watch",
+          "/rasputin.admin.v1.DirectoryService/FollowRanges",
+          "/rasputin.change.v1.ChangeService/Subscribe",
+          "/rasputin.change.v1.ChangeService/Watch",
+          "/rasputin.log.v1.LogService/Read",
+          "/etcdserverpb.Watch/Watch",
+          "/etcdserverpb.Lease/LeaseKeepAlive",
+          "/v3lockpb.Lock/Lock",
+          "/v3electionpb.Election/Campaign",
+          "/v3electionpb.Election/Observe"};
 }
 
 Catalog::Catalog() {
@@ -94,6 +110,10 @@ Catalog::Catalog() {
   AddFile(object::v1::PutRequest::descriptor()->file());
   AddFile(timeseries::v1::RecordRequest::descriptor()->file());
   AddFile(opentelemetry::proto::collector::metrics::v1::Metric::descriptor()->file());
+  AddFile(keyspace::v1::DumpRequest::descriptor()->file());
+  AddFile(etcdserverpb::RangeRequest::descriptor()->file());
+  AddFile(v3lockpb::LockRequest::descriptor()->file());
+  AddFile(v3electionpb::CampaignRequest::descriptor()->file());
   AddFile(admin::v1::InitRequest::descriptor()->file());
   AddFile(auth::v1::WhoAmIRequest::descriptor()->file());
   AddFile(grpc::health::v1::HealthCheckRequest::descriptor()->file());
@@ -107,10 +127,11 @@ Catalog::Catalog() {
 void Catalog::AddFile(const FileDescriptor* file) {
   for (int s = 0; s < file->service_count(); ++s) {
     const google::protobuf::ServiceDescriptor* service = file->service(s);
-    services_.push_back(service->full_name());
+    if (!IsOfEtcd(*file)) services_.push_back(service->full_name());
     for (int m = 0; m < service->method_count(); ++m) {
       const google::protobuf::MethodDescriptor* method = service->method(m);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
+      if (IsOfEtcd(*file)) of_etcd_.push_back(path);
       const CallShape shape = ShapeOf(*method);
       if (shape == CallShape::kUnary && CarriesValues(*method)) {
         frequent_.push_back(path);

@@ -26,7 +26,9 @@ class Catalog {
   const std::map<std::string, CallShape>& others() const { return others_; }
   // The streams among those that go on until their client ends them.
   static std::vector<std::string> endless();
-  // Full names of all services, sorted.
+  // The paths among all these that belong to etcd's API.
+  const std::vector<std::string>& of_etcd() const { return of_etcd_; }
+  // Full names of all services but etcd's, sorted.
   const std::vector<std::string>& services() const { return services_; }
 
   // One answer of server reflection (v1 and v1alpha have the same encoding). Never fails: what
@@ -38,6 +40,7 @@ class Catalog {
 
   std::vector<std::string> frequent_;
   std::map<std::string, CallShape> others_;
+  std::vector<std::string> of_etcd_;
   std::vector<std::string> services_;
 };
 

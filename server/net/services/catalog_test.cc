@@ -3,7 +3,9 @@
 #include "server/net/services/catalog.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
+#include <vector>
 
 #include "gmock/gmock.h"
 #include "google/protobuf/descriptor.pb.h"
@@ -29,22 +31,28 @@ TEST(Catalog, ShapesFollowTheProtos) {
   const Catalog catalog;
   EXPECT_THAT(
       catalog.frequent(),
-      UnorderedElementsAre("/rasputin.kv.v1.KvService/Get", "/rasputin.kv.v1.KvService/Set",
-                           "/rasputin.kv.v1.KvService/Cas", "/rasputin.kv.v1.KvService/Delete",
-                           "/rasputin.kv.v1.KvService/Batch", "/rasputin.txn.v1.TxnService/Commit",
-                           "/rasputin.log.v1.LogService/Append",
-                           "/rasputin.object.v1.ObjectService/PutPiece",
-                           "/rasputin.timeseries.v1.TimeseriesService/Record"));
+      UnorderedElementsAre(
+          "/rasputin.kv.v1.KvService/Get", "/rasputin.kv.v1.KvService/Set",
+          "/rasputin.kv.v1.KvService/Cas", "/rasputin.kv.v1.KvService/Delete",
+          "/rasputin.kv.v1.KvService/Batch", "/rasputin.txn.v1.TxnService/Commit",
+          "/rasputin.log.v1.LogService/Append", "/rasputin.object.v1.ObjectService/PutPiece",
+          "/rasputin.timeseries.v1.TimeseriesService/Record", "/etcdserverpb.KV/Put",
+          "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn"));
   EXPECT_EQ(catalog.others().at("/rasputin.kv.v1.KvService/Scan"), CallShape::kServerStream);
   EXPECT_EQ(catalog.others().at("/rasputin.admin.v1.ClusterService/Init"), CallShape::kUnary);
   EXPECT_EQ(catalog.others().at("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"),
             CallShape::kDialogue);
   EXPECT_EQ(catalog.others().at("/rasputin.kv.v1.KvService/Pipeline"), CallShape::kPipeline);
-  for (const std::string& path : Catalog::endless()) {
-    const bool answers_once = path == "/rasputin.change.v1.ChangeService/Watch";
-    EXPECT_EQ(catalog.others().at(path),
-              answers_once ? CallShape::kUnary : CallShape::kServerStream);
-  }
+  std::map<CallShape, std::vector<std::string>> endless;
+  for (const std::string& path : Catalog::endless())
+    endless[catalog.others().at(path)].push_back(path);
+  EXPECT_THAT(endless[CallShape::kUnary],
+              UnorderedElementsAre("/rasputin.change.v1.ChangeService/Watch", "/v3lockpb.Lock/Lock",
+                                   "/v3electionpb.Election/Campaign"));
+  EXPECT_THAT(
+      endless[CallShape::kDuplex],
+      UnorderedElementsAre("/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"));
+  EXPECT_EQ(endless[CallShape::kServerStream].size() + 5, Catalog::endless().size());
 }
 
 TEST(Catalog, EveryServiceListedIsDescribedWithAllThatItImports) {

@@ -111,6 +111,10 @@ bool RequestHeaders::AddRegularHeader(absl::string_view name, absl::string_view 
   } else if (name == "authorization") {
     authorization_repeated = authorization.has_value();
     if (!authorization_repeated) authorization.emplace(value.substr(0, kAuthorizationBytesMax));
+  } else if (name == "token") {
+    if (etcd_token.empty()) etcd_token = std::string(value.substr(0, kAuthorizationBytesMax));
+  } else if (name == "hasleader") {
+    needs_leader = value == "true";
   } else if (name == "rasputin-collection") {
     collection = std::string(value.substr(0, kCollectionBytesMax));
   } else if (name == "rasputin-cluster") {

@@ -38,6 +38,9 @@ struct RequestHeaders {
   // The first KiB of the first header `authorization`. It is a secret, and must never be logged.
   std::optional<std::string> authorization;
   bool authorization_repeated = false;  // The call has more than one such header.
+  // etcd's clients send these two as `token` and `hasleader`. The token is cut and secret likewise.
+  std::string etcd_token;
+  bool needs_leader = false;
   // The first 256 bytes of the header `rasputin-collection`, which only OTLP uses.
   std::string collection;
   // The header `rasputin-cluster`, or 0. A malformed one names no cluster that exists.

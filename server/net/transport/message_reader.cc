@@ -15,12 +15,6 @@ namespace {
 constexpr size_t kCordChunkBytes = 4000;
 constexpr size_t kMessageOverheadBytes = 64;
 
-// Clients recognise this refusal by gRPC's own words (docs/reference/errors.md).
-absl::Status TooLarge(size_t bytes, size_t bytes_max) {
-  return absl::ResourceExhaustedError(
-      absl::StrCat("Received message larger than max (", bytes, " vs. ", bytes_max, ")"));
-}
-
 absl::Status Unsupported(Encoding encoding) {
   if (encoding == Encoding::kIdentity) {
     return absl::InternalError("a message is compressed; name its encoding in grpc-encoding");
@@ -29,6 +23,13 @@ absl::Status Unsupported(Encoding encoding) {
 }
 
 }  // namespace
+
+// Clients recognise this refusal by gRPC's own words (docs/reference/errors.md).
+absl::Status MessageReader::TooLarge(size_t bytes) const {
+  return absl::ResourceExhaustedError(absl::StrCat(words_of_go_ ? "grpc: received" : "Received",
+                                                   " message larger than max (", bytes, " vs. ",
+                                                   message_bytes_max_, ")"));
+}
 
 void MessageReader::Append(absl::string_view bytes, ReadBlock* block) {
   while (!bytes.empty() && !ended_) {
@@ -57,7 +58,7 @@ void MessageReader::BeginBody() {
   if (prefix_[0] > 1) {
     status_ = absl::InternalError("these bytes are no gRPC message; use a gRPC client");
   } else if (length_ > message_bytes_max_) {
-    status_ = TooLarge(length_, message_bytes_max_);
+    status_ = TooLarge(length_);
   }
   ended_ = !status_.ok();
 }
@@ -112,7 +113,7 @@ bool MessageReader::Unpack(Encoding encoding) {
     case Unpacker::Progress::kUnfinished:
       return true;
     case Unpacker::Progress::kTooLarge:
-      Fail(TooLarge(unpacker_->unpacked_bytes(), message_bytes_max_));
+      Fail(TooLarge(unpacker_->unpacked_bytes()));
       break;
     case Unpacker::Progress::kCorrupt:
       Fail(absl::InternalError("a message cannot be decompressed; send it uncompressed"));

@@ -37,6 +37,8 @@ class MessageReader {
 
   // Lowers the limit. No byte may have been appended yet.
   void Limit(size_t bytes) { message_bytes_max_ = std::min(message_bytes_max_, bytes); }
+  // Words the refusal of a large message as a server in Go does.
+  void UseWordsOfGo() { words_of_go_ = true; }
   // Takes the next bytes of the stream, which lie inside `block`. It ignores them after an error.
   void Append(absl::string_view bytes, ReadBlock* block);
   // Notes that the stream has ended, which is an error in the middle of a message.
@@ -71,6 +73,7 @@ class MessageReader {
     bool compressed = false;
   };
 
+  absl::Status TooLarge(size_t bytes) const;
   void Fail(absl::Status status);
   void BeginBody();
   void AppendToBody(absl::string_view piece, ReadBlock* block);
@@ -80,6 +83,7 @@ class MessageReader {
   size_t next_ = 0;
   size_t waiting_bytes_ = 0;
   bool ended_ = false;
+  bool words_of_go_ = false;
   absl::Status status_;
   std::unique_ptr<Unpacker> unpacker_;  // It works on the next message, or is null.
 

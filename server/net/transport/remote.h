@@ -5,6 +5,10 @@
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_REMOTE_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_REMOTE_H_
 
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -12,12 +16,23 @@
 
 namespace rasputin::server {
 
+// What the connections share that came in at the port of one keyspace of etcd. Any thread may read
+// it.
+struct KeyspaceDoor {
+  uint64_t keyspace = 0;  // This is the id of the collection.
+  std::string name;
+  int port = 0;
+  std::atomic<size_t> message_bytes_max{0};
+  std::atomic<bool> closed{false};
+};
+
 struct Remote {
   std::string address;  // The IP address, without the port.
   bool encrypted = false;
   // It is set if the other side has proved that it holds a certificate of this cluster, signed by
   // an authority that the port trusts. The certificate may since have expired or been refused.
   std::optional<client::Identity> identity;
+  std::shared_ptr<const KeyspaceDoor> door;  // It is null at the ports of Rasputin's own API.
 };
 
 }  // namespace rasputin::server

@@ -252,6 +252,10 @@ void ServerConnection::OnRequestBegins(int32_t id) {
   if (!takes_calls_) return;
   ServerStream& stream = waiting_.emplace_back(this, message_bytes_max_);
   stream.id = id;
+  if (const KeyspaceDoor* door = remote().door.get()) {
+    stream.reader.Limit(door->message_bytes_max);
+    stream.reader.UseWordsOfGo();
+  }
   stream.began_ = heard_at();
   stream.place_ = std::prev(waiting_.end());
   nghttp2_session_set_stream_user_data(session(), id, static_cast<StreamState*>(&stream));
@@ -294,6 +298,7 @@ void ServerConnection::Open(ServerStream* stream) {
   if (status.ok()) {
     stream->handler_ = owner_->Open(stream);
   } else {
+    // This is the only way of a request that is not gRPC. Its path and its stream are intact here.
     stream->RefuseHeaders(std::move(status));
   }
   if (stream->handler_ == nullptr) {

@@ -44,6 +44,7 @@ class Socket {
 
   int fd() const { return fd_; }
   const Remote& remote() const { return remote_; }
+  void SetDoor(std::shared_ptr<const KeyspaceDoor> door) { remote_.door = std::move(door); }
   // Passes all further bytes through `cipher`. The other side has proved `identity`, if it is set.
   void Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity);
   // Returns whether the node has ceased to trust the other side's certificate. Read and Write then

@@ -194,12 +194,48 @@ Flag ClockRateError() {
       }};
 }
 
+Flag EtcdPorts() {
+  return {"etcd-ports", "FIRST[-LAST]",
+          "Ports for etcd's API, on the host of --cli-port. Each collection of the type etcd is "
+          "served at FIRST plus its slot (default: none).",
+          [](const Flags&) { return std::string(); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            const std::vector<absl::string_view> ends = absl::StrSplit(text, '-');
+            int& first = flags->etcd_port_first;
+            int& last = flags->etcd_port_last;
+            const bool read = ends.size() <= 2 && absl::SimpleAtoi(ends.front(), &first) &&
+                              absl::SimpleAtoi(ends.back(), &last);
+            if (read && first >= 1 && first <= last && last <= 65535) return "";
+            return "must be a port from 1 to 65535, or ascending ones like 2379-2399";
+          }};
+}
+
+Flag EtcdKeyspace() {
+  return {
+      "etcd-keyspace", "NAME",
+      "Creates this collection of the type etcd in the first slot, unless it exists. It makes 2379 "
+      "the default of --etcd-ports.",
+      [](const Flags& flags) { return flags.etcd_keyspace; },
+      [](const std::string& text, Flags* flags) -> std::string {
+        const auto plain = [](char c) {
+          return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+        };
+        if (text.empty() || text.size() > 128 || !std::all_of(text.begin(), text.end(), plain)) {
+          return "must be 1 to 128 letters, digits, '-', '_' or '.'";
+        }
+        flags->etcd_keyspace = text;
+        return "";
+      }};
+}
+
 std::vector<Flag> AddressFlags() {
   return {
       Port("peer-port", &Flags::peer_port, "Port for other nodes."),
       Port("cli-port", &Flags::cli_port, "Port for clients (gRPC)."),
       Port("http-port", &Flags::http_port,
            "Port for /metrics, /healthz, /readyz and the status page."),
+      EtcdPorts(),
+      EtcdKeyspace(),
       SeedPeers(),
       Number("first-replicas", "COUNT", &Flags::first_replicas, 1, 9,
              "On how many of the seeds `cluster init` places the first ranges; what the first of "
@@ -635,65 +671,6 @@ absl::Status AssignFile(const std::vector<Flag>& table, const std::string& path,
   return Assign(table, assignments, flags);
 }
 
-bool IsLoopback(const std::string& host) {
-  return host == "localhost" || host == "::1" || host.rfind("127.", 0) == 0;
-}
-
-// A single node that listens on every address advertises its host name, like any other node. If a
-// container advertised the loopback, clients would follow that to whatever runs on their machine.
-std::string SingleNodeHost(const std::string& listen_host) {
-  if (listen_host.empty()) return "127.0.0.1";
-  return listen_host == "0.0.0.0" || listen_host == "::" ? "" : listen_host;
-}
-
-// Flags that contradict each other are refused, so that no node is more open than it seems.
-absl::Status CompleteSecurity(Flags* flags) {
-  const bool has_folder = !flags->certs_dir.empty();
-  if (has_folder && flags->tls == TlsMode::kUnset) flags->tls = TlsMode::kRequired;
-  if (has_folder && flags->tls == TlsMode::kOff) {
-    return absl::InvalidArgumentError(
-        "--certs-dir switches TLS on and --tls=off switches it off: remove one of them");
-  }
-  const char* wish = flags->tls == TlsMode::kRequired     ? "--tls=required"
-                     : flags->tls == TlsMode::kOptional   ? "--tls=optional"
-                     : flags->client_certificate_required ? "--client-auth=certificate"
-                                                          : nullptr;
-  if (!has_folder && wish != nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        wish, " needs --certs-dir: run `rasputin certs create` and name this node's folder"));
-  }
-  if (flags->client_certificate_required && flags->tls == TlsMode::kOptional) {
-    return absl::InvalidArgumentError(
-        "--client-auth=certificate demands a certificate of every client, but --tls=optional lets "
-        "anybody in without one: remove one of them");
-  }
-  return absl::OkStatus();
-}
-
-absl::Status Complete(Flags* flags) {
-  if (flags->single_node && !flags->seed_peers.empty()) {
-    return absl::InvalidArgumentError(
-        "--single-node makes a cluster of its own and --seed-peers names another: remove one of "
-        "them");
-  }
-  if (flags->dev && flags->advertise_host.empty()) flags->advertise_host = "127.0.0.1";
-  if (flags->dev) flags->single_node = true;
-  if (flags->single_node && flags->advertise_host.empty()) {
-    flags->advertise_host = SingleNodeHost(flags->listen_host);
-  }
-  if (flags->listen_host.empty()) {
-    flags->listen_host = IsLoopback(flags->advertise_host) ? flags->advertise_host : "0.0.0.0";
-  }
-  if (flags->http_host.empty()) flags->http_host = flags->listen_host;
-  if (flags->peer_port == flags->cli_port || flags->peer_port == flags->http_port ||
-      flags->cli_port == flags->http_port) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--peer-port, --cli-port and --http-port must differ, not ", flags->peer_port,
-                     ", ", flags->cli_port, " and ", flags->http_port));
-  }
-  return CompleteSecurity(flags);
-}
-
 // A flag whose default follows the node's memory. Unless it grows, Flags has its largest default.
 struct ScaledFlag {
   uint64_t Flags::*field;
@@ -751,7 +728,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
   absl::Status status = Assign(table, *given, &flags);
   // A development node takes a temporary directory unless one is named.
   if (flags.storage_dir.empty() && !flags.dev) flags.storage_dir = unnamed;
-  if (status.ok()) status = Complete(&flags);
+  if (status.ok()) status = CompleteFlags(&flags);
   if (!status.ok()) return status;
   FitDefaults(usable_memory_bytes, &flags);
   return flags;

@@ -30,6 +30,10 @@ struct Flags {
   int peer_port = 7770;
   int cli_port = 8880;
   int http_port = 9090;
+  // Both are 0 if the node serves no keyspaces of etcd.
+  int etcd_port_first = 0;
+  int etcd_port_last = 0;
+  std::string etcd_keyspace;
   // Names or addresses, valid UTF-8, IPv6 without brackets.
   std::string listen_host;     // After parsing never empty; see DescribeFlags().
   std::string advertise_host;  // Empty: the host name of this machine.
@@ -146,6 +150,9 @@ struct Flags {
 // `usable_memory_bytes` is what the machine and the control groups allow, or 0 if that is unknown.
 absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
                                  uint64_t usable_memory_bytes = 0);
+
+// This is the step of ParseFlags that derives flags from others, and refuses contradictions.
+absl::Status CompleteFlags(Flags* flags);
 
 // Empty: others can reach a node by this name or address; otherwise what is wrong, as "must be
 // ...".

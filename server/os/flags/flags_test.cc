@@ -33,6 +33,18 @@ TEST(Flags, DefaultsAreThoseOfTheSeed) {
   EXPECT_EQ(flags->listen_host, "0.0.0.0");
 }
 
+TEST(Flags, AKeyspaceImpliesTheUsualPortOfEtcd) {
+  EXPECT_EQ(ParseFlags({})->etcd_port_first, 0);
+  EXPECT_EQ(ParseFlags({"--etcd-keyspace=k8s"})->etcd_port_first, 2379);
+  EXPECT_EQ(ParseFlags({"--etcd-keyspace=k8s", "--etcd-ports=3000"})->etcd_port_last, 3000);
+  EXPECT_EQ(ParseFlags({"--etcd-ports=3000-3009"})->etcd_port_last, 3009);
+  for (const char* ports : {"", "0", "9-8", "1-", "-1", "1-2-3", "1-65536"}) {
+    EXPECT_THAT(ErrorOf({"--etcd-ports", ports}), HasSubstr("must be a port")) << ports;
+  }
+  EXPECT_THAT(ErrorOf({"--etcd-ports=8000-8999"}), HasSubstr("includes 8880"));
+  EXPECT_THAT(ErrorOf({"--etcd-keyspace=a/b"}), HasSubstr("letters"));
+}
+
 TEST(Flags, AFolderOfCertificatesRequiresTlsUnlessToldOtherwise) {
   EXPECT_EQ(ParseFlags({})->tls, TlsMode::kUnset);
   EXPECT_EQ(ParseFlags({"--tls", "OFF"})->tls, TlsMode::kOff);

@@ -44,7 +44,11 @@ NEUTRAL_FIELDS = {
     "ReadRequest": "partition from_offset from_time_ms from_end from_group follow limit "
                    "staleness_max_ms at skip_trimmed at_least_version history",
     "TrimRequest": "partition before beyond_end",
-    "DescribeRequest": "group at page_token",
+    "DescribeRequest": "group at page_token at_version",
+    "DumpRequest": "at_version revision resume_key leases",
+    "ListChangesRequest": "from_revision until_revision skipped",
+    "LoadRequest": "begin leases keys end_revision",
+    "DeletePrefixRequest": "resume_key",
     "ListRequest": "limit consistency at",
     "SetPositionRequest": "request_id partition next_offset claim expected_offset",
     "JoinRequest": "request_id join_token known_version",
@@ -62,7 +66,7 @@ NEUTRAL_FIELDS = {
     "PipelineRequest": "timeout_ms",
     "CollectionOptions": "replication_factor placement history_retention_ms real_time_order "
                          "durability quota_bytes retention_ms retention_bytes partitions keep_ms "
-                         "levels restore_note",
+                         "levels restore_note keyspace",
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
@@ -82,7 +86,7 @@ NEUTRAL_FIELDS = {
     "LeasesRequest": "messages",
     "Hello": "wall_us lease_duration_us clock_rate_error_max_ppb known_version",
     "BootstrapRequest": "manifest versioned_manifest",
-    "StoreDescriptor": "store_id client_address locality state",
+    "StoreDescriptor": "store_id client_address locality state etcd_port",
 }
 
 
@@ -257,6 +261,18 @@ def _item_cases():
                        dict(collection="orders", prefix=prefix, **more), OK_OR_VOID)
 
 
+def _keyspace_cases():
+    """An allowed call is refused for the type. etcd's own calls are in keyspaces_test.py."""
+    for collection in ("orders", "orders2", ""):
+        reads, writes = (covers(action, collection, b"", b"") for action in ("read", "write"))
+        for rpc, rule, more in (
+                ("Describe", has("read write manage", collection), {}), ("Dump", reads, {}),
+                ("ListChanges", reads, dict(from_revision=1)), ("Load", writes, {}),
+                ("DeletePrefix", writes, dict(prefix=START))):
+            yield Case("KeyspaceService/" + rpc, rule, dict(collection=collection, **more),
+                       OK_OR_VOID)
+
+
 def _collection_cases():
     options = dict(split=dict(size_bytes=1 << 30))
     yield Case("CollectionService/ListCollections", _anybody, {})
@@ -371,5 +387,5 @@ def _peer_cases(address):
 def all_cases(token_of_other, peer_address):
     """Returns the cases in an order in which none removes what a later one needs."""
     return [*_history_cases(), *_data_cases(), *_commit_cases(), *_client_lease_cases(),
-            *_item_cases(), *_standard_cases(), *_peer_cases(peer_address),
+            *_item_cases(), *_keyspace_cases(), *_standard_cases(), *_peer_cases(peer_address),
             *_auth_cases(token_of_other), *_collection_cases(), *_cluster_cases()]

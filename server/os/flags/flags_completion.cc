@@ -1,0 +1,89 @@
+// Derives the flags that follow from others, and refuses those that contradict each other.
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "server/os/flags/flags.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr int kUsualEtcdPort = 2379;
+
+bool IsLoopback(const std::string& host) {
+  return host == "localhost" || host == "::1" || host.rfind("127.", 0) == 0;
+}
+
+// A single node that listens on every address advertises its host name, like any other node. If a
+// container advertised the loopback, clients would follow that to whatever runs on their machine.
+std::string SingleNodeHost(const std::string& listen_host) {
+  if (listen_host.empty()) return "127.0.0.1";
+  return listen_host == "0.0.0.0" || listen_host == "::" ? "" : listen_host;
+}
+
+// Flags that contradict each other are refused, so that no node is more open than it seems.
+absl::Status CompleteSecurity(Flags* flags) {
+  const bool has_folder = !flags->certs_dir.empty();
+  if (has_folder && flags->tls == TlsMode::kUnset) flags->tls = TlsMode::kRequired;
+  if (has_folder && flags->tls == TlsMode::kOff) {
+    return absl::InvalidArgumentError(
+        "--certs-dir switches TLS on and --tls=off switches it off: remove one of them");
+  }
+  const char* wish = flags->tls == TlsMode::kRequired     ? "--tls=required"
+                     : flags->tls == TlsMode::kOptional   ? "--tls=optional"
+                     : flags->client_certificate_required ? "--client-auth=certificate"
+                                                          : nullptr;
+  if (!has_folder && wish != nullptr) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        wish, " needs --certs-dir: run `rasputin certs create` and name this node's folder"));
+  }
+  if (flags->client_certificate_required && flags->tls == TlsMode::kOptional) {
+    return absl::InvalidArgumentError(
+        "--client-auth=certificate demands a certificate of every client, but --tls=optional lets "
+        "anybody in without one: remove one of them");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CompleteEtcd(Flags* flags) {
+  if (!flags->etcd_keyspace.empty() && flags->etcd_port_first == 0) {
+    flags->etcd_port_first = flags->etcd_port_last = kUsualEtcdPort;
+  }
+  for (const int port : {flags->peer_port, flags->cli_port, flags->http_port}) {
+    if (port < flags->etcd_port_first || port > flags->etcd_port_last) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("--etcd-ports includes ", port,
+                     ", which is --peer-port, --cli-port or --http-port: change one of them"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CompleteFlags(Flags* flags) {
+  if (flags->single_node && !flags->seed_peers.empty()) {
+    return absl::InvalidArgumentError(
+        "--single-node makes a cluster of its own and --seed-peers names another: remove one of "
+        "them");
+  }
+  if (flags->dev && flags->advertise_host.empty()) flags->advertise_host = "127.0.0.1";
+  if (flags->dev) flags->single_node = true;
+  if (flags->single_node && flags->advertise_host.empty()) {
+    flags->advertise_host = SingleNodeHost(flags->listen_host);
+  }
+  if (flags->listen_host.empty()) {
+    flags->listen_host = IsLoopback(flags->advertise_host) ? flags->advertise_host : "0.0.0.0";
+  }
+  if (flags->http_host.empty()) flags->http_host = flags->listen_host;
+  if (flags->peer_port == flags->cli_port || flags->peer_port == flags->http_port ||
+      flags->cli_port == flags->http_port) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--peer-port, --cli-port and --http-port must differ, not ", flags->peer_port,
+                     ", ", flags->cli_port, " and ", flags->http_port));
+  }
+  if (absl::Status status = CompleteEtcd(flags); !status.ok()) return status;
+  return CompleteSecurity(flags);
+}
+
+}  // namespace rasputin::server
