@@ -346,6 +346,7 @@ StoreCounters Store::counters() const {
   counters.snapshots_begun = impl_->outgoing.begun_count();
   counters.snapshots_sent = impl_->outgoing.sent_count();
   counters.snapshot_bytes_sent = impl_->outgoing.bytes_sent();
+  counters.snapshot_bytes_staged = impl_->incoming.bytes_staged();
   counters.snapshots_installed = impl_->installer.installed_count();
   counters.replicas_removed = impl_->removals.removed_count();
   const ReplicaContext& context = impl_->replicas.context();

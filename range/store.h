@@ -43,6 +43,7 @@ struct StoreCounters {
   uint64_t snapshots_begun = 0;
   uint64_t snapshots_sent = 0;  // Counts the snapshots that their receiver installed.
   uint64_t snapshot_bytes_sent = 0;
+  uint64_t snapshot_bytes_staged = 0;
   uint64_t snapshots_installed = 0;
   uint64_t replicas_removed = 0;
   ChangeCounters changes;

@@ -25,14 +25,15 @@ void AllowSharedTypes(FieldSet* fields) {
   Allow<Collection>("id type ready options dropping over_quota", fields);
   Allow<CollectionOptions>(
       "replication_factor split history_retention_ms real_time_order durability quota_bytes "
-      "retention_ms retention_bytes partitions keep_ms levels",
+      "retention_ms retention_bytes partitions keep_ms levels keyspace",
       fields);
+  Allow<KeyspaceOptions>("slot_number request_bytes_max operations_max", fields);
   Allow<Level>("interval_ms keep_ms buckets_joined", fields);
   Allow<SplitThresholds>(
       "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
       "written_bytes_per_second",
       fields);
-  Allow<StoreDescriptor>("store_id peer_address client_address locality state", fields);
+  Allow<StoreDescriptor>("store_id peer_address client_address locality state etcd_port", fields);
   Allow<RangeDescriptor>(
       "range_id generation collection_id replicas next_replica_id merge frozen_by dropped "
       "collection_type",
@@ -65,8 +66,11 @@ void AllowAnswers(FieldSet* fields) {
       fields);
   Allow<ClientGroup>("connections open_calls calls age_seconds", fields);
   Allow<Wait>("waiter count waits_for collection_id range_id longest_ms idle", fields);
-  Allow<CollectionUse>("collection_id ranges size_bytes reads_per_second writes_per_second",
-                       fields);
+  Allow<CollectionUse>(
+      "collection_id ranges size_bytes reads_per_second writes_per_second keyspace", fields);
+  Allow<KeyspaceUse>(
+      "revision compacted_revision keys live_bytes old_bytes leases watches watch_lag loading",
+      fields);
 
   Allow<GetHeatMapResponse>("column_seconds columns rows events events_omitted", fields);
   Allow<HeatColumn>("start_ms unknown_store_ids", fields);

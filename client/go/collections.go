@@ -21,6 +21,8 @@ const (
 	TypeObject CollectionType = "object"
 	// TypeTimeSeries holds metrics; see [Client.TimeSeries].
 	TypeTimeSeries CollectionType = "timeseries"
+	// TypeEtcd is a keyspace, which clients of etcd read and write at a port of its own.
+	TypeEtcd CollectionType = "etcd"
 )
 
 var collectionTypes = map[CollectionType]typev1.CollectionType{
@@ -28,6 +30,7 @@ var collectionTypes = map[CollectionType]typev1.CollectionType{
 	TypeLog:        typev1.CollectionType_COLLECTION_TYPE_LOG,
 	TypeObject:     typev1.CollectionType_COLLECTION_TYPE_OBJECT,
 	TypeTimeSeries: typev1.CollectionType_COLLECTION_TYPE_TIMESERIES,
+	TypeEtcd:       typev1.CollectionType_COLLECTION_TYPE_ETCD,
 }
 
 // CreateCollection creates a collection, and returns when it serves. One that exists with the same

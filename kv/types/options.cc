@@ -5,13 +5,17 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 #include "kv/types/table.h"
 
 namespace rasputin::kv {
 namespace {
 
 using type::v1::CollectionOptions;
+using type::v1::KeyspaceOptions;
 using type::v1::Level;
 
 constexpr uint64_t kHourMs = 3'600'000;
@@ -23,6 +27,15 @@ constexpr int kLevelsMax = 8;
 constexpr uint32_t kBucketsJoinedMax = 64;
 // This bounds the cells that one cell of the last level covers.
 constexpr uint64_t kIntervalRatioMax = 10'000;
+constexpr uint64_t kKeyspaceQuotaBytes = uint64_t{64} << 30;
+// These two defaults are etcd's.
+constexpr uint64_t kKeyspaceRequestBytes = 3 << 19;
+constexpr uint32_t kKeyspaceOperations = 128;
+constexpr uint64_t kKeyspaceRequestBytesMin = 1 << 10;
+constexpr uint64_t kKeyspaceRequestBytesMax = 4 << 20;
+constexpr uint32_t kKeyspaceOperationsMax = 1024;
+constexpr int kClientUrlsMax = 16;
+constexpr size_t kClientUrlBytesMax = 512;
 
 template <typename... Parts>
 absl::Status Invalid(const Parts&... parts) {
@@ -34,6 +47,7 @@ absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOption
   const bool is_log = type == type::v1::COLLECTION_TYPE_LOG;
   const bool is_object = type == type::v1::COLLECTION_TYPE_OBJECT;
   const bool is_series = type == type::v1::COLLECTION_TYPE_TIMESERIES;
+  const bool is_keyspace = type == type::v1::COLLECTION_TYPE_ETCD;
   const bool of_users = is_kv || HasItems(type);
   const struct {
     const char* name;
@@ -43,14 +57,15 @@ absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOption
       {"history_retention_ms", options.history_retention_ms() != 0, of_users},
       {"real_time_order", options.real_time_order(), is_kv},
       {"async durability", options.durability() == type::v1::DURABILITY_ASYNC,
-       of_users && !is_object},
+       of_users && !is_object && !is_keyspace},
       {"quota_bytes", options.quota_bytes() != 0, of_users},
-      {"retention_ms", options.retention_ms() != 0, is_log},
+      {"retention_ms", options.retention_ms() != 0, is_log || is_keyspace},
       {"retention_bytes", options.retention_bytes() != 0, is_log},
       {"partitions", options.partitions() != 0, is_log},
       {"keep_ms", options.keep_ms() != 0, is_object},
       {"levels", !options.levels().empty(), is_series},
       {"restore_note", !options.restore_note().empty(), HasItems(type)},
+      {"keyspace options", options.keyspace().ByteSizeLong() != 0, is_keyspace},
   };
   for (const auto& option : all) {
     if (!option.given || option.fits) continue;
@@ -140,6 +155,52 @@ absl::Status CheckLimits(const CollectionOptions& options) {
   return status;
 }
 
+bool IsClientUrl(absl::string_view url) {
+  return url.size() <= kClientUrlBytesMax &&
+         (absl::ConsumePrefix(&url, "http://") || absl::ConsumePrefix(&url, "https://")) &&
+         !url.empty() && std::all_of(url.begin(), url.end(), absl::ascii_isgraph);
+}
+
+absl::Status CheckKeyspace(const KeyspaceOptions& keyspace) {
+  if (keyspace.slot_number() > kKeyspaceSlotsMax) {
+    return Invalid("the slot is ", keyspace.slot_number() - 1, "; it must be from 0 to ",
+                   kKeyspaceSlotsMax - 1);
+  }
+  if (keyspace.request_bytes_max() < kKeyspaceRequestBytesMin ||
+      keyspace.request_bytes_max() > kKeyspaceRequestBytesMax) {
+    return Invalid("request_bytes_max is ", keyspace.request_bytes_max(), "; it must be from ",
+                   kKeyspaceRequestBytesMin, " to ", kKeyspaceRequestBytesMax);
+  }
+  if (keyspace.operations_max() > kKeyspaceOperationsMax) {
+    return Invalid("operations_max is ", keyspace.operations_max(), "; it must be at most ",
+                   kKeyspaceOperationsMax);
+  }
+  const auto& urls = keyspace.client_urls();
+  if (urls.size() > kClientUrlsMax) {
+    return Invalid("there are ", urls.size(), " client URLs; at most ", kClientUrlsMax,
+                   " are allowed");
+  }
+  if (std::all_of(urls.begin(), urls.end(), IsClientUrl)) return absl::OkStatus();
+  return Invalid("a client URL must look like https://HOST:PORT or http://HOST:PORT, in at most ",
+                 kClientUrlBytesMax, " characters of ASCII without spaces");
+}
+
+// A quota of 0 means the default only at the creation, so that an update can lift the limit.
+absl::Status SettleKeyspace(const CollectionOptions* before, CollectionOptions* options) {
+  KeyspaceOptions fallback;
+  fallback.set_request_bytes_max(kKeyspaceRequestBytes);
+  fallback.set_operations_max(kKeyspaceOperations);
+  if (before != nullptr) {
+    fallback.MergeFrom(before->keyspace());
+  } else if (options->quota_bytes() == 0) {
+    options->set_quota_bytes(kKeyspaceQuotaBytes);
+  }
+  fallback.clear_client_urls();
+  fallback.MergeFrom(options->keyspace());
+  *options->mutable_keyspace() = fallback;
+  return CheckKeyspace(fallback);
+}
+
 absl::Status CheckUnchanged(const CollectionOptions& before, const CollectionOptions& after) {
   if (before.partitions() != after.partitions()) {
     return Invalid("the collection has ", before.partitions(),
@@ -168,6 +229,7 @@ absl::Status SettleOptions(type::v1::CollectionType type, const CollectionOption
   if (options->keep_ms() == 0) options->set_keep_ms(fallback.keep_ms());
   if (options->levels().empty()) *options->mutable_levels() = fallback.levels();
   absl::Status status = CheckLimits(*options);
+  if (type == type::v1::COLLECTION_TYPE_ETCD) status.Update(SettleKeyspace(before, options));
   if (before != nullptr) status.Update(CheckUnchanged(*before, *options));
   return status;
 }

@@ -17,12 +17,16 @@
 
 namespace rasputin::kv {
 
+// [E-17] Takes a CollectionType, and returns whether one range holds all of such a collection.
+bool IsNeverSplit(int id);
+
 // [C-9] Returns `user_key` if the type allows a range to begin there, or else such a key nearby.
 // `user_key` is any string within the range. The result may lie outside of it.
 absl::StatusOr<std::string> NearestSplitKey(const RangeScope& scope, absl::string_view user_key,
                                             const IndexedBatch& rows);
 
-// Answers an encoded storage.v1.SurveyRead.
+// Answers an encoded storage.v1.SurveyRead. For a keyspace of etcd, an estimate and a count both
+// give the exact size of all its keys and values that are not swept.
 absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& request, Engine* engine);
 
 }  // namespace rasputin::kv

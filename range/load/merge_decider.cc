@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
+#include "kv/types/survey.h"
 #include "range/load/figures.h"
 #include "range/load/load_window.h"
 #include "range/types/descriptor.h"
@@ -43,9 +44,10 @@ std::string Busy(const RangeDescriptor& range) {
 }
 
 // Why the size speaks against it; a dropped range is empty, whatever the engine still holds of it.
+// The limit keeps a merged range from being split again, which a keyspace never is [E-17].
 std::string TooLarge(const RangeDescriptor& range, const char* which, uint64_t size_bytes,
                      uint64_t limit) {
-  if (range.dropped() || size_bytes < limit) return "";
+  if (range.dropped() || size_bytes < limit || kv::IsNeverSplit(range.collection_type())) return "";
   return absl::StrCat("the ", which, " range holds ", api::SizeText(size_bytes),
                       ", ranges are merged below ", api::SizeText(limit));
 }
@@ -211,6 +213,9 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
       "the ranges hold ", api::SizeText(left.load.size_bytes()), " and ",
       api::SizeText(right_load.size_bytes()), ", each below ", api::SizeText(size_limit),
       ", and together had at most ", FormatCount(peaks.requests), " requests/s in five minutes");
+  if (kv::IsNeverSplit(left.descriptor.collection_type())) {
+    reason = "the right range was dropped, and the left one is never split for its size";
+  }
   if (context.split_for_relief) reason += "; their split relieves no store any more";
   const bool together = StoresObstacle(left.descriptor, right).empty();
   return {together, !together, std::move(reason)};

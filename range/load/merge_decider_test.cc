@@ -262,5 +262,16 @@ TEST(MergeDecider, UndoesAReliefSplitOnceOneStoreWouldDo) {
   EXPECT_FALSE(merges(0.25)) << "it would soon split by size";
 }
 
+TEST(MergeDecider, AKeyspaceOfAnySizeAbsorbsOnlyADroppedNeighbour) {
+  Pair pair = Quiet();
+  pair.left.descriptor.set_collection_type(type::v1::COLLECTION_TYPE_ETCD);
+  pair.left.load.set_size_bytes(60'000 * kMiB);
+  pair.right.set_collection_id(6);
+  EXPECT_EQ(Decide(pair).reason, "the ranges belong to two collections");
+  pair.right.set_dropped(true);
+  EXPECT_EQ(Decide(pair).reason.rfind("the right range was dropped", 0), 0u);
+  EXPECT_TRUE(Decide(pair).merge);
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
+#include "kv/types/survey.h"
 #include "range/load/figures.h"
 #include "range/types/descriptor.h"
 
@@ -246,7 +247,7 @@ SplitVerdict DecideRelief(const SplitInput& input, const SplitThresholds& thresh
 SplitVerdict DecideSplit(const SplitInput& input, const SplitThresholds& thresholds,
                          const SplitRules& rules) {
   const RangeDescriptor& range = *input.descriptor;
-  if (range.range_id() == kMetaRangeId) return {};
+  if (range.range_id() == kMetaRangeId || kv::IsNeverSplit(range.collection_type())) return {};
   const std::string by_load = LoadCause(input.sustained, thresholds, rules.sustained);
   const std::string by_size = SizeCause(input.size_bytes, thresholds);
   if (by_load.empty() && by_size.empty()) return DecideRelief(input, thresholds, rules);

@@ -38,7 +38,8 @@ struct SplitInput {
   std::function<std::string(const std::string&)> round;
 };
 
-// A quiet range has neither verdict nor reason. Beyond a threshold it is split:
+// A quiet range has neither verdict nor reason, and nor has one that stays whole [E-17]. Any other
+// is split beyond a threshold:
 //
 // - by load: where the samples say that it is divided (key_sampler.h). A hot key is isolated in two
 //   steps, at the key and behind it; then it is only reported. Where requests follow a tail, the

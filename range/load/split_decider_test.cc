@@ -350,5 +350,14 @@ TEST(SplitDecider, AHotItemIsOnlyPartedFromOtherLoad) {
   EXPECT_EQ(c.Decide().split_key, Key("m"));
 }
 
+TEST(SplitDecider, LeavesAKeyspaceWholeAtAnySizeAndLoad) {
+  Case c;
+  c.Busy();
+  c.input.size_bytes = 60'000 * kMiB;
+  EXPECT_TRUE(c.Decide().split);
+  c.descriptor.set_collection_type(type::v1::COLLECTION_TYPE_ETCD);
+  ExpectNone(c.Decide(), "");
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -3,11 +3,13 @@
 #include "range/meta/meta_collections.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kv/client_leases/lease_keys.h"
+#include "kv/types/options.h"
 #include "kv/types/table.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
@@ -63,6 +65,39 @@ absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string
   if (!id.ok()) return id.status();
   if (!id->has_value()) return std::optional<Collection>();
   return Load<Collection>(Row(absl::StrCat("c", **id)), batch);
+}
+
+// Gives a keyspace without a slot the lowest free one. Returns a message for the user if its slot
+// is taken or none is free, or else an empty string. A keyspace that is being dropped keeps its
+// slot, because nodes may still listen for it.
+absl::StatusOr<std::string> SettleSlot(const kv::IndexedBatch& batch, Collection* collection) {
+  if (collection->type() != type::v1::COLLECTION_TYPE_ETCD) return std::string();
+  std::map<uint32_t, std::string> owners;
+  absl::Status parsed;
+  const absl::Status read =
+      batch.ForEach(Row("c"), EndOfKind('c'), [&](absl::string_view, absl::string_view value) {
+        Collection other;
+        parsed.Update(Parse(value, &other));
+        if (other.type() != collection->type() || other.id() == collection->id()) return;
+        owners[other.options().keyspace().slot_number()] = other.name();
+      });
+  if (!read.ok()) return read;
+  if (!parsed.ok()) return parsed;
+  uint32_t number = collection->options().keyspace().slot_number();
+  if (number == 0) {
+    number = 1;
+    while (owners.count(number) != 0) ++number;
+  }
+  if (number > kv::kKeyspaceSlotsMax) {
+    return absl::StrCat("a cluster has only ", kv::kKeyspaceSlotsMax,
+                        " slots for keyspaces: drop a keyspace, and take its slot");
+  }
+  if (const auto owner = owners.find(number); owner != owners.end()) {
+    return absl::StrCat("slot ", number - 1, " belongs to the keyspace ", owner->second,
+                        ": choose another slot, or move that keyspace first");
+  }
+  collection->mutable_options()->mutable_keyspace()->set_slot_number(number);
+  return std::string();
 }
 
 }  // namespace
@@ -125,11 +160,15 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   }
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  const bool has_items = *version >= kCollectionsClusterVersion && kv::HasItems(wanted.type());
+  const uint32_t needed = wanted.type() == type::v1::COLLECTION_TYPE_ETCD
+                              ? kKeyspacesClusterVersion
+                              : kCollectionsClusterVersion;
+  const bool has_items = *version >= needed && kv::HasItems(wanted.type());
   if (!is_for_leases && !has_items && wanted.type() != type::v1::COLLECTION_TYPE_KV) {
     return Refusal(
         kv::OutcomeCode::kInvalidArgument,
-        "the collection's type must be kv, or from cluster version 4 on log, object or timeseries");
+        "the collection's type must be kv, or from cluster version 4 on log, object or timeseries, "
+        "or from version 6 on etcd");
   }
   if (std::string wrong = WhatIsWrongWith(wanted.options()); !wrong.empty()) {
     return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));
@@ -147,7 +186,11 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
     return outcome;
   }
   Collection collection = wanted;
-  collection.set_id((*next_id)++);
+  collection.set_id(*next_id);
+  const absl::StatusOr<std::string> obstacle = SettleSlot(*batch, &collection);
+  if (!obstacle.ok()) return obstacle.status();
+  if (!obstacle->empty()) return Refusal(kv::OutcomeCode::kFailedPrecondition, *obstacle);
+  ++*next_id;
   collection.set_ready(false);
   collection.set_dropping(false);
   if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
@@ -182,6 +225,14 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   const uint64_t quota = command.options().quota_bytes();
   if (quota == 0 || quota > collection.options().quota_bytes()) collection.clear_over_quota();
   *collection.mutable_options() = command.options();
+  const uint32_t slot_number = (*found)->options().keyspace().slot_number();
+  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD &&
+      command.options().keyspace().slot_number() == 0) {
+    collection.mutable_options()->mutable_keyspace()->set_slot_number(slot_number);
+  }
+  const absl::StatusOr<std::string> obstacle = SettleSlot(*batch, &collection);
+  if (!obstacle.ok()) return obstacle.status();
+  if (!obstacle->empty()) return Refusal(kv::OutcomeCode::kFailedPrecondition, *obstacle);
   if (Serialize(collection) != Serialize(**found)) {
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }

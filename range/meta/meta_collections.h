@@ -32,7 +32,8 @@ std::string WhatIsWrongWith(const type::v1::CollectionOptions& options);
 
 // Writes a collection's rows and enters them into the feed of changes.
 absl::Status PutCollection(const type::v1::Collection& collection, kv::IndexedBatch* batch);
-// If the name is new, gives the collection the id `*next_id` and increments that counter.
+// If the name is new, gives the collection the id `*next_id` and increments that counter. A
+// keyspace of etcd gets a slot that no other one has, and an update keeps it so.
 absl::StatusOr<kv::Outcome> CreateCollection(const type::v1::Collection& wanted, uint64_t* next_id,
                                              kv::IndexedBatch* batch);
 absl::StatusOr<kv::Outcome> MarkReady(uint64_t collection_id, kv::IndexedBatch* batch);

@@ -5,7 +5,9 @@
 #include <gtest/gtest.h>
 
 #include "kv/engine/testing/memory_engine.h"
+#include "range/meta/meta_version.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -343,6 +345,76 @@ TEST_F(MetaStateTest, NoStoreIsRetiredWhileARangeIsNotEnteredYet) {
   middle.clear_replicas();
   Put(middle);
   EXPECT_EQ(Apply(retire).code, kv::OutcomeCode::kOk);
+}
+
+class KeyspaceSlotTest : public MetaStateTest {
+ protected:
+  void SetClusterVersion(uint32_t version) {
+    kv::IndexedBatch batch(&engine_);
+    meta::WriteClusterVersion(version, &batch);
+    ASSERT_TRUE(batch.Commit().ok());
+  }
+
+  // These return the slot's number, or 0 after a refusal.
+  uint32_t SlotAfter(const MetaCommand& command) {
+    MetaResult result;
+    message_ = Apply(command, &result).message;
+    return result.collection().options().keyspace().slot_number();
+  }
+  uint32_t Create(const std::string& name, uint32_t slot_number = 0) {
+    MetaCommand command;
+    auto* collection = command.mutable_create_collection()->mutable_collection();
+    collection->set_name(name);
+    collection->set_type(type::v1::COLLECTION_TYPE_ETCD);
+    collection->mutable_options()->mutable_keyspace()->set_slot_number(slot_number);
+    return SlotAfter(command);
+  }
+  uint32_t Move(const std::string& name, uint32_t slot_number) {
+    MetaCommand command;
+    auto* update = command.mutable_update_collection();
+    update->set_collection_id(IdOf(name));
+    update->mutable_options()->mutable_keyspace()->set_slot_number(slot_number);
+    return SlotAfter(command);
+  }
+  uint64_t IdOf(const std::string& name) {
+    MetaQuery query;
+    query.set_collection_name(name);
+    return Query(query).collections().at(0).id();
+  }
+
+  std::string message_;
+};
+
+TEST_F(KeyspaceSlotTest, AKeyspaceWaitsForItsClusterVersion) {
+  SetClusterVersion(kKeyspacesClusterVersion - 1);
+  EXPECT_EQ(Create("a"), 0u);
+  SetClusterVersion(kKeyspacesClusterVersion);
+  EXPECT_EQ(Create("a"), 1u);
+}
+
+TEST_F(KeyspaceSlotTest, NoTwoKeyspacesShareASlot) {
+  SetClusterVersion(kKeyspacesClusterVersion);
+  EXPECT_EQ(Create("a", 2), 2u);
+  EXPECT_EQ(Create("a", 2), 2u) << "a repeat finds its own collection";
+  EXPECT_EQ(Create("b", 2), 0u);
+  EXPECT_EQ(message_.rfind("slot 1 belongs to the keyspace a", 0), 0u) << message_;
+  EXPECT_EQ(Create("b"), 1u);
+  EXPECT_EQ(Create("c"), 3u);
+  EXPECT_EQ(Move("c", 1), 0u);
+  EXPECT_EQ(Move("b", 9), 9u);
+  EXPECT_EQ(Move("c", 0), 3u) << "an update without a slot does not take a lower one";
+}
+
+TEST_F(KeyspaceSlotTest, ASlotIsFreeOnlyWhenTheDropIsComplete) {
+  SetClusterVersion(kKeyspacesClusterVersion);
+  ASSERT_EQ(Create("a"), 1u);
+  MetaCommand command;
+  command.mutable_drop_collection()->set_collection_id(IdOf("a"));
+  Apply(command);
+  EXPECT_EQ(Create("b"), 2u);
+  command.mutable_remove_collection()->set_collection_id(IdOf("a"));
+  Apply(command);
+  EXPECT_EQ(Create("c"), 1u);
 }
 
 }  // namespace

@@ -275,6 +275,12 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
       for (const uint32_t from : range.voters) consider(i, from, uneven);
     }
   }
+  const auto is_last_resort = [this](const Candidate& one) {
+    return model_.ranges()[one.range].view->is_never_split;
+  };
+  if (!std::all_of(found.begin(), found.end(), is_last_resort)) {
+    found.erase(std::remove_if(found.begin(), found.end(), is_last_resort), found.end());
+  }
   return found;
 }
 

@@ -447,5 +447,20 @@ TEST(Relief, AStoreInUseKeepsItsLeadershipsFromOthersOnItsMachine) {
   EXPECT_EQ(PlanOfTwo("used=0 machine=1", "used=0 machine=1", ""), "lease 7 1->2 balance\n");
 }
 
+TEST(Balance, CopiesAKeyspaceOnlyIfNoOtherRangeWillDo) {
+  PlacementSnapshot snapshot = ParseSnapshot(
+      "store 1\nstore 2\ncollection 2 factor=1\nrange 5 1*\nrange 6 1*\nrange 7 1*\nrange 8 1*\n");
+  const auto first_moved = [&snapshot] {
+    return PlanPlacement(snapshot, PlacementRules()).moves.at(0).range;
+  };
+  for (PlacementRange& range : snapshot.ranges) range.is_never_split = true;
+  EXPECT_TRUE(first_moved().IsSet());
+  for (PlacementRange& range : snapshot.ranges) {
+    range.is_never_split = false;
+    EXPECT_EQ(first_moved(), range.id);
+    range.is_never_split = true;
+  }
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -54,6 +54,8 @@ struct PlacementRange {
   bool blocked = false;
   // Its collection sets a load threshold; see PlacementRules::spreads_load.
   bool spreads_load = false;
+  // It may be very large, so balance copies it only if no other range will do [E-17].
+  bool is_never_split = false;
   // Stores whose replica of it lacks what only a snapshot can bring.
   std::vector<consensus::StoreId> lagging;
   // As its leader measured them; 0: nothing, or not known.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/range_state/range_snapshot.h"
+#include "kv/types/survey.h"
 #include "kv/types/table.h"
 #include "range/load/middle_key.h"
 #include "range/types/descriptor.h"
@@ -372,6 +373,7 @@ std::optional<std::string> LoadReviewer::FindMiddle(const ClockReading& now, Rep
 void LoadReviewer::RefuseGrowth(const ClockReading& now, Replica* replica) {
   RangeMeter* meter = replica->load.meter.get();
   if (meter == nullptr || replica->range().value() == kMetaRangeId) return;
+  if (kv::IsNeverSplit(replica->descriptor().collection_type())) return;  // [E-17]
   const uint64_t size_bytes = replica->load.size_bytes;
   meter->cap.Follow(size_bytes, CollectionThresholds(*replica).size_bytes());
   meter->full_until = Instant::min();

@@ -253,6 +253,7 @@ void IncomingSnapshots::Stage(const ClockReading& now, RangeId range) {
     }
     staged.bucket->Take(bytes);
     pace_->OnCopied(bytes);
+    bytes_staged_ += bytes;
     staged.is_staging = true;
     if (!in_turn) {
       return replicas_->context().ports->readers->Start(kSnapshotStageQueue, std::move(job));

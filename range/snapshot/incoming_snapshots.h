@@ -46,6 +46,8 @@ class IncomingSnapshots {
   // The range was removed from the log, so its transfer must log the hard state again.
   void OnLogRemoved(RangeId range);
 
+  uint64_t bytes_staged() const { return bytes_staged_; }  // See StoreCounters.
+
  private:
   class StageJob;
 
@@ -78,6 +80,7 @@ class IncomingSnapshots {
   CopyPace* const pace_;
 
   std::map<RangeId, StagedSnapshot> transfers_;
+  uint64_t bytes_staged_ = 0;
 };
 
 }  // namespace rasputin::range

@@ -7,7 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "kv/engine/bulk_values.h"
 #include "kv/range_state/range_rows.h"
+#include "kv/range_state/range_snapshot.h"
+#include "kv/types/survey.h"
 
 namespace rasputin::range {
 namespace {
@@ -19,6 +22,10 @@ constexpr size_t kRangesPerRun = 128;
 // At kRunInterval, one pass over 10,000 ranges would take 39 s. Meanwhile the log would outgrow its
 // limit and force a flush in every run.
 constexpr consensus::Duration kBusyRunInterval = std::chrono::milliseconds(10);
+constexpr uint64_t kLongerLogBytesMax = uint64_t{4} << 30;
+// Each entry takes 32 bytes of memory, and `log_live_bytes_max` is fitted to the node's memory. So
+// a longer log may have one entry for so many bytes of that limit.
+constexpr uint64_t kLiveBytesPerKeptEntry = 512;
 
 }  // namespace
 
@@ -36,15 +43,18 @@ LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
       outgoing_(outgoing),
       opened_at_(now.boot),
       next_run_(now.boot) {
-  replicas_->OnDrop([this](Replica* replica) { EraseReplica(replica, &dirty_); });
+  replicas_->OnDrop([this](Replica* replica) {
+    EraseReplica(replica, &dirty_);
+    longer_logs_.erase(replica->range());
+  });
 }
 
 absl::Status LogTruncator::Run(const ClockReading& now) {
   next_run_ = now.boot + kRunInterval;
   item_bytes_at_run_ = item_bytes();
   if (item_bytes() - item_bytes_at_flush_ > options_->flush_bytes) next_flush_ = now.boot;
-  if (now.boot >= next_flush_ && (engine_->BytesAwaitingFlush() > options_->flush_bytes ||
-                                  log_->stats().bytes_live > options_->log_live_bytes_max)) {
+  if (now.boot >= next_flush_ &&
+      (engine_->BytesAwaitingFlush() > options_->flush_bytes || IsLogTooLong())) {
     next_flush_ = now.boot + kRunInterval;
     item_bytes_at_flush_ = item_bytes();
     // On a full disk the flush waits for space like everything else: reads go on.
@@ -71,8 +81,9 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
 // Only entries that the engine would still have after a crash may go. Members that lag hold the
 // truncation back up to a limit; beyond it they need a snapshot.
 absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* replica) {
-  if (!replica->started()) return true;
   const RangeId range = replica->range();
+  longer_logs_.erase(range);
+  if (!replica->started()) return true;
   absl::StatusOr<kv::AppliedState> flushed = kv::ReadPersistedAppliedState(range.value(), *engine_);
   if (!flushed.ok()) return flushed.status();
   const consensus::Index up_to(flushed->index);
@@ -83,7 +94,11 @@ absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* re
       const uint64_t limit = HasDeadMember(now, replica->descriptor())
                                  ? options_->log_retain_dead_bytes
                                  : options_->log_retain_bytes;
-      safe = std::max(safe, log_->KeepingBytes(range, up_to, limit));
+      if (const uint64_t longer = LongerLogBytes(*replica, std::max(safe, start), up_to, limit)) {
+        longer_logs_[range] = longer;
+      } else {
+        safe = std::max(safe, log_->KeepingBytes(range, up_to, limit));
+      }
       safe = std::min(safe, outgoing_->TruncationLimit(range));
     }
     if (safe > start) {
@@ -91,7 +106,40 @@ absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* re
       ++cuts_;
     }
   }
-  return flushed->index == replica->applied().value();
+  // A longer log stays under watch, because it must yield when the disk fills.
+  return flushed->index == replica->applied().value() && longer_logs_.count(range) == 0;
+}
+
+// A log that has outgrown its limit is cut to the usual one, because the member needs a snapshot
+// anyway. It then grows again: a new leader does not know how far an absent member has come.
+uint64_t LogTruncator::LongerLogBytes(const Replica& replica, consensus::Index after,
+                                      consensus::Index up_to, uint64_t usual_bytes) const {
+  const RangeDescriptor& descriptor = replica.descriptor();
+  if (!kv::IsNeverSplit(descriptor.collection_type()) || descriptor.dropped()) return 0;
+  if (up_to.value() - after.value() > options_->log_live_bytes_max / kLiveBytesPerKeptEntry) {
+    return 0;
+  }
+  const kv::BulkValues* bulk = engine_->bulk();
+  if (log_->OutOfSpace() || engine_->OutOfSpace() ||
+      (bulk != nullptr && bulk->Room(/*for_piece=*/true) != kv::DiskRoom::kAmple)) {
+    return 0;
+  }
+  const kv::KeySpan rows =
+      kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()})[0];
+  const uint64_t limit =
+      std::min(engine_->ApproximateBytes(rows.begin, rows.end) / 4, kLongerLogBytesMax);
+  if (limit <= usual_bytes) return 0;
+  // KeepingBytes looks at every entry, so it is spared while the whole log fits.
+  const bool fits = log_->stats().bytes_live <= limit ||
+                    log_->KeepingBytes(replica.range(), up_to, limit) <= after;
+  return fits ? limit : 0;
+}
+
+// A flush would not shorten the longer logs.
+bool LogTruncator::IsLogTooLong() const {
+  uint64_t limit = options_->log_live_bytes_max;
+  for (const auto& [range, bytes] : longer_logs_) limit += bytes;
+  return log_->stats().bytes_live > limit;
 }
 
 bool LogTruncator::HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const {

@@ -9,6 +9,7 @@
 #define RASPUTIN_RANGE_TURN_LOG_TRUNCATOR_H_
 
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -54,6 +55,11 @@ class LogTruncator {
   uint64_t item_bytes() const { return replicas_->context().item_bytes_applied; }
   // Returns true if nothing is left to do until more is applied or the slowest member advances.
   absl::StatusOr<bool> Truncate(const ClockReading& now, Replica* replica);
+  // [E-17] Returns how much log the range may keep for a member that lags, if that is more than
+  // `usual_bytes` and holds all entries in (after, up_to]. Returns 0 otherwise.
+  uint64_t LongerLogBytes(const Replica& replica, consensus::Index after, consensus::Index up_to,
+                          uint64_t usual_bytes) const;
+  bool IsLogTooLong() const;
   bool HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const;
 
   const StoreOptions* const options_;
@@ -71,6 +77,7 @@ class LogTruncator {
   uint64_t item_bytes_at_run_ = 0;
   uint64_t item_bytes_at_flush_ = 0;
   std::vector<Replica*> dirty_;
+  std::map<RangeId, uint64_t> longer_logs_;  // It has the results of LongerLogBytes that are not 0.
 };
 
 }  // namespace rasputin::range

@@ -7,7 +7,9 @@
 #include <chrono>
 #include <string>
 
+#include "kv/format/key.h"
 #include "range/testing/snapshot_bench.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {
@@ -75,6 +77,48 @@ TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
   EXPECT_EQ(truncator.NextDeadline(), now.boot);
   Drop(5);
   EXPECT_EQ(truncator.NextDeadline(), Instant::max());
+}
+
+class AbsentMemberTest : public LogTruncatorTest {
+ protected:
+  // Adds range 5 with so much data, whose one flushed entry a learner lacks.
+  void AddRange(type::v1::CollectionType type, size_t size_bytes) {
+    options.log_retain_bytes = options.log_retain_dead_bytes = 1;
+    RangeDescriptor descriptor = Range(5, "a", "m", {1, 2});
+    descriptor.set_collection_type(type);
+    descriptor.mutable_replicas(1)->set_role(type::v1::REPLICA_ROLE_LEARNER);
+    truncator.MarkDirty(AddLeader(descriptor));
+    batch.Put(kv::DataKey(kDefaultCollectionId, "b"), std::string(size_bytes, 'x'));
+    ASSERT_TRUE(batch.Commit().ok());
+    FlushEngine();
+  }
+  bool KeepsTheEntry() {
+    EXPECT_TRUE(truncator.Run(now).ok());
+    return log->Start(RangeId(5)).index == Index(1);
+  }
+};
+
+TEST_F(AbsentMemberTest, AKeyspaceKeepsALongerLogWithoutFlushingUntilTheDiskIsFull) {
+  AddRange(type::v1::COLLECTION_TYPE_ETCD, 1 << 20);
+  EXPECT_TRUE(KeepsTheEntry());
+  options.log_live_bytes_max = 4096;
+  for (uint64_t id = 1000; log->stats().bytes_live <= options.log_live_bytes_max; ++id) {
+    AddLeader(Range(id, std::to_string(id), std::to_string(id + 1), {1}));
+  }
+  EXPECT_TRUE(KeepsTheEntry());
+  EXPECT_FALSE(engine.FlushUnderWay());
+  engine.SetOutOfSpace(true);
+  EXPECT_FALSE(KeepsTheEntry());
+}
+
+TEST_F(AbsentMemberTest, AKeyspaceKeepsNoMoreThanAQuarterOfItsSize) {
+  AddRange(type::v1::COLLECTION_TYPE_ETCD, 16);
+  EXPECT_FALSE(KeepsTheEntry());
+}
+
+TEST_F(AbsentMemberTest, OtherTypesKeepTheUsualLog) {
+  AddRange(type::v1::COLLECTION_TYPE_LOG, 1 << 20);
+  EXPECT_FALSE(KeepsTheEntry());
 }
 
 }  // namespace

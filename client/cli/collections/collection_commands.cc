@@ -6,7 +6,9 @@
 #include <cstdint>
 #include <limits>
 #include <map>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -15,6 +17,7 @@
 #include "absl/strings/str_join.h"
 #include "client/admin.h"
 #include "client/auth.h"
+#include "client/backup/keyspace_client.h"
 #include "client/cli/collections/collection_flags.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/time_flags.h"
@@ -92,7 +95,7 @@ Json CollectionJson(const Collection& collection) {
 
 std::string OrDefault(uint64_t value) { return value == 0 ? "default" : absl::StrCat(value); }
 
-std::string Description(const Collection& collection) {
+Rows DescriptionRows(const Collection& collection) {
   Rows rows = {{"collection", collection.name()},
                {"id", absl::StrCat(collection.id())},
                {"type", CollectionTypeName(collection.type())},
@@ -113,7 +116,7 @@ std::string Description(const Collection& collection) {
     rows.push_back({one.flag, one.text});
   const std::string& note = collection.options().restore_note();
   if (!note.empty()) rows.push_back({"restore", absl::CEscape(note)});
-  return AlignedTable(rows);
+  return rows;
 }
 
 absl::Status ReadHistoryOptions(const CommandLine& line, CollectionOptions* options) {
@@ -160,8 +163,47 @@ absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
 }
 
 int ShowCollection(const Context& context, const Collection& collection) {
-  context.Write(CollectionJson(collection), Description(collection));
+  context.Write(CollectionJson(collection), AlignedTable(DescriptionRows(collection)));
   return kDone;
+}
+
+// Nodes may have different ranges of ports. A user without the right `inspect` learns none.
+void AddKeyspacePorts(const Context& context, const Collection& collection, Json* json,
+                      Rows* rows) {
+  const auto listed = Admin(context.options).ListStores();
+  if (!listed.ok())
+    return context.Note(absl::StrCat("the port is not known: ", listed.status().message()));
+  std::set<uint32_t> ports;
+  for (const type::v1::StoreDescriptor& store : listed->stores()) {
+    const uint32_t port = store.etcd_port() + collection.options().keyspace().slot_number() - 1;
+    if (store.etcd_port() != 0) ports.insert(port);
+  }
+  (*json)["keyspace"]["ports"] = ports;
+  rows->push_back({"port", ports.empty() ? "none: start the nodes with --etcd-ports"
+                                         : absl::StrJoin(ports, ",")});
+}
+
+// The options are shown even if the keyspace's range does not answer.
+void AddKeyspaceState(const Context& context, const Collection& collection, Json* json,
+                      Rows* rows) {
+  const auto state = backup::KeyspaceClient(context.options, collection.name()).Describe();
+  if (!state.ok())
+    return context.Note(absl::StrCat("the state is not known: ", state.status().message()));
+  for (const auto& [label, name, value] : {
+           std::tuple("revision", "revision", state->revision()),
+           {"compacted", "compacted_revision", state->compacted_revision()},
+           {"keys", "keys", state->keys()},
+           {"live-bytes", "live_bytes", state->live_bytes()},
+           {"old-bytes", "old_bytes", state->old_bytes()},
+           {"leases", "leases", state->leases()},
+           {"watches-at-this-node", "watches", state->watches()},
+           {"slowest-watch-behind", "watch_lag", state->watch_lag()},
+       }) {
+    (*json)["keyspace"][name] = value;
+    rows->push_back({label, absl::StrCat(value)});
+  }
+  (*json)["keyspace"]["loading"] = state->loading();
+  if (state->loading()) rows->push_back({"loading", "a restore or an import has not ended"});
 }
 
 // Grants name collections, so they will hold for a new one of the same name.
@@ -199,6 +241,11 @@ int CollectionCreate(const Context& context) {
   const Collection& collection = response->collection();
   CollectionOptions asked = collection.options();
   ReadTypeOptions(context.line, &asked).IgnoreError();  // The flags were checked above.
+  if (*type == type::v1::COLLECTION_TYPE_ETCD && asked.quota_bytes() == 0 &&
+      collection.options().quota_bytes() != 0) {
+    asked.set_quota_bytes(collection.options().quota_bytes());
+    context.Note("a new keyspace always has a quota; `collection update --quota-bytes 0` lifts it");
+  }
   if (OptionsJson(asked) != OptionsJson(collection.options()) ||
       collection.options().history_retention_ms() < request.options().history_retention_ms() ||
       (request.options().real_time_order() && !collection.options().real_time_order())) {
@@ -228,7 +275,16 @@ int CollectionLs(const Context& context) {
 int CollectionDescribe(const Context& context) {
   const auto response = Admin(context.options).GetCollection(context.line.Operand(0));
   if (!response.ok()) return context.Fail(response.status(), false);
-  return ShowCollection(context, response->collection());
+  const Collection& collection = response->collection();
+  Json json = CollectionJson(collection);
+  Rows rows = DescriptionRows(collection);
+  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD && collection.ready() &&
+      !collection.dropping()) {
+    AddKeyspacePorts(context, collection, &json, &rows);
+    AddKeyspaceState(context, collection, &json, &rows);
+  }
+  context.Write(json, AlignedTable(rows));
+  return kDone;
 }
 
 int CollectionUpdate(const Context& context) {

@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "client/cli/context/time_flags.h"
@@ -37,21 +38,27 @@ constexpr NumberOption kNumbers[] = {
      &CollectionOptions::set_keep_ms},
 };
 
-// A flag that only one type has.
+// A flag that only one type has, or two.
 struct TypeFlag {
   const char* flag;
   type::v1::CollectionType type;
   const char* instead;  // Says what users of the other types are likely to mean.
+  std::optional<type::v1::CollectionType> second_type{};
 };
 
 constexpr TypeFlag kTypeFlags[] = {
     {"retention", type::v1::COLLECTION_TYPE_LOG,
-     "--history says how long replaced and deleted values are kept"},
+     "--history says how long replaced and deleted values are kept",
+     type::v1::COLLECTION_TYPE_ETCD},
     {"retention-bytes", type::v1::COLLECTION_TYPE_LOG, "--quota-bytes limits the size"},
     {"partitions", type::v1::COLLECTION_TYPE_LOG, "ranges split by themselves"},
     {"keep", type::v1::COLLECTION_TYPE_OBJECT,
      "--history says how long replaced and deleted values are kept"},
     {"levels", type::v1::COLLECTION_TYPE_TIMESERIES, nullptr},
+    {"slot", type::v1::COLLECTION_TYPE_ETCD, nullptr},
+    {"client-url", type::v1::COLLECTION_TYPE_ETCD, nullptr},
+    {"request-bytes-max", type::v1::COLLECTION_TYPE_ETCD, nullptr},
+    {"operations-max", type::v1::COLLECTION_TYPE_ETCD, nullptr},
     {"real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
     {"no-real-time-order", type::v1::COLLECTION_TYPE_KV, nullptr},
 };
@@ -82,6 +89,44 @@ bool ParseLevels(const std::string& text, CollectionOptions* options) {
   return !options->levels().empty();
 }
 
+absl::Status ReadKeyspaceFlags(const CommandLine& line, CollectionOptions* options) {
+  if (line.Has("slot")) {
+    const absl::StatusOr<uint64_t> slot = line.Number("slot", 0, UINT16_MAX);
+    if (!slot.ok()) return slot.status();
+    options->mutable_keyspace()->set_slot_number(static_cast<uint32_t>(*slot) + 1);
+  }
+  if (line.Has("request-bytes-max")) {
+    const absl::StatusOr<uint64_t> bytes = line.Number("request-bytes-max", 1, UINT64_MAX);
+    if (!bytes.ok()) return bytes.status();
+    options->mutable_keyspace()->set_request_bytes_max(*bytes);
+  }
+  if (line.Has("operations-max")) {
+    const absl::StatusOr<uint64_t> count = line.Number("operations-max", 1, UINT32_MAX);
+    if (!count.ok()) return count.status();
+    options->mutable_keyspace()->set_operations_max(static_cast<uint32_t>(*count));
+  }
+  if (!line.Has("client-url")) return absl::OkStatus();
+  options->mutable_keyspace()->clear_client_urls();
+  for (const std::string& url : SplitList(absl::StrJoin(line.Texts("client-url"), ","))) {
+    if (url != "none") options->mutable_keyspace()->add_client_urls(url);
+  }
+  return absl::OkStatus();
+}
+
+void ShowKeyspaceOptions(const type::v1::KeyspaceOptions& keyspace,
+                         std::vector<ShownOption>* shown) {
+  if (keyspace.slot_number() == 0) return;
+  const uint32_t slot = keyspace.slot_number() - 1;
+  shown->push_back({"slot", absl::StrCat(slot), "slot", slot});
+  const std::vector<std::string> urls(keyspace.client_urls().begin(), keyspace.client_urls().end());
+  if (!urls.empty())
+    shown->push_back({"client-url", absl::StrJoin(urls, ","), "client_urls", urls});
+  shown->push_back({"request-bytes-max", absl::StrCat(keyspace.request_bytes_max()),
+                    "request_bytes_max", keyspace.request_bytes_max()});
+  shown->push_back({"operations-max", absl::StrCat(keyspace.operations_max()), "operations_max",
+                    keyspace.operations_max()});
+}
+
 }  // namespace
 
 std::string CollectionTypeName(type::v1::CollectionType type) {
@@ -92,19 +137,21 @@ std::string CollectionTypeName(type::v1::CollectionType type) {
 
 absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& line) {
   for (const auto type : {type::v1::COLLECTION_TYPE_KV, type::v1::COLLECTION_TYPE_LOG,
-                          type::v1::COLLECTION_TYPE_OBJECT, type::v1::COLLECTION_TYPE_TIMESERIES}) {
+                          type::v1::COLLECTION_TYPE_OBJECT, type::v1::COLLECTION_TYPE_TIMESERIES,
+                          type::v1::COLLECTION_TYPE_ETCD}) {
     if (Word(line, "type") == CollectionTypeName(type)) return type;
   }
-  return Refuse(line, "type", "kv, log, object or timeseries");
+  return Refuse(line, "type", "kv, log, object, timeseries or etcd");
 }
 
 absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type) {
   for (const TypeFlag& one : kTypeFlags) {
-    if (one.type == type || !line.Has(one.flag)) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat("a collection of type ", CollectionTypeName(type), " has no --", one.flag,
-                     ", which belongs to the type ", CollectionTypeName(one.type), ": leave it out",
-                     one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
+    if (one.type == type || one.second_type == type || !line.Has(one.flag)) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "a collection of type ", CollectionTypeName(type), " has no --", one.flag,
+        ", which belongs to the type ", CollectionTypeName(one.type),
+        one.second_type ? " or " + CollectionTypeName(*one.second_type) : "", ": leave it out",
+        one.instead == nullptr ? "" : absl::StrCat("; ", one.instead)));
   }
   return absl::OkStatus();
 }
@@ -133,7 +180,7 @@ absl::Status ReadTypeOptions(const CommandLine& line, CollectionOptions* options
   if (line.Has("levels") && !ParseLevels(line.Text("levels"), options)) {
     return Refuse(line, "levels", "a list of INTERVAL:KEEP:BUCKETS_JOINED like 10s:6h:1,5m:7d:2");
   }
-  return absl::OkStatus();
+  return ReadKeyspaceFlags(line, options);
 }
 
 std::vector<ShownOption> ShowTypeOptions(const CollectionOptions& options) {
@@ -160,6 +207,7 @@ std::vector<ShownOption> ShowTypeOptions(const CollectionOptions& options) {
                            {"buckets_joined", level.buckets_joined()}});
   }
   if (!levels.text.empty()) shown.push_back(levels);
+  ShowKeyspaceOptions(options.keyspace(), &shown);
   return shown;
 }
 

@@ -10,6 +10,7 @@ const TYPES = {
   COLLECTION_TYPE_LOG: {name: 'log', items: 'streams', escaped: true},
   COLLECTION_TYPE_OBJECT: {name: 'objects', items: 'objects', escaped: true},
   COLLECTION_TYPE_TIMESERIES: {name: 'time series', items: 'metrics', escaped: true},
+  COLLECTION_TYPE_ETCD: {name: 'keyspace of etcd', items: 'keys', escaped: true},
 };
 
 export const requestsOf = (load) => load ? load.reads_per_second + load.writes_per_second : 0;

@@ -66,6 +66,7 @@ function settings({options = {}, type}, shortened) {
   if (type === 'COLLECTION_TYPE_CLIENT_LEASES') return 'made by the cluster';
   if (shortened) return '';
   const set = (name) => Number(options[name]) > 0;
+  const kept = type === 'COLLECTION_TYPE_ETCD' ? 'changes' : 'records';
   const required = labels(options.placement?.required_labels);
   return [
     set('replication_factor') && count(options.replication_factor, 'copy', 'copies'),
@@ -74,7 +75,7 @@ function settings({options = {}, type}, shortened) {
     set('history_retention_ms') && `history for ${duration(options.history_retention_ms)}`,
     set('quota_bytes') && `quota of ${size(options.quota_bytes)}`,
     set('partitions') && count(options.partitions, 'partition'),
-    set('retention_ms') && `keeps records for ${duration(options.retention_ms)}`,
+    set('retention_ms') && `keeps ${kept} for ${duration(options.retention_ms)}`,
     set('retention_bytes') && `keeps ${size(options.retention_bytes)} a partition`,
     set('keep_ms') && `keeps replaced objects for ${duration(options.keep_ms)}`,
     options.levels?.map((level) => `${duration(level.interval_ms)} steps for ` +
@@ -82,6 +83,30 @@ function settings({options = {}, type}, shortened) {
     required && `only on stores with ${required}`,
     Object.values(options.split ?? {}).some(Number) && 'own thresholds for splits',
   ].filter(Boolean).join(' · ') || 'defaults';
+}
+
+// Nodes may have different ranges of ports.
+function keyspacePorts(cluster, collection) {
+  const slotNumber = collection?.options?.keyspace?.slot_number;
+  if (!slotNumber) return '';
+  const ports = new Set(cluster.stores.filter((one) => one.store.etcd_port > 0)
+      .map((one) => one.store.etcd_port + slotNumber - 1));
+  return ports.size === 0 ? 'no node has --etcd-ports' : `port ${[...ports].join(', ')}`;
+}
+
+function keyspaceState(keyspace) {
+  if (!keyspace || keyspace.revision === '0') return '';
+  return [
+    keyspace.loading && 'being loaded',
+    `revision ${keyspace.revision}`,
+    keyspace.compacted_revision === '0' ? 'never compacted' :
+                                          `compacted at ${keyspace.compacted_revision}`,
+    `${count(keyspace.keys, 'key')} in ${size(keyspace.live_bytes)}`,
+    `${size(keyspace.old_bytes)} of old values`,
+    count(keyspace.leases, 'lease'),
+    count(keyspace.watches, 'watch', 'watches'),
+    keyspace.watch_lag !== '0' && `the slowest is ${count(keyspace.watch_lag, 'revision')} behind`,
+  ].filter(Boolean).join(' · ');
 }
 
 export function collectionsTable(cluster, feed) {
@@ -95,10 +120,12 @@ export function collectionsTable(cluster, feed) {
     const state = one && (one.dropping ? 'being dropped' :
         !one.ready ? 'being created' : one.over_quota && 'over its quota');
     const known = [id, [cluster.nameOf(id), state && [' ', pill('warn', state)]],
-      cluster.typeOf(id).name,
+      [cluster.typeOf(id).name, small(keyspacePorts(cluster, one)),
+       small(keyspaceState(use?.keyspace))],
       id === META_COLLECTION ? 'says where each range is' : one && settings(one, feed.shortened)];
-    return use ? [...known, number(use.ranges), size(use.size_bytes), rate(use.reads_per_second),
-                  rate(use.writes_per_second)] : [...known, quiet('No leader has reported.')];
+    if (!use || use.ranges === '0') return [...known, quiet('No leader has reported.')];
+    return [...known, number(use.ranges), size(use.size_bytes), rate(use.reads_per_second),
+            rate(use.writes_per_second)];
   });
   return [
     feed.error && quiet(`Names and settings are ${feed.data ? 'old' : 'missing'}: ${feed.error}`),

@@ -72,7 +72,7 @@ class Collections {
   /** @type {api.Collections['create']} */
   async create(name, options = {}) {
     const type = TYPES.get(options.type ?? 'kv');
-    if (!type) throw invalid('type must be kv, log, object or timeseries');
+    if (!type) throw invalid('type must be kv, log, object, timeseries or etcd');
     const partitions = check.integer(options.partitions, 'partitions', 1, 2 ** 32 - 1);
     await this.#change(admin.CreateCollection, { name, type, options: { partitions } }, options);
   }

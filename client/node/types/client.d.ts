@@ -60,7 +60,7 @@ export interface ClientOptions {
 /** The options of a new collection. */
 export interface CollectionOptions extends CallOptions {
   /** The default is `kv`, which holds keys with values. */
-  type?: 'kv' | 'log' | 'object' | 'timeseries' | undefined;
+  type?: 'kv' | 'log' | 'object' | 'timeseries' | 'etcd' | undefined;
   /** Each stream of a log has so many partitions. The default is 1. */
   partitions?: number | undefined;
 }

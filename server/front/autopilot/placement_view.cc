@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "kv/types/survey.h"
 #include "range/types/descriptor.h"
 #include "range/types/headroom.h"
 
@@ -262,6 +263,7 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
     range.members.push_back({StoreId(replica.store_id()), range::IsVoter(replica)});
   }
   range.blocked = IsBlocked(descriptor);
+  range.is_never_split = kv::IsNeverSplit(descriptor.collection_type());
   if (const auto it = collections_.find(range.collection_id); it != collections_.end()) {
     const type::v1::SplitThresholds& split = it->second.options().split();
     range.spreads_load = split.requests_per_second() != 0 || split.cpu_millicores() != 0 ||

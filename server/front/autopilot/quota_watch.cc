@@ -2,6 +2,7 @@
 
 #include "server/front/autopilot/quota_watch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -21,6 +22,9 @@ constexpr Duration kStepDuration = std::chrono::seconds(5);
 constexpr uint64_t kCountsMax = 256;
 // A measurement with more reads is followed by a longer pause.
 constexpr uint64_t kReadsPerPeriod = 64;
+constexpr int kPeriodsPerWarningCount = 30;
+
+bool IsNearQuota(uint64_t bytes, uint64_t quota) { return bytes > quota - quota / 5; }
 
 }  // namespace
 
@@ -32,6 +36,14 @@ bool QuotaWatch::Run(const ClockReading& now) {
   if (!HasWork()) return false;
   Tick(now);
   return true;
+}
+
+std::vector<uint64_t> QuotaWatch::ListNearQuota() const {
+  std::vector<uint64_t> ids;
+  for (const auto& [id, watched] : watched_) {
+    if (leads_ && watched.is_near) ids.push_back(id);
+  }
+  return ids;
 }
 
 void QuotaWatch::Tick(const ClockReading& now) {
@@ -83,27 +95,37 @@ void QuotaWatch::Measure(const ClockReading& now, const Collection& collection, 
 }
 
 // The estimate includes deleted rows until they are compacted, which may be never. So it can only
-// acquit.
+// acquit. That of a keyspace is exact, so a sweep lifts the refusal within one period.
 void QuotaWatch::OnEstimate(const ClockReading& now, const Collection& collection,
                             const Tally& estimate) {
   const uint64_t quota = collection.options().quota_bytes();
-  if (estimate.bytes <= quota) return Judge(now, collection, false, estimate.reads);
+  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD || !IsNearQuota(estimate.bytes, quota)) {
+    return Judge(now, collection, estimate.bytes, estimate.reads);
+  }
   const auto state = std::make_tuple(quota, estimate.bytes, estimate.floors);
-  if (const Watched& last = watched_[collection.id()]; last.counted_for == state) {
-    return Judge(now, collection, last.count_exceeds, estimate.reads);
+  const Watched& last = watched_[collection.id()];
+  // A count for the warning must not delay an acquittal.
+  const bool count_can_wait =
+      estimate.bytes <= quota && (collection.over_quota() || now.boot < last.recount_at);
+  if (last.counted_for == state || count_can_wait) {
+    return Judge(now, collection, std::min(estimate.bytes, last.counted_bytes), estimate.reads);
   }
   Measure(now, collection, kCountsMax,
-          [this, collection, quota, state](const ClockReading& when, const Tally& count) {
+          [this, collection, estimate, state](const ClockReading& when, const Tally& count) {
             Watched& watched = watched_[collection.id()];
             watched.counted_for = state;
-            watched.count_exceeds = count.bytes > quota;
-            Judge(when, collection, watched.count_exceeds, count.reads);
+            watched.counted_bytes = count.bytes;
+            watched.recount_at =
+                when.boot + items_->options().quota_period * kPeriodsPerWarningCount;
+            Judge(when, collection, std::min(estimate.bytes, count.bytes), count.reads);
           });
 }
 
-void QuotaWatch::Judge(const ClockReading& now, const Collection& collection, bool exceeded,
+void QuotaWatch::Judge(const ClockReading& now, const Collection& collection, uint64_t bytes,
                        uint64_t reads) {
   const uint64_t id = collection.id();
+  const bool exceeded = bytes > collection.options().quota_bytes();
+  watched_[id].is_near = !exceeded && IsNearQuota(bytes, collection.options().quota_bytes());
   const Instant due =
       now.boot + items_->options().quota_period * static_cast<int64_t>(reads / kReadsPerPeriod);
   if (exceeded == collection.over_quota()) {

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <tuple>
+#include <vector>
 
 #include "rasputin/type/v1/collection.pb.h"
 #include "server/front/calls/items.h"
@@ -26,6 +27,9 @@ class QuotaWatch {
   // Starts watching after a change of leadership, and returns whether it did.
   bool Run(const ClockReading& now);
   bool HasWork() const { return leads_ && !ticking_; }
+  // Lists the collections that use more than 80% of their quota without exceeding it. The list is
+  // empty unless this store leads the meta range.
+  std::vector<uint64_t> ListNearQuota() const;
 
  private:
   using Collection = type::v1::Collection;
@@ -39,7 +43,9 @@ class QuotaWatch {
     Instant due = Instant::min();  // This is max() during a measurement.
     // A count holds as long as the quota, the estimate and the floors stay the same.
     std::tuple<uint64_t, uint64_t, uint64_t> counted_for;
-    bool count_exceeds = false;
+    uint64_t counted_bytes = 0;
+    Instant recount_at = Instant::min();  // A mere warning is worth no new count before this.
+    bool is_near = false;
   };
   using Tallied = std::function<void(const ClockReading& now, const Tally& tally)>;
 
@@ -49,7 +55,7 @@ class QuotaWatch {
   void Measure(const ClockReading& now, const Collection& collection, uint64_t counts_max,
                Tallied then);
   void OnEstimate(const ClockReading& now, const Collection& collection, const Tally& estimate);
-  void Judge(const ClockReading& now, const Collection& collection, bool exceeded, uint64_t reads);
+  void Judge(const ClockReading& now, const Collection& collection, uint64_t bytes, uint64_t reads);
 
   Items* const items_;
   bool leads_ = false;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "kv/types/survey.h"
 #include "kv/types/table.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
@@ -97,6 +98,12 @@ void ClusterRangeCalls::Split(const ClockReading& now, CallId id, const absl::Co
                                                       type::v1::Collection collection) {
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(id, ToCallResult(answer, *router_));
+        }
+        if (kv::IsNeverSplit(collection.type())) {
+          return calls_->Finish(
+              id, RefuseInvalid(absl::InvalidArgumentError(
+                      "a keyspace of etcd stays in one range, which orders its revisions: create "
+                      "another keyspace to spread the load")));
         }
         if (!kv::HasItems(collection.type()))
           return SplitAt(when, id, collection.id(), key, deadline);

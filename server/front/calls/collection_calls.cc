@@ -33,6 +33,7 @@ constexpr Duration kAfterDeadline = std::chrono::seconds(20);
 
 uint32_t ClusterVersionFor(type::v1::CollectionType type,
                            const type::v1::CollectionOptions& options) {
+  if (type == type::v1::COLLECTION_TYPE_ETCD) return range::kKeyspacesClusterVersion;
   if (kv::HasItems(type) || options.quota_bytes() != 0 ||
       options.durability() != type::v1::DURABILITY_UNSPECIFIED) {
     return range::kCollectionsClusterVersion;
@@ -97,7 +98,7 @@ void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cor
   if (!IsOfUsers(wanted->type())) {
     return calls_->Finish(id, RefuseInvalid(absl::InvalidArgumentError(
                                   "the type of the collection is missing or "
-                                  "unknown; choose kv, log, object or timeseries")));
+                                  "unknown; choose kv, log, object, timeseries or etcd")));
   }
   Collection collection;
   collection.set_name(wanted->name());

@@ -13,10 +13,14 @@ using type::v1::Collection;
 
 CallResult RefuseOtherType(const Collection& collection, type::v1::CollectionType needed) {
   const std::string name = kv::NameOfType(needed);
-  return RefuseInvalid(absl::InvalidArgumentError(absl::StrCat(
-      "the collection ", collection.name(), " is not of type ", name, " but of type ",
-      kv::NameOfType(collection.type()),
-      ": use the calls of its type, or name a collection that was created with --type ", name)));
+  const std::string instead =
+      collection.type() == type::v1::COLLECTION_TYPE_ETCD
+          ? "use etcdctl or a client of etcd at the port that `rasputin collection describe` shows"
+          : "use the calls of its type";
+  return RefuseInvalid(absl::InvalidArgumentError(
+      absl::StrCat("the collection ", collection.name(), " is not of type ", name, " but of type ",
+                   kv::NameOfType(collection.type()), ": ", instead,
+                   ", or name a collection that was created with --type ", name)));
 }
 
 CallResult RefuseOverQuota(const Collection& collection) {

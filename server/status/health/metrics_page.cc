@@ -14,6 +14,7 @@
 #include "server/loop/turn/event_loop.h"
 #include "server/os/clock/clock.h"
 #include "server/status/health/bulk_metrics.h"
+#include "server/telemetry/metrics/keyspace_uses.h"
 #include "server/telemetry/metrics/load_text.h"
 
 namespace rasputin::server {
@@ -141,6 +142,9 @@ void MetricsPage::Sample() {
   activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);
   activity.operations = store->ListOperations();
   std::string text = RenderActivity(activity);
+  if (const auto keyspaces = loop->front()->ListKeyspaces(); !keyspaces.empty()) {
+    text += RenderKeyspaceUses(DescribeKeyspaceUses(keyspaces, store->TakeCensus(ReadClocks())));
+  }
   const std::lock_guard<std::mutex> lock(activity_mutex_);
   activity_text_ = std::move(text);
 }

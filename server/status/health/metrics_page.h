@@ -54,7 +54,7 @@ class MetricsPage {
   std::atomic<uint64_t> load_jobs_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
-  std::string activity_text_;  // It shows the load of the store and of its busiest ranges.
+  std::string activity_text_;  // It shows the store's load, busiest ranges and keyspaces.
   std::atomic<bool> sampled_{false};
   std::once_flag async_added_;
   AsyncMetrics async_;

@@ -132,24 +132,12 @@ void CheckPlacement(const Survey& survey, Problems* problems) {
       "Resume it when the work that needed the pause is done.", "rasputin plan resume"));
 }
 
-void CheckQuotas(const Survey& survey, Problems* problems) {
-  if (survey.collections_over_quota.empty()) return;
-  problems->push_back(MakeProblem(
-      "collection-over-quota", 0,
-      absl::StrCat("A quota refuses writes that add data to ",
-                   NameIds("collection", survey.collections_over_quota), "."),
-      "Delete data there, or raise the quota with `rasputin collection update NAME --quota-bytes`. "
-      "This command shows the names:",
-      "rasputin collection ls"));
-}
-
 }  // namespace
 
 void FindClusterProblems(const Survey& survey, Problems* problems) {
   CompareFlags(survey, problems);
   CompareClocks(survey, problems);
   CheckPlacement(survey, problems);
-  CheckQuotas(survey, problems);
   if (!ComparePrograms(survey, problems)) CheckUpgrade(survey, problems);
 }
 

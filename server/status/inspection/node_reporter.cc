@@ -23,6 +23,7 @@
 #include "server/os/flags/plaintext_warning.h"
 #include "server/os/flags/text.h"
 #include "server/status/inspection/overview.h"
+#include "server/telemetry/metrics/keyspace_uses.h"
 
 namespace rasputin::server {
 namespace {
@@ -98,6 +99,20 @@ void SumUpCollections(const range::Census& census, const std::vector<type::v1::R
     admin::v1::CollectionUse& use = *found->second;
     use.set_reads_per_second(use.reads_per_second() + load.reads_per_second());
     use.set_writes_per_second(use.writes_per_second() + load.writes_per_second());
+  }
+}
+
+void JudgeCollections(const FrontEnd& front, const range::Census& census,
+                      inspection::v1::StoreHealth* health) {
+  for (const uint64_t id : front.ListNearQuota()) health->add_near_quota_collection_ids(id);
+  const KeyspaceUses uses = DescribeKeyspaceUses(front.ListKeyspaces(), census);
+  if (uses.empty()) return;
+  for (const type::v1::Collection& collection : front.router().Collections()) {
+    const uint64_t quota = collection.options().quota_bytes();
+    const auto use = uses.find(collection.id());
+    if (use != uses.end() && quota != 0 && use->second.old_bytes() > quota / 2) {
+      health->add_uncompacted_collection_ids(collection.id());
+    }
   }
 }
 
@@ -230,6 +245,9 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
                                ? "it has just refused some. Its log names the client with most: "
                                  "mend that client, or raise --connections-max"
                                : DescribeFileShortage(flags_));
+  for (const ClosedKeyspacePort& port : ports_.closed_keyspace_ports()) {
+    (*health.mutable_closed_etcd_ports())[port.keyspace] = ToUtf8(port.why);
+  }
   for (const auto& [flag, value] : FlagsThatMustAgree(flags_)) {
     (*health.mutable_flags())[flag] = value;
   }
@@ -266,6 +284,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_disk_free_bytes(disk.available_bytes);
   *health.mutable_version() = loop->front()->DescribeVersion(now);
   health.set_placement_paused(loop->front()->IsPlacementPaused(now));
+  JudgeCollections(*loop->front(), census, &health);
   return health;
 }
 
@@ -286,6 +305,11 @@ inspection::v1::Activity NodeReporter::DescribeActivity() {
     shown->set_disk_free_bytes(disk.available_bytes);
     const FrontEnd& front = *loop->front();
     SumUpCollections(census, store->ListLoads(now, kBusyRangesSummed), front.router(), &activity);
+    for (const auto& [id, keyspace] : DescribeKeyspaceUses(front.ListKeyspaces(), census)) {
+      admin::v1::CollectionUse* use = activity.add_collections();
+      use->set_collection_id(id);
+      *use->mutable_keyspace() = keyspace;
+    }
     for (auto& decision : front.NewestDecisions(kOverviewEntriesMax)) {
       *activity.add_decisions() = std::move(decision);
     }

@@ -16,6 +16,7 @@
 
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/ports/keyspace_port.h"
 #include "server/loop/runtime/store_runtime.h"
 #include "server/net/rpc/client_tally.h"
 #include "server/os/flags/flags.h"
@@ -32,6 +33,7 @@ class NodeReporter {
     std::function<std::string()> not_ready;
     std::function<std::string()> damage;
     std::function<bool()> refuses_connections;
+    std::function<std::vector<ClosedKeyspacePort>()> closed_keyspace_ports;
     std::function<std::vector<std::string>()> quarantined_folders;
     std::function<admin::v1::StoreSecurity()> security;
     std::function<std::vector<ClientTally::Group>(Duration wait)> clients;

@@ -6,6 +6,8 @@
 #include <map>
 #include <vector>
 
+#include "server/telemetry/metrics/keyspace_uses.h"
+
 namespace rasputin::server {
 
 admin::v1::GetOverviewResponse MakeOverview(const Survey& survey) {
@@ -34,6 +36,7 @@ admin::v1::GetOverviewResponse MakeOverview(const Survey& survey) {
       sum.set_size_bytes(sum.size_bytes() + part.size_bytes());
       sum.set_reads_per_second(sum.reads_per_second() + part.reads_per_second());
       sum.set_writes_per_second(sum.writes_per_second() + part.writes_per_second());
+      if (part.has_keyspace()) AddKeyspaceUse(part.keyspace(), sum.mutable_keyspace());
     }
     for (const type::v1::Decision& decision : activity.decisions()) decisions.push_back(&decision);
   }

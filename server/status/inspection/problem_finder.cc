@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/status/inspection/clock_problems.h"
 #include "server/status/inspection/cluster_problems.h"
+#include "server/status/inspection/collection_problems.h"
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/store_problems.h"
 
@@ -49,6 +50,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   }
   FindClockProblems(survey, &problems);
   FindClusterProblems(survey, &problems);
+  FindCollectionProblems(survey, &problems);
   std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {
     return IndexOfProblem(one.id()) < IndexOfProblem(other.id());
   });

@@ -150,6 +150,24 @@ TEST_F(ProblemFinderTest, ReportsAnUnfinishedUpgradeOnlyWhenAllProgramsAgree) {
   EXPECT_THAT(Ids(), ElementsAre("versions-differ"));
 }
 
+TEST_F(ProblemFinderTest, ACollectionOverItsQuotaIsNotAlsoNearIt) {
+  Store(1)->add_near_quota_collection_ids(5);
+  EXPECT_THAT(Ids(), ElementsAre("collection-near-quota"));
+  survey_.collections_over_quota = {5};
+  Store(2)->add_uncompacted_collection_ids(5);
+  EXPECT_THAT(Ids(), ElementsAre("etcd-not-compacted", "collection-over-quota"));
+  EXPECT_EQ(Text(), "Old values take more than half of the quota in collection 5.");
+}
+
+TEST_F(ProblemFinderTest, NamesTheStoreThatCannotListenForKeyspaces) {
+  auto& closed = *HealthAt(&survey_, 2)->mutable_closed_etcd_ports();
+  closed[9] = "port 2380 is in use";
+  closed[4] = "port 2379 is in use";
+  ASSERT_THAT(Ids(), ElementsAre("etcd-port-closed"));
+  EXPECT_EQ(found_.problems(0).store_id(), 2u);
+  EXPECT_THAT(Text(), HasSubstr("collections 4 and 9. Port 2379 is in use."));
+}
+
 TEST_F(ProblemFinderTest, TheMetricFollowsTheLastList) {
   MetricsRegistry registry;
   finder_.AddMetrics(&registry);

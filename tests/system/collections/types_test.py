@@ -58,7 +58,7 @@ class TypesTest(cluster.ClusterCase):
         self.assertEqual([one["keep_ms"] for one in series["options"]["levels"]], [3_600_000, 0, 0])
         levels = "create x --type timeseries --levels "
         for words, code, complaint in (
-                ("create x --type queue", USAGE, "kv, log, object or timeseries"),
+                ("create x --type queue", USAGE, "kv, log, object, timeseries or etcd"),
                 ("create x --type log --retention 7", USAGE, "with its unit"),
                 (levels + "10s:1h:1;5m:7d:2", USAGE, "INTERVAL:KEEP"),
                 ("create x --retention 7d", REFUSED, "type kv has no --retention"),

@@ -27,7 +27,8 @@ CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "flags-differ": 60, "clock-differs": 10, "open-to-network": 15, "too-few-files": 15,
          "certificate-expires": 15, "placement-paused": 4 * 60, "versions-differ": 12 * 60,
-         "upgrade-not-finished": 26 * 60, "store-quarantined": 15, "collection-over-quota": 15}
+         "upgrade-not-finished": 26 * 60, "store-quarantined": 15, "collection-over-quota": 15,
+         "collection-near-quota": 15, "etcd-not-compacted": 15, "etcd-port-closed": 5}
 OWN_GAUGES = {"disk-full": "disk_full", "disk-stalled": "disk_stalled", "shard-hung": "shard_hung",
               "replica-damaged": "store_damaged", "store-quarantined": "quarantined_stores",
               "certificate-expires": "tls_expires_soon"}

@@ -4,13 +4,17 @@ A play runs its scenes one after the other on a stage of its own. Each scene beg
 healthy cluster.
 """
 
+import base64
+import json
 import os
 import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import threading
+import urllib.request
 from typing import Callable, Dict, List, NamedTuple, Sequence
 
 from tests.harness import nodes
@@ -22,6 +26,7 @@ Scene = Callable[[Stage, Watch], None]
 
 SCENES: Dict[str, Scene] = {}
 SHORT = "range-short-of-replicas"
+ETCD_PORT = 26640  # Node N has four ports for keyspaces, from this one plus 4 N on.
 
 
 def scene(name: str) -> Callable[[Scene], Scene]:
@@ -242,6 +247,50 @@ def _over_quota(stage: Stage, watch: Watch) -> None:
     watch.see_end("collection-over-quota")
 
 
+def _call_etcd(slot: int, path: str, **fields: object) -> None:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def answers() -> bool:
+        try:
+            opener.open(f"http://127.0.0.1:{ETCD_PORT + slot}/v3/{path}",
+                        json.dumps(fields).encode(), timeout=30).close()
+        except OSError:
+            return False
+        return True
+    until(answers, lambda: f"an answer to {path}")
+
+
+def _put_zeros(slot: int, size_bytes: int) -> None:
+    _call_etcd(slot, "kv/put", key="aw==", value=base64.b64encode(bytes(size_bytes)).decode())
+
+
+@scene("etcd-port-closed")
+def _etcd_port_closed(stage: Stage, watch: Watch) -> None:
+    with socket.create_server(("127.0.0.1", ETCD_PORT + 8)):
+        stage.do("collection create blocked --type etcd --slot 0")
+        watch.see("etcd-port-closed", f"Store 3 does not listen .*{ETCD_PORT + 8}", store=3)
+    watch.see_end("etcd-port-closed")
+
+
+@scene("collection-near-quota")
+def _near_quota(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create filling --type etcd --slot 1 --quota-bytes 100000")
+    _put_zeros(1, 90000)
+    watch.see("collection-near-quota", r"80% of the quota is in use in collection \d")
+    stage.do("collection update filling --quota-bytes 1000000")
+    watch.see_end("collection-near-quota")
+
+
+@scene("etcd-not-compacted")
+def _etcd_not_compacted(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create ageing --type etcd --slot 2 --quota-bytes 100000")
+    for size_bytes in (60000, 1, 1):
+        _put_zeros(2, size_bytes)
+    watch.see("etcd-not-compacted", r"half of the quota in collection \d")
+    _call_etcd(2, "kv/compaction", revision=4, physical=True)
+    watch.see_end("etcd-not-compacted")
+
+
 @scene("placement-paused")
 def _placement_paused(stage: Stage, watch: Watch) -> None:
     stage.do("plan pause")
@@ -325,6 +374,13 @@ def _plain(*flags: str) -> Scene:
     return begin
 
 
+def _with_etcd_ports(stage: Stage, watch: Watch) -> None:
+    for node in range(stage.count):
+        stage.restart(node, f"--etcd-ports={ETCD_PORT + 4 * node}-{ETCD_PORT + 4 * node + 3}")
+    stage.do("cluster init")
+    watch.await_health()
+
+
 def _with_tls(stage: Stage, watch: Watch) -> None:
     stage.do(f"certs create --nodes 127.0.0.1 --dir {stage.folder}/certs")
     shutil.copytree(f"{stage.folder}/certs/127.0.0.1", f"{stage.folder}/own")
@@ -362,6 +418,8 @@ PLAYS = {
                   ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
     "tls": Play(26400, _with_tls,
                 ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
+    "keyspaces": Play(26600, _with_etcd_ports,
+                      ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
     "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),

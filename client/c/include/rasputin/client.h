@@ -72,7 +72,9 @@ typedef enum rasputin_collection_type {
   RASPUTIN_COLLECTION_KV = 1,
   RASPUTIN_COLLECTION_LOG = 3,
   RASPUTIN_COLLECTION_OBJECT = 4,
-  RASPUTIN_COLLECTION_TIMESERIES = 5
+  RASPUTIN_COLLECTION_TIMESERIES = 5,
+  // Clients of etcd read and write such a keyspace, at a port of its own.
+  RASPUTIN_COLLECTION_ETCD = 6
 } rasputin_collection_type;
 
 // The options of a new collection.

@@ -41,7 +41,8 @@ enum class CollectionType {
   kKv = RASPUTIN_COLLECTION_KV,
   kLog = RASPUTIN_COLLECTION_LOG,
   kObject = RASPUTIN_COLLECTION_OBJECT,
-  kTimeseries = RASPUTIN_COLLECTION_TIMESERIES
+  kTimeseries = RASPUTIN_COLLECTION_TIMESERIES,
+  kEtcd = RASPUTIN_COLLECTION_ETCD
 };
 
 // The options of a new collection. See rasputin_collection_options.

@@ -52,7 +52,7 @@ def _enum(name: str, prefix: str) -> dict[int, str]:
 Status = _class_of(_POOL.FindMessageTypeByName("google.rpc.Status"))
 ErrorDetail = _class_of(_POOL.FindMessageTypeByName("rasputin.v1.ErrorDetail"))
 REFUSAL_REASONS = _enum("rasputin.timeseries.v1.RefusalReason", "REFUSAL_REASON_")
-COLLECTION_TYPES = {"kv": 1, "log": 3, "object": 4, "timeseries": 5}
+COLLECTION_TYPES = {"kv": 1, "log": 3, "object": 4, "timeseries": 5, "etcd": 6}
 CONSISTENCY_READ_INDEX = 2
 DURABILITY_QUORUM = 1
 HEALTH_CHECK_PATH = "/grpc.health.v1.Health/Check"

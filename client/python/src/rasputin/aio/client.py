@@ -109,7 +109,7 @@ class Client(KeyCalls, TransactionCalls):
     async def create_collection(
         self,
         name: str,
-        type: Literal["kv", "log", "object", "timeseries"] = "kv",
+        type: Literal["kv", "log", "object", "timeseries", "etcd"] = "kv",
         *,
         partitions: int | None = None,
         timeout: Duration | None = None,

@@ -7,11 +7,11 @@ module Rasputin
     # Creating and dropping collections, and reaching those of other types than keys.
     module Collections
       TYPES = { kv: :COLLECTION_TYPE_KV, log: :COLLECTION_TYPE_LOG, object: :COLLECTION_TYPE_OBJECT,
-                timeseries: :COLLECTION_TYPE_TIMESERIES }.freeze
+                timeseries: :COLLECTION_TYPE_TIMESERIES, etcd: :COLLECTION_TYPE_ETCD }.freeze
       private_constant :TYPES
 
       # Creates a collection. It is not an error if one of this name and type exists.
-      # @param type [:kv, :log, :object, :timeseries] what it holds
+      # @param type [:kv, :log, :object, :timeseries, :etcd] what it holds
       # @param partitions [Integer, nil] how many partitions each stream of a log has, by default 1
       # @return [nil]
       # @raise [AlreadyExistsError] if a collection of another type has the name

@@ -11,5 +11,7 @@ public enum CollectionType {
   /** It holds objects of any size. */
   OBJECT,
   /** It holds metrics. */
-  TIMESERIES
+  TIMESERIES,
+  /** It is a keyspace, which clients of etcd read and write at a port of its own. */
+  ETCD
 }
