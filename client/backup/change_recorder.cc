@@ -35,7 +35,7 @@ ChangeRecorder::ChangeRecorder(Client* client, const std::string& folder,
       writer_(saved.ChangesPath(folder), saved.changes) {
   if (const auto make = CopierOf(saved.collection.type())) copier_ = make(client->options(), name_);
   position_.complete_to = saved.complete_to;
-  thread_ = std::thread(&ChangeRecorder::Run, this);
+  thread_ = std::thread(&ChangeRecorder::Run, this, folder, saved);
 }
 
 ChangeRecorder::~ChangeRecorder() {
@@ -43,20 +43,25 @@ ChangeRecorder::~ChangeRecorder() {
   thread_.join();
 }
 
-void ChangeRecorder::Run() {
+void ChangeRecorder::Run(const std::string& folder, const SavedCollection& saved) {
   pthread_setname_np(pthread_self(), "backup-stream");
   WaitOptions wait;
   wait.cancellation = &ended_;
   change::v1::SubscribeRequest request;
   request.set_collection(name_);
-  absl::Status status;
+  request.set_keys_only(saved.collection.type() == type::v1::COLLECTION_TYPE_ETCD);
+  absl::Status status = copier_ == nullptr ? absl::OkStatus() : copier_->Continue(folder, saved);
+  if (!status.ok()) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    position_.stream = status;
+    return;
+  }
   do {
     request.set_after(position_.complete_to);  // Only this thread writes it.
     status = client_->Subscribe(
         request,
         [this](const auto& response) {
-          return copier_ == nullptr || response.changes().empty() ? Take(response)
-                                                                  : TakeItems(response);
+          return copier_ == nullptr ? Take(response) : TakeItems(response);
         },
         wait);
     status.Update(std::exchange(copied_, absl::OkStatus()));
@@ -82,6 +87,10 @@ bool ChangeRecorder::Take(const change::v1::SubscribeResponse& response) {
 
 bool ChangeRecorder::TakeItems(const change::v1::SubscribeResponse& response) {
   const Clock::time_point began = Clock::now();
+  const uint64_t after = position_.complete_to;
+  const uint64_t to =
+      std::max(response.complete_to(),
+               response.changes().empty() ? after : response.changes().rbegin()->version());
   const AddRecord add = [&](Record record) {
     if (ended_.cancelled()) return absl::CancelledError();
     if (snapshot_ == nullptr && Clock::now() > began + std::chrono::seconds(1)) {
@@ -102,10 +111,13 @@ bool ChangeRecorder::TakeItems(const change::v1::SubscribeResponse& response) {
     copied_ = copier_->SaveChange(change, add);
     if (!copied_.ok()) return false;
   }
+  copied_ = copier_->SaveBetween(after, to, add);
+  if (!copied_.ok()) return false;
   const bool goes_on = Clock::now() < began + kUnreadMax;
   if (goes_on) snapshot_.reset();
   const std::lock_guard<std::mutex> lock(mutex_);
-  position_.complete_to = std::max(response.changes().rbegin()->version(), response.complete_to());
+  position_.complete_to = std::max(position_.complete_to, to);
+  position_.stream = absl::OkStatus();
   return goes_on;
 }
 

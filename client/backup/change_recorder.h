@@ -40,7 +40,7 @@ class ChangeRecorder {
   absl::StatusOr<Position> Sync();
 
  private:
-  void Run();
+  void Run(const std::string& folder, const SavedCollection& saved);
   bool Take(const change::v1::SubscribeResponse& response);
   // Saves changes through the copier, which may take long. Returns false to end the stream.
   bool TakeItems(const change::v1::SubscribeResponse& response);

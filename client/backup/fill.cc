@@ -299,6 +299,13 @@ absl::Status Fill(const ClientOptions& cluster, const RestoreOptions& options,
       result->incomplete = true;
       continue;
     }
+    if (saved->collection.type() == type::v1::COLLECTION_TYPE_ETCD) {
+      result->left_out.push_back(
+          absl::StrCat("the keyspace ", name,
+                       " was lost as a whole; drop it, and restore it with --collection"));
+      result->incomplete = true;
+      continue;
+    }
     auto fill = std::make_unique<CollectionFill>(cluster, options, *saved, ranges, result);
     const absl::StatusOr<bool> exists = fill->Check();
     if (!exists.ok()) return exists.status();

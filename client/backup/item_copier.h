@@ -1,4 +1,4 @@
-// Copies one collection of logs, objects or time series to and from the records of a backup.
+// Copies one collection of another type than kv to and from the records of a backup.
 //
 // A copier uses only the public calls of its type. README.md describes the records. Several threads
 // may run Load at once; nothing else is thread-safe.
@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/backup/file.h"
+#include "client/backup/manifest.h"
 #include "client/backup/record_file.h"
 #include "client/backup/record_lanes.h"
 #include "client/client_options.h"
@@ -35,8 +36,20 @@ class ItemCopier {
   virtual absl::Status SaveChange(const Record& change, const AddRecord& add) {
     return add(change);
   }
+  // These two are for a type whose stream does not carry its changes. Continue reads what was saved
+  // before. SaveBetween saves the changes above the version `after` and up to `to`.
+  virtual absl::Status Continue(const std::string& /*folder*/, const SavedCollection& /*saved*/) {
+    return absl::OkStatus();
+  }
+  virtual absl::Status SaveBetween(uint64_t /*after*/, uint64_t /*to*/, const AddRecord& /*add*/) {
+    return absl::OkStatus();
+  }
 
   virtual absl::StatusOr<bool> IsEmpty() = 0;
+  // These three are for a type that refuses its clients during a restore.
+  virtual absl::StatusOr<bool> IsLoading() { return false; }
+  virtual absl::Status BeginLoad() { return absl::OkStatus(); }
+  virtual absl::Status EndLoad(uint64_t /*mark*/) { return absl::OkStatus(); }
   // Records that must keep their order have the same number.
   virtual uint64_t LaneOf(const Record& record) const { return Checksum(0, record.key()); }
   // Writes the records of one lane. Doing that again over a partial result gives the same.
@@ -47,6 +60,8 @@ std::unique_ptr<ItemCopier> NewLogCopier(const ClientOptions& cluster, const std
 std::unique_ptr<ItemCopier> NewObjectCopier(const ClientOptions& cluster, const std::string& name);
 std::unique_ptr<ItemCopier> NewTimeseriesCopier(const ClientOptions& cluster,
                                                 const std::string& name);
+std::unique_ptr<ItemCopier> NewKeyspaceCopier(const ClientOptions& cluster,
+                                              const std::string& name);
 
 // Returns the function that makes copiers for a type, or null if the type has no items.
 inline decltype(&NewLogCopier) CopierOf(type::v1::CollectionType type) {
@@ -57,6 +72,8 @@ inline decltype(&NewLogCopier) CopierOf(type::v1::CollectionType type) {
       return NewObjectCopier;
     case type::v1::COLLECTION_TYPE_TIMESERIES:
       return NewTimeseriesCopier;
+    case type::v1::COLLECTION_TYPE_ETCD:
+      return NewKeyspaceCopier;
     default:
       return nullptr;
   }

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <utility>
@@ -24,9 +25,7 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr char kTitle[] = "rasputin-backup";
-// A backup that has only kv collections keeps the first format, which older programs read.
-constexpr uint64_t kFirstFormat = 1;
-constexpr uint64_t kFormat = 2;
+constexpr uint64_t kFormat = 3;
 // This is enough for tens of thousands of collections, dropped ones included.
 constexpr uint64_t kBytesMax = 16 << 20;
 
@@ -60,10 +59,16 @@ std::string Line(absl::string_view name, const Extent& extent) {
                       extent.checksum, "\n");
 }
 
+// A backup has the lowest format that knows its types, so that older programs can read it.
+uint64_t FormatOf(type::v1::CollectionType type) {
+  if (type == type::v1::COLLECTION_TYPE_KV) return 1;
+  return type == type::v1::COLLECTION_TYPE_ETCD ? 3 : 2;
+}
+
 std::string Encode(const Manifest& manifest) {
-  uint64_t format = kFirstFormat;
+  uint64_t format = 1;
   for (const SavedCollection& saved : manifest.collections) {
-    if (saved.collection.type() != type::v1::COLLECTION_TYPE_KV) format = kFormat;
+    format = std::max(format, FormatOf(saved.collection.type()));
   }
   std::string text = absl::StrCat(kTitle, " ", format, "\ncluster ", manifest.cluster_id,
                                   "\nmarks ", manifest.first_mark, " ", manifest.last_mark, "\n");

@@ -218,7 +218,16 @@ class Restorer {
   }
 
   absl::StatusOr<std::string> ReadNote(const std::string& name, Target* target) {
-    if (target->copier != nullptr) return target->options->restore_note();
+    if (target->copier != nullptr) {
+      const absl::StatusOr<bool> loading = target->copier->IsLoading();
+      if (!loading.ok()) return loading.status();
+      // The final note is set before the load ends, so that no load is ever repeated after its end.
+      absl::string_view mark = target->options->restore_note();
+      if (*loading && absl::ConsumePrefix(&mark, OriginOf(*target, "restored"))) {
+        return absl::StrCat(OriginOf(*target), mark);
+      }
+      return target->options->restore_note();
+    }
     kv::v1::GetRequest get;
     get.set_collection(name);
     get.set_key(kUnfinishedKey);
@@ -250,6 +259,14 @@ class Restorer {
         options_.with_options ? saved : target.options.value_or(CollectionOptions());
     options.set_partitions(saved.partitions());
     *options.mutable_levels() = saved.levels();
+    // A keyspace that exists keeps its port, and a copy does not take that of the original.
+    if (options.has_keyspace() && (target.options.has_value() || !options_.into.empty())) {
+      const type::v1::KeyspaceOptions present =
+          target.options.value_or(CollectionOptions()).keyspace();
+      options.mutable_keyspace()->set_slot_number(present.slot_number());
+      if (!options_.into.empty())
+        *options.mutable_keyspace()->mutable_client_urls() = present.client_urls();
+    }
     if (!options_.with_retention) {
       options.clear_retention_ms();
       options.clear_retention_bytes();
@@ -290,7 +307,9 @@ class Restorer {
     target->was_async = target->options->durability() == type::v1::DURABILITY_ASYNC;
     // A quota that an earlier attempt has set would refuse kUnfinishedKey.
     if (target->copier == nullptr && target->unfinished_version == 0) return absl::OkStatus();
-    return SetOptions(name, OptionsWhileLoading(*target), target);
+    const absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
+    // The clients of a keyspace must not find it empty while other collections are loaded.
+    return status.ok() && target->copier != nullptr ? target->copier->BeginLoad() : status;
   }
 
   absl::Status SetOptions(const std::string& name, const CollectionOptions& options,
@@ -373,8 +392,9 @@ class Restorer {
           options_.on_loaded(++loaded_, records_);
           EndExpiry(record);
           const bool expired = record->expires() != 0 && record->expires() <= result_->mark;
-          ++(expired ? result_->expired : result_->written);
-          if (expired) record->set_deleted(true);
+          const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
+          ++(leased ? result_->leased : expired ? result_->expired : result_->written);
+          if (leased || expired) record->set_deleted(true);
           const uint64_t lane = copier->LaneOf(*record);
           return lanes.Add(lane, std::move(*record));
         }));
@@ -382,7 +402,8 @@ class Restorer {
 
   absl::Status FinishItems(const std::string& name, Target* target) {
     if (target->copier == nullptr) return absl::OkStatus();
-    return SetOptions(name, FinalOptions(*target), target);
+    const absl::Status status = SetOptions(name, FinalOptions(*target), target);
+    return status.ok() && !target->loaded ? target->copier->EndLoad(result_->mark) : status;
   }
 
   absl::Status Load(const std::string& name, Target* target) {

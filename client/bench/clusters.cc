@@ -19,7 +19,7 @@
 #include "client/route/full_key.h"
 #include "client/tls/probe.h"
 #include "client/tls/tls_session.h"
-#include "etcd/etcd.pb.h"
+#include "etcd/rpc.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -178,7 +178,7 @@ class Etcd : public ClusterControl {
         last = answer.status();
         continue;
       }
-      etcd::StatusResponse status;
+      etcdserverpb::StatusResponse status;
       if (!status.ParseFromString(*answer)) {
         return absl::InternalError(absl::StrCat(member, " does not answer like etcd"));
       }

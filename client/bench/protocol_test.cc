@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "etcd/etcd.pb.h"
+#include "etcd/rpc.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 
@@ -58,7 +58,7 @@ TEST(Protocols, BothCompareAndWriteTheSameKeyInEachThird) {
     return std::string(writer.bytes());
   };
   txn::v1::CommitRequest ours;
-  etcd::TxnRequest theirs;
+  etcdserverpb::TxnRequest theirs;
   ASSERT_TRUE(ours.ParseFromString(encode(*RasputinProtocol({30, 16}))));
   ASSERT_TRUE(theirs.ParseFromString(encode(*EtcdProtocol({30, 16}))));
   for (int i = 0; i < 3; ++i) {
@@ -81,7 +81,7 @@ TEST(EtcdProtocol, WritesAKeyOnceInATxnAndStillPairsTheResults) {
   const std::vector<uint32_t> places = {0, 1, 2, 3};
   WireWriter writer;
   protocol->EncodeBatch({table, places}, &writer);
-  etcd::TxnRequest request;
+  etcdserverpb::TxnRequest request;
   ASSERT_TRUE(request.ParseFromString(std::string(writer.bytes())));
   ASSERT_EQ(request.success_size(), 3);
   EXPECT_EQ(request.success(0).request_put().value(), BenchValue(3, 16));
@@ -89,7 +89,7 @@ TEST(EtcdProtocol, WritesAKeyOnceInATxnAndStillPairsTheResults) {
   ASSERT_EQ(request.success(2).request_txn().compare_size(), 1);
   EXPECT_EQ(request.success(2).request_txn().compare(0).value(), BenchValue(4, 16));
 
-  etcd::TxnResponse response;
+  etcdserverpb::TxnResponse response;
   response.add_responses()->mutable_response_put()->mutable_header()->set_revision(7);
   response.add_responses()->mutable_response_range()->add_kvs()->set_value(BenchValue(3, 16));
   response.add_responses()->mutable_response_txn()->set_succeeded(false);

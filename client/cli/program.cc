@@ -30,6 +30,7 @@
 #include "client/cli/collections/timeseries_commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/status_line.h"
+#include "client/cli/etcd/etcd_commands.h"
 #include "client/cli/keys/bulk_commands.h"
 #include "client/cli/keys/change_commands.h"
 #include "client/cli/keys/client_lease_commands.h"
@@ -83,6 +84,9 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"completion bash", CompletionBash},
     {"doctor", Doctor},
     {"console", ServeConsole},
+    {"etcd delete", EtcdDelete},
+    {"etcd export", EtcdExport},
+    {"etcd import", EtcdImport},
     {"explain", Explain},
     {"kv cas", KvCas},
     {"kv del", KvDel},
@@ -158,6 +162,7 @@ absl::Status CheckNames(const CommandLine& line) {
   if (absl::StartsWith(line.command->name, "collection ")) {
     names.insert(names.end(), line.operands().begin(), line.operands().end());
   }
+  if (absl::StartsWith(line.command->name, "etcd ")) names.push_back(line.Operand(0));
   for (const std::string& name : names) {
     if (IsUtf8(name)) continue;
     return absl::InvalidArgumentError(

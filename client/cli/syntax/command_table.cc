@@ -30,7 +30,7 @@ CommandTable MakeTable() {
   };
   for (const auto& commands :
        {KvCommands(), BulkCommands(), BackupCommands(), TxnCommands(), ChangeCommands(),
-        ClientLeaseCommands(), LogCommands(), ObjectCommands(), MetricsCommands(),
+        ClientLeaseCommands(), LogCommands(), ObjectCommands(), MetricsCommands(), EtcdCommands(),
         CollectionCommands(), AdminCommands(), LoadCommands(), StoreCommands(), WithdrawCommands(),
         CertsCommands(), RoleCommands(), UserCommands(), CredentialCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());

@@ -159,6 +159,33 @@ std::vector<CommandRow> BackupCommands() {
   };
 }
 
+std::vector<CommandRow> EtcdCommands() {
+  return {
+      {"etcd import",
+       "NAME",
+       "Copies the keys and leases of a running etcd into a new collection of the type etcd. It "
+       "fails if a key without a lease changes meanwhile. If it fails, repeat it.",
+       {{"from", "URL", "", "One member of etcd, like https://10.0.0.1:2379."},
+        {"cacert", "PATH", "", "File with the authority of etcd's certificate."},
+        {"cert", "PATH", "", "File with your certificate for etcd."},
+        {"key", "PATH", "", "File with the key of that certificate."},
+        {"user", "NAME[:PASSWORD]", "", "User of etcd who may read all keys and leases."},
+        {"password", "TEXT", "", "Password of that user."},
+        {"password-file", "PATH", "",
+         "File that holds the password, which others then cannot see."}}},
+      {"etcd export",
+       "NAME FILE",
+       "Writes the keys and leases of a keyspace into a new file for `etcdutl snapshot restore`. "
+       "Meanwhile the folder needs room for a second copy.",
+       {}},
+      {"etcd delete",
+       "NAME PREFIX",
+       "Deletes all keys of a keyspace that begin with a prefix, in as many revisions as it needs. "
+       "An empty prefix needs --yes.",
+       {kHex, kYes}},
+  };
+}
+
 std::vector<CommandRow> TxnCommands() {
   return {
       {"txn",

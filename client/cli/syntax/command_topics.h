@@ -29,6 +29,7 @@ inline const FlagRow kAtLeast = {
 std::vector<CommandRow> KvCommands();
 std::vector<CommandRow> BulkCommands();
 std::vector<CommandRow> BackupCommands();
+std::vector<CommandRow> EtcdCommands();
 std::vector<CommandRow> TxnCommands();
 std::vector<CommandRow> ChangeCommands();
 std::vector<CommandRow> ClientLeaseCommands();

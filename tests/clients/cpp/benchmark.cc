@@ -28,7 +28,7 @@
 #include "absl/strings/str_split.h"
 #include "client/client.h"
 #include "client/pipeline.h"
-#include "etcd/etcd.pb.h"
+#include "etcd/rpc.pb.h"
 
 namespace rasputin::tests {
 namespace {
@@ -137,17 +137,17 @@ void CallEtcd(grpc::Channel* channel, const char* path,
 }
 
 // etcd refuses a transaction that writes a key twice.
-etcd::TxnRequest TransactionOf(bool writes) {
-  etcd::TxnRequest request;
+etcdserverpb::TxnRequest TransactionOf(bool writes) {
+  etcdserverpb::TxnRequest request;
   std::vector<bool> used(kKeys);
   while (request.success_size() < kTransactionOperations) {
     const int number = RandomNumber();
     if (used[number]) continue;
     used[number] = true;
     if (writes) {
-      *request.add_success()->mutable_request_put() = WriteOf<etcd::PutRequest>(number);
+      *request.add_success()->mutable_request_put() = WriteOf<etcdserverpb::PutRequest>(number);
     } else {
-      *request.add_success()->mutable_request_range() = ReadOf<etcd::RangeRequest>(number);
+      *request.add_success()->mutable_request_range() = ReadOf<etcdserverpb::RangeRequest>(number);
     }
   }
   return request;
@@ -165,15 +165,16 @@ double MeasureEtcd(Load* load) {
   return MeasureThreads(load, load->pipelined ? kTransactions : kSingleCalls, [&](int thread) {
     grpc::Channel* const channel = channels[static_cast<size_t>(thread) % channels.size()].get();
     if (load->pipelined) {
-      CallEtcd<etcd::TxnResponse>(channel, "/etcdserverpb.KV/Txn", TransactionOf(load->writes));
+      CallEtcd<etcdserverpb::TxnResponse>(channel, "/etcdserverpb.KV/Txn",
+                                          TransactionOf(load->writes));
       return kTransactionOperations;
     }
     if (load->writes) {
-      CallEtcd<etcd::PutResponse>(channel, "/etcdserverpb.KV/Put",
-                                  WriteOf<etcd::PutRequest>(RandomNumber()));
+      CallEtcd<etcdserverpb::PutResponse>(channel, "/etcdserverpb.KV/Put",
+                                          WriteOf<etcdserverpb::PutRequest>(RandomNumber()));
     } else {
-      CallEtcd<etcd::RangeResponse>(channel, "/etcdserverpb.KV/Range",
-                                    ReadOf<etcd::RangeRequest>(RandomNumber()));
+      CallEtcd<etcdserverpb::RangeResponse>(channel, "/etcdserverpb.KV/Range",
+                                            ReadOf<etcdserverpb::RangeRequest>(RandomNumber()));
     }
     return 1;
   });

@@ -40,7 +40,7 @@ end
 # It makes the calls of the gem etcdv3 through a plain stub, at one node as that gem does.
 class EtcdSide
   def initialize(endpoints)
-    require "etcd_pb"
+    require "etcd/rpc_pb"
     @stub = GRPC::ClientStub.new(endpoints.sample, :this_channel_is_insecure,
                                  timeout: 10, channel_args: { "grpc.enable_http_proxy" => 0 })
   end
@@ -64,7 +64,7 @@ class EtcdSide
 
   def call(method, fields)
     @methods ||= %w[Range Put Txn].to_h do |name|
-      request, response = %w[Request Response].map { Rasputin::Etcd.const_get("#{name}#{_1}") }
+      request, response = %w[Request Response].map { Etcdserverpb.const_get("#{name}#{_1}") }
       path = "/etcdserverpb.KV/#{name}"
       [name, [request, path, request.method(:encode), response.method(:decode)]]
     end

@@ -48,7 +48,7 @@ case "${1:-} ${2:-}" in
   "sample "*) sample "$2" "$3" ;;
   "bench prepare")
     mkdir -p "$cache/stubs"
-    protoc -I "$root/third_party/etcd" --ruby_out="$cache/stubs" etcd.proto
+    protoc -I "$root/third_party" --ruby_out="$cache/stubs" etcd/mvcc.proto etcd/rpc.proto
     ;;
   "bench "*) exec ruby -I "$library/lib" -I "$cache/stubs" "$here/bench.rb" "${@:2}" ;;
   *)

@@ -15,7 +15,7 @@
 #include "client/internal/grpc_error.h"
 #include "client/internal/session.h"
 #include "client/status.h"
-#include "etcd/etcd.pb.h"
+#include "etcd/rpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 
 namespace rasputin::partition {
@@ -86,10 +86,10 @@ class Etcd final : public Target {
       : stale_reads_(stale_reads), stub_(client::NewChannel(address)) {}
 
   Reply Get(const std::string& key, milliseconds timeout) override {
-    etcd::RangeRequest request;
+    etcdserverpb::RangeRequest request;
     request.set_key(key);
     request.set_serializable(stale_reads_);
-    etcd::RangeResponse response;
+    etcdserverpb::RangeResponse response;
     Reply reply;
     if (!Call("/etcdserverpb.KV/Range", request, timeout, &response, &reply)) {
       reply.result = Result::kNotExecuted;
@@ -102,10 +102,10 @@ class Etcd final : public Target {
   }
 
   Reply Set(const std::string& key, const std::string& value, milliseconds timeout) override {
-    etcd::PutRequest request;
+    etcdserverpb::PutRequest request;
     request.set_key(key);
     request.set_value(value);
-    etcd::PutResponse response;
+    etcdserverpb::PutResponse response;
     Reply reply;
     if (Call("/etcdserverpb.KV/Put", request, timeout, &response, &reply)) {
       reply.version = response.header().revision();

@@ -1,0 +1,123 @@
+// See keyspace_client.h.
+
+#include "client/backup/keyspace_client.h"
+
+#include <grpcpp/client_context.h>
+
+#include <utility>
+
+#include "client/internal/caller.h"
+#include "rasputin/keyspace/v1/keyspace.grpc.pb.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using KeyspaceStub = keyspace::v1::KeyspaceService::Stub;
+
+constexpr size_t kKeyspaceBatchItemsMax = 1024;
+constexpr uint64_t kKeyspaceBatchBytesMax = 512 << 10;
+
+template <typename Request, typename Response>
+absl::StatusOr<Response> CallKeyspace(const Caller& caller, const std::string& name,
+                                      grpc::Status (KeyspaceStub::*method)(grpc::ClientContext*,
+                                                                           const Request&,
+                                                                           Response*),
+                                      Request request, bool mutation = false) {
+  request.set_collection(name);
+  CallPlan plan;
+  plan.mutation = mutation;
+  plan.recent_method = true;
+  Response response;
+  const absl::Status status =
+      caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+        return (KeyspaceStub(channel).*method)(context, request, &response);
+      });
+  if (!status.ok()) return status;
+  return response;
+}
+
+}  // namespace
+
+KeyspaceClient::KeyspaceClient(const ClientOptions& cluster, std::string name)
+    : caller_(std::make_unique<Caller>(cluster)), name_(std::move(name)) {}
+
+KeyspaceClient::~KeyspaceClient() = default;
+
+absl::StatusOr<keyspace::v1::DescribeResponse> KeyspaceClient::Describe(uint64_t at_version) const {
+  keyspace::v1::DescribeRequest request;
+  request.set_at_version(at_version);
+  return CallKeyspace(*caller_, name_, &KeyspaceStub::Describe, request);
+}
+
+absl::Status KeyspaceClient::Dump(keyspace::v1::DumpRequest* request, const TakePage& take) const {
+  do {
+    const auto page = CallKeyspace(*caller_, name_, &KeyspaceStub::Dump, *request);
+    if (!page.ok()) return page.status();
+    request->set_revision(page->revision());
+    if (absl::Status status = take(*page); !status.ok()) return status;
+    request->set_resume_key(page->resume_key());
+  } while (!request->resume_key().empty());
+  return absl::OkStatus();
+}
+
+absl::StatusOr<keyspace::v1::ListChangesResponse> KeyspaceClient::ListChanges(
+    keyspace::v1::ListChangesRequest request) const {
+  return CallKeyspace(*caller_, name_, &KeyspaceStub::ListChanges, std::move(request));
+}
+
+absl::Status KeyspaceClient::BeginLoad() const {
+  keyspace::v1::LoadRequest request;
+  request.set_begin(true);
+  return Load(std::move(request));
+}
+
+absl::Status KeyspaceClient::Load(keyspace::v1::LoadRequest request) const {
+  return CallKeyspace(*caller_, name_, &KeyspaceStub::Load, std::move(request), true).status();
+}
+
+absl::Status KeyspaceClient::EndLoad(uint64_t revision) const {
+  keyspace::v1::LoadRequest request;
+  request.set_end_revision(revision);
+  return Load(std::move(request));
+}
+
+absl::StatusOr<keyspace::v1::DeletePrefixResponse> KeyspaceClient::DeletePrefix(
+    keyspace::v1::DeletePrefixRequest request) const {
+  return CallKeyspace(*caller_, name_, &KeyspaceStub::DeletePrefix, std::move(request), true);
+}
+
+absl::Status KeyspaceBatch::Add(keyspace::v1::Key key) {
+  const absl::Status status = MakeRoom(key.ByteSizeLong());
+  keys_[key.key()].Swap(&key);
+  return status;
+}
+
+absl::Status KeyspaceBatch::Add(const keyspace::v1::Lease& lease) {
+  const absl::Status status = MakeRoom(lease.ByteSizeLong());
+  leases_[lease.id()] = lease;
+  return status;
+}
+
+absl::Status KeyspaceBatch::Remove(const std::string& key) {
+  keyspace::v1::Key removed;
+  removed.set_key(key);
+  return Add(std::move(removed));
+}
+
+absl::Status KeyspaceBatch::MakeRoom(uint64_t bytes) {
+  const bool fits = bytes_ + bytes <= kKeyspaceBatchBytesMax &&
+                    keys_.size() + leases_.size() < kKeyspaceBatchItemsMax;
+  const absl::Status status = fits ? absl::OkStatus() : Flush();
+  bytes_ += bytes;
+  return status;
+}
+
+absl::Status KeyspaceBatch::Flush() {
+  if (std::exchange(bytes_, 0) == 0) return absl::OkStatus();
+  keyspace::v1::LoadRequest request;
+  for (auto& [id, lease] : std::exchange(leases_, {})) *request.add_leases() = std::move(lease);
+  for (auto& [name, key] : std::exchange(keys_, {})) *request.add_keys() = std::move(key);
+  return client_->Load(std::move(request));
+}
+
+}  // namespace rasputin::client::backup

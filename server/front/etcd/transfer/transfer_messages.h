@@ -1,0 +1,29 @@
+// Translates between the messages of KeyspaceService and those of a keyspace's range.
+//
+// A keyspace.v1.Key is encoded like an mvccpb.KeyValue. The functions are pure.
+
+#ifndef RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_MESSAGES_H_
+#define RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_MESSAGES_H_
+
+#include <deque>
+
+#include "absl/status/statusor.h"
+#include "rasputin/keyspace/v1/keyspace.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+
+namespace rasputin::server {
+
+// Returns the commands of a request in their order, or INVALID_ARGUMENT.
+absl::StatusOr<std::deque<storage::v1::KeyspaceLoad>> LoadStepsOf(
+    const keyspace::v1::LoadRequest& request);
+
+// These return false if the answer is malformed.
+bool FillDumpedKeys(const storage::v1::KeyspaceAnswer& answer, keyspace::v1::DumpResponse* page);
+bool FillListedChanges(const storage::v1::KeyspaceAnswer& answer,
+                       keyspace::v1::ListChangesResponse* page);
+// The `resume_key` becomes the next id, as an unsigned decimal number.
+void FillDumpedLeases(const storage::v1::KeyspaceAnswer& answer, keyspace::v1::DumpResponse* page);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_MESSAGES_H_
