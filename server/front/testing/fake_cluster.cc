@@ -15,6 +15,7 @@
 #include "kv/format/key.h"
 #include "kv/pairs/fields.h"
 #include "kv/pairs/state_machine.h"
+#include "kv/types/table.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
@@ -35,7 +36,7 @@ Response FromKv(const absl::StatusOr<kv::Outcome>& outcome) {
 // Returns true for a client's request to an emptied range, or to one that has absorbed its keys.
 bool IsForDroppedCollection(const range::Request& request, const RangeDescriptor& range) {
   const bool of_clients =
-      request.operation <= kv::Operation::kScan ||
+      kv::IsOfKeyspaces(request.operation) || request.operation <= kv::Operation::kScan ||
       (request.operation >= kv::Operation::kSet && request.operation <= kv::Operation::kBatch);
   return of_clients &&
          (range.dropped() || client::CollectionOf(request.first_key) != range.collection_id());
@@ -55,6 +56,7 @@ bool FakeCall::Page(absl::Cord response) {
   encoded_pages.emplace_back(response);
   kv::v1::ScanResponse page;
   if (page.ParseFromString(encoded_pages.back())) pages.push_back(std::move(page));
+  page_waits = !takes_pages;
   return takes_pages;
 }
 
@@ -76,6 +78,10 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   void Submit(const ClockReading&, range::Request request) override {
     if (cluster->stores_that_hold.count(id) != 0) {
       kept.push_back(std::move(request));
+      return;
+    }
+    if (const Duration wait = cluster->WaitForChanges(request); wait > Duration()) {
+      waiting.emplace(cluster->now.boot + wait, std::move(request));
       return;
     }
     request.completion->Done(cluster->Execute(StoreId(id), request));
@@ -222,7 +228,8 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
     cluster->frames_.push_back({id, to.value(), std::nullopt, std::move(reply)});
   }
 
-  std::vector<range::Request> kept;  // These requests wait for Release.
+  std::vector<range::Request> kept;                // These requests wait for Release.
+  std::multimap<Instant, range::Request> waiting;  // These wait for changes until then.
   uint64_t reviewed_last = 0;
   FakeCluster* cluster = nullptr;
   uint64_t id = 0;
@@ -230,10 +237,12 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   std::unique_ptr<FrontEnd> front;
 };
 
-FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members)
+FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members,
+                         uint32_t cluster_version)
     : options_(options), members_(members == 0 ? stores : members) {
   now.boot = Instant(std::chrono::seconds(1));
   record_.set_cluster_id(99);
+  record_.set_cluster_version(cluster_version);
   for (uint64_t id = 1; id <= 2; ++id) {
     RangeDescriptor range;
     range.set_range_id(id);
@@ -279,6 +288,10 @@ storage::v1::StoreManifest FakeCluster::ManifestOf(uint64_t store) const {
   manifest.set_format(1);
   manifest.set_cluster_id(record_.cluster_id());
   manifest.set_store_id(store);
+  if (record_.cluster_version() != 0) {
+    manifest.set_format(record_.cluster_version());
+    manifest.set_cluster_version(record_.cluster_version());
+  }
   *manifest.mutable_bootstrap() = record_;
   return manifest;
 }
@@ -301,9 +314,12 @@ void FakeCluster::Start(uint64_t store, Method method, const std::string& reques
   ClientCall client_call;
   client_call.method = method;
   client_call.request = absl::Cord(request);
-  client_call.deadline = now.boot + timeout;
+  client_call.deadline = timeout == Duration::max() ? Instant::max() : now.boot + timeout;
   client_call.completion = call;
   client_call.caller = caller;
+  client_call.keyspace = keyspace;
+  client_call.needs_leader = needs_leader;
+  call->store = store;
   call->id = front(store).Start(now, std::move(client_call));
 }
 
@@ -339,7 +355,22 @@ bool FakeCluster::DeliverOne() {
 
 void FakeCluster::Settle() {
   for (auto& [id, node] : nodes_) RunFront(id);
-  while (DeliverOne()) continue;
+  while (DeliverOne() || WakeWaitingReads()) continue;
+}
+
+bool FakeCluster::WakeWaitingReads() {
+  for (auto& [id, node] : nodes_) {
+    if (stores_that_hold.count(id) != 0) continue;
+    for (auto it = node->waiting.begin(); it != node->waiting.end(); ++it) {
+      if (it->first > now.boot && WaitForChanges(it->second) > Duration()) continue;
+      const range::Request request = std::move(it->second);
+      node->waiting.erase(it);
+      request.completion->Done(Execute(StoreId(id), request));
+      RunFront(id);
+      return true;
+    }
+  }
+  return false;
 }
 
 void FakeCluster::DeliverOnly(uint64_t store) {
@@ -368,7 +399,11 @@ void FakeCluster::RunUntilDone(const FakeCall& call) {
   Settle();
   while (!call.result.has_value() && now.boot < end) {
     Instant next = end;
-    for (auto& [id, node] : nodes_) next = std::min(next, node->front->NextDeadline());
+    for (auto& [id, node] : nodes_) {
+      next = std::min(next, node->front->NextDeadline());
+      const auto waiting = node->waiting.upper_bound(now.boot);
+      if (waiting != node->waiting.end()) next = std::min(next, waiting->first);
+    }
     Advance(next > now.boot ? next - now.boot : Duration(1));
   }
   CHECK(call.result.has_value()) << "the call was not answered in a minute";
@@ -481,7 +516,8 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
     if (right != nullptr) response.descriptors.push_back(*right);
     return response;
   }
-  if (Leader(request.range.value()) != store.value()) {
+  if (Leader(request.range.value()) != store.value() &&
+      !AnyReplicaAnswers(store.value(), request, it->second)) {
     response.outcome = Outcome::kNotLeader;
     if (give_hints) response.leader_store = StoreId(Leader(request.range.value()));
     return response;
@@ -501,8 +537,16 @@ Response FakeCluster::Execute(StoreId store, const range::Request& request) {
     return response;
   }
   ++executed_[request.operation];
-  const kv::RangeScope scope{range.range_id(), range.collection_id()};
+  return ExecuteAdmitted(request, range);
+}
+
+Response FakeCluster::ExecuteAdmitted(const range::Request& request, const RangeDescriptor& range) {
+  const kv::RangeScope scope = ScopeOf(range);
   switch (request.operation) {
+    case kv::Operation::kKeyspaceRead:
+    case kv::Operation::kKeyspaceChanges:
+    case kv::Operation::kKeyspaceLeaseRead:
+      return FromKv(kv::TypeOf(scope).Read(scope, request.operation, request.body, engine_));
     case kv::Operation::kGet:
       return FromKv(kv::Get(scope, request.body, engine_));
     case kv::Operation::kScan: {
@@ -583,12 +627,13 @@ Response FakeCluster::ExecuteWrite(const range::Request& request, const RangeDes
   if (request.operation == kv::Operation::kMeta) {
     response = FromKv(range::ApplyMetaCommand(request.body, &batch));
   } else {
+    const kv::RangeScope scope = ScopeOf(range);
     kv::Command command;
     command.version = next_version_++ << 16;
     command.session = request.id;
     command.operation = request.operation;
     command.body = request.body;
-    response = FromKv(kv::Apply({range.range_id(), range.collection_id()}, command, &batch));
+    response = FromKv(kv::TypeOf(scope).Apply(scope, command, &batch));
   }
   CHECK(batch.Commit().ok());
   return response;
@@ -625,7 +670,12 @@ Response FakeCluster::ExecuteSplit(const range::Request& request) {
     return Refusal("the id of the new range is older than a merge of this one");
   }
   storage::v1::SplitResult result;
-  *result.mutable_right() = SplitSilently(command.split_key(), command.child_range_id());
+  SplitSilently(command.split_key(), command.child_range_id());
+  RangeDescriptor& right = ranges_.at(command.child_range_id());
+  if (right.collection_id() != ranges_.at(request.range.value()).collection_id()) {
+    right.set_collection_type(command.child_collection_type());
+  }
+  *result.mutable_right() = right;
   *result.mutable_left() = ranges_.at(request.range.value());
   response.body = absl::Cord(result.SerializeAsString());
   return response;

@@ -18,7 +18,9 @@
 #include <vector>
 
 #include "kv/engine/testing/memory_engine.h"
+#include "kv/range_state/range_scope.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/front_end.h"
 
@@ -28,6 +30,8 @@ namespace rasputin::server {
 struct FakeCall final : CallCompletion {
   bool Page(absl::Cord response) override;
   void Done(CallResult call_result) override;
+  CallInput TakeInput() override { return {std::exchange(input.messages, {}), input.ended}; }
+  bool IsPageWaiting() const override { return page_waits; }
 
   bool ok() const { return result.has_value() && result->code == absl::StatusCode::kOk; }
   rasputin::v1::ErrorDetail Detail() const;
@@ -37,11 +41,23 @@ struct FakeCall final : CallCompletion {
     message.ParseFromString(std::string(result.value().body));
     return message;
   }
+  // Removes the pages that have come so far, and returns them decoded.
+  template <typename Message>
+  std::vector<Message> TakePages() {
+    std::vector<Message> messages;
+    for (const std::string& page : std::exchange(encoded_pages, {})) {
+      messages.emplace_back().ParseFromString(page);
+    }
+    return messages;
+  }
 
   std::optional<CallResult> result;
   std::vector<kv::v1::ScanResponse> pages;  // The decoded pages of a scan.
   std::vector<std::string> encoded_pages;   // The raw pages of any stream.
   bool takes_pages = true;                  // Page returns this.
+  bool page_waits = false;                  // See FakeCluster::TakeWaitingPage.
+  CallInput input{{}, true};                // The messages that the front end has not taken.
+  uint64_t store = 0;
   CallId id = 0;
 };
 
@@ -51,8 +67,10 @@ class FakeCluster {
   using Interceptor =
       std::function<std::optional<range::Response>(StoreId store, const range::Request& request)>;
 
-  // The ranges have replicas on the first `members` stores, or on all if that is 0.
-  explicit FakeCluster(uint64_t stores = 3, FrontOptions options = {}, uint64_t members = 0);
+  // The ranges have replicas on the first `members` stores, or on all if that is 0. The cluster
+  // begins with `cluster_version`, or with the first one if that is 0.
+  explicit FakeCluster(uint64_t stores = 3, FrontOptions options = {}, uint64_t members = 0,
+                       uint32_t cluster_version = 0);
   ~FakeCluster();
 
   FrontEnd& front(uint64_t store);
@@ -69,6 +87,18 @@ class FakeCluster {
     RunUntilDone(call);
     return call;
   }
+  // Creates a keyspace of etcd and sets `keyspace` to it. It needs kKeyspacesClusterVersion. The
+  // fake stores count no time for leases.
+  type::v1::Collection CreateKeyspace(const std::string& name,
+                                      const type::v1::CollectionOptions& options = {});
+  // The next four concern streams in which both sides send, and each settles the cluster. This one
+  // starts a stream without a deadline.
+  void Open(uint64_t store, Method method, const google::protobuf::MessageLite& first,
+            FakeCall* call);
+  void Send(const google::protobuf::MessageLite& message, FakeCall* call);
+  void EndInput(FakeCall* call);
+  // Lets the page follow that waits because of `takes_pages`.
+  void TakeWaitingPage(FakeCall* call);
   // Delivers messages and runs front ends until nothing is left to do at this instant.
   void Settle();
   // Settles, and lets time pass, timer by timer, until the call is answered or a minute has passed.
@@ -125,6 +155,8 @@ class FakeCluster {
   std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> reported_stores;
   bool give_hints = true;          // Refusals of stores that do not lead name the leader.
   const Caller* caller = nullptr;  // Makes the calls that start from now on.
+  uint64_t keyspace = 0;           // Its port takes the calls of etcd's API from now on.
+  bool needs_leader = false;       // See ClientCall.
   // RestartFront gives these ports to the new front ends, by store id.
   std::map<uint64_t, RightsPort*> rights_ports;
 
@@ -152,6 +184,8 @@ class FakeCluster {
   storage::v1::StoreManifest ManifestOf(uint64_t store) const;
   range::Response ChangeReplicas(uint64_t store, RangeId range, consensus::Generation generation,
                                  const range::ReplicaChange& change);
+  range::Response ExecuteAdmitted(const range::Request& request,
+                                  const range::RangeDescriptor& range);
   range::Response ExecuteWrite(const range::Request& request, const range::RangeDescriptor& range);
   range::Response ExecuteSplit(const range::Request& request);
   // These execute the steps of a merge, each at once.
@@ -162,6 +196,13 @@ class FakeCluster {
   void Absorb(range::RangeDescriptor* left, const range::RangeDescriptor& right);
   range::Response RollBack(const range::Request& request, range::RangeDescriptor* range);
   range::Response ExecuteDrop(uint64_t range);
+  kv::RangeScope ScopeOf(const range::RangeDescriptor& range) const;
+  bool AnyReplicaAnswers(uint64_t store, const range::Request& request,
+                         const range::RangeDescriptor& range) const;
+  // Returns for how long a read of changes may wait, or 0 if it can be answered now.
+  Duration WaitForChanges(const range::Request& request) const;
+  bool WakeWaitingReads();
+  void Resume(const FakeCall& call);
   bool DeliverOne();
   void RunFront(uint64_t store);  // Runs turns until no request waits for the next one.
 
