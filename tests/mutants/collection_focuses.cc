@@ -3,6 +3,9 @@
 #include "tests/mutants/collection_focuses.h"
 
 #include <chrono>
+#include <cstdint>
+#include <initializer_list>
+#include <string>
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/collections/load_options.h"
@@ -132,6 +135,49 @@ void EarlyCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   plan->power_losses = true;
 }
 
+// The named settings of a keyspace's clients are at their highest, and the others at their lowest.
+void KeyspaceWith(std::initializer_list<const char*> raised, ClusterOptions* cluster,
+                  LoadOptions* load, FaultPlan* plan) {
+  Only("keyspace", cluster, load, plan);
+  const std::string prefix = "keyspace.";
+  for (const char* name : {"writes", "ranges", "lists", "streams", "compactions", "watches",
+                           "leases", "dumps", "neighbours", "deaths", "late", "cuts"}) {
+    load->settings[prefix + name] = 0;
+  }
+  for (const char* name : raised) load->settings[prefix + name] = INT64_MAX;
+}
+
+void KeyspaceReads(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"ranges", "lists"}, cluster, load, plan);
+}
+
+// Sweeps overtake the reads that come late from members that lag.
+void KeyspaceSweeps(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"ranges", "lists", "compactions", "watches", "late"}, cluster, load, plan);
+  plan->one_way_cuts = true;
+}
+
+void KeyspaceHolds(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"compactions"}, cluster, load, plan);
+  load->snapshots = 1;
+}
+
+// The feeds of followers lag behind what their nodes answer.
+void KeyspaceWatches(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"watches", "late"}, cluster, load, plan);
+  cluster->stores = 4;
+  plan->isolations = plan->slow_disks = true;
+}
+
+void KeyspaceDeaths(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"deaths"}, cluster, load, plan);
+}
+
+// A leader is cut off just before a lease runs out.
+void KeyspaceLeases(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"leases", "cuts"}, cluster, load, plan);
+}
+
 constexpr CollectionFocus kFocuses[] = {
     {"bulk-crashes", BulkCrashes},
     {"bulk-snapshots", BulkSnapshots},
@@ -144,6 +190,12 @@ constexpr CollectionFocus kFocuses[] = {
     {"early-splits", EarlySplits},
     {"early-losses", EarlyLosses},
     {"early-crashes", EarlyCrashes},
+    {"keyspace-reads", KeyspaceReads},
+    {"keyspace-sweeps", KeyspaceSweeps},
+    {"keyspace-holds", KeyspaceHolds},
+    {"keyspace-watches", KeyspaceWatches},
+    {"keyspace-deaths", KeyspaceDeaths},
+    {"keyspace-leases", KeyspaceLeases},
 };
 
 }  // namespace

@@ -35,10 +35,12 @@ std::string Simulated(const Hunt& hunt, uint64_t seed) {
   options.collections = hunt.instrument == Instrument::kCollections;
   options.length =
       options.transactions || options.collections ? sim::kTransactionsLength : kSimulatedLength;
+  options.keyspaces = hunt.instrument == Instrument::kKeyspaces;
+  if (options.keyspaces) options.length = sim::kKeyspacesLength;
   options.liveness = hunt.instrument == Instrument::kTopologies;
   if (options.transactions) {
     options.focus = FindFocus(hunt.with)->focus;
-  } else if (options.collections) {
+  } else if (options.collections || options.keyspaces) {
     options.aim = FindCollectionFocus(hunt.with)->aim;
   } else {
     options.adjust = FindProfile(hunt.with)->adjust;
@@ -114,11 +116,12 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kTopologies:
     case Instrument::kTransactions:
     case Instrument::kCollections:
+    case Instrument::kKeyspaces:
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
       return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
     case Instrument::kRecoveries:
-      return sim::RunRecovery(seed).violation;
+      return sim::RunRecovery(seed, /*trace=*/false, /*keyspace=*/*hunt.with != '\0').violation;
     case Instrument::kClocks:
       return sim::RunWrongClocks(seed).violation;
     case Instrument::kCores:
@@ -149,6 +152,7 @@ bool Knows(const Hunt& hunt) {
     case Instrument::kSimulator:
       return FindProfile(hunt.with) != nullptr;
     case Instrument::kCollections:
+    case Instrument::kKeyspaces:
       return FindCollectionFocus(hunt.with) != nullptr;
     case Instrument::kTransactions:
       return FindFocus(hunt.with) != nullptr;
@@ -160,6 +164,8 @@ bool Knows(const Hunt& hunt) {
       return FindScenario(hunt.with) != nullptr;
     case Instrument::kUpgrades:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "hold";
+    case Instrument::kRecoveries:
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "keyspace";
     default:
       return hunt.with[0] == '\0';
   }

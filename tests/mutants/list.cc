@@ -10,6 +10,7 @@ namespace {
 constexpr auto kSim = Instrument::kSimulator;
 constexpr auto kTxn = Instrument::kTransactions;
 constexpr auto kTypes = Instrument::kCollections;
+constexpr auto kEtcd = Instrument::kKeyspaces;
 constexpr auto kCores = Instrument::kCores;
 constexpr auto kStores = Instrument::kStores;
 constexpr auto kLeases = Instrument::kLeases;
@@ -263,6 +264,19 @@ constexpr MutantInfo kMutants[] = {
     {261, "the entries of one range go to two tasks", {kSim, "splits", 1000, false}},
     {275, "a job that has waited trusts the queue's hint", {kTxn, "locks", 200, false}},
     {280, "two jobs stage one snapshot at a time", {kSim, "changes", 600, false}},
+    {300, "a count ignores keys that were deleted later", {kEtcd, "keyspace-reads", 300, false}},
+    {301, "a key changes twice in a revision", {kEtcd, "keyspace-reads", 300, false}},
+    {302, "an operation sees what later ones change", {kEtcd, "keyspace-reads", 300, false}},
+    {303, "the sweep takes the compacted revision", {kEtcd, "keyspace-sweeps", 300, false}},
+    {304, "the sweep ignores holds", {kEtcd, "keyspace-holds", 600, false}},
+    {305, "the sweep removes a key that was created again", {kEtcd, "keyspace-sweeps", 300, false}},
+    {306, "a watch from now begins at a stale feed", {kEtcd, "keyspace-watches", 300, false}},
+    {307, "progress names the leader's revision", {kEtcd, "keyspace-watches", 300, false}},
+    {308, "a repeated write of etcd counts again", {kEtcd, "keyspace-deaths", 300, false}},
+    {309, "an expiry of an old term counts", {kEtcd, "keyspace-leases", 1000, false}},
+    {310, "a list goes on below the swept revision", {kEtcd, "keyspace-sweeps", 1000, false}},
+    {311, "a remembered count serves another revision", {kEtcd, "keyspace-reads", 300, false}},
+    {312, "a recovery skips no revisions", {Instrument::kRecoveries, "keyspace", 200, false}},
 };
 
 }  // namespace
@@ -275,6 +289,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, liveness";
     case Instrument::kCollections:
       return "simulator, collections";
+    case Instrument::kKeyspaces:
+      return "simulator, keyspaces";
     case Instrument::kTransactions:
       return "simulator, transactions";
     case Instrument::kUpgrades:

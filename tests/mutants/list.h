@@ -16,10 +16,11 @@ enum class Instrument : uint8_t {
   kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,    // The simulator's liveness mode.
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
-  kRecoveries,    // A lost majority in the simulator (tests/sim/recovery_run.h).
+  kRecoveries,    // A lost majority (tests/sim/recovery_run.h); `with`: "keyspace" or empty.
   kClocks,        // Wrong wall clocks in the simulator (tests/sim/clock_run.h).
   kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCollections,   // The simulator with collections; `with`: the focus (collection_focuses.h).
+  kKeyspaces,     // The simulator with a keyspace; `with`: as for collections.
   kCores,         // A cluster of cores; `with`: the run (consensus/core/testing/core_runs.h).
   kStores,        // Whole stores; `with`: the situation (store_runs.h).
   kLeases,        // Store leases under faults (consensus/lease/testing/lease_model.h).

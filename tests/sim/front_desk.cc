@@ -23,11 +23,16 @@ struct FrontDesk::Completion final : server::CallCompletion {
   // All pipelines at a node count as one stream, so that their messages share its windows.
   uint64_t stream_number() const override { return 1; }
   bool Page(absl::Cord response) override {
-    if (stream != nullptr) return !stream->cancelled && stream->page(response);
+    if (stream != nullptr) {
+      const bool taken = !stream->cancelled && stream->page(response);
+      if (!taken) stream->page_waits = true;
+      return taken;
+    }
     answer.pages.push_back(std::move(response));
     answer.pages_at.push_back(desk.hooks_.now());
     return true;
   }
+  bool IsPageWaiting() const override { return stream != nullptr && stream->page_waits; }
   server::CallInput TakeInput() override {
     if (stream == nullptr) return {{}, true};
     return {std::exchange(stream->input.messages, {}), stream->input.ended};
@@ -54,7 +59,7 @@ FrontDesk::~FrontDesk() = default;
 
 bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
                      bool direct, Answered answered, Admitted caller,
-                     std::shared_ptr<FrontStream> stream) {
+                     std::shared_ptr<FrontStream> stream, uint64_t keyspace) {
   using server::DirectReader;
   FrontAnswer answer;
   const bool single = method == server::Method::kGet;
@@ -75,8 +80,19 @@ bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Insta
       return false;
     }
   }
+  if (direct && method == server::Method::kEtcdRange && caller == nullptr) {
+    reader_.BeginRound();
+    const bool served = reader_.ServeKeyspace(
+        DirectReader::kRangePath, keyspace, [](absl::string_view) { return true; }, &request,
+        &answer.result.body);
+    reader_.EndRound();
+    if (served) {
+      answered(std::move(answer));
+      return false;
+    }
+  }
   new_calls_.push_back({method, std::move(request), deadline, std::move(answered),
-                        std::move(answer), std::move(caller), std::move(stream)});
+                        std::move(answer), std::move(caller), std::move(stream), keyspace});
   return true;
 }
 
@@ -124,6 +140,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     client_call.deadline = call.deadline;
     client_call.completion = completion.get();
     client_call.caller = completion->caller.get();
+    client_call.keyspace = call.keyspace;
     completions_.push_back(std::move(completion));
     completions_.back()->id = front_.Start(now, std::move(client_call));
   }

@@ -38,6 +38,7 @@ struct FrontStream {
   std::function<bool(const absl::Cord&)> page;
   bool resumed = false;
   bool cancelled = false;
+  bool page_waits = false;  // `page` has returned false. The client clears it before it resumes.
   server::CallInput input{{}, true};  // The client adds its later messages, and sets `resumed`.
 };
 
@@ -70,7 +71,8 @@ class FrontDesk : private server::PeerPort,
   // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
   // for the next turn.
   bool Call(server::Method method, absl::Cord request, consensus::Instant deadline, bool direct,
-            Answered answered, Admitted caller, std::shared_ptr<FrontStream> stream);
+            Answered answered, Admitted caller, std::shared_ptr<FrontStream> stream,
+            uint64_t keyspace);
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
     if (front_.AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
   }
@@ -105,6 +107,7 @@ class FrontDesk : private server::PeerPort,
     FrontAnswer so_far;
     Admitted caller;
     std::shared_ptr<FrontStream> stream;
+    uint64_t keyspace;
   };
 
   void OnDecision(const type::v1::Decision& decision) override { hooks_.decided(decision); }

@@ -82,7 +82,7 @@ void FrontStage::Call(Method method, const google::protobuf::Message& request, R
   cluster.network().Send(
       client, node, "call", false,
       [this, node, method, patience, answered, body = absl::Cord(request.SerializeAsString())] {
-        cluster.node(node).Call(method, body, patience, answered);
+        cluster.node(node).Call(method, body, patience, answered, nullptr, nullptr, keyspace);
       });
   After(patience + 20 * kMillisecond, [finish] {
     finish({{absl::StatusCode::kDeadlineExceeded, "no answer in time", {}, {}}, {}, {}});

@@ -30,11 +30,13 @@ ABSL_FLAG(uint64_t, first_seed, 1, "first seed of a series");
 ABSL_FLAG(uint64_t, seeds, 100, "how many seeds");
 ABSL_FLAG(
     int64_t, seconds, -1,
-    "simulated seconds with faults, per seed (-1: 60, or 2 with --transactions or --collections)");
+    "simulated seconds with faults, per seed (-1: 60; 2 with --transactions or --collections; "
+    "4 with --keyspaces)");
 ABSL_FLAG(bool, transactions, false,
           "run transactions, snapshots, change streams, expiry and client leases");
 ABSL_FLAG(bool, collections, false, "run large values, logs, objects, time series and async");
 ABSL_FLAG(std::vector<std::string>, workloads, {}, "with --collections: run only these workloads");
+ABSL_FLAG(bool, keyspaces, false, "run the keys, watches and leases of etcd's API");
 ABSL_FLAG(bool, liveness, false, "liveness mode: frozen random topologies instead of any fault");
 ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has to be replaced");
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
@@ -208,7 +210,8 @@ void PrintNamedSituations(const Totals& totals) {
 
 // With --coverage all of them, otherwise those that no seed got into.
 void PrintSituations(const Totals& totals) {
-  if (absl::GetFlag(FLAGS_collections)) return PrintNamedSituations(totals);
+  if (absl::GetFlag(FLAGS_collections) || absl::GetFlag(FLAGS_keyspaces))
+    return PrintNamedSituations(totals);
   const bool all = absl::GetFlag(FLAGS_coverage);
   const size_t first = absl::GetFlag(FLAGS_transactions) ? kPlainSituations : 0;
   const size_t end = absl::GetFlag(FLAGS_transactions) ? kSituations : kPlainSituations;
@@ -254,6 +257,8 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   options.transactions = absl::GetFlag(FLAGS_transactions);
   options.collections = absl::GetFlag(FLAGS_collections);
   if (options.transactions || options.collections) options.length = kTransactionsLength;
+  options.keyspaces = absl::GetFlag(FLAGS_keyspaces);
+  if (options.keyspaces) options.length = kKeyspacesLength;
   if (!absl::GetFlag(FLAGS_workloads).empty()) options.without = collections::WorkloadNames();
   for (const std::string& name : absl::GetFlag(FLAGS_workloads)) options.without.erase(name);
   if (absl::GetFlag(FLAGS_seconds) >= 0) options.length = absl::GetFlag(FLAGS_seconds) * kSecond;
@@ -278,6 +283,9 @@ std::string ProblemOfModes() {
     return "use --transactions without --liveness, --damage and --history";
   if (absl::GetFlag(FLAGS_collections) && (plain || absl::GetFlag(FLAGS_transactions)))
     return "use --collections without --transactions, --liveness, --damage and --history";
+  if (absl::GetFlag(FLAGS_keyspaces) &&
+      (plain || absl::GetFlag(FLAGS_transactions) || absl::GetFlag(FLAGS_collections)))
+    return "use --keyspaces without another mode and without --history";
   const std::set<std::string> names = collections::WorkloadNames();
   for (const std::string& name : absl::GetFlag(FLAGS_workloads)) {
     if (!absl::GetFlag(FLAGS_collections) || names.count(name) == 0)

@@ -700,12 +700,13 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
 
 void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
                 FrontDesk::Answered answered, FrontDesk::Admitted caller,
-                std::shared_ptr<FrontStream> stream) {
+                std::shared_ptr<FrontStream> stream, uint64_t keyspace) {
   if (!alive()) return;
   // Other executors go on while the event loop hangs. Some gets take a turn, as large ones would.
   const bool direct = !paused() && random_.Chance(0.8);
   if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
-                        direct, std::move(answered), std::move(caller), std::move(stream))) {
+                        direct, std::move(answered), std::move(caller), std::move(stream),
+                        keyspace)) {
     RequestTurn();
   }
 }

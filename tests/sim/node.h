@@ -196,7 +196,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   // A client's call to the front end; as Submit.
   void Call(server::Method method, absl::Cord request, RealTime time_left,
             FrontDesk::Answered answered, FrontDesk::Admitted caller = nullptr,
-            std::shared_ptr<FrontStream> stream = nullptr);
+            std::shared_ptr<FrontStream> stream = nullptr, uint64_t keyspace = 0);
   // Has the front end look at the flags of its streams.
   void WakeStreams() {
     if (alive()) RequestTurn();

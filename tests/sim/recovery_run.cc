@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <memory>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "etcd/rpc.pb.h"
 #include "range/offline/offline_store.h"
 #include "range/offline/recovery_plan.h"
 #include "range/types/formats.h"
@@ -159,13 +161,14 @@ class RecoveryRun {
         random_(stage_.random),
         survivor_(static_cast<int>(random_.Below(cluster_.stores()))) {}
 
-  RecoveryReport Go() {
+  RecoveryReport Go(bool keyspace) {
     cluster_.Start();
     for (int64_t splits = random_.Between(0, 2); splits > 0; --splits) {
       stage_.Insist("a split", [this](const FrontStage::Tried& tried) { Split(tried); });
     }
     for (int i = 0; i < 6; ++i) copiers_.emplace_back(&stage_).Load();
     KeepWriting();
+    if (keyspace) UseKeyspace();
     RunFor(2000, 3000);
     LoseMajority();
     RunFor(0, 2000);
@@ -210,6 +213,38 @@ class RecoveryRun {
     // Few writes follow the recovery, or they would replace what a client has got wrong.
     const RealTime mean = (recovered_ ? 700 : 60) * kMillisecond;
     stage_.After(random_.ExponentialNs(mean), [this] { KeepWriting(); });
+  }
+
+  void UseKeyspace() {
+    admin::v1::CreateCollectionRequest request;
+    request.set_name("keyspace");
+    request.set_type(type::v1::COLLECTION_TYPE_ETCD);
+    stage_.Insist("the creation of a keyspace", [&](const FrontStage::Tried& tried) {
+      stage_.Call(Method::kCreateCollection, request, [this, tried](const Reply& reply) {
+        stage_.keyspace = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
+        tried(reply.ok());
+      });
+    });
+    KeepPutting();
+  }
+
+  void KeepPutting() {
+    if (stage_.ending) return;
+    Put([](bool) {});
+    stage_.After(random_.ExponentialNs(200 * kMillisecond), [this] { KeepPutting(); });
+  }
+
+  void Put(const FrontStage::Tried& tried) {
+    etcdserverpb::PutRequest request;
+    request.set_key("a");
+    stage_.Call(Method::kEtcdPut, request, [this, tried, known = revision_](const Reply& reply) {
+      const int64_t made = Parse<etcdserverpb::PutResponse>(reply.body).header().revision();
+      if (reply.ok() && made <= known)
+        stage_.Violate("Revisions", absl::StrCat("a put made revision ", made, " after ", known));
+      stage_.totals["puts after a recovery"] += reply.ok() && recovered_;
+      revision_ = std::max(revision_, made);
+      tried(reply.ok());
+    });
   }
 
   void Split(const FrontStage::Tried& tried) {
@@ -277,6 +312,8 @@ class RecoveryRun {
   }
 
   void Judge() {
+    if (stage_.keyspace != 0)
+      stage_.Insist("the last put", [this](const FrontStage::Tried& tried) { Put(tried); });
     CopiedRows rows;
     stage_.Insist("the last scan", [&](const FrontStage::Tried& tried) {
       kv::v1::ScanRequest request;
@@ -297,11 +334,14 @@ class RecoveryRun {
   std::vector<range::StoreId> lost_;
   std::deque<Copier> copiers_;
   uint64_t writes_ = 0;
+  int64_t revision_ = 0;  // The highest one that a put was answered with.
   bool recovered_ = false;
 };
 
 }  // namespace
 
-RecoveryReport RunRecovery(uint64_t seed, bool trace) { return RecoveryRun(seed, trace).Go(); }
+RecoveryReport RunRecovery(uint64_t seed, bool trace, bool keyspace) {
+  return RecoveryRun(seed, trace).Go(keyspace);
+}
 
 }  // namespace rasputin::sim

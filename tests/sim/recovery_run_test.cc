@@ -31,5 +31,15 @@ TEST(RecoveryRun, NoClientKeepsWhatTheClusterHasLost) {
   }
 }
 
+TEST(RecoveryRun, AKeyspaceUsesNoRevisionTwice) {
+  uint64_t puts = 0;
+  for (uint64_t seed = 1; seed <= 15; ++seed) {
+    RecoveryReport report = RunRecovery(seed, /*trace=*/false, /*keyspace=*/true);
+    EXPECT_EQ(report.violation, "") << "seed " << seed;
+    puts += report.totals["puts after a recovery"];
+  }
+  EXPECT_GT(puts, 15u);
+}
+
 }  // namespace
 }  // namespace rasputin::sim

@@ -28,6 +28,8 @@ bool Parse(absl::string_view flags, SimulationOptions* options) {
       options->transactions = true;
     } else if (flag == "--collections") {
       options->collections = true;
+    } else if (flag == "--keyspaces") {
+      options->keyspaces = true;
     } else if (flag == "--placement") {
       options->placement = true;
     } else if (absl::ConsumePrefix(&flag, "--without=")) {

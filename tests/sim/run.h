@@ -31,6 +31,8 @@ struct LoadOptions;
 
 // A run with transactions or collections is dense with faults, so this length is enough.
 inline constexpr RealTime kTransactionsLength = 2 * kSecond;
+// A lease of a keyspace lasts for two seconds, and some are to run out under faults.
+inline constexpr RealTime kKeyspacesLength = 4 * kSecond;
 
 struct SimulationOptions {
   uint64_t seed = 1;
@@ -41,6 +43,7 @@ struct SimulationOptions {
   bool contest = false;       // Every seed is a contest (contest_draw.h), not just some.
   bool transactions = false;  // See README.md.
   bool collections = false;   // See README.md.
+  bool keyspaces = false;     // See README.md.
   bool trace = false;
   // The seed runs with two orders of tasks. Different bytes violate "Task Order".
   bool compare_task_orders = false;
@@ -49,7 +52,7 @@ struct SimulationOptions {
   void (*adjust)(ClusterOptions*, WorkloadOptions*, FaultPlan*) = nullptr;
   // Does the same for a run with transactions.
   void (*focus)(ClusterOptions*, transactions::LoadOptions*, FaultPlan*) = nullptr;
-  // Does the same for a run with collections.
+  // Does the same for a run with collections or keyspaces.
   void (*aim)(ClusterOptions*, collections::LoadOptions*, FaultPlan*) = nullptr;
   bool keep_history = false;  // In the report.
   // For a smaller run of a failing seed (shrink.h). Names of faults that its plan would have, and

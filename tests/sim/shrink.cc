@@ -91,6 +91,7 @@ std::string FlagsOf(const SimulationOptions& options) {
   if (options.liveness) flags += " --liveness";
   if (options.transactions) flags += " --transactions";
   if (options.collections) flags += " --collections";
+  if (options.keyspaces) flags += " --keyspaces";
   if (options.contest) flags += " --contest";
   if (options.damage) flags += " --damage";
   if (options.placement) flags += " --placement";

@@ -23,7 +23,8 @@ std::string Describe(const SimulationOptions& options, const Report& report) {
   return text + "\nreplay: bazel run //tests/sim:sim -- --seed=" + std::to_string(options.seed) +
          " --seconds=" + std::to_string(options.length / kSecond) +
          (options.liveness ? " --liveness" : "") + (options.transactions ? " --transactions" : "") +
-         (options.collections ? " --collections" : "") + " --trace";
+         (options.collections ? " --collections" : "") + (options.keyspaces ? " --keyspaces" : "") +
+         " --trace";
 }
 
 std::string NeverMet(const Report& sum) {
@@ -107,13 +108,14 @@ TEST(Simulation, TransactionsHoldInEverySituation) {
 }
 
 // Runs 40 seeds, and more up to `seeds_max` while a situation is unmet. Returns the unmet ones.
-std::set<std::string> SimulateCollections(uint64_t seeds_max) {
+std::set<std::string> SimulateCollections(uint64_t seeds_max, bool keyspaces = false) {
   constexpr uint64_t kSeedsMin = 40;
   std::map<std::string, uint64_t> met;
   std::set<std::string> unmet;
   SimulationOptions options;
-  options.collections = true;
-  options.length = kTransactionsLength;
+  options.collections = !keyspaces;
+  options.keyspaces = keyspaces;
+  options.length = keyspaces ? kKeyspacesLength : kTransactionsLength;
   uint64_t acknowledged = 0;
   for (; options.seed <= (unmet.empty() ? kSeedsMin : seeds_max); ++options.seed) {
     const Report report = Simulate(options);
@@ -135,6 +137,14 @@ TEST(Simulation, CollectionsHoldUnderAnyFaults) { SimulateCollections(/*seeds_ma
 
 TEST(LongSimulation, CollectionsHoldInEverySituation) {
   EXPECT_EQ(SimulateCollections(/*seeds_max=*/1000), std::set<std::string>());
+}
+
+TEST(Simulation, KeyspacesHoldUnderAnyFaults) {
+  SimulateCollections(/*seeds_max=*/40, /*keyspaces=*/true);
+}
+
+TEST(LongSimulation, KeyspacesHoldInEverySituation) {
+  EXPECT_EQ(SimulateCollections(/*seeds_max=*/1000, /*keyspaces=*/true), std::set<std::string>());
 }
 
 TEST(Simulation, MakesProgressInFrozenTopologies) {

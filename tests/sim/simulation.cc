@@ -452,7 +452,7 @@ Report CompareTaskOrders(SimulationOptions options) {
 
 Report Simulate(const SimulationOptions& options) {
   if (options.compare_task_orders) return CompareTaskOrders(options);
-  if (options.collections) return collections::RunCollections(options);
+  if (options.collections || options.keyspaces) return collections::RunCollections(options);
   if (options.transactions) return transactions::RunTransactions(options);
   return options.liveness ? RunLiveness(options) : SafetyRun(options).Go();
 }

@@ -54,6 +54,10 @@ class WallClocks {
     const RealTime drift = 10 * kMillisecond + offset_max_ / 10;
     return (TrueMs() - (offset_max_ + drift) / kMillisecond) << 16;
   }
+  // Returns a version that no store's clock has been above so far.
+  uint64_t Highest() const {
+    return (TrueMs() + 20 + (offset_max_ + offset_max_ / 10) / kMillisecond) << 16;
+  }
 
  private:
   consensus::ClockReading Read(int node) const {

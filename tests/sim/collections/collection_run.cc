@@ -18,6 +18,7 @@
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/keyspace_workload.h"
 #include "tests/sim/collections/log_workload.h"
 #include "tests/sim/collections/object_workload.h"
 #include "tests/sim/collections/timeseries_workload.h"
@@ -30,7 +31,8 @@ namespace {
 
 constexpr char kFlipped[] = "a bit was flipped in a bulk file";
 
-std::vector<WorkloadKind> Kinds() {
+std::vector<WorkloadKind> Kinds(bool keyspaces) {
+  if (keyspaces) return {keyspace::KeyspaceWorkload()};
   std::vector<WorkloadKind> kinds;
   kinds.push_back(AsyncWorkload());
   // It comes last, so that its audit also covers what the others delete at their end.
@@ -42,6 +44,7 @@ std::vector<WorkloadKind> Kinds() {
 }
 
 struct Setup {
+  std::vector<WorkloadKind> kinds;
   ClusterOptions cluster;
   LoadOptions load;
   FaultPlan plan;
@@ -50,7 +53,6 @@ struct Setup {
 
 LoadOptions DrawLoad(Random* random) {
   LoadOptions load;
-  load.workloads = WorkloadNames();
   load.clients = static_cast<int>(random->Between(2, 3));
   load.actions = 5 - load.clients;
   load.subscribers = 0.7 * random->Unit();
@@ -91,16 +93,22 @@ void LeaveOut(const SimulationOptions& options, Setup* setup) {
 
 Setup DrawSetup(const SimulationOptions& options) {
   Random random = Random(options.seed).Fork(22);
-  Setup setup{DrawCluster(options, &random), DrawLoad(&random), DrawPlan(&random), {}};
+  Setup setup{Kinds(options.keyspaces),
+              DrawCluster(options, &random),
+              DrawLoad(&random),
+              DrawPlan(&random),
+              {}};
   ClusterOptions& cluster = setup.cluster;
   FaultPlan& plan = setup.plan;
   DrawShortRun(options, &random, &cluster, &plan);
   cluster.cluster_version = range::kNewestClusterVersion;
   cluster.speed.flush_mean = kMillisecond << random.Between(2, 7);
-  for (const WorkloadKind& kind : Kinds()) {
+  for (const WorkloadKind& kind : setup.kinds) {
+    setup.load.workloads.insert(kind.name);
     Random own(random.Next());
     if (kind.tune != nullptr) kind.tune(&own, &cluster);
   }
+  if (options.keyspaces) setup.load.burst_interval_mean /= 2;  // The workload is alone.
   if (random.Chance(0.5)) cluster.store.bulk_beside_keys_bytes = 512;
   if (options.aim != nullptr) options.aim(&cluster, &setup.load, &plan);
   LeaveOut(options, &setup);
@@ -204,7 +212,7 @@ void CollectionRun::Prepare() {
       });
   cluster_.Start();
   Tick();
-  for (const WorkloadKind& kind : Kinds()) {
+  for (const WorkloadKind& kind : setup_.kinds) {
     if (setup_.load.workloads.count(kind.name) != 0 && !stage_.Failed())
       troupes_.emplace_back(kind, setup_.plan, &stage_);
   }
@@ -327,7 +335,7 @@ Report CollectionRun::Go() {
 
 std::set<std::string> WorkloadNames() {
   std::set<std::string> names;
-  for (const WorkloadKind& kind : Kinds()) names.insert(kind.name);
+  for (const WorkloadKind& kind : Kinds(/*keyspaces=*/false)) names.insert(kind.name);
   return names;
 }
 

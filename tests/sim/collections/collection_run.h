@@ -1,4 +1,5 @@
-// One run of large values, logs, objects, time series and early answers under faults.
+// One run of large values, logs, objects, time series and early answers under faults, or one of
+// a keyspace.
 //
 // ../README.md says what is checked. A run is a function of its options.
 
@@ -12,7 +13,7 @@
 
 namespace rasputin::sim::collections {
 
-// SimulationOptions::without takes these names.
+// SimulationOptions::without takes these names in a run without a keyspace.
 std::set<std::string> WorkloadNames();
 
 Report RunCollections(const SimulationOptions& options);

@@ -159,10 +159,6 @@ class Objects final : public Workload {
   void Demand(bool holds, const std::string& otherwise) {
     if (!holds) stage_.Violate("Objects", otherwise);
   }
-  uint64_t HighestClock() const {
-    const RealTime offset = stage_.load.clock_offset_max;
-    return (stage_.clocks.TrueMs() + 20 + (offset + offset / 10) / kMillisecond) << 16;
-  }
 
   template <typename Request>
   static Request NewRequest(const std::string& name) {
@@ -177,7 +173,7 @@ class Objects final : public Workload {
   }
   void Saw(Sighting sighting, uint64_t version) {
     sighting.version = version;
-    sighting.clock_max = HighestClock();
+    sighting.clock_max = stage_.clocks.Highest();
     sighting.ended = stage_.now();
     journal_.sightings.push_back(std::move(sighting));
   }
@@ -473,9 +469,9 @@ class Objects final : public Workload {
     }
     if (reply.reason != v1::ERROR_REASON_OBJECT_GONE) return;
     stage_.Hit(kGone);
-    download.sighting.clock_max = HighestClock();
+    download.sighting.clock_max = stage_.clocks.Highest();
     journal_.losses.push_back(download.sighting);
-    Demand(HighestClock() >= snapshot.held_until || stage_.totals.count("merges") != 0,
+    Demand(stage_.clocks.Highest() >= snapshot.held_until || stage_.totals.count("merges") != 0,
            "pieces are removed under a hold");
   }
 

@@ -42,13 +42,6 @@ struct Stage::OpenWrite {
   bool maybe_executed = false;
 };
 
-struct Stage::OpenStream : FrontStream {
-  Node* node = nullptr;
-  uint64_t kills = 0;
-  RealTime until = 0;
-  Replied ended;
-};
-
 int64_t Stage::Setting(const std::string& name, int64_t low, int64_t high) {
   Random own(cluster.options().seed);
   for (const char letter : name) own = own.Fork(letter);
@@ -118,15 +111,18 @@ void Stage::OnAttempt(const std::shared_ptr<OpenWrite>& write, Reply reply) {
                                          " ", write->request->ShortDebugString()));
 }
 
-void Stage::Stream(Method method, const Message& request,
-                   std::function<bool(const absl::Cord&)> page, Replied ended,
-                   RealTime duration_max) {
+std::shared_ptr<Stage::OpenStream> Stage::Stream(Method method, const Message& request,
+                                                 std::function<bool(const absl::Cord&)> page,
+                                                 Replied ended, RealTime duration_max) {
   const auto stream = std::make_shared<OpenStream>();
   stream->node = &cluster.node(SomeNode());
   stream->kills = stream->node->counters().kills;
   stream->until = now() + duration_max;
   stream->ended = std::move(ended);
-  if (!stream->node->alive()) return End(stream.get(), Left());
+  if (!stream->node->alive()) {
+    End(stream.get(), Left());
+    return stream;
+  }
   stream->page = [this, weak = std::weak_ptr(stream), page = std::move(page),
                   slow = random.Chance(0.3)](const absl::Cord& bytes) {
     const std::shared_ptr<OpenStream> own = weak.lock();
@@ -137,6 +133,7 @@ void Stage::Stream(Method method, const Message& request,
     });
     if (!slow || ending || random.Chance(0.7)) return true;
     After(random.ExponentialNs(100 * kMillisecond), [own] {
+      own->page_waits = false;
       own->resumed = true;
       own->node->WakeStreams();
     });
@@ -150,8 +147,20 @@ void Stage::Stream(Method method, const Message& request,
     After(0, [this, stream, reply = ReplyOf(std::move(answer))] { End(stream.get(), reply); });
   };
   stream->node->Call(method, absl::Cord(request.SerializeAsString()), 3600 * kSecond, answered,
-                     nullptr, stream);
+                     nullptr, stream, keyspace);
   Tend(stream);
+  return stream;
+}
+
+void Stage::Send(OpenStream* stream, const Message& message) {
+  CHECK(!stream->input.ended);
+  if (cluster.scheduler().trace()) {
+    cluster.scheduler().Note(absl::StrCat("a stream at store ", stream->node->number() + 1,
+                                          " sends ", message.ShortDebugString()));
+  }
+  stream->input.messages.emplace_back(message.SerializeAsString());
+  stream->resumed = true;
+  stream->node->WakeStreams();
 }
 
 void Stage::Tend(const std::shared_ptr<OpenStream>& stream) {

@@ -27,6 +27,13 @@ class Stage : public FrontStage {
  public:
   using Message = google::protobuf::Message;
 
+  struct OpenStream : FrontStream {
+    Node* node = nullptr;
+    uint64_t kills = 0;
+    RealTime until = 0;
+    Replied ended;
+  };
+
   Stage(const ClusterOptions& cluster_options, const LoadOptions& load_options)
       : FrontStage(cluster_options, load_options.clock_offset_max), load(load_options) {}
 
@@ -45,8 +52,11 @@ class Stage : public FrontStage {
   // Makes a call whose pages come one by one, until `page` returns false. During the faults the
   // client sometimes stalls or leaves. `ended` is called exactly once: with CANCELLED if the client
   // has left, also because its node died or the call has lasted for `duration_max`.
-  void Stream(Method method, const Message& request, std::function<bool(const absl::Cord&)> page,
-              Replied ended, RealTime duration_max = 2 * kSecond);
+  std::shared_ptr<OpenStream> Stream(Method method, const Message& request,
+                                     std::function<bool(const absl::Cord&)> page, Replied ended,
+                                     RealTime duration_max = 2 * kSecond);
+  // Sends a further message. The caller must have cleared `input.ended` right after Stream.
+  void Send(OpenStream* stream, const Message& message);
   // Asks for a split at this user key of a row, if the seed has splits. It may be refused.
   void Split(const std::string& collection, const std::string& key);
 
@@ -72,7 +82,6 @@ class Stage : public FrontStage {
 
  private:
   struct OpenWrite;
-  struct OpenStream;
 
   void Attempt(const std::shared_ptr<OpenWrite>& write);
   void OnAttempt(const std::shared_ptr<OpenWrite>& write, Reply reply);

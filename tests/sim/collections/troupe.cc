@@ -93,6 +93,7 @@ void Troupe::ReadSnapshot() {
                [this, asked](const Reply& reply) {
                  if (!reply.ok()) return;
                  Snapshot snapshot = asked;
+                 snapshot.answered = stage_->now();
                  snapshot.version = Parse<txn::v1::SnapshotResponse>(reply.body).version();
                  stage_->After(random_.ExponentialNs(200 * kMillisecond), [this, snapshot] {
                    if (stage_->ending) return;

@@ -33,6 +33,7 @@ struct Snapshot {
   uint64_t version = 0;
   RealTime asked = 0;       // It includes all that a quorum had acknowledged by then.
   uint64_t held_until = 0;  // The hold lasts at least to this version, unless ranges merge [T-6].
+  RealTime answered = 0;    // It includes no write that began later.
 };
 
 class Workload {
