@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
+#include "tests/sim/collections/bulk_workload.h"
 #include "tests/sim/collections/keyspace_judge.h"
 #include "tests/sim/collections/keyspace_leases.h"
 #include "tests/sim/collections/keyspace_requests.h"
@@ -484,6 +485,7 @@ void KeyspaceClients::Judge(const std::vector<Feed>&) {
 }
 
 void TuneKeyspaces(Random* random, ClusterOptions* cluster) {
+  BulkWorkload().tune(random, cluster);  // Large values lie in bulk files.
   cluster->front.upkeep_period = std::chrono::milliseconds(random->Between(100, 1000));
   // With so short a log, a store that was away needs a snapshot.
   if (random->Chance(0.5))
