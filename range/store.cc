@@ -192,6 +192,7 @@ class Store::Impl {
 ReplicaContext Store::Impl::MakeContext() {
   ReplicaContext context;
   context.store = StoreId(manifest.store_id());
+  context.cluster_id = manifest.cluster_id();
   context.ports = &ports;
   context.log = log.get();
   context.leases = &leases;
@@ -389,6 +390,12 @@ void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
   work.cpu = load.time;
   work.latency = load.time / static_cast<int64_t>(load.gets);
   impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load);
+}
+
+uint64_t Store::ShownDirectly(uint64_t keyspace) const {
+  const auto& shown = impl_->replicas.context().shown_directly;
+  const auto found = shown.find(keyspace);
+  return found == shown.end() ? 0 : found->second->load();
 }
 
 uint64_t Store::ClockVersion(const ClockReading& now) {

@@ -165,6 +165,8 @@ class Store {
   std::vector<RangeTally>* Tallies();
   // Counts gets that were served under a read permit as load.
   void OnDirectReads(const ClockReading& now, const DirectReadLoad& load);
+  // [E-9] Returns the highest revision of a keyspace that was answered under a permit, or 0.
+  uint64_t ShownDirectly(uint64_t keyspace) const;
   // Reports the processor time of the last turn, including the feeding of its inputs.
   void OnTurnCpu(const ClockReading& now, consensus::Duration cpu);
 

@@ -115,6 +115,7 @@ void Router::LearnCollection(const type::v1::Collection& collection) {
     ++collections_learnt_;
   }
   known = collection;
+  ++collections_changed_;
 }
 
 void Router::ForgetCollection(absl::string_view name) {
@@ -122,9 +123,11 @@ void Router::ForgetCollection(absl::string_view name) {
   if (it == collections_.end()) return;
   collection_names_.erase(it->second.id());
   collections_.erase(it);
+  ++collections_changed_;
 }
 
 void Router::ForgetCollectionById(uint64_t collection_id) {
+  ++collections_changed_;
   collection_names_.erase(collection_id);
   for (auto it = collections_.begin(); it != collections_.end();) {
     it = it->second.id() == collection_id ? collections_.erase(it) : std::next(it);
@@ -132,6 +135,7 @@ void Router::ForgetCollectionById(uint64_t collection_id) {
 }
 
 void Router::ForgetCollections() {
+  ++collections_changed_;
   collections_.clear();
   collection_names_.clear();
 }

@@ -57,6 +57,12 @@ class Router {
   uint64_t collections_learnt() const { return collections_learnt_; }
   // By name.
   std::vector<type::v1::Collection> Collections() const;
+  // While this stays the same, so do the cached collections.
+  uint64_t collections_changed() const { return collections_changed_; }
+  template <typename Visit>
+  void VisitCollections(const Visit& visit) const {
+    for (const auto& [name, collection] : collections_) visit(collection);
+  }
   void LearnCollection(const type::v1::Collection& collection);
   void ForgetCollection(absl::string_view name);
   void ForgetCollectionById(uint64_t collection_id);
@@ -90,6 +96,7 @@ class Router {
   std::map<std::string, type::v1::Collection, std::less<>> collections_;
   std::map<uint64_t, std::string> collection_names_;  // By id.
   uint64_t collections_learnt_ = 0;
+  uint64_t collections_changed_ = 0;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
 };
 

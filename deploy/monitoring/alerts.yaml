@@ -188,6 +188,33 @@ groups:
           description: Run `rasputin collection ls` to find it. Delete data, or raise its quota.
           runbook: docs/operate/troubleshooting.md#collection-over-quota
 
+      - alert: RasputinCollectionNearQuota
+        expr: max by (job) (rasputin_problem{id="collection-near-quota"}) > 0
+        for: 15m
+        labels: {id: collection-near-quota, severity: warning}
+        annotations:
+          summary: A collection of {{ $labels.job }} uses more than 80% of its quota.
+          description: Run `rasputin doctor` to find it. Delete data, or raise its quota.
+          runbook: docs/operate/troubleshooting.md#collection-near-quota
+
+      - alert: RasputinEtcdNotCompacted
+        expr: max by (job) (rasputin_problem{id="etcd-not-compacted"}) > 0
+        for: 15m
+        labels: {id: etcd-not-compacted, severity: warning}
+        annotations:
+          summary: Old values take over half of the quota of a keyspace of {{ $labels.job }}.
+          description: Run `rasputin doctor` to find it. Compact it, or set its retention.
+          runbook: docs/operate/troubleshooting.md#etcd-not-compacted
+
+      - alert: RasputinEtcdPortClosed
+        expr: max by (job) (rasputin_problem{id="etcd-port-closed"}) > 0
+        for: 5m
+        labels: {id: etcd-port-closed, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} cannot listen for a keyspace.
+          description: Run `rasputin doctor` to see the node and the reason.
+          runbook: docs/operate/troubleshooting.md#etcd-port-closed
+
       # Operators pause placement for maintenance.
       - alert: RasputinPlacementPaused
         expr: max by (job) (rasputin_problem{id="placement-paused"}) > 0

@@ -281,6 +281,25 @@ TEST_F(RocksEngineTest, LeavesNoStagedFileBehindAnIngest) {
   EXPECT_EQ(engine->Get("aa")->value_or("(none)"), "1");
 }
 
+TEST_F(RocksEngineTest, ALargeSpanIsStagedInSeveralFilesThatReplaceAllItsRows) {
+  options_.table_bytes = 16 << 10;
+  const std::unique_ptr<Engine> engine = Open();
+  std::mt19937 random(1);
+  for (const int parity : {0, 1}) {
+    const std::unique_ptr<EngineIngest> staged = engine->NewIngest({{"a", "b"}}).value();
+    for (int i = 1000 + parity; i < 1200; i += 2) {
+      std::string value(8 << 10, 0);
+      for (char& byte : value) byte = static_cast<char>(random());
+      ASSERT_TRUE(staged->Put("a" + std::to_string(i), value).ok());
+    }
+    EXPECT_GT(std::distance(std::filesystem::directory_iterator(options_.path + "/staged"), {}), 3);
+    ASSERT_TRUE(engine->Ingest(staged.get()).ok());
+  }
+  for (int i = 1000; i < 1200; ++i) {
+    EXPECT_EQ(engine->Get("a" + std::to_string(i))->has_value(), i % 2 == 1) << i;
+  }
+}
+
 // Returns an I/O counter of this process. "rchar:" counts all bytes read from files, and
 // "read_bytes:" only those that came from the disk instead of the page cache.
 uint64_t IoCounter(const std::string& wanted) {

@@ -18,6 +18,9 @@ namespace {
 
 // The free space is checked each time this much has been staged.
 constexpr uint64_t kSpaceCheckBytes = 1 << 20;
+// A file ends at so many times the size of the engine's tables. The ingest opens all files at once,
+// so there must be few even of a keyspace [E-17].
+constexpr uint64_t kTablesPerStagedFile = 8;
 
 rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
@@ -122,17 +125,23 @@ absl::Status RocksIngest::CheckSpace(uint64_t bytes) {
 
 absl::Status RocksIngest::OpenSpan() {
   if (absl::Status status = CheckSpace(0); !status.ok()) return status;
-  const KeySpan& span = spans_[files_.size()];
+  return OpenFile(spans_[spans_begun_++].begin);
+}
+
+absl::Status RocksIngest::OpenFile(absl::string_view begin) {
+  file_begin_ = std::string(begin);
   writer_ = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(options_), options_);
   files_.push_back(absl::StrCat(prefix_, files_.size(), ".sst"));
-  rocksdb::Status status = writer_->Open(files_.back());
-  if (status.ok()) status = writer_->DeleteRange(ToSlice(span.begin), ToSlice(span.end));
-  return NoteLoss(status, "staging rows");
+  return NoteLoss(writer_->Open(files_.back()), "staging rows");
 }
 
 absl::Status RocksIngest::CloseSpan() {
-  if (writer_ == nullptr) return absl::OkStatus();
-  const rocksdb::Status status = writer_->Finish(&tables_.emplace_back());
+  return writer_ == nullptr ? absl::OkStatus() : CloseFile(spans_[spans_begun_ - 1].end);
+}
+
+absl::Status RocksIngest::CloseFile(absl::string_view end) {
+  rocksdb::Status status = writer_->DeleteRange(file_begin_, ToSlice(end));
+  if (status.ok()) status = writer_->Finish(&tables_.emplace_back());
   writer_.reset();
   return NoteLoss(status, "completing a staged file");
 }
@@ -147,13 +156,18 @@ absl::Status RocksIngest::NoteLoss(const rocksdb::Status& status, absl::string_v
 absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
   CHECK(last_key_.empty() || absl::string_view(last_key_) < key) << "keys do not ascend";
   last_key_ = std::string(key);
-  while (files_.empty() || absl::string_view(spans_[files_.size() - 1].end) <= key) {
-    CHECK_LT(files_.size(), spans_.size()) << "a key outside of the spans";
+  while (spans_begun_ == 0 || absl::string_view(spans_[spans_begun_ - 1].end) <= key) {
+    CHECK_LT(spans_begun_, spans_.size()) << "a key outside of the spans";
     absl::Status status = CloseSpan();
     if (status.ok()) status = OpenSpan();
     if (!status.ok()) return status;
   }
-  CHECK(absl::string_view(spans_[files_.size() - 1].begin) <= key) << "a key outside of the spans";
+  CHECK(absl::string_view(spans_[spans_begun_ - 1].begin) <= key) << "a key outside of the spans";
+  if (writer_->FileSize() >= kTablesPerStagedFile * options_.target_file_size_base) {
+    absl::Status status = CloseFile(key);
+    if (status.ok()) status = OpenFile(key);
+    if (!status.ok()) return status;
+  }
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;
   // The writer would tell of a full disk only at the end of the span.
   const ReadWatch watch;
@@ -164,7 +178,7 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
 absl::Status RocksIngest::Finish() {
   if (!lost_.ok()) return lost_;
   absl::Status status = CloseSpan();
-  while (status.ok() && files_.size() < spans_.size()) {
+  while (status.ok() && spans_begun_ < spans_.size()) {
     status = OpenSpan();
     if (status.ok()) status = CloseSpan();
   }

@@ -1,6 +1,6 @@
-// Stages rows for a RocksDB engine in sorted files, one file per span.
+// Stages rows for a RocksDB engine in sorted files, one or more per span.
 //
-// Each file begins with a deletion of its whole span, which does not affect rows of the same file.
+// Each file has a deletion of its part of the span, which does not affect rows of the same file.
 // Ingesting all files at once therefore replaces the contents of the spans. Not thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_INGEST_H_
@@ -48,6 +48,8 @@ class RocksIngest : public EngineIngest {
 
  private:
   absl::Status CheckSpace(uint64_t bytes);
+  absl::Status OpenFile(absl::string_view begin);
+  absl::Status CloseFile(absl::string_view end);
   absl::Status OpenSpan();
   absl::Status CloseSpan();
   absl::Status NoteLoss(const rocksdb::Status& status, absl::string_view what);
@@ -56,9 +58,11 @@ class RocksIngest : public EngineIngest {
   const std::string prefix_;
   const uint64_t leave_free_bytes_;
   const std::vector<KeySpan> spans_;
+  size_t spans_begun_ = 0;
+  std::string file_begin_;  // The last file replaces the rows from this key on.
   std::string last_key_;
   std::unique_ptr<rocksdb::SstFileWriter> writer_;  // Writes the last file; null once it is closed.
-  std::vector<std::string> files_;                  // One file for each span that was begun.
+  std::vector<std::string> files_;                  // The files that were begun.
   std::vector<rocksdb::ExternalSstFileInfo> tables_;  // One for each file that is complete.
   absl::Status lost_;                                 // It is ABORTED once a file is lost.
   uint64_t unchecked_bytes_ = 0;  // Bytes staged since the free space was last checked.

@@ -60,7 +60,8 @@ absl::StatusOr<Outcome> AnswerKeyspaceRead(const RangeScope& scope, const Keyspa
   *answer.mutable_state() = state.Describe(scope.term);
   if (state.revision < read.applied_min()) {
     answer.set_refusal(storage::v1::KEYSPACE_REFUSAL_BEHIND);
-  } else if (state.loading != 0 && read.query_case() != KeyspaceRead::QUERY_NOT_SET) {
+  } else if (state.loading != 0 && read.query_case() != KeyspaceRead::QUERY_NOT_SET &&
+             !read.page().continued()) {
     answer.set_refusal(storage::v1::KEYSPACE_REFUSAL_LOADING);
   } else if (read.has_page()) {
     ReadKeyPage(read.page(), state, engine, rows, &answer);

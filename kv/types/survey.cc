@@ -52,6 +52,7 @@ bool IsNeverSplit(int id) {
 absl::StatusOr<std::string> NearestSplitKey(const RangeScope& scope, absl::string_view user_key,
                                             const IndexedBatch& rows) {
   if (scope.item_type == nullptr || user_key == scope.start) return std::string(user_key);
+  if (scope.item_type == &KeyspaceType()) return std::string(scope.start);  // [E-17]
   const std::optional<ItemKeyParts> item = ParseItemKey(user_key);
   if (!item.has_value()) return ItemKey(NameAfter(user_key));
   if (item->position.empty()) return std::string(user_key);

@@ -94,6 +94,13 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
       FreeLocksIfEmpty();
       return outcome;
     }
+    case kv::Operation::kKeyspaceGrant:
+    case kv::Operation::kKeyspaceRevoke:
+    case kv::Operation::kKeyspaceExpire:
+    case kv::Operation::kKeyspaceWrite:
+    case kv::Operation::kKeyspaceLoad:
+      client_leases_.OnKeyspaceCommand(now, term, command);
+      return kv::TypeOf(scope_).Apply(scope_, command, batch);
     case kv::Operation::kClose:
       return kv::ApplyClose(scope_, command, batch);
     case kv::Operation::kClientLeaseGrant:

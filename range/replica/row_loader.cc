@@ -52,9 +52,10 @@ void TouchRow(const kv::Engine& engine, const kv::RowsRead::Row& row) {
 }
 
 // Applies the command to a copy of the range, and to a batch that is never written.
-void TryCommand(const kv::Engine& engine, const kv::Command& command, RangeCopy* copy) {
+void TryCommand(const kv::Engine& engine, const kv::Command& command, consensus::Term term,
+                RangeCopy* copy) {
   kv::IndexedBatch scratch(const_cast<kv::Engine*>(&engine));
-  copy->data.Apply(consensus::Instant(), consensus::Term(), command, &scratch).IgnoreError();
+  copy->data.Apply(consensus::Instant(), term, command, &scratch).IgnoreError();
 }
 
 void LoadRows(const kv::Engine& engine, const std::vector<kv::RowsRead::Row>& rows) {
@@ -198,9 +199,9 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
     return;
   }
   RangeCopy copy(data);
-  if (!NeedsDisk([&] { TryCommand(*engine, *command, &copy); })) return;
-  start([view = engine->NewView(), tried = *command, fresh = std::make_shared<RangeCopy>(data)] {
-    TryCommand(*view, tried, fresh.get());
+  if (!NeedsDisk([&] { TryCommand(*engine, *command, entry.term, &copy); })) return;
+  start([view = engine->NewView(), tried = *command, term = entry.term, fresh = std::make_shared<RangeCopy>(data)] {
+    TryCommand(*view, tried, term, fresh.get());
   });
 }
 

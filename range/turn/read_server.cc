@@ -57,6 +57,8 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
       replica.RecordRead(now, after, read);
       if (read.by_lease && request.operation == kv::Operation::kGet) {
         GrantReadPermit(now, request.body, replicas_->context(), &replica);
+      } else if (read.by_lease && request.operation == kv::Operation::kKeyspaceRead) {
+        GrantReadPermit(now, /*get=*/{}, replicas_->context(), &replica);
       }
       if (request.operation == kv::Operation::kKeyspaceChanges && held_.Hold(now, &read)) continue;
       outbox_->answers()->push_back(std::move(read.answer));

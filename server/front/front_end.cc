@@ -549,6 +549,8 @@ void FrontEnd::CountWaits(const ClockReading& now, WaitTally* tally) const {
 
 const HeatRecorder& FrontEnd::heat() const { return impl_->heat; }
 
+std::vector<uint64_t> FrontEnd::ListNearQuota() const { return impl_->quota_watch.ListNearQuota(); }
+
 std::vector<KeyspaceReport> FrontEnd::ListKeyspaces() const {
   return impl_->etcd_calls.ListReports();
 }

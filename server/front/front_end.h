@@ -95,6 +95,7 @@ class FrontEnd {
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
   const HeatRecorder& heat() const;
   std::vector<KeyspaceReport> ListKeyspaces() const;
+  std::vector<uint64_t> ListNearQuota() const;  // See QuotaWatch::ListNearQuota.
 
  private:
   class Impl;

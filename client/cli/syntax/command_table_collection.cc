@@ -20,12 +20,20 @@ std::vector<FlagRow> CollectionOptionFlags() {
       {"real-time-order", "", "", "Waits out the distance between clocks before each answer."},
       {"no-real-time-order", "", "", "Switches --real-time-order off."},
       {"durability", "MODE", "quorum", "With async, writes are answered before a quorum has them."},
-      {"quota-bytes", "BYTES", "0", "Refuses more data beyond this size; 0: no limit."},
-      {"retention", "TIME", "0", "Log: trims records at this age, such as 7d; 0: never."},
+      {"quota-bytes", "BYTES", "0",
+       "Refuses more data beyond this size; 0: no limit. A keyspace begins with 64 GiB instead."},
+      {"retention", "TIME", "0",
+       "Log: trims records at this age, such as 7d. Etcd: compacts changes. 0: never."},
       {"retention-bytes", "BYTES", "0", "Log: trims each partition to this size; 0: never."},
       {"keep", "TIME", "1h", "Object: readers of a replaced object get so long to finish."},
       {"levels", "LEVEL,...", "10s:6h:1,5m:7d:2,1h:400d:4",
        "Time series: INTERVAL:KEEP:BUCKETS_JOINED for each level; a KEEP of 0 is for ever."},
+      {"slot", "NUMBER", "",
+       "Etcd: its place among the --etcd-ports, from 0; otherwise the lowest free one."},
+      {"client-url", "URL,...", "none",
+       "Etcd: the list of members names these URLs instead of the nodes."},
+      {"request-bytes-max", "BYTES", "1572864", "Etcd: size of a request; at most 4 MiB."},
+      {"operations-max", "COUNT", "128", "Etcd: operations of a transaction; at most 1,024."},
   };
 }
 
@@ -165,7 +173,7 @@ std::vector<CommandRow> CollectionCommands() {
   std::vector<FlagRow> create = CollectionOptionFlags();
   create.insert(
       create.begin(),
-      {{"type", "TYPE", "kv", "What it holds: kv, log, object or timeseries."},
+      {{"type", "TYPE", "kv", "What it holds: kv, log, object, timeseries or etcd."},
        {"partitions", "COUNT", "1", "Log: partitions of each stream, for good; at most 1,024."}});
   return {
       {"collection create", "NAME",
@@ -173,7 +181,10 @@ std::vector<CommandRow> CollectionCommands() {
        "they are.",
        create},
       {"collection ls", "", "Lists the collections.", {}},
-      {"collection describe", "NAME", "Shows a collection with its options.", {}},
+      {"collection describe",
+       "NAME",
+       "Shows a collection with its options, and a keyspace's port and state.",
+       {}},
       {"collection update", "NAME",
        "Changes options of a collection while it serves; those that are not given stay. Splits, "
        "merges and moves of replicas follow by themselves.",

@@ -78,7 +78,10 @@ FairItem Admission::ItemOf(const range::Request& request) const {
 }
 
 uint64_t Admission::Submit(const ClockReading& now, range::Request request) {
-  if (!kv::IsOfClients(request.operation)) {
+  // A lease of a keyspace must neither run out nor linger in the queue [E-13].
+  if (!kv::IsOfClients(request.operation) ||
+      request.operation == kv::Operation::kKeyspaceLeaseRead ||
+      request.operation == kv::Operation::kKeyspaceExpire) {
     store_->Submit(now, std::move(request));
     return 0;
   }

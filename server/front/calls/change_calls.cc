@@ -14,6 +14,7 @@
 #include "server/front/calls/collection_checks.h"
 #include "server/front/calls/strict_request.h"
 #include "server/front/ports/history_name.h"
+#include "server/front/ports/keyspace_rows.h"
 
 namespace rasputin::server {
 namespace {
@@ -130,6 +131,11 @@ void ChangeCalls::Prepare(const ClockReading& now, CallId id, const std::string&
     if (answer.response.outcome != Outcome::kOk) return Finish(id, answer);
     if (!IsOfUsers(collection.type())) {
       return calls_->Finish(id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
+    }
+    if (!MaySeeRows(calls_->CallerOf(id), collection)) {
+      return calls_->Finish(
+          id, RefuseCall(absl::StatusCode::kPermissionDenied,
+                         rasputin::v1::ERROR_REASON_PERMISSION_DENIED, kKeyspaceRowsDenied));
     }
     if (calls_->Contains(id)) begin(when, collection);
   };

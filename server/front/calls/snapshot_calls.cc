@@ -14,6 +14,7 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/ports/keyspace_rows.h"
 
 namespace rasputin::server {
 
@@ -117,6 +118,12 @@ void SnapshotCalls::Resolve(const ClockReading& now, const std::shared_ptr<Call>
 bool SnapshotCalls::AddInterval(const type::v1::Collection& collection, Call* call) {
   if (!IsOfUsers(collection.type())) {
     calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
+    return false;
+  }
+  if (!MaySeeRows(calls_->CallerOf(call->id), collection)) {
+    calls_->Finish(call->id,
+                   RefuseCall(absl::StatusCode::kPermissionDenied,
+                              rasputin::v1::ERROR_REASON_PERMISSION_DENIED, kKeyspaceRowsDenied));
     return false;
   }
   const txn::v1::Interval& interval = call->request.intervals(call->resolved++);

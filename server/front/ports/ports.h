@@ -277,6 +277,8 @@ class StorePort {
   virtual type::v1::RangeLoad TotalLoad(const ClockReading& now) = 0;
   // See range::Store::Tallies. Null means that the store counts nothing.
   virtual std::vector<range::RangeTally>* Tallies() { return nullptr; }
+  // See range::Store::ShownDirectly.
+  virtual uint64_t ShownDirectly(uint64_t /*keyspace*/) const { return 0; }
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   // See range::Store::ListSupporting.

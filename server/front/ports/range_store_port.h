@@ -36,6 +36,7 @@ class RangeStorePort final : public StorePort {
   std::vector<type::v1::RangeLoad> ListLoads(const ClockReading& now, size_t max) override;
   type::v1::RangeLoad TotalLoad(const ClockReading& now) override;
   std::vector<range::RangeTally>* Tallies() override;
+  uint64_t ShownDirectly(uint64_t id) const override { return store_->ShownDirectly(id); }
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
   std::vector<StoreId> ListSupporting(const ClockReading& now) const override;
   uint64_t ClockVersion(const ClockReading& now) override;

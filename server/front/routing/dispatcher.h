@@ -130,6 +130,7 @@ class Dispatcher {
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
   StoreId self() const { return self_; }
+  FrontCounters& counters() const { return *counters_; }
 
  private:
   struct PendingCall;

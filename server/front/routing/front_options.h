@@ -205,6 +205,8 @@ struct FrontOptions {
   // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
+  // The answers to ranges and transactions of etcd take at most this much while they are read.
+  uint64_t etcd_answers_bytes_max = 512 << 20;
   // The stores and the meta range as this store's previous process knew them. It may be empty.
   storage::v1::StoreBook book;
   // Whether this store moves replicas and leases while it leads the meta range; see

@@ -173,6 +173,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.timeseries.range_series_max = flags.range_series_max;
   front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
   front.objects.piece_bytes = static_cast<uint32_t>(flags.object_piece_bytes);
+  front.etcd_answers_bytes_max = flags.client_memory_bytes / 2;
   front.objects.memory_bytes = flags.object_memory_bytes;
   front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;
   front.autopilot = AutopilotOptionsOf(flags);

@@ -90,6 +90,7 @@ std::optional<Arrival::View> LoopAccess::ArrivalView() {
     // The node may have stopped while this thread waited for the event loop.
     if (!loop_->attached()) return;
     view.emplace().peers = loop_->Contacts();
+    view->snapshot_bytes_staged = loop_->store()->counters().snapshot_bytes_staged;
     for (const range::ReplicaStatus& replica : loop_->store()->ListReplicas(ReadClocks())) {
       if (replica.serving || replica.descriptor.replicas_size() < 2) continue;
       view->ranges.push_back(replica.descriptor);

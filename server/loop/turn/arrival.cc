@@ -17,7 +17,7 @@ Arrival::Arrival(consensus::StoreId self, consensus::Instant opened, Ports ports
       text_("the store was opened a moment ago") {}
 
 bool Arrival::Look(consensus::Instant now) {
-  std::string text = now - opened_ >= kWaitMax ? "" : WaitsFor(now);
+  std::string text = now - copied_at_ >= kWaitMax ? "" : WaitsFor(now);
   const std::lock_guard<std::mutex> lock(mutex_);
   text_ = std::move(text);
   return text_.empty();
@@ -31,6 +31,8 @@ std::string Arrival::Text() const {
 std::string Arrival::WaitsFor(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
   if (!view.has_value()) return "the store is busy";
+  if (view->snapshot_bytes_staged > snapshot_bytes_staged_) copied_at_ = now;
+  snapshot_bytes_staged_ = view->snapshot_bytes_staged;
   std::string text = WaitsForPeers(now, view->peers);
   return text.empty() ? WaitsForRanges(*view) : text;
 }

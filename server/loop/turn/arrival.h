@@ -4,9 +4,9 @@
 // the next one while this one is still away from the others' point of view. Once arrived it stays
 // so: what happens later is for clients and leases to notice, not for restarts. A cluster must be
 // able to form, so nothing here waits for ever: stores whose process is known to be down are not
-// waited for, nor those that are silent while most others are there, and after ten minutes nobody
-// is. Not responsible for asking (ports) nor for when. Look is for one thread at a time, Text for
-// any.
+// waited for, nor those that are silent while most others are there, and nobody is after ten
+// minutes in which no snapshot has advanced [E-17]. Not responsible for asking (ports) nor for
+// when. Look is for one thread at a time, Text for any.
 
 #ifndef RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
 #define RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
@@ -47,6 +47,7 @@ class Arrival {
     std::vector<type::v1::RangeDescriptor> ranges;
     // By range: the index that this store's replica has applied.
     std::map<uint64_t, uint64_t> applied;
+    uint64_t snapshot_bytes_staged = 0;  // It grows while the store receives a copy.
   };
   struct Ports {
     // nullopt: the store is busy.
@@ -75,6 +76,8 @@ class Arrival {
   const consensus::StoreId self_;
   const consensus::Instant opened_;
   const Ports ports_;
+  consensus::Instant copied_at_ = opened_;  // A snapshot was last seen to advance then.
+  uint64_t snapshot_bytes_staged_ = 0;
   std::set<uint64_t> away_;  // Stores that are not waited for.
   std::map<uint64_t, uint64_t>
       targets_;                   // By range: the index that was committed when asked first.

@@ -118,5 +118,15 @@ TEST_F(ArrivalTest, WaitsForALeaderAndForTheLeaderToCountOnIt) {
   EXPECT_TRUE(Look(seconds(3)));
 }
 
+TEST_F(ArrivalTest, WaitsForAsLongAsACopyAdvances) {
+  view_.peers[1].reaches_us = false;
+  for (const int second : {500, 1000, 1500}) {
+    ++view_.snapshot_bytes_staged;
+    EXPECT_FALSE(Look(seconds(second)));
+  }
+  EXPECT_FALSE(Look(seconds(2099)));
+  EXPECT_TRUE(Look(seconds(2100)));
+}
+
 }  // namespace
 }  // namespace rasputin::server

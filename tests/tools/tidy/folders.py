@@ -29,13 +29,13 @@ ORDER = {
     "server/net": "accept|transport tls rpc services|peer",
     "server/loop": "direct turn runtime|intake",
     "server/status": "health|inspection",
-    "server/node": "storage|rights bootstrap|recovery membership|repair",
+    "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair",
     "client": "route|identity|output tls internal streams . compat|recipes|console "
-              "c|examples|bench|backup|kubernetes cli",
+              "c|examples|bench|backup|kubernetes etcd cli",
     "client/c": "include src",
     "client/c/include": "rasputin",
     "client/console": "http",
-    "client/cli": "syntax context backup|collections|keys|monitoring|security cluster",
+    "client/cli": "syntax context backup|collections|etcd|keys|monitoring|security cluster",
 }
 
 # The public headers of the C++ library that its inner folders need.

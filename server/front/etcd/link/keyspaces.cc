@@ -214,7 +214,8 @@ void Keyspaces::Note(uint64_t keyspace, const storage::v1::KeyspaceState& state)
 
 uint64_t Keyspaces::Shown(uint64_t keyspace) const {
   const auto found = state_->reports.find(keyspace);
-  return found == state_->reports.end() ? 0 : found->second.state.revision();
+  const uint64_t noted = found == state_->reports.end() ? 0 : found->second.state.revision();
+  return std::max(noted, store_->ShownDirectly(keyspace));
 }
 
 void Keyspaces::FillHeader(uint64_t keyspace, uint64_t revision,

@@ -883,6 +883,127 @@ func (x *StoreOverview) GetWaits() []*Wait {
 	return nil
 }
 
+// The state of a keyspace of etcd. All but the figures about watches come from its leader.
+type KeyspaceUse struct {
+	state         protoimpl.MessageState
+	sizeCache     protoimpl.SizeCache
+	unknownFields protoimpl.UnknownFields
+
+	// The current revision; 0: no leader has reported.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Reads and watches below this revision are refused.
+	CompactedRevision uint64 `protobuf:"varint,2,opt,name=compacted_revision,json=compactedRevision,proto3" json:"compacted_revision,omitempty"`
+	// The number of keys.
+	Keys uint64 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	// The size of the current keys and values.
+	LiveBytes uint64 `protobuf:"varint,4,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"`
+	// The size of the replaced and deleted ones, which a compaction frees.
+	OldBytes uint64 `protobuf:"varint,5,opt,name=old_bytes,json=oldBytes,proto3" json:"old_bytes,omitempty"`
+	// The number of leases.
+	Leases uint64 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`
+	// The number of watches at all nodes that have answered.
+	Watches uint64 `protobuf:"varint,7,opt,name=watches,proto3" json:"watches,omitempty"`
+	// The slowest of them is so many revisions behind.
+	WatchLag uint64 `protobuf:"varint,8,opt,name=watch_lag,json=watchLag,proto3" json:"watch_lag,omitempty"`
+	// A restore or an import has begun and not ended, so etcd's calls are refused.
+	Loading bool `protobuf:"varint,9,opt,name=loading,proto3" json:"loading,omitempty"`
+}
+
+func (x *KeyspaceUse) Reset() {
+	*x = KeyspaceUse{}
+	if protoimpl.UnsafeEnabled {
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[7]
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		ms.StoreMessageInfo(mi)
+	}
+}
+
+func (x *KeyspaceUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyspaceUse) ProtoMessage() {}
+
+func (x *KeyspaceUse) ProtoReflect() protoreflect.Message {
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[7]
+	if protoimpl.UnsafeEnabled && x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyspaceUse.ProtoReflect.Descriptor instead.
+func (*KeyspaceUse) Descriptor() ([]byte, []int) {
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KeyspaceUse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetCompactedRevision() uint64 {
+	if x != nil {
+		return x.CompactedRevision
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetKeys() uint64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetLiveBytes() uint64 {
+	if x != nil {
+		return x.LiveBytes
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetOldBytes() uint64 {
+	if x != nil {
+		return x.OldBytes
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetWatches() uint64 {
+	if x != nil {
+		return x.Watches
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetWatchLag() uint64 {
+	if x != nil {
+		return x.WatchLag
+	}
+	return 0
+}
+
+func (x *KeyspaceUse) GetLoading() bool {
+	if x != nil {
+		return x.Loading
+	}
+	return false
+}
+
 // The sums over the ranges of one collection whose leaders have answered.
 type CollectionUse struct {
 	state         protoimpl.MessageState
@@ -899,12 +1020,14 @@ type CollectionUse struct {
 	ReadsPerSecond float64 `protobuf:"fixed64,4,opt,name=reads_per_second,json=readsPerSecond,proto3" json:"reads_per_second,omitempty"`
 	// Writes a second.
 	WritesPerSecond float64 `protobuf:"fixed64,5,opt,name=writes_per_second,json=writesPerSecond,proto3" json:"writes_per_second,omitempty"`
+	// It is set for a collection of the type etcd.
+	Keyspace *KeyspaceUse `protobuf:"bytes,6,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
 }
 
 func (x *CollectionUse) Reset() {
 	*x = CollectionUse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[7]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[8]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -917,7 +1040,7 @@ func (x *CollectionUse) String() string {
 func (*CollectionUse) ProtoMessage() {}
 
 func (x *CollectionUse) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[7]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[8]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1053,7 @@ func (x *CollectionUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectionUse.ProtoReflect.Descriptor instead.
 func (*CollectionUse) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{7}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CollectionUse) GetCollectionId() uint64 {
@@ -968,6 +1091,13 @@ func (x *CollectionUse) GetWritesPerSecond() float64 {
 	return 0
 }
 
+func (x *CollectionUse) GetKeyspace() *KeyspaceUse {
+	if x != nil {
+		return x.Keyspace
+	}
+	return nil
+}
+
 // See ClusterService.GetOverview.
 type GetOverviewResponse struct {
 	state         protoimpl.MessageState
@@ -993,7 +1123,7 @@ type GetOverviewResponse struct {
 func (x *GetOverviewResponse) Reset() {
 	*x = GetOverviewResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[8]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[9]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1006,7 +1136,7 @@ func (x *GetOverviewResponse) String() string {
 func (*GetOverviewResponse) ProtoMessage() {}
 
 func (x *GetOverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[8]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[9]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1149,7 @@ func (x *GetOverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOverviewResponse.ProtoReflect.Descriptor instead.
 func (*GetOverviewResponse) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{8}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetOverviewResponse) GetClusterId() uint64 {
@@ -1093,7 +1223,7 @@ type GetHeatMapRequest struct {
 func (x *GetHeatMapRequest) Reset() {
 	*x = GetHeatMapRequest{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[9]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[10]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1106,7 +1236,7 @@ func (x *GetHeatMapRequest) String() string {
 func (*GetHeatMapRequest) ProtoMessage() {}
 
 func (x *GetHeatMapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[9]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[10]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1249,7 @@ func (x *GetHeatMapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHeatMapRequest.ProtoReflect.Descriptor instead.
 func (*GetHeatMapRequest) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{9}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetHeatMapRequest) GetSpanSeconds() uint32 {
@@ -1173,7 +1303,7 @@ type HeatColumn struct {
 func (x *HeatColumn) Reset() {
 	*x = HeatColumn{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[10]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[11]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1186,7 +1316,7 @@ func (x *HeatColumn) String() string {
 func (*HeatColumn) ProtoMessage() {}
 
 func (x *HeatColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[10]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[11]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1329,7 @@ func (x *HeatColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatColumn.ProtoReflect.Descriptor instead.
 func (*HeatColumn) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{10}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HeatColumn) GetStartMs() uint64 {
@@ -1239,7 +1369,7 @@ type HeatRow struct {
 func (x *HeatRow) Reset() {
 	*x = HeatRow{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[11]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[12]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1252,7 +1382,7 @@ func (x *HeatRow) String() string {
 func (*HeatRow) ProtoMessage() {}
 
 func (x *HeatRow) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[11]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[12]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1395,7 @@ func (x *HeatRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatRow.ProtoReflect.Descriptor instead.
 func (*HeatRow) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{11}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HeatRow) GetCollectionId() uint64 {
@@ -1333,7 +1463,7 @@ type HeatEvent struct {
 func (x *HeatEvent) Reset() {
 	*x = HeatEvent{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[12]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[13]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1346,7 +1476,7 @@ func (x *HeatEvent) String() string {
 func (*HeatEvent) ProtoMessage() {}
 
 func (x *HeatEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[12]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[13]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1489,7 @@ func (x *HeatEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatEvent.ProtoReflect.Descriptor instead.
 func (*HeatEvent) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{12}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HeatEvent) GetAtMs() uint64 {
@@ -1425,7 +1555,7 @@ type GetHeatMapResponse struct {
 func (x *GetHeatMapResponse) Reset() {
 	*x = GetHeatMapResponse{}
 	if protoimpl.UnsafeEnabled {
-		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[13]
+		mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[14]
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		ms.StoreMessageInfo(mi)
 	}
@@ -1438,7 +1568,7 @@ func (x *GetHeatMapResponse) String() string {
 func (*GetHeatMapResponse) ProtoMessage() {}
 
 func (x *GetHeatMapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[13]
+	mi := &file_rasputin_admin_v1_inspection_proto_msgTypes[14]
 	if protoimpl.UnsafeEnabled && x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1581,7 @@ func (x *GetHeatMapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHeatMapResponse.ProtoReflect.Descriptor instead.
 func (*GetHeatMapResponse) Descriptor() ([]byte, []int) {
-	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{13}
+	return file_rasputin_admin_v1_inspection_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetHeatMapResponse) GetColumnSeconds() uint32 {
@@ -1584,19 +1714,40 @@ var file_rasputin_admin_v1_inspection_proto_rawDesc = []byte{
 	0x6c, 0x69, 0x65, 0x6e, 0x74, 0x73, 0x12, 0x2d, 0x0a, 0x05, 0x77, 0x61, 0x69, 0x74, 0x73, 0x18,
 	0x0d, 0x20, 0x03, 0x28, 0x0b, 0x32, 0x17, 0x2e, 0x72, 0x61, 0x73, 0x70, 0x75, 0x74, 0x69, 0x6e,
 	0x2e, 0x61, 0x64, 0x6d, 0x69, 0x6e, 0x2e, 0x76, 0x31, 0x2e, 0x57, 0x61, 0x69, 0x74, 0x52, 0x05,
-	0x77, 0x61, 0x69, 0x74, 0x73, 0x22, 0xc1, 0x01, 0x0a, 0x0d, 0x43, 0x6f, 0x6c, 0x6c, 0x65, 0x63,
-	0x74, 0x69, 0x6f, 0x6e, 0x55, 0x73, 0x65, 0x12, 0x23, 0x0a, 0x0d, 0x63, 0x6f, 0x6c, 0x6c, 0x65,
-	0x63, 0x74, 0x69, 0x6f, 0x6e, 0x5f, 0x69, 0x64, 0x18, 0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x0c,
-	0x63, 0x6f, 0x6c, 0x6c, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x49, 0x64, 0x12, 0x16, 0x0a, 0x06,
-	0x72, 0x61, 0x6e, 0x67, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04, 0x52, 0x06, 0x72, 0x61,
-	0x6e, 0x67, 0x65, 0x73, 0x12, 0x1d, 0x0a, 0x0a, 0x73, 0x69, 0x7a, 0x65, 0x5f, 0x62, 0x79, 0x74,
-	0x65, 0x73, 0x18, 0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x73, 0x69, 0x7a, 0x65, 0x42, 0x79,
-	0x74, 0x65, 0x73, 0x12, 0x28, 0x0a, 0x10, 0x72, 0x65, 0x61, 0x64, 0x73, 0x5f, 0x70, 0x65, 0x72,
-	0x5f, 0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x18, 0x04, 0x20, 0x01, 0x28, 0x01, 0x52, 0x0e, 0x72,
-	0x65, 0x61, 0x64, 0x73, 0x50, 0x65, 0x72, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x12, 0x2a, 0x0a,
-	0x11, 0x77, 0x72, 0x69, 0x74, 0x65, 0x73, 0x5f, 0x70, 0x65, 0x72, 0x5f, 0x73, 0x65, 0x63, 0x6f,
-	0x6e, 0x64, 0x18, 0x05, 0x20, 0x01, 0x28, 0x01, 0x52, 0x0f, 0x77, 0x72, 0x69, 0x74, 0x65, 0x73,
-	0x50, 0x65, 0x72, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x22, 0xb6, 0x02, 0x0a, 0x13, 0x47, 0x65,
+	0x77, 0x61, 0x69, 0x74, 0x73, 0x22, 0x91, 0x02, 0x0a, 0x0b, 0x4b, 0x65, 0x79, 0x73, 0x70, 0x61,
+	0x63, 0x65, 0x55, 0x73, 0x65, 0x12, 0x1a, 0x0a, 0x08, 0x72, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f,
+	0x6e, 0x18, 0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x08, 0x72, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f,
+	0x6e, 0x12, 0x2d, 0x0a, 0x12, 0x63, 0x6f, 0x6d, 0x70, 0x61, 0x63, 0x74, 0x65, 0x64, 0x5f, 0x72,
+	0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04, 0x52, 0x11, 0x63,
+	0x6f, 0x6d, 0x70, 0x61, 0x63, 0x74, 0x65, 0x64, 0x52, 0x65, 0x76, 0x69, 0x73, 0x69, 0x6f, 0x6e,
+	0x12, 0x12, 0x0a, 0x04, 0x6b, 0x65, 0x79, 0x73, 0x18, 0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x04,
+	0x6b, 0x65, 0x79, 0x73, 0x12, 0x1d, 0x0a, 0x0a, 0x6c, 0x69, 0x76, 0x65, 0x5f, 0x62, 0x79, 0x74,
+	0x65, 0x73, 0x18, 0x04, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x6c, 0x69, 0x76, 0x65, 0x42, 0x79,
+	0x74, 0x65, 0x73, 0x12, 0x1b, 0x0a, 0x09, 0x6f, 0x6c, 0x64, 0x5f, 0x62, 0x79, 0x74, 0x65, 0x73,
+	0x18, 0x05, 0x20, 0x01, 0x28, 0x04, 0x52, 0x08, 0x6f, 0x6c, 0x64, 0x42, 0x79, 0x74, 0x65, 0x73,
+	0x12, 0x16, 0x0a, 0x06, 0x6c, 0x65, 0x61, 0x73, 0x65, 0x73, 0x18, 0x06, 0x20, 0x01, 0x28, 0x04,
+	0x52, 0x06, 0x6c, 0x65, 0x61, 0x73, 0x65, 0x73, 0x12, 0x18, 0x0a, 0x07, 0x77, 0x61, 0x74, 0x63,
+	0x68, 0x65, 0x73, 0x18, 0x07, 0x20, 0x01, 0x28, 0x04, 0x52, 0x07, 0x77, 0x61, 0x74, 0x63, 0x68,
+	0x65, 0x73, 0x12, 0x1b, 0x0a, 0x09, 0x77, 0x61, 0x74, 0x63, 0x68, 0x5f, 0x6c, 0x61, 0x67, 0x18,
+	0x08, 0x20, 0x01, 0x28, 0x04, 0x52, 0x08, 0x77, 0x61, 0x74, 0x63, 0x68, 0x4c, 0x61, 0x67, 0x12,
+	0x18, 0x0a, 0x07, 0x6c, 0x6f, 0x61, 0x64, 0x69, 0x6e, 0x67, 0x18, 0x09, 0x20, 0x01, 0x28, 0x08,
+	0x52, 0x07, 0x6c, 0x6f, 0x61, 0x64, 0x69, 0x6e, 0x67, 0x22, 0xfd, 0x01, 0x0a, 0x0d, 0x43, 0x6f,
+	0x6c, 0x6c, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x55, 0x73, 0x65, 0x12, 0x23, 0x0a, 0x0d, 0x63,
+	0x6f, 0x6c, 0x6c, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x5f, 0x69, 0x64, 0x18, 0x01, 0x20, 0x01,
+	0x28, 0x04, 0x52, 0x0c, 0x63, 0x6f, 0x6c, 0x6c, 0x65, 0x63, 0x74, 0x69, 0x6f, 0x6e, 0x49, 0x64,
+	0x12, 0x16, 0x0a, 0x06, 0x72, 0x61, 0x6e, 0x67, 0x65, 0x73, 0x18, 0x02, 0x20, 0x01, 0x28, 0x04,
+	0x52, 0x06, 0x72, 0x61, 0x6e, 0x67, 0x65, 0x73, 0x12, 0x1d, 0x0a, 0x0a, 0x73, 0x69, 0x7a, 0x65,
+	0x5f, 0x62, 0x79, 0x74, 0x65, 0x73, 0x18, 0x03, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x73, 0x69,
+	0x7a, 0x65, 0x42, 0x79, 0x74, 0x65, 0x73, 0x12, 0x28, 0x0a, 0x10, 0x72, 0x65, 0x61, 0x64, 0x73,
+	0x5f, 0x70, 0x65, 0x72, 0x5f, 0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x18, 0x04, 0x20, 0x01, 0x28,
+	0x01, 0x52, 0x0e, 0x72, 0x65, 0x61, 0x64, 0x73, 0x50, 0x65, 0x72, 0x53, 0x65, 0x63, 0x6f, 0x6e,
+	0x64, 0x12, 0x2a, 0x0a, 0x11, 0x77, 0x72, 0x69, 0x74, 0x65, 0x73, 0x5f, 0x70, 0x65, 0x72, 0x5f,
+	0x73, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x18, 0x05, 0x20, 0x01, 0x28, 0x01, 0x52, 0x0f, 0x77, 0x72,
+	0x69, 0x74, 0x65, 0x73, 0x50, 0x65, 0x72, 0x53, 0x65, 0x63, 0x6f, 0x6e, 0x64, 0x12, 0x3a, 0x0a,
+	0x08, 0x6b, 0x65, 0x79, 0x73, 0x70, 0x61, 0x63, 0x65, 0x18, 0x06, 0x20, 0x01, 0x28, 0x0b, 0x32,
+	0x1e, 0x2e, 0x72, 0x61, 0x73, 0x70, 0x75, 0x74, 0x69, 0x6e, 0x2e, 0x61, 0x64, 0x6d, 0x69, 0x6e,
+	0x2e, 0x76, 0x31, 0x2e, 0x4b, 0x65, 0x79, 0x73, 0x70, 0x61, 0x63, 0x65, 0x55, 0x73, 0x65, 0x52,
+	0x08, 0x6b, 0x65, 0x79, 0x73, 0x70, 0x61, 0x63, 0x65, 0x22, 0xb6, 0x02, 0x0a, 0x13, 0x47, 0x65,
 	0x74, 0x4f, 0x76, 0x65, 0x72, 0x76, 0x69, 0x65, 0x77, 0x52, 0x65, 0x73, 0x70, 0x6f, 0x6e, 0x73,
 	0x65, 0x12, 0x1d, 0x0a, 0x0a, 0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x5f, 0x69, 0x64, 0x18,
 	0x01, 0x20, 0x01, 0x28, 0x04, 0x52, 0x09, 0x63, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72, 0x49, 0x64,
@@ -1722,7 +1873,7 @@ func file_rasputin_admin_v1_inspection_proto_rawDescGZIP() []byte {
 }
 
 var file_rasputin_admin_v1_inspection_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_rasputin_admin_v1_inspection_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_rasputin_admin_v1_inspection_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_rasputin_admin_v1_inspection_proto_goTypes = []interface{}{
 	(Severity)(0),                // 0: rasputin.admin.v1.Severity
 	(Waiter)(0),                  // 1: rasputin.admin.v1.Waiter
@@ -1735,38 +1886,40 @@ var file_rasputin_admin_v1_inspection_proto_goTypes = []interface{}{
 	(*ClientGroup)(nil),          // 8: rasputin.admin.v1.ClientGroup
 	(*Wait)(nil),                 // 9: rasputin.admin.v1.Wait
 	(*StoreOverview)(nil),        // 10: rasputin.admin.v1.StoreOverview
-	(*CollectionUse)(nil),        // 11: rasputin.admin.v1.CollectionUse
-	(*GetOverviewResponse)(nil),  // 12: rasputin.admin.v1.GetOverviewResponse
-	(*GetHeatMapRequest)(nil),    // 13: rasputin.admin.v1.GetHeatMapRequest
-	(*HeatColumn)(nil),           // 14: rasputin.admin.v1.HeatColumn
-	(*HeatRow)(nil),              // 15: rasputin.admin.v1.HeatRow
-	(*HeatEvent)(nil),            // 16: rasputin.admin.v1.HeatEvent
-	(*GetHeatMapResponse)(nil),   // 17: rasputin.admin.v1.GetHeatMapResponse
-	(*v1.StoreDescriptor)(nil),   // 18: rasputin.type.v1.StoreDescriptor
-	(*v1.RangeLoad)(nil),         // 19: rasputin.type.v1.RangeLoad
-	(*v1.Decision)(nil),          // 20: rasputin.type.v1.Decision
+	(*KeyspaceUse)(nil),          // 11: rasputin.admin.v1.KeyspaceUse
+	(*CollectionUse)(nil),        // 12: rasputin.admin.v1.CollectionUse
+	(*GetOverviewResponse)(nil),  // 13: rasputin.admin.v1.GetOverviewResponse
+	(*GetHeatMapRequest)(nil),    // 14: rasputin.admin.v1.GetHeatMapRequest
+	(*HeatColumn)(nil),           // 15: rasputin.admin.v1.HeatColumn
+	(*HeatRow)(nil),              // 16: rasputin.admin.v1.HeatRow
+	(*HeatEvent)(nil),            // 17: rasputin.admin.v1.HeatEvent
+	(*GetHeatMapResponse)(nil),   // 18: rasputin.admin.v1.GetHeatMapResponse
+	(*v1.StoreDescriptor)(nil),   // 19: rasputin.type.v1.StoreDescriptor
+	(*v1.RangeLoad)(nil),         // 20: rasputin.type.v1.RangeLoad
+	(*v1.Decision)(nil),          // 21: rasputin.type.v1.Decision
 }
 var file_rasputin_admin_v1_inspection_proto_depIdxs = []int32{
 	0,  // 0: rasputin.admin.v1.Problem.severity:type_name -> rasputin.admin.v1.Severity
 	5,  // 1: rasputin.admin.v1.ListProblemsResponse.problems:type_name -> rasputin.admin.v1.Problem
 	1,  // 2: rasputin.admin.v1.Wait.waiter:type_name -> rasputin.admin.v1.Waiter
-	18, // 3: rasputin.admin.v1.StoreOverview.store:type_name -> rasputin.type.v1.StoreDescriptor
-	19, // 4: rasputin.admin.v1.StoreOverview.load:type_name -> rasputin.type.v1.RangeLoad
+	19, // 3: rasputin.admin.v1.StoreOverview.store:type_name -> rasputin.type.v1.StoreDescriptor
+	20, // 4: rasputin.admin.v1.StoreOverview.load:type_name -> rasputin.type.v1.RangeLoad
 	8,  // 5: rasputin.admin.v1.StoreOverview.clients:type_name -> rasputin.admin.v1.ClientGroup
 	9,  // 6: rasputin.admin.v1.StoreOverview.waits:type_name -> rasputin.admin.v1.Wait
-	10, // 7: rasputin.admin.v1.GetOverviewResponse.stores:type_name -> rasputin.admin.v1.StoreOverview
-	11, // 8: rasputin.admin.v1.GetOverviewResponse.collections:type_name -> rasputin.admin.v1.CollectionUse
-	20, // 9: rasputin.admin.v1.GetOverviewResponse.decisions:type_name -> rasputin.type.v1.Decision
-	2,  // 10: rasputin.admin.v1.GetHeatMapRequest.measure:type_name -> rasputin.admin.v1.HeatMeasure
-	3,  // 11: rasputin.admin.v1.HeatEvent.kind:type_name -> rasputin.admin.v1.HeatEventKind
-	14, // 12: rasputin.admin.v1.GetHeatMapResponse.columns:type_name -> rasputin.admin.v1.HeatColumn
-	15, // 13: rasputin.admin.v1.GetHeatMapResponse.rows:type_name -> rasputin.admin.v1.HeatRow
-	16, // 14: rasputin.admin.v1.GetHeatMapResponse.events:type_name -> rasputin.admin.v1.HeatEvent
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	11, // 7: rasputin.admin.v1.CollectionUse.keyspace:type_name -> rasputin.admin.v1.KeyspaceUse
+	10, // 8: rasputin.admin.v1.GetOverviewResponse.stores:type_name -> rasputin.admin.v1.StoreOverview
+	12, // 9: rasputin.admin.v1.GetOverviewResponse.collections:type_name -> rasputin.admin.v1.CollectionUse
+	21, // 10: rasputin.admin.v1.GetOverviewResponse.decisions:type_name -> rasputin.type.v1.Decision
+	2,  // 11: rasputin.admin.v1.GetHeatMapRequest.measure:type_name -> rasputin.admin.v1.HeatMeasure
+	3,  // 12: rasputin.admin.v1.HeatEvent.kind:type_name -> rasputin.admin.v1.HeatEventKind
+	15, // 13: rasputin.admin.v1.GetHeatMapResponse.columns:type_name -> rasputin.admin.v1.HeatColumn
+	16, // 14: rasputin.admin.v1.GetHeatMapResponse.rows:type_name -> rasputin.admin.v1.HeatRow
+	17, // 15: rasputin.admin.v1.GetHeatMapResponse.events:type_name -> rasputin.admin.v1.HeatEvent
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_rasputin_admin_v1_inspection_proto_init() }
@@ -1860,7 +2013,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[7].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*CollectionUse); i {
+			switch v := v.(*KeyspaceUse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1872,7 +2025,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[8].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetOverviewResponse); i {
+			switch v := v.(*CollectionUse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1884,7 +2037,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[9].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*GetHeatMapRequest); i {
+			switch v := v.(*GetOverviewResponse); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1896,7 +2049,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[10].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*HeatColumn); i {
+			switch v := v.(*GetHeatMapRequest); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1908,7 +2061,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[11].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*HeatRow); i {
+			switch v := v.(*HeatColumn); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1920,7 +2073,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[12].Exporter = func(v interface{}, i int) interface{} {
-			switch v := v.(*HeatEvent); i {
+			switch v := v.(*HeatRow); i {
 			case 0:
 				return &v.state
 			case 1:
@@ -1932,6 +2085,18 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			}
 		}
 		file_rasputin_admin_v1_inspection_proto_msgTypes[13].Exporter = func(v interface{}, i int) interface{} {
+			switch v := v.(*HeatEvent); i {
+			case 0:
+				return &v.state
+			case 1:
+				return &v.sizeCache
+			case 2:
+				return &v.unknownFields
+			default:
+				return nil
+			}
+		}
+		file_rasputin_admin_v1_inspection_proto_msgTypes[14].Exporter = func(v interface{}, i int) interface{} {
 			switch v := v.(*GetHeatMapResponse); i {
 			case 0:
 				return &v.state
@@ -1950,7 +2115,7 @@ func file_rasputin_admin_v1_inspection_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: file_rasputin_admin_v1_inspection_proto_rawDesc,
 			NumEnums:      4,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -394,7 +394,8 @@ type CollectionOptions struct {
 	// When writes are answered, for the types kv, log and timeseries. The default is the quorum.
 	Durability Durability `protobuf:"varint,6,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// Writes that add data are refused while one copy of the data is larger; 0: there is no limit.
-	// The size is measured every few seconds, so a collection can overshoot.
+	// The size is measured every few seconds, so a collection can overshoot. A keyspace of etcd that
+	// is created with 0 gets 64 GiB.
 	QuotaBytes uint64 `protobuf:"varint,7,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
 	// Type log: records are trimmed at this age. Type etcd: changes are compacted. 0: they stay.
 	RetentionMs uint64 `protobuf:"varint,8,opt,name=retention_ms,json=retentionMs,proto3" json:"retention_ms,omitempty"`
