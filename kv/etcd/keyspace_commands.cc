@@ -265,8 +265,8 @@ class KeyspaceExecution {
     };
     const bool ends = load.step() == KeyspaceLoad::STEP_END;
     if (load.step() == KeyspaceLoad::STEP_BEGIN) {
-      // Each change counts in `bytes` until a sweep removes it, and that sets `sweep_from`.
-      if (state_.loading == 0 && (state_.bytes | state_.leases | state_.sweep_from) != 0) {
+      // Each change counts in `bytes` until a sweep removes it, and that raises `sweep_from`.
+      if (state_.loading == 0 && ((state_.bytes | state_.leases) != 0 || state_.sweep_from > 1)) {
         return refuse("the keyspace has been written already: load into a new collection");
       }
       state_.loading = 1;

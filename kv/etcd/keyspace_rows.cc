@@ -59,6 +59,7 @@ storage::v1::KeyspaceState KeyspaceStateRow::Describe(uint64_t term) const {
   state.set_leases(leases);
   state.set_loading(loading != 0);
   state.set_term(term);
+  state.set_sweep_from(sweep_from);
   return state;
 }
 

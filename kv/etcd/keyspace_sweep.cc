@@ -71,8 +71,10 @@ bool SweepKeyspace(uint64_t below, KeyspaceWriter* writer) {
     state.sweep_from = revision;
     state.swept = std::max(state.swept, revision + 1);
   }
-  if (!held && !more && !IsAboveHorizon(below, writer)) state.swept = std::max(state.swept, below);
-  return more;
+  if (held || more || IsAboveHorizon(below, writer)) return more;
+  state.swept = std::max(state.swept, below);
+  state.sweep_from = std::max(state.sweep_from, below);
+  return false;
 }
 
 }  // namespace rasputin::kv

@@ -533,7 +533,10 @@ TEST_F(Keyspace, SweepsTheHistoryBelowASkip) {
   ASSERT_TRUE(SkipKeyspaceRevisions(scope_, scope_.floor, 100, &edits_).ok());
   EXPECT_EQ(Write({PutOf("b", "")}).decisions(0).began(), 103u);
   EXPECT_EQ(Changes(103, 0).begin()->first, 104);
-  EXPECT_EQ(Sweep().state().bytes(), 3u);
+  EXPECT_EQ(Read({}).state().sweep_from(), 0u);
+  const pb::KeyspaceState state = Sweep().state();
+  EXPECT_EQ(state.bytes(), 3u);
+  EXPECT_EQ(state.sweep_from(), state.compacted());
 }
 
 }  // namespace

@@ -72,7 +72,9 @@ void KeyspaceCompactor::Visit(const ClockReading& now, const UpkeepRange& range,
             SweepIfDue(later, keyspace, result.message.state(), hurries, done);
           });
     }
-    if (state.swept() < state.compacted()) return SweepIfDue(when, keyspace, state, hurries, done);
+    if (state.sweep_from() < state.compacted()) {
+      return SweepIfDue(when, keyspace, state, hurries, done);
+    }
     schedules_.erase(keyspace);
     done(when, ages && compacted < state.revision() ? kNextPeriod : Duration::max());
   };
@@ -92,7 +94,7 @@ void KeyspaceCompactor::SweepIfDue(const ClockReading& now, uint64_t keyspace,
     }
   }
   const uint64_t below = hurries ? state.compacted() : schedule.ripe;
-  if (below <= state.swept() || now.boot < schedule.rests_until) return done(now, kNextPeriod);
+  if (below <= state.sweep_from() || now.boot < schedule.rests_until) return done(now, kNextPeriod);
   Sweep(now, keyspace, below, now.boot + kSweepingPerVisit,
         [this, keyspace, done = std::move(done)](const ClockReading& when, bool more) {
           if (!more) schedules_[keyspace].rests_until = when.boot + kSweepRest;
