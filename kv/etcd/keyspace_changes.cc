@@ -138,8 +138,12 @@ void ReadKeyspaceChanges(const storage::v1::KeyspaceChangesRead& read,
   ChangesPage(read, state, rows, answer).Read();
 }
 
-uint64_t FindKeyspaceRevision(uint64_t version, const KeyspaceStateRow& state, KeyspaceRows* rows) {
+void FindKeyspaceRevision(uint64_t version, const KeyspaceStateRow& state, KeyspaceRows* rows,
+                          storage::v1::KeyspaceAnswer* answer) {
   uint64_t low = OldestRevision(state);
+  if (rows->VersionOf(low).value_or(0) > version) {
+    return answer->set_refusal(storage::v1::KEYSPACE_REFUSAL_COMPACTED);
+  }
   for (uint64_t high = state.revision; low < high;) {
     const uint64_t middle = high - (high - low) / 2;
     const std::optional<uint64_t> made = rows->VersionOf(middle);
@@ -153,7 +157,7 @@ uint64_t FindKeyspaceRevision(uint64_t version, const KeyspaceStateRow& state, K
       high = middle - 1;
     }
   }
-  return low;
+  answer->set_revision(low);
 }
 
 }  // namespace rasputin::kv

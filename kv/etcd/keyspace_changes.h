@@ -18,8 +18,9 @@ namespace rasputin::kv {
 void ReadKeyspaceChanges(const storage::v1::KeyspaceChangesRead& read,
                          const KeyspaceStateRow& state, KeyspaceRows* rows,
                          storage::v1::KeyspaceAnswer* answer);
-// Returns the newest revision that was made at or below `version`, but at least the swept one.
-uint64_t FindKeyspaceRevision(uint64_t version, const KeyspaceStateRow& state, KeyspaceRows* rows);
+// Answers a KeyspaceRead whose `revision_at` is `version`.
+void FindKeyspaceRevision(uint64_t version, const KeyspaceStateRow& state, KeyspaceRows* rows,
+                          storage::v1::KeyspaceAnswer* answer);
 
 }  // namespace rasputin::kv
 

@@ -72,7 +72,7 @@ absl::StatusOr<Outcome> AnswerKeyspaceRead(const RangeScope& scope, const Keyspa
   } else if (read.has_changes()) {
     ReadKeyspaceChanges(read.changes(), state, rows, &answer);
   } else if (read.has_revision_at()) {
-    answer.set_revision(FindKeyspaceRevision(read.revision_at(), state, rows));
+    FindKeyspaceRevision(read.revision_at(), state, rows, &answer);
   } else if (read.has_leases_from()) {
     ReadLeasePage(read.leases_from(), rows, &answer);
   } else if (read.has_attached()) {

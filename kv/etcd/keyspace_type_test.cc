@@ -457,6 +457,7 @@ TEST_F(Keyspace, KeepsTheRevisionOfAHold) {
   EXPECT_EQ(Read(read).revision(), 3u);
   scope_.floor = VersionAfter(held, 2000);
   EXPECT_EQ(Sweep().state().swept(), 5u);
+  EXPECT_EQ(Read(read).refusal(), pb::KEYSPACE_REFUSAL_COMPACTED);
 }
 
 TEST_F(Keyspace, EndsALeaseOnlyForItsUserOrInItsTerm) {

@@ -60,7 +60,10 @@ void KeyspaceCompactor::Visit(const ClockReading& now, const UpkeepRange& range,
                    hurries = range.collection.over_quota(), done = std::move(done)](
                       const ClockReading& when, KeyspaceReply<storage::v1::KeyspaceAnswer> reply) {
     const storage::v1::KeyspaceState& state = reply.message.state();
-    if (reply.error.has_value() || state.loading()) return done(when, kNextPeriod);
+    // If a client has compacted beyond the retention, the refusal still shows the state.
+    const bool failed = reply.error.has_value() &&
+                        reply.message.refusal() != storage::v1::KEYSPACE_REFUSAL_COMPACTED;
+    if (failed || state.loading()) return done(when, kNextPeriod);
     // The first revision has no changes, so compacting it would gain nothing.
     const uint64_t compacted = std::max<uint64_t>(state.compacted(), 1);
     if (ages && reply.message.revision() > compacted) {
