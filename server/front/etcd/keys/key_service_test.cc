@@ -112,6 +112,22 @@ TEST_F(EtcdKeys, WritesOfOneTurnShareCommandsButNotRevisions) {
   EXPECT_EQ(Writes(), 2u);
 }
 
+TEST_F(EtcdKeys, AWriteIsNotRefusedForTheWorkOfAnother) {
+  Put("a", std::string(1 << 20, 'x'));
+  // Each reads 40 of the 64 MiB that a command may read.
+  std::string text = "success {request_put {key:'b'}}";
+  for (int i = 0; i < 40; ++i) text += " compare {key:'a' target:VALUE result:NOT_EQUAL}";
+  const std::string txn = FromText<etcdserverpb::TxnRequest>(text).SerializeAsString();
+  std::vector<FakeCall> calls(2);
+  for (FakeCall& call : calls) cluster_.Start(2, Method::kEtcdTxn, txn, &call);
+  for (const FakeCall& call : calls) {
+    cluster_.RunUntilDone(call);
+    EXPECT_TRUE(call.ok()) << call.result->message;
+  }
+  EXPECT_EQ(Writes(), 3u);
+  EXPECT_EQ(Range("key:'b'").header().revision(), 4);
+}
+
 TEST_F(EtcdKeys, AWriteWhoseAnswerIsLostTakesEffectOnce) {
   bool lost = false;
   cluster_.intercept = [&](StoreId store, const range::Request& request) {

@@ -46,12 +46,13 @@ void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
        joined.decision_bytes + traits.decision_bytes > kEtcdDecisionsBytesMax)) {
     Send(now, keyspace, std::exchange(joined, {}));
   }
+  const size_t begin = joined.body.size();
   kv::AppendBytesHeader(KeyspaceWrite::kTransactionsFieldNumber, bytes, &joined.body);
   AppendMeasured(KeyspaceWrite::Transaction::kCallerFieldNumber, caller, &joined.body);
   AppendMeasured(KeyspaceWrite::Transaction::kRequestFieldNumber, request, &joined.body);
   joined.decision_bytes += traits.decision_bytes;
   joined.deadline = std::max(joined.deadline, deadline);
-  joined.waiting.push_back(std::move(decided));
+  joined.waiting.push_back({joined.body.size() - begin, std::move(decided)});
   if (is_alone) Send(now, keyspace, std::move(own));
 }
 
@@ -62,20 +63,31 @@ bool TxnCombiner::Run(const ClockReading& now) {
 }
 
 void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined) {
-  auto on_result = [waiting = std::move(joined.waiting)](
+  const absl::Cord body(std::move(joined.body));
+  auto on_result = [this, keyspace, body, deadline = joined.deadline,
+                    waiting = std::move(joined.waiting)](
                        const ClockReading& when, KeyspaceReply<storage::v1::KeyspaceResult> reply) {
     auto& decisions = *reply.message.mutable_decisions();
     if (reply.error.has_value()) {
-      for (const Decided& decided : waiting) decided(when, {reply.error, {}});
+      for (const Waiting& one : waiting) one.decided(when, {reply.error, {}});
       return;
     }
     CHECK_EQ(static_cast<size_t>(decisions.size()), waiting.size())
         << "[E-8] each transaction has a decision";
     auto decision = decisions.begin();
-    for (const Decided& decided : waiting) decided(when, {std::nullopt, std::move(*decision++)});
+    size_t begin = 0;
+    for (const Waiting& one : waiting) {
+      if (waiting.size() > 1 && decision->refusal() == storage::v1::KEYSPACE_REFUSAL_TOO_LARGE) {
+        Send(when, keyspace, {std::string(body.Subcord(begin, one.bytes)), 0, deadline, {one}});
+      } else {
+        one.decided(when, {std::nullopt, std::move(*decision)});
+      }
+      ++decision;
+      begin += one.bytes;
+    }
   };
-  keyspaces_->Write(now, keyspace, kv::Operation::kKeyspaceWrite,
-                    absl::Cord(std::move(joined.body)), joined.deadline, std::move(on_result));
+  keyspaces_->Write(now, keyspace, kv::Operation::kKeyspaceWrite, body, joined.deadline,
+                    std::move(on_result));
 }
 
 }  // namespace rasputin::server

@@ -1,7 +1,8 @@
 // Joins the writing transactions of one turn into few commands, each with one request id [E-8].
 //
 // Each transaction keeps its own caller, decision and revision. A command has the latest deadline
-// of its transactions. The class is deterministic and not thread-safe.
+// of its transactions. One that finds the command's work used up by others is sent again alone. The
+// class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_COMBINER_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_COMBINER_H_
@@ -40,11 +41,15 @@ class TxnCombiner {
   bool HasWork() const { return !open_.empty(); }
 
  private:
+  struct Waiting {
+    size_t bytes = 0;  // The transaction takes so much of the body.
+    Decided decided;
+  };
   struct Joined {
     std::string body;  // An encoded KeyspaceWrite.
     size_t decision_bytes = 0;
     Instant deadline = Instant::min();
-    std::vector<Decided> waiting;
+    std::vector<Waiting> waiting;
   };
 
   void Send(const ClockReading& now, uint64_t keyspace, Joined joined);
