@@ -82,6 +82,7 @@ void RangeData::OnDescriptor() {
 
 absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::Term term,
                                              const kv::Command& command, kv::IndexedBatch* batch) {
+  scope_.term = term.value();
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
@@ -107,7 +108,6 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
     case kv::Operation::kClientLeaseEnd:
       return client_leases_.Apply(now, term, scope_, command, batch);
     default:
-      scope_.term = term.value();
       return kv::TypeOf(scope_).Apply(scope_, command, batch);
   }
 }
