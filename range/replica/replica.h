@@ -96,7 +96,8 @@ struct ReadAnswer {
   bool by_lease = true;   // The answer is valid only under the lease.
   PendingRequest pending;
   Answer answer;
-  std::string last_key;  // A scan ended at this full key.
+  std::string last_key;      // A scan ended at this full key.
+  consensus::Index applied;  // The read has seen at least the entries up to this one.
 };
 
 class Replica final : public ChangeSource {

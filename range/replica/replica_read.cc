@@ -169,6 +169,9 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   const bool timed = request.operation == Operation::kScan ||
                      request.operation == Operation::kTxnRead || kv::IsOfItems(request.operation);
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
+  // A job has read an older view than the replica has by now.
+  const bool by_job = read->cold != nullptr && read->cold->stage == ColdRead::Stage::kDone;
+  const consensus::Index seen = by_job ? read->cold->applied : applied();
   const kv::ValueWatch watch;
   const std::optional<absl::StatusOr<kv::Outcome>> result = TryRead(now, read, view);
   if (!result.has_value()) return false;
@@ -194,6 +197,7 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   ReadAnswer& answer = done->emplace_back();
   answer.replica = this;
   answer.generation = request.generation;
+  answer.applied = seen;
   answer.by_lease = !read->confirmed && !read->any_replica;
   answer.answer = {request.completion, ToResponse(*outcome)};
   if (timed) answer.answer.response.took = context_->ports->clock->Now().boot - began;

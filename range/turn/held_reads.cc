@@ -52,9 +52,7 @@ bool HeldReads::Hold(const ClockReading& now, ReadAnswer* read) {
   // An answer at the deadline would count as a failure.
   held.until = now.boot + std::min<consensus::Duration>(wanted, (request.deadline - now.boot) / 2);
   held.replica = read->replica;
-  // A job has read an older view than the replica has by now.
-  const auto& cold = read->pending.cold;
-  held.applied = cold != nullptr ? cold->applied : read->replica->applied();
+  held.applied = read->applied;
   held.request = std::move(request);
   held.request.completion->OnWaiting();
   held_.push_back(std::move(held));

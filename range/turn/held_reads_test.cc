@@ -23,6 +23,7 @@ class HeldReadsTest : public ReplicaBench {
     answer.mutable_state()->set_revision(revision);
     ReadAnswer read;
     read.replica = leader;
+    read.applied = leader->applied();
     read.pending.request = GetRequest("b");
     read.pending.request.operation = kv::Operation::kKeyspaceChanges;
     read.pending.request.body = body.SerializeAsString();
