@@ -306,6 +306,7 @@ void ServerConnection::Open(ServerStream* stream) {
     stream->refused = true;
     std::string().swap(headers.path);
     headers.authorization.reset();
+    std::string().swap(headers.etcd_token);
     return conduct_.OnRefused(stream->block_bytes, heard_at());
   }
   if (headers.timeout.has_value()) WakeAt(stream->deadline_ + kDeadlineStep);
