@@ -503,7 +503,8 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= delivered > 0;
   }
   impl_->heat.Run(now);
-  impl_->slot_watch.Run();
+  // The node saves the keyspaces whenever it gets the list of stores.
+  if (impl_->slot_watch.Run()) impl_->store_watch.ReadSoon();
 }
 
 Instant FrontEnd::NextDeadline() const {

@@ -11,11 +11,13 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
 #include "client/console/http/http_server.h"
+#include "client/route/router.h"
 #include "consensus/core/types.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
@@ -58,6 +60,17 @@ void LogSeedAdvice(const NodeInfo& node, bool single_node) {
     LOG(INFO) << "There is no --seed-peers, so `cluster init` here makes a cluster of this node "
                  "alone. event=seed-advice";
   }
+}
+
+// A node saves these, so that it can serve them after a restart without the meta range.
+std::vector<type::v1::Collection> KeyspacesToSave(const Flags& flags,
+                                                  const client::Router& router) {
+  std::vector<type::v1::Collection> keyspaces;
+  if (flags.etcd_port_first == 0) return keyspaces;
+  router.VisitCollections([&keyspaces](const type::v1::Collection& collection) {
+    if (collection.type() == type::v1::COLLECTION_TYPE_ETCD) keyspaces.push_back(collection);
+  });
+  return keyspaces;
 }
 
 }  // namespace
@@ -217,7 +230,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
     store_list_.Update(stores);
     membership_.OnStoreList(stores);
     reporter_.OnStores(stores);
-    store_list_.Save(stores, meta_range);
+    const client::Router& router = runtime_.loop()->front()->router();
+    store_list_.Save(stores, meta_range, KeyspacesToSave(flags_, router));
   };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);

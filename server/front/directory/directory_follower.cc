@@ -121,7 +121,6 @@ void DirectoryFollower::ReadCollections(const ClockReading& now) {
                            storage::v1::MetaQueryResult all;
                            *all.mutable_collections() = {collections.begin(), collections.end()};
                            meta_->Learn(all);
-                           knows_collections_ = true;
                            ScheduleRead(when, true);
                          });
 }
@@ -133,6 +132,7 @@ void DirectoryFollower::AbortReload(const ClockReading& now) {
 
 void DirectoryFollower::ScheduleRead(const ClockReading& now, bool changed) {
   busy_ = false;
+  has_tried_ = true;
   const uint64_t stale = counters_->stale_routes;
   const bool wanted =
       changed || serves_keyspaces_ || subscribers_ > 0 || stale != stale_routes_seen_;

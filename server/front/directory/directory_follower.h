@@ -32,8 +32,8 @@ class DirectoryFollower {
   // Makes a read due now, unless the follower is turned off.
   void ReadSoon() { due_ |= period_ > Duration::zero(); }
   DirectoryCopy* copy() { return &copy_; }
-  // Returns whether the router has been given all collections once.
-  bool knows_collections() const { return knows_collections_; }
+  // Returns whether the first attempt to read the whole directory has ended, well or not.
+  bool has_tried() const { return has_tried_; }
 
  private:
   void Read(const ClockReading& now);
@@ -60,7 +60,7 @@ class DirectoryFollower {
   uint64_t feed_position_ = 0;      // The position in the feed. It is 0 before the first read.
   bool due_ = false;
   bool busy_ = false;
-  bool knows_collections_ = false;
+  bool has_tried_ = false;
   Duration wait_;
   uint64_t reads_ = 0;
   uint64_t stale_routes_seen_ = 0;

@@ -108,6 +108,7 @@ MetaClient::MetaClient(const storage::v1::StoreManifest& manifest,
   CHECK_EQ(meta_range_.range_id(), client::kMetaRangeId) << "the manifest names the meta range";
   for (const auto& store : record.stores()) router_->LearnStore(store);
   for (const auto& collection : record.collections()) router_->LearnCollection(collection);
+  for (const auto& keyspace : book.keyspaces()) router_->LearnCollection(keyspace);
   if (book.stores_size() > 0) router_->ReplaceStores({book.stores().begin(), book.stores().end()});
   if (book.meta_range().generation() > meta_range_.generation()) {
     meta_range_ = book.meta_range();

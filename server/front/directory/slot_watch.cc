@@ -6,9 +6,9 @@
 
 namespace rasputin::server {
 
-void SlotWatch::Run() {
-  if (options_->on_keyspaces == nullptr || !follower_->knows_collections()) return;
-  if (reported_.has_value() && changes_seen_ == router_->collections_changed()) return;
+bool SlotWatch::Run() {
+  if (options_->on_keyspaces == nullptr || !follower_->has_tried()) return false;
+  if (reported_.has_value() && changes_seen_ == router_->collections_changed()) return false;
   changes_seen_ = router_->collections_changed();
   std::vector<KeyspaceSlot> slots;
   router_->VisitCollections([&slots](const type::v1::Collection& collection) {
@@ -17,9 +17,10 @@ void SlotWatch::Run() {
     slots.push_back(
         {collection.id(), collection.name(), options.slot_number(), options.request_bytes_max()});
   });
-  if (reported_ == slots) return;
+  if (reported_ == slots) return false;
   reported_ = slots;
   options_->on_keyspaces(std::move(slots));
+  return true;
 }
 
 }  // namespace rasputin::server

@@ -1,7 +1,8 @@
 // Tells the node which keyspaces of etcd exist, so that it can listen for them.
 //
-// It only looks at the router, which DirectoryFollower and the calls keep up to date. The class is
-// not thread-safe.
+// It only looks at the router, which DirectoryFollower and the calls keep up to date. The router
+// begins with the keyspaces that the node has saved. Their slots may have changed since, so they
+// count only if the meta range does not answer. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_SLOT_WATCH_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_SLOT_WATCH_H_
@@ -24,8 +25,8 @@ class SlotWatch {
             const client::Router* router)
       : options_(options), follower_(follower), router_(router) {}
 
-  // Calls FrontOptions::on_keyspaces if there is news.
-  void Run();
+  // Calls FrontOptions::on_keyspaces if there is news, and returns whether it did.
+  bool Run();
 
  private:
   const FrontOptions* const options_;

@@ -222,8 +222,8 @@ struct FrontOptions {
   std::function<std::optional<type::v1::ProcessorLoad>(Instant now)> processor_load;
   // Returns the key id of the node's certificate. The function may be null, and must not block.
   std::function<std::string()> own_key_id;
-  // Learns all keyspaces, once the directory has been read and whenever they change. It is null at
-  // a node without ports for them, and must not block.
+  // Learns all keyspaces, soon after the start and whenever they change (see SlotWatch). It is null
+  // at a node without ports for them, and must not block.
   std::function<void(std::vector<KeyspaceSlot>)> on_keyspaces;
   // These draw from a cryptographic source, never from `seed`, and must not block. Without them the
   // front end refuses to change the rights.

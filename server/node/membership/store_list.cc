@@ -84,11 +84,13 @@ void StoreList::Update(const std::vector<type::v1::StoreDescriptor>& stores) {
 }
 
 void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
-                     const type::v1::RangeDescriptor& meta_range) {
+                     const type::v1::RangeDescriptor& meta_range,
+                     const std::vector<type::v1::Collection>& keyspaces) {
   storage::v1::StoreBook book;
   book.set_cluster_id(store_->manifest()->cluster_id());
   *book.mutable_stores() = {stores.begin(), stores.end()};
   *book.mutable_meta_range() = meta_range;
+  *book.mutable_keyspaces() = {keyspaces.begin(), keyspaces.end()};
   std::string encoded = EncodeBook(book);
   if (encoded == saved_book_) return;
   // A failed write is not repeated until the list changes, because the cluster still has the list.

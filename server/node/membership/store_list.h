@@ -41,9 +41,10 @@ class StoreList {
   storage::v1::StoreBook Load(const std::vector<std::string>& seeds, const Probes& probes);
   // Applies a list that was read from the meta range.
   void Update(const std::vector<type::v1::StoreDescriptor>& stores);
-  // Writes that list to disk in the background, if it has changed.
+  // Writes that list to disk in the background, with the other two, if any of them has changed.
   void Save(const std::vector<type::v1::StoreDescriptor>& stores,
-            const type::v1::RangeDescriptor& meta_range);
+            const type::v1::RangeDescriptor& meta_range,
+            const std::vector<type::v1::Collection>& keyspaces = {});
   // Applies the address that a store has given for itself.
   void OnAnnounced(consensus::StoreId store, const std::string& address);
 

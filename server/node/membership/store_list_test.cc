@@ -100,5 +100,15 @@ TEST_F(StoreListTest, SavesAListOnceEvenIfTheSchedulerWasFullAtFirst) {
   EXPECT_TRUE(scheduler_.idle());
 }
 
+TEST_F(StoreListTest, TheKeyspacesOutliveARestart) {
+  type::v1::Collection keyspace;
+  keyspace.set_name("k8s");
+  list_.Save(Stores({{4, "n4:1"}}), {}, {keyspace});
+  scheduler_.Advance();
+  const storage::v1::StoreBook book = list_.Load({}, {});
+  ASSERT_EQ(book.keyspaces_size(), 1);
+  EXPECT_EQ(book.keyspaces(0).name(), "k8s");
+}
+
 }  // namespace
 }  // namespace rasputin::server
