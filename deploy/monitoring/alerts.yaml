@@ -394,9 +394,11 @@ groups:
         expr: |
           sum by (job) (increase(rasputin_requests_total{
             code=~"2|4|13|14|15",
-            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)"
+            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)",
+            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)"
           }[5m])) > 5 > 0.05 * sum by (job) (increase(rasputin_requests_total{
-            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)"
+            method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)",
+            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)"
           }[5m]))
         for: 10m
         labels: {severity: critical}
@@ -412,10 +414,10 @@ groups:
       - alert: RasputinCallsSlow
         expr: |
           group by (job) (
-            histogram_quantile(0.99, sum by (job, method, le) (rate(rasputin_request_seconds_bucket{
-              method=~"Kv.*/(Get|Set|Cas|Delete|Batch)|.*/(Commit|KeepAlive|Append|Stat|Record)"
-            }[5m]))) > 0.5
-            and sum by (job, method) (increase(rasputin_request_seconds_count[5m])) >= 100
+          histogram_quantile(0.99, sum by (job, method, le) (rate(rasputin_request_seconds_bucket{
+          method=~"K.*/(Get|Set|Cas|Delete|Batch|Put|Txn)|.*/(Commit|KeepAlive|Append|Stat|Record)"
+          }[5m]))) > 0.5
+          and sum by (job, method) (increase(rasputin_request_seconds_count[5m])) >= 100
           )
         for: 10m
         labels: {severity: warning}

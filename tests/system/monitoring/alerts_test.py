@@ -181,12 +181,15 @@ def call_cases():
     yield Case("the callers are wrong",
                {calls(code): "0+100x30" for code in (1, 3, 5, 6, 7, 8, 9, 10, 11, 12, 16)}, never)
     waiting = ("ChangeService/Subscribe", "ChangeService/Watch", "LogService/Read", "Health/Watch",
-               "DirectoryService/FollowRanges", "KvService/Pipeline", "ClusterService/DrainStore")
+               "DirectoryService/FollowRanges", "KvService/Pipeline", "ClusterService/DrainStore",
+               "Watch/Watch", "Lease/LeaseKeepAlive", "Lock/Lock", "Election/Campaign",
+               "Election/Observe")
     yield Case("streams end", {calls(14, method): "0+100x30" for method in waiting}, never)
 
     yield Case("slow writes among many fast reads",
                {**seconds("KvService/Set", 50, 450), **seconds("KvService/Cas", 50, 450),
                 **seconds("KvService/Get", 0, 1000000)}, lasting("CallsSlow"))
+    yield Case("slow writes to a keyspace", seconds("KV/Txn", 50, 450), lasting("CallsSlow"))
     yield Case("few calls are slow", seconds("KvService/Set", 5, 995), never)
     yield Case("a rare method is slow", seconds("KvService/Set", 2, 0), never)
     long = (*waiting, "KvService/Scan", "ObjectService/Get", "ObjectService/Put")
