@@ -7,6 +7,7 @@ import struct
 import grpc
 
 from tests.harness import network
+from tests.harness.callers import Caller
 from tests.harness.protos import Protos
 from tests.harness.waiting import PATIENCE_SECONDS, until
 from tests.system.backup import harness
@@ -26,9 +27,8 @@ class Keyspace:
             grpc.insecure_channel(self.address, [("grpc.enable_http_proxy", 0)]))
 
     def call(self, service, method, **fields):
-        stub, _ = ETCD.methods("etcdserverpb." + service, channel=self._channel)[method]
-        request = ETCD.message(f"etcdserverpb.{method}Request")(**fields)
-        return stub(request, timeout=PATIENCE_SECONDS)
+        stub, request = ETCD.methods("etcdserverpb." + service, channel=self._channel)[method]
+        return stub(request(**fields), timeout=PATIENCE_SECONDS)
 
     def put(self, key, value=b"v", **fields):
         return self.call("KV", "Put", key=key, value=value, **fields).header.revision
@@ -118,6 +118,16 @@ class KeyspaceTest(harness.Test):
         self.ends(follower)
         self.cluster.run("restore", self.backup, "--collection=second", "--into=third")
         self.assertEqual(Keyspace(self, 2381).keys(), self.first.keys()[:-1])
+
+    def test_a_version_whose_revision_is_swept_is_refused(self):
+        version = self.cluster.set(b"before")
+        revision = self.first.put(b"a/0", b"later")
+        self.first.call("KV", "Compact", revision=revision, physical=True)
+        caller = Caller(self.cluster.endpoints[0])
+        self.addCleanup(caller.close)
+        for rpc in ("KeyspaceService/Describe", "KeyspaceService/Dump"):
+            until(lambda: caller.call(rpc, collection="first",
+                                      at_version=version).code == "OUT_OF_RANGE", rpc)
 
     def test_an_export_holds_the_keys_in_the_order_of_their_revisions(self):
         file = self.folder / "snapshot.db"
