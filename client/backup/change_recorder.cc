@@ -49,7 +49,12 @@ void ChangeRecorder::Run(const std::string& folder, const SavedCollection& saved
   wait.cancellation = &ended_;
   change::v1::SubscribeRequest request;
   request.set_collection(name_);
-  request.set_keys_only(saved.collection.type() == type::v1::COLLECTION_TYPE_ETCD);
+  if (saved.collection.type() == type::v1::COLLECTION_TYPE_ETCD) {
+    // Only the item `c` has changes [E-1], so the stream need not pass over the keys and values.
+    request.set_start("c");
+    request.set_end("d");
+    request.set_keys_only(true);
+  }
   absl::Status status = copier_ == nullptr ? absl::OkStatus() : copier_->Continue(folder, saved);
   if (!status.ok()) {
     const std::lock_guard<std::mutex> lock(mutex_);
