@@ -79,7 +79,8 @@ function facts(cluster, report, start, end) {
     'History': report.keeps_history && `From version ${report.oldest_version} on. It is kept for ` +
         `${duration(report.history_retention_ms)}, and held by ` +
         `${count(report.history_holds, 'node')}.`,
-    'Splits': report.thresholds && thresholds(report.thresholds),
+    'Splits': range.collection_type === 'COLLECTION_TYPE_ETCD' ? 'Never: a keyspace stays whole.' :
+        report.thresholds && thresholds(report.thresholds),
   };
 }
 
