@@ -4,12 +4,14 @@
 
 #include <glog/logging.h>
 
+#include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "server/front/access/rules.h"
+#include "server/net/gateway/gateway_route.h"
 #include "server/net/rpc/call_handlers.h"
 #include "server/net/rpc/relayed_call.h"
 #include "server/net/rpc/server_port.h"
@@ -73,10 +75,26 @@ class Port final : public ClientPort, public ServerPort::Service {
   size_t CutOff() override { return calls_.CutOff(); }
 
   std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
-    const auto method = methods_.find(stream->headers().path);
+    if (stream->headers().is_grpc) {
+      return OpenCall(lane, stream, stream->headers().path, guards_[lane].get());
+    }
+    GatewayRoute route = RouteThroughGateway(stream->headers());
+    stream->Translate(std::move(route.translation));
+    if (route.path.empty()) {
+      stream->Finish(absl::OkStatus());
+      return nullptr;
+    }
+    if (!route.is_probe) return OpenCall(lane, stream, route.path, guards_[lane].get());
+    stream->MarkAsProbe(/*message_bytes_max=*/0);
+    return OpenCall(lane, stream, route.path, /*guard=*/nullptr);
+  }
+
+ private:
+  std::unique_ptr<StreamHandler> OpenCall(size_t lane, ServerStream* stream,
+                                          const std::string& path, ExecutorGuard* guard) {
+    const auto method = methods_.find(path);
     if (method != methods_.end() && IsServedAt(method->second, stream->remote())) {
-      return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(),
-                             guards_[lane].get());
+      return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(), guard);
     }
     stream->Finish(absl::UnimplementedError(
         method == methods_.end() ? "no such method on this port"
@@ -89,7 +107,6 @@ class Port final : public ClientPort, public ServerPort::Service {
     return nullptr;
   }
 
- private:
   absl::flat_hash_map<std::string, MethodTraits> methods_;
   OpenCalls calls_;
   std::vector<std::unique_ptr<DirectServer>> direct_;   // One for each executor, or null.

@@ -16,6 +16,7 @@
 #include "server/net/accept/limit_tally.h"
 #include "server/net/accept/listen.h"
 #include "server/net/accept/places.h"
+#include "server/net/gateway/either_version.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/connection_limit.h"
 #include "server/net/transport/grpc_headers.h"
@@ -232,6 +233,7 @@ void ServerPort::DrainDistrusted() {
 }
 
 void ServerPort::Accept(Socket socket) {
+  if (socket.remote().door != nullptr) socket = AcceptEitherVersion(std::move(socket));
   Lane* lane = nullptr;
   {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -26,15 +26,18 @@ constexpr char kTls12Ciphers[] = "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA2
 // a handshake takes over 3 ms, and one thread could not make 500 a second.
 constexpr char kGroups[] = "X25519:P-256";
 constexpr unsigned char kHttp2[] = {2, 'h', '2'};
+constexpr unsigned char kEitherHttp[] = {2, 'h', '2', 8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
 // This level refuses SHA-1, and RSA below 2,048 bits.
 constexpr int kSecurityLevel = 2;
 constexpr int kChainBytesMax = 48 << 10;
 constexpr int kIntermediatesMax = 8;
 
-int SelectHttp2(SSL*, const unsigned char** chosen, unsigned char* chosen_size,
+int SelectHttpVersion(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
                 const unsigned char* offered, unsigned int offered_size, void*) {
-  const int result = SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size, kHttp2,
-                                           sizeof(kHttp2), offered, offered_size);
+  const bool either = static_cast<CertificateVerifier*>(SSL_get_app_data(ssl))->TakesHttp1();
+  const int result =
+      SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size, kEitherHttp,
+                            either ? sizeof(kEitherHttp) : sizeof(kHttp2), offered, offered_size);
   return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
@@ -58,7 +61,7 @@ bool Configure(SSL_CTX* context) {
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_max_cert_list(context, kChainBytesMax);
   SSL_CTX_set_cert_verify_callback(context, AskVerifier, nullptr);
-  SSL_CTX_set_alpn_select_cb(context, SelectHttp2, nullptr);
+  SSL_CTX_set_alpn_select_cb(context, SelectHttpVersion, nullptr);
   return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
          SSL_CTX_set_ciphersuites(context, kTls13Ciphers) == 1 &&
          SSL_CTX_set_cipher_list(context, kTls12Ciphers) == 1 &&

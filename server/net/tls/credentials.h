@@ -81,6 +81,8 @@ class CertificateVerifier {
  public:
   // Returns X509_V_OK or the number of the error.
   virtual int Verify(x509_st* certificate, stack_st_X509* others) = 0;
+  // Returns whether a client may choose HTTP/1.1 in ALPN.
+  virtual bool TakesHttp1() const { return false; }
 
  protected:
   ~CertificateVerifier() = default;

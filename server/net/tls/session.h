@@ -41,6 +41,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
     // TLS 1.3 takes a new key after so many bytes. RFC 8446, section 5.5, allows about 360 GiB.
     uint64_t key_bytes_max = uint64_t{64} << 30;
     consensus::Duration distrust_grace = kDistrustGrace;
+    bool takes_http1 = false;  // It is true at the port of a keyspace.
   };
 
   // The session does not own `fd`. `trust` must outlive its use.
@@ -65,6 +66,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   struct Callbacks;
 
   int Verify(x509_st* certificate, stack_st_X509* others) override;
+  bool TakesHttp1() const override { return options_.takes_http1; }
   absl::Status CheckNode(const client::Identity& identity) const;
   // Gives OpenSSL received bytes, and returns their number.
   size_t Supply(char* into, size_t size);

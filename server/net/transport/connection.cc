@@ -174,7 +174,8 @@ struct Connection::Callbacks {
     const size_t size = std::min(size_max, stream->writer.Prepare());
     if (size == stream->writer.bytes() && Self(user)->OnLastBytes(stream)) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
-      if (Self(user)->options_.is_server) *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+      const bool has_trailers = Self(user)->options_.is_server && !stream->translated;
+      if (has_trailers) *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
     } else if (size == 0) {
       stream->deferred = true;
       return NGHTTP2_ERR_DEFERRED;
@@ -183,11 +184,12 @@ struct Connection::Callbacks {
     return static_cast<ssize_t>(size);
   }
 
-  static int SendData(nghttp2_session*, nghttp2_frame*, const uint8_t* header, size_t size,
+  static int SendData(nghttp2_session*, nghttp2_frame* frame, const uint8_t* header, size_t size,
                       nghttp2_data_source* source, void* user) {
-    if (size == 0) return 0;  // Some clients count empty frames as an attack.
     Connection* self = Self(user);
     auto* stream = static_cast<StreamState*>(source->ptr);
+    // Some clients count empty frames as an attack.
+    if (size == 0 && !(stream->translated && EndsStream(*frame))) return 0;
     self->output_.Append(View(header, kFrameHeaderBytes));
     stream->writer.MoveTo(size, &self->output_);
     stream->turn_bytes += size;
@@ -462,6 +464,7 @@ void Connection::OnFlush() {
     if (writable_) output_watched_ = false;
   }
   if (released) queue()->Deliver([] {});
+  if (socket_.may_have_more() && !std::exchange(readable_, true)) Schedule();
   if (!writable_) {
     const size_t queued_max = size_t{4} * options_.streams_max + kSpareQueuedFrames;
     if (nghttp2_session_get_outbound_queue_size(session_) > queued_max) {

@@ -52,6 +52,7 @@ struct StreamState {
   bool refused = false;       // Its data is dropped, and its window is never reopened.
   bool input_ended = false;   // The other side has ended its half of the stream.
   bool bad_trailers = false;  // A request's trailers break the rules of HTTP/2.
+  bool translated = false;    // It is not gRPC, so its response ends without trailers.
   bool watched = false;       // See WatchRelease.
 
   // The event loop counts a large answer until its bytes are released
@@ -134,7 +135,7 @@ class Connection : public Watcher {
   // The stream has got its headers, a message or its end.
   virtual void OnInput(StreamState* /*stream*/) {}
   // The last waiting bytes of the stream are being sent. Returns true if they end the stream. A
-  // server must then have submitted trailers.
+  // server must then have submitted trailers, unless the stream is translated.
   virtual bool OnLastBytes(StreamState* /*stream*/) { return false; }
   // The stream's writer has become empty.
   virtual void OnWritten(StreamState* stream) = 0;

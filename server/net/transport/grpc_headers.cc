@@ -91,6 +91,8 @@ bool RequestHeaders::AddPseudoHeader(absl::string_view name, absl::string_view v
     bit = kSeenMethod;
     is_post = value == "POST";
     is_get = value == "GET";
+    is_head = value == "HEAD";
+    is_options = value == "OPTIONS";
   } else if (name == ":scheme") {
     bit = kSeenScheme;
   } else if (name == ":authority") {
@@ -107,14 +109,16 @@ bool RequestHeaders::AddRegularHeader(absl::string_view name, absl::string_view 
   if (name == "te") return value == "trailers" || absl::EqualsIgnoreCase(value, "trailers");
   if (name == "grpc-timeout") {
     timeout = ParseTimeout(value);
-    timeout_unreadable_ = !timeout.has_value() && !HasFormOfTimeout(value);
+    timeout_unreadable = !timeout.has_value() && !HasFormOfTimeout(value);
   } else if (name == "authorization") {
     authorization_repeated = authorization.has_value();
     if (!authorization_repeated) authorization.emplace(value.substr(0, kAuthorizationBytesMax));
-  } else if (name == "token") {
+  } else if (name == "token" || name == "grpc-metadata-token") {
     if (etcd_token.empty()) etcd_token = std::string(value.substr(0, kAuthorizationBytesMax));
-  } else if (name == "hasleader") {
+  } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
     needs_leader = value == "true";
+  } else if (name == "origin") {
+    has_origin = true;
   } else if (name == "rasputin-collection") {
     collection = std::string(value.substr(0, kCollectionBytesMax));
   } else if (name == "rasputin-cluster") {
@@ -146,7 +150,7 @@ absl::Status RequestHeaders::Check() const {
         "this port speaks gRPC with Protocol Buffers; use the content-type application/grpc");
   }
   if (!is_post) return absl::InternalError("this port speaks gRPC; use the method POST");
-  if (timeout_unreadable_) {
+  if (timeout_unreadable) {
     return absl::InternalError("grpc-timeout is malformed; send digits and a unit, such as 500m");
   }
   return absl::OkStatus();

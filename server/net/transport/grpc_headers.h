@@ -39,6 +39,7 @@ struct RequestHeaders {
   std::optional<std::string> authorization;
   bool authorization_repeated = false;  // The call has more than one such header.
   // etcd's clients send these two as `token` and `hasleader`. The token is cut and secret likewise.
+  // Clients of JSON put `grpc-metadata-` before the names.
   std::string etcd_token;
   bool needs_leader = false;
   // The first 256 bytes of the header `rasputin-collection`, which only OTLP uses.
@@ -50,6 +51,10 @@ struct RequestHeaders {
   Encoding encoding = Encoding::kIdentity;
   bool is_get = false;
   bool is_post = false;
+  bool is_head = false;
+  bool is_options = false;
+  bool has_origin = false;  // A browser sends the request for a web page.
+  bool timeout_unreadable = false;
   bool is_grpc = false;  // The content-type is that of gRPC with Protocol Buffers.
   size_t bytes = 0;
 
@@ -60,7 +65,6 @@ struct RequestHeaders {
 
   uint8_t seen_ = 0;  // It has a bit for each pseudo-header, and one for all other headers.
   bool breaks_a_rule_ = false;
-  bool timeout_unreadable_ = false;
 };
 
 // Reads a value of grpc-timeout. Returns nullopt if it is malformed or longer than a century.

@@ -5,7 +5,9 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 
 namespace rasputin::server {
@@ -31,7 +33,31 @@ absl::Status MessageReader::TooLarge(size_t bytes) const {
                                                    message_bytes_max_, ")"));
 }
 
+void MessageReader::UseDecoder(std::unique_ptr<BodyDecoder> decoder) {
+  decoder_ = std::move(decoder);
+  if (std::exchange(ended_, false)) End();
+}
+
+void MessageReader::Split(absl::string_view bytes, bool last) {
+  if (ended_) return;
+  std::vector<absl::Cord> texts;
+  status_ = decoder_->Split(bytes, last, message_bytes_max_, &texts);
+  ended_ = last || !status_.ok();
+  for (absl::Cord& text : texts) {
+    waiting_bytes_ += text.size() + kMessageOverheadBytes;
+    messages_.push_back({std::move(text), false});
+  }
+}
+
+std::optional<absl::Cord> MessageReader::Decode(absl::Cord text) {
+  absl::StatusOr<absl::Cord> message = decoder_->Convert(std::move(text));
+  if (message.ok() && message->size() <= message_bytes_max_) return *std::move(message);
+  Fail(message.ok() ? TooLarge(message->size()) : message.status());
+  return std::nullopt;
+}
+
 void MessageReader::Append(absl::string_view bytes, ReadBlock* block) {
+  if (decoder_ != nullptr) return Split(bytes, /*last=*/false);
   while (!bytes.empty() && !ended_) {
     if (prefix_size_ < prefix_.size()) {
       prefix_[prefix_size_++] = static_cast<uint8_t>(bytes.front());
@@ -80,6 +106,7 @@ void MessageReader::AppendToBody(absl::string_view piece, ReadBlock* block) {
 }
 
 void MessageReader::End() {
+  if (decoder_ != nullptr) return Split({}, /*last=*/true);
   if (!std::exchange(ended_, true) && prefix_size_ > 0) {
     status_ = absl::InternalError("the stream ended inside a message; send the whole message");
   }
@@ -90,6 +117,7 @@ void MessageReader::Discard() {
   messages_.clear();
   body_.Clear();
   unpacker_.reset();
+  decoder_.reset();
   next_ = waiting_bytes_ = 0;
 }
 
@@ -137,6 +165,7 @@ std::optional<absl::Cord> MessageReader::Take(Encoding encoding) {
     messages_.clear();
     next_ = 0;
   }
+  if (decoder_ != nullptr) return Decode(std::move(message.bytes));
   return std::move(message.bytes);
 }
 

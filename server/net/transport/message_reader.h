@@ -18,6 +18,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "server/net/transport/grpc_headers.h"
+#include "server/net/transport/translation.h"
 #include "server/net/transport/unpacker.h"
 
 namespace rasputin::server {
@@ -39,6 +40,8 @@ class MessageReader {
   void Limit(size_t bytes) { message_bytes_max_ = std::min(message_bytes_max_, bytes); }
   // Words the refusal of a large message as a server in Go does.
   void UseWordsOfGo() { words_of_go_ = true; }
+  // Reads a body that is not gRPC. No byte may have been appended yet.
+  void UseDecoder(std::unique_ptr<BodyDecoder> decoder);
   // Takes the next bytes of the stream, which lie inside `block`. It ignores them after an error.
   void Append(absl::string_view bytes, ReadBlock* block);
   // Notes that the stream has ended, which is an error in the middle of a message.
@@ -56,7 +59,7 @@ class MessageReader {
   bool Unpack(Encoding encoding);
   // Returns whether Unpack is at a message that costs the server far more than its sender.
   bool grows_unusually() const { return unpacker_ != nullptr && unpacker_->grows_unusually(); }
-  // Returns nullopt if there is no whole message, or if it cannot be decompressed.
+  // Returns nullopt if there is no whole message, or if it cannot be decompressed or decoded.
   std::optional<absl::Cord> Take(Encoding encoding);
   // Returns whether all messages were taken and none can follow. status() then says why.
   bool AtEnd() const { return ended_ && !HasMessage(); }
@@ -64,7 +67,8 @@ class MessageReader {
   const absl::Status& status() const { return status_; }
   // Returns roughly how much memory it holds.
   size_t bytes() const {
-    return waiting_bytes_ + body_.size() + (unpacker_ == nullptr ? 0 : unpacker_->kept_bytes());
+    return waiting_bytes_ + body_.size() + (unpacker_ == nullptr ? 0 : unpacker_->kept_bytes()) +
+           (decoder_ == nullptr ? 0 : decoder_->bytes());
   }
 
  private:
@@ -75,6 +79,8 @@ class MessageReader {
 
   absl::Status TooLarge(size_t bytes) const;
   void Fail(absl::Status status);
+  void Split(absl::string_view bytes, bool last);
+  std::optional<absl::Cord> Decode(absl::Cord text);
   void BeginBody();
   void AppendToBody(absl::string_view piece, ReadBlock* block);
 
@@ -86,6 +92,7 @@ class MessageReader {
   bool words_of_go_ = false;
   absl::Status status_;
   std::unique_ptr<Unpacker> unpacker_;  // It works on the next message, or is null.
+  std::unique_ptr<BodyDecoder> decoder_;  // With it, `messages_` holds texts.
 
   // These describe the message that is arriving.
   std::array<uint8_t, 5> prefix_{};

@@ -46,6 +46,11 @@ constexpr Duration kReviewInterval = std::chrono::seconds(1);
 constexpr size_t kUnreadAnswerBytesMax = 4 << 20;
 constexpr size_t kAnswerBytesPerRound = 1 << 20;
 
+// Clients of JSON neither ping nor set deadlines. The body of a single request has so long to
+// arrive, and a connection without a request is closed within so long.
+constexpr Duration kTranslatedBodyTime = std::chrono::seconds(30);
+constexpr Duration kTranslatedIdleTime = std::chrono::minutes(5);
+
 constexpr absl::string_view kClientEncodings = "identity,deflate,gzip";
 
 }  // namespace
@@ -65,6 +70,31 @@ void ServerStream::SetUser(const std::string& user) {
 void ServerStream::MarkAsProbe(size_t message_bytes_max) {
   probe_ = true;
   reader.Limit(message_bytes_max);
+}
+
+void ServerStream::Translate(Translation translation) {
+  translated = true;
+  encoder_ = std::move(translation.encoder);
+  headers_.needs_leader |= translation.needs_leader;
+  if (translation.decoder != nullptr) reader.UseDecoder(std::move(translation.decoder));
+  // OnInput lifts this deadline at the end of the body, before the call begins.
+  if (!translation.endless_body) deadline_ = std::min(deadline_, began_ + kTranslatedBodyTime);
+  connection_->idles_at_ = began_ + kTranslatedIdleTime;
+  connection_->WakeAt(std::min(deadline_, connection_->idles_at_) + kDeadlineStep);
+}
+
+void ServerStream::SendPart(const ResponsePart& part) {
+  if (!std::exchange(responding_, true)) {
+    const std::string status = absl::StrCat(part.status);
+    std::vector<nghttp2_nv> fields = {ServerConnection::Header(":status", status)};
+    for (const auto& [name, value] : part.headers) {
+      fields.push_back(ServerConnection::Header(name, value));
+    }
+    const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
+    nghttp2_submit_response(connection_->session(), id, fields.data(), fields.size(), &provider);
+  }
+  if (!headers_.is_head) writer.AddText(part.body);
+  connection_->NoteOutput(this);
 }
 
 bool ServerStream::draining() const { return connection_->draining_; }
@@ -109,7 +139,8 @@ void ServerStream::ReviewEverySecond() {
 }
 
 void ServerStream::BeginResponse() {
-  if (std::exchange(responding_, true)) return;
+  // The status of a translated response depends on its first part.
+  if (translated || std::exchange(responding_, true)) return;
   static const nghttp2_nv kHeaders[] = {
       ServerConnection::LiteralHeader(":status", "200"),
       ServerConnection::LiteralHeader("content-type", "application/grpc"),
@@ -125,6 +156,7 @@ void ServerStream::BeginResponse() {
 }
 
 void ServerStream::Send(absl::Cord message) {
+  if (encoder_ != nullptr) return SendPart(encoder_->Encode(message));
   BeginResponse();
   writer.Add(std::move(message));
   connection_->NoteOutput(this);
@@ -146,6 +178,7 @@ void ServerStream::Finish(absl::Status status, std::string details) {
   status_ = std::move(status);
   details_ = std::move(details);
   reader.Discard();
+  if (encoder_ != nullptr) SendPart(std::exchange(encoder_, nullptr)->End(status_));
   final_bytes_ = writer.bytes();
   connection_->final_bytes_ += final_bytes_;
   // Trailers need no window, but nghttp2 asks for the last bytes only while there is one.
@@ -173,7 +206,7 @@ void ServerStream::RefuseHeaders(absl::Status status) {
 }
 
 void ServerStream::SubmitTrailers() {
-  if (std::exchange(has_trailers_, true)) return;
+  if (translated || std::exchange(has_trailers_, true)) return;
   nghttp2_session* session = connection_->session();
   if (responding_ && status_.ok()) {
     static const nghttp2_nv kOk = ServerConnection::LiteralHeader("grpc-status", "0");
@@ -273,6 +306,10 @@ void ServerConnection::OnInput(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
   if (stream->IsMalformed()) return ResetMalformed(stream);
   if (!std::exchange(stream->has_headers_, true)) Open(stream);
+  if (stream->translated && stream->input_ended) {
+    const std::optional<Duration>& timeout = stream->headers_.timeout;
+    stream->deadline_ = timeout.has_value() ? stream->began_ + *timeout : Instant::max();
+  }
   if (!stream->refused) MakeReady(stream);
 }
 
@@ -294,11 +331,12 @@ void ServerConnection::Open(ServerStream* stream) {
   const bool was_stranger = conduct_.stranger();
   if (was_stranger) home_ = owner_->HomeOf(headers.path);
   if (headers.timeout.has_value()) stream->deadline_ = heard_at() + *headers.timeout;
-  absl::Status status = headers.Check();
+  const bool is_for_gateway =
+      !headers.is_grpc && remote().door != nullptr && headers.bytes <= kMetadataBytesMax;
+  absl::Status status = is_for_gateway ? absl::OkStatus() : headers.Check();
   if (status.ok()) {
     stream->handler_ = owner_->Open(stream);
   } else {
-    // This is the only way of a request that is not gRPC. Its path and its stream are intact here.
     stream->RefuseHeaders(std::move(status));
   }
   if (stream->handler_ == nullptr) {
@@ -457,7 +495,8 @@ size_t ServerConnection::MeasureStranger() {
   // Only one stream at a time can be receiving its headers.
   const size_t metadata_bytes = streams > 0 ? kMetadataBytesMax : 0;
   return sizeof(*this) + (remote().encrypted ? kCipherBytes : 0) + session_memory().bytes() +
-         buffered_bytes() + metadata_bytes + streams * (sizeof(ServerStream) + kRefusalBytes);
+         socket().held_bytes() + buffered_bytes() + metadata_bytes +
+         streams * (sizeof(ServerStream) + kRefusalBytes);
 }
 
 void ServerConnection::OnTimer(Instant now) {
@@ -469,8 +508,10 @@ void ServerConnection::OnTimer(Instant now) {
   }
   if (now >= drains_at_) BeginDraining();
   RetireIfDue(now);
+  DrainIfIdle(now);
   if (now >= reviews_at_) ReviewStreams();
-  Instant next = std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_});
+  Instant next =
+      std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_, idles_at_});
   for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
     for (ServerStream& stream : *streams) {
       if (stream.resets_at_ <= now) {
@@ -488,6 +529,12 @@ void ServerConnection::OnTimer(Instant now) {
     }
   }
   WakeAt(next);
+}
+
+void ServerConnection::DrainIfIdle(Instant now) {
+  if (now < idles_at_) return;
+  idles_at_ = now + kTranslatedIdleTime;
+  if (open_calls() == 0) Drain(now + kTranslatedBodyTime);
 }
 
 void ServerConnection::ReviewStreams() {

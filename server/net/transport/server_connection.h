@@ -33,6 +33,7 @@
 #include "server/net/transport/input_mender.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/socket.h"
+#include "server/net/transport/translation.h"
 
 namespace rasputin::server {
 
@@ -90,6 +91,9 @@ class ServerStream : private StreamState {
   // Says, while the stream is opened, that it is served although nobody knows its caller. A
   // stranger then stays one, and a message may have at most `message_bytes_max`.
   void MarkAsProbe(size_t message_bytes_max);
+  // Must come first when a stream is opened that is not gRPC, which only a keyspace's port allows.
+  // From then on the stream serves as any other.
+  void Translate(Translation translation);
   // Returns whether the port closes, and only waits for its streams to end.
   bool draining() const;
 
@@ -124,6 +128,7 @@ class ServerStream : private StreamState {
   bool IsMalformed() const;
   // Finishes a stream whose headers are not those of a gRPC call.
   void RefuseHeaders(absl::Status status);
+  void SendPart(const ResponsePart& part);
   void SubmitTrailers();
   void TellGone();
   // Ends the stream with `status` if nothing stands before it, and else resets it with `error`.
@@ -137,6 +142,7 @@ class ServerStream : private StreamState {
   consensus::Instant deadline_ = consensus::Instant::max();
   consensus::Instant resets_at_ = consensus::Instant::max();  // See kResetDelay.
   std::unique_ptr<StreamHandler> handler_;
+  std::unique_ptr<ResponseEncoder> encoder_;  // A translated stream has it until it finishes.
   bool has_headers_ = false;
   bool ready_ = false;
   bool responding_ = false;
@@ -224,6 +230,7 @@ class ServerConnection final : public Connection {
   void StopNewStreams(absl::string_view reason);
   void BeginDraining();
   void RetireIfDue(consensus::Instant now);
+  void DrainIfIdle(consensus::Instant now);
   void ReviewStreams();
   void ReportBufferedBytes();
   size_t MeasureStranger();
@@ -247,6 +254,7 @@ class ServerConnection final : public Connection {
   consensus::Instant retires_at_ = consensus::Instant::max();
   consensus::Instant last_call_at_ = consensus::Instant::max();
   bool takes_calls_ = true;
+  consensus::Instant idles_at_ = consensus::Instant::max();  // A translated stream sets it.
   consensus::Instant reviews_at_ = consensus::Instant::max();
   bool draining_ = false;
   consensus::Instant drains_at_ = consensus::Instant::max();

@@ -41,6 +41,7 @@ Socket::Socket(int fd) : fd_(fd) { remote_.address = RemoteAddressOf(fd); }
 
 Socket& Socket::operator=(Socket&& other) noexcept {
   std::swap(fd_, other.fd_);
+  std::swap(owns_fd_, other.owns_fd_);
   std::swap(may_have_more_, other.may_have_more_);
   std::swap(cipher_, other.cipher_);
   std::swap(remote_, other.remote_);
@@ -48,7 +49,17 @@ Socket& Socket::operator=(Socket&& other) noexcept {
 }
 
 Socket::~Socket() {
-  if (fd_ >= 0) close(fd_);
+  if (fd_ >= 0 && owns_fd_) close(fd_);
+}
+
+Socket Socket::Over(const Socket& below, std::unique_ptr<Cipher> layer) {
+  Socket socket;
+  socket.fd_ = below.fd_;
+  socket.owns_fd_ = false;
+  socket.may_have_more_ = below.may_have_more_;
+  socket.cipher_ = std::move(layer);
+  socket.remote_ = below.remote_;
+  return socket;
 }
 
 void Socket::Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity) {
@@ -77,7 +88,11 @@ absl::StatusOr<size_t> ReceiveBytes(int fd, char* into, size_t size) {
 }
 
 absl::Status Socket::Write(absl::Cord* bytes) {
-  if (cipher_ != nullptr) return cipher_->Write(bytes);
+  if (cipher_ != nullptr) {
+    absl::Status status = cipher_->Write(bytes);
+    may_have_more_ |= cipher_->HasInput();
+    return status;
+  }
   while (!bytes->empty()) {
     iovec chunks[kChunksPerWrite];
     msghdr message{};

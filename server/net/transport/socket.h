@@ -33,6 +33,9 @@ class Socket {
     virtual absl::Status Write(absl::Cord* bytes) = 0;
     virtual void EndWriting() = 0;
     virtual bool IsDistrusted() = 0;
+    // Returns whether Read has something to do after a Write, although no bytes have arrived.
+    virtual bool HasInput() const { return false; }
+    virtual size_t held_bytes() const { return 0; }
   };
 
   Socket() = default;
@@ -41,6 +44,8 @@ class Socket {
   Socket(Socket&& other) noexcept { *this = std::move(other); }
   Socket& operator=(Socket&& other) noexcept;
   ~Socket();
+  // Returns a socket whose bytes all pass through `layer`, which owns `below`.
+  static Socket Over(const Socket& below, std::unique_ptr<Cipher> layer);
 
   int fd() const { return fd_; }
   const Remote& remote() const { return remote_; }
@@ -50,12 +55,14 @@ class Socket {
   // Returns whether the node has ceased to trust the other side's certificate. Read and Write then
   // fail, at once or after a short grace.
   bool IsDistrusted() const { return cipher_ != nullptr && cipher_->IsDistrusted(); }
+  // Returns roughly how much memory a layer holds.
+  size_t held_bytes() const { return cipher_ == nullptr ? 0 : cipher_->held_bytes(); }
 
   // Returns how many bytes it read. `size` is at least kReadBytesMin. The end of the connection is
   // an error.
   absl::StatusOr<size_t> Read(char* into, size_t size);
   // Returns whether the last Read may have left input, of which epoll will not tell again. That
-  // can be so even if it read nothing.
+  // can be so even if it read nothing, and with a layer also after a Write.
   bool may_have_more() const { return may_have_more_; }
   // Removes from `bytes` what the network takes. If some remain, the socket is full, and the bytes
   // of the next call must begin with them.
@@ -67,6 +74,7 @@ class Socket {
 
  private:
   int fd_ = -1;
+  bool owns_fd_ = true;
   bool may_have_more_ = false;
   std::unique_ptr<Cipher> cipher_;
   Remote remote_;

@@ -1,0 +1,146 @@
+// The readers of the JSON gateway, with damaged JSON and damaged HTTP/1.1.
+
+#include <google/protobuf/util/json_util.h>
+#include <google/protobuf/util/message_differencer.h>
+#include <gtest/gtest.h>
+#include <nghttp2/nghttp2.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "etcd/rpc.pb.h"
+#include "server/net/gateway/http1_bridge.h"
+#include "server/net/gateway/json_decoder.h"
+#include "tests/system/fuzz/inputs.h"
+#include "tests/system/fuzz/trial.h"
+
+namespace rasputin::fuzz {
+namespace {
+
+absl::StatusOr<absl::Cord> DecodeTxn(const absl::Cord& body) {
+  constexpr size_t kLimit = 64 << 20;
+  server::JsonDecoder decoder(etcdserverpb::TxnRequest::descriptor(), /*many=*/false);
+  std::vector<absl::Cord> texts;
+  absl::Status status;
+  for (const absl::string_view piece : body.Chunks()) {
+    if (status.ok()) status = decoder.Split(piece, /*last=*/false, kLimit, &texts);
+  }
+  if (status.ok()) status = decoder.Split({}, /*last=*/true, kLimit, &texts);
+  EXPECT_EQ(decoder.bytes(), 0u);
+  EXPECT_EQ(texts.size(), status.ok() ? 1u : 0u);
+  if (!status.ok()) return status;
+  return decoder.Convert(texts.at(0));
+}
+
+TEST(FuzzGateway, JsonIsReadAsItWasWrittenOrRefused) {
+  TryInputs({"JSON of a transaction", 1, 3'000}, [](Random* random, uint64_t, bool* accepted) {
+    etcdserverpb::TxnRequest request;
+    Fill(random, request.add_compare());
+    Fill(random, request.add_success()->mutable_request_put());
+    etcdserverpb::TxnRequest* const inner = request.add_failure()->mutable_request_txn();
+    Fill(random, inner->add_success()->mutable_request_range());
+    std::string json;
+    ASSERT_TRUE(google::protobuf::util::MessageToJsonString(request, &json).ok());
+    const bool damaged = (*random)() % 3 != 0;
+    if (damaged) json = Mutated(random, std::move(json));
+    const absl::StatusOr<absl::Cord> message = DecodeTxn(Fragmented(random, json));
+    *accepted = message.ok();
+    if (!message.ok()) {
+      ASSERT_TRUE(damaged && absl::IsInvalidArgument(message.status())) << message.status();
+      return;
+    }
+    if (damaged) return;  // The front end judges the message as it judges any other.
+    etcdserverpb::TxnRequest read;
+    ASSERT_TRUE(read.ParseFromString(std::string(*message)));
+    ASSERT_TRUE(google::protobuf::util::MessageDifferencer::Equals(read, request));
+  });
+}
+
+// A server of HTTP/2 that notes the bodies of requests, and answers each with the status 200.
+class BridgedServer {
+ public:
+  BridgedServer() {
+    nghttp2_session_callbacks* all = nullptr;
+    nghttp2_session_callbacks_new(&all);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(all, OnData);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(all, OnFrame);
+    nghttp2_option* option = nullptr;
+    nghttp2_option_new(&option);
+    nghttp2_option_set_no_http_messaging(option, 1);  // The real server has its own rules too.
+    nghttp2_session_server_new2(&session_, all, this, option);
+    nghttp2_option_del(option);
+    nghttp2_session_callbacks_del(all);
+    nghttp2_submit_settings(session_, 0, nullptr, 0);
+  }
+  ~BridgedServer() { nghttp2_session_del(session_); }
+
+  // Returns false if either side breaks the rules, or if the bridge never comes to rest.
+  bool Serve(server::Http1Bridge* bridge) {
+    for (int rounds = 0; bridge->HasFrames(); ++rounds) {
+      char bytes[4096];
+      const size_t size = bridge->ToServer(bytes, sizeof(bytes));
+      const auto* first = reinterpret_cast<const uint8_t*>(bytes);
+      if (rounds > 1000 || nghttp2_session_mem_recv(session_, first, size) < 0) return false;
+      for (ssize_t count = 0; (count = nghttp2_session_mem_send(session_, &first)) > 0;) {
+        const auto* frames = reinterpret_cast<const char*>(first);
+        if (!bridge->FromServer({frames, static_cast<size_t>(count)})) return false;
+      }
+    }
+    return true;
+  }
+
+  std::string bodies;  // Each complete one ends with a semicolon.
+
+ private:
+  static int OnData(nghttp2_session*, uint8_t, int32_t, const uint8_t* bytes, size_t size,
+                    void* user) {
+    static_cast<BridgedServer*>(user)->bodies.append(reinterpret_cast<const char*>(bytes), size);
+    return 0;
+  }
+  static int OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+    const bool ends = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+    if (frame->hd.type != NGHTTP2_DATA || !ends) return 0;
+    static_cast<BridgedServer*>(user)->bodies += ';';
+    uint8_t name[] = ":status";
+    uint8_t value[] = "200";
+    const nghttp2_nv status{name, value, sizeof(name) - 1, sizeof(value) - 1, 0};
+    return nghttp2_submit_response(session, frame->hd.stream_id, &status, 1, nullptr);
+  }
+
+  nghttp2_session* session_ = nullptr;
+};
+
+TEST(FuzzGateway, Http1BecomesValidHttp2AndEachRequestGetsItsAnswer) {
+  const std::string requests =
+      "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nEmpty:\r\nContent-Length: 3\r\n\r\none"
+      "GET /version HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n"
+      "POST /v3/watch HTTP/1.1\r\nExpect: 100-continue\r\nAuthorization: secret\r\n"
+      "Transfer-Encoding: chunked\r\n\r\n2\r\ntw\r\n1\r\no\r\n0\r\nLate: field\r\n\r\n";
+  const std::string answer = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n";
+  TryInputs({"HTTP/1.1", 1, 10'000}, [&](Random* random, uint64_t, bool* accepted) {
+    const bool damaged = (*random)() % 4 != 0;
+    const absl::Cord input = Fragmented(random, damaged ? Mutated(random, requests) : requests);
+    server::Http1Bridge bridge;
+    BridgedServer server;
+    for (const absl::string_view piece : input.Chunks()) {
+      bridge.FromClient(piece);
+      ASSERT_TRUE(server.Serve(&bridge));
+    }
+    const std::string output(*bridge.to_client());
+    ASSERT_TRUE(output.empty() || absl::StartsWith(output, "HTTP/1.1 "));
+    *accepted = server.bodies == "one;;two;";
+    if (damaged) return;
+    ASSERT_TRUE(*accepted) << server.bodies;
+    ASSERT_EQ(output, absl::StrCat(answer, answer, "HTTP/1.1 100 Continue\r\n\r\n", answer));
+  });
+}
+
+}  // namespace
+}  // namespace rasputin::fuzz
