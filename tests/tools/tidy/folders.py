@@ -26,7 +26,7 @@ ORDER = {
     "server/front/etcd": "link keys|watch|leases|cluster locks|transfer",
     "server/os": "clock disk|processor|flags|background|memory",
     "server/telemetry": "metrics logging|audit",
-    "server/net": "accept|transport tls rpc services|peer",
+    "server/net": "accept|transport tls|gateway rpc services|peer",
     "server/loop": "direct turn runtime|intake",
     "server/status": "health|inspection",
     "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair",
