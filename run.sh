@@ -1,9 +1,10 @@
 #!/bin/bash
 # Builds Rasputin and runs a cluster on 127.0.0.1 until Ctrl-C. Its data stays for the next start.
 #
-#   ./run.sh [N] [--fresh] [--base-port PORT] [--dir FOLDER] [--programs FOLDER] [--check]
+#   ./run.sh [N] [--etcd] [--fresh] [--base-port PORT] [--dir FOLDER] [--programs FOLDER] [--check]
 #
 #   N            1 to 9 nodes (default: 3, or as many as before); a kept cluster can only grow
+#   --etcd       also serves etcd's API for the keyspace "etcd", at 2379.. (or at PORT+30..)
 #   --fresh      deletes the kept data first
 #   --base-port  uses PORT.. between nodes, PORT+10.. for clients and PORT+20.. for HTTP, instead
 #                of 7770.., 8880.. and 9090..
@@ -18,10 +19,11 @@ usage_error() { echo "run.sh: $*" >&2; exit 2; }
 
 nodes=""
 check=false
+etcd=false
 fresh=false
 folder="$root/_rasputin_test"
 programs=""
-first_ports=(7770 8880 9090)
+first_ports=(7770 8880 9090 2379)
 while [[ $# -gt 0 ]]; do
   case "$1" in
     --base-port=* | --dir=* | --programs=*) set -- "${1%%=*}" "${1#*=}" "${@:2}"; continue ;;
@@ -29,7 +31,7 @@ while [[ $# -gt 0 ]]; do
       if [[ ! "${2:-}" =~ ^[1-9][0-9]{3,4}$ ]] || (($2 < 1024 || $2 > 65507)); then
         usage_error "give a port from 1024 to 65507 after --base-port, not '${2:-}'"
       fi
-      first_ports=("$2" $(($2 + 10)) $(($2 + 20)))
+      first_ports=("$2" $(($2 + 10)) $(($2 + 20)) $(($2 + 30)))
       shift
       ;;
     --dir | --programs)
@@ -39,6 +41,7 @@ while [[ $# -gt 0 ]]; do
       shift
       ;;
     --check) check=true ;;
+    --etcd) etcd=true ;;
     --fresh) fresh=true ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
     [1-9]) nodes="$1" ;;
@@ -46,6 +49,9 @@ while [[ $# -gt 0 ]]; do
   esac
   shift
 done
+if $etcd && ((first_ports[0] > 65497)); then
+  usage_error "with --etcd, give a port up to 65497 after --base-port"
+fi
 cd "$root"
 
 counts="$folder/NODES"  # Holds the number of nodes, and how many of them were the first ones.
@@ -57,6 +63,7 @@ errors=2  # The descriptor for error messages.
 peer_port() { echo $((first_ports[0] + $1 - 1)); }
 client_port() { echo $((first_ports[1] + $1 - 1)); }
 http_port() { echo $((first_ports[2] + $1 - 1)); }
+etcd_port() { echo $((first_ports[3] + $1 - 1)); }
 listens() { (: </dev/tcp/127.0.0.1/"$1") 2>/dev/null; }
 fail() { echo "run.sh: $*" >&2; exit 1; }
 
@@ -147,9 +154,11 @@ count_nodes() {
 }
 
 refuse_ports_in_use() {
-  local node port
+  local node port ports
   for ((node = 1; node <= nodes; node++)); do
-    for port in "$(peer_port "$node")" "$(client_port "$node")" "$(http_port "$node")"; do
+    ports=("$(peer_port "$node")" "$(client_port "$node")" "$(http_port "$node")")
+    if $etcd; then ports+=("$(etcd_port "$node")"); fi
+    for port in "${ports[@]}"; do
       ! listens "$port" || fail "port $port is in use; stop what listens there, or use --base-port"
     done
   done
@@ -162,6 +171,7 @@ start_node() {  # NODE
     --peer-port="$(peer_port "$1")" --cli-port="$(client_port "$1")"
     --http-port="$(http_port "$1")" --storage-dir="$home/data" --logfile="$home/log"
     --memory-percent=$((100 / nodes)) --seed-peers="$(all_of peer_port "$seeds")")
+  if $etcd; then command+=(--etcd-keyspace=etcd --etcd-ports="$(etcd_port "$1")"); fi
   printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\nexec %s\n' "$1" \
     "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
   chmod +x "$home/start.sh"
@@ -207,6 +217,22 @@ await_node() {  # NODE
   done
 }
 
+# The nodes create the keyspace once the cluster is initialised. Returns 1 if one does not serve it.
+await_keyspace() {
+  local node waited=0 status=0
+  for ((node = 1; node <= nodes; node++)); do
+    until listens "$(etcd_port "$node")"; do
+      if ((++waited > start_timeout_seconds * 10)); then
+        echo "run.sh: node $node does not serve etcd's API; see $folder/node$node/log" >&2
+        status=1
+        break
+      fi
+      sleep 0.1
+    done
+  done
+  return "$status"
+}
+
 expect() {  # EXIT_CODE EXPECTED_OUTPUT COMMAND...: an empty expectation accepts any output
   local want_code="$1" want="$2" got code=0 endpoints
   # The last node is asked first. The others answer if it still joins, or if its store was removed.
@@ -244,6 +270,8 @@ for ((node = 1; node <= nodes; node++)); do await_node "$node"; done
   fail "the cluster could not be initialised; logs are under $folder"
 echo "The round of a key:"
 round
+# The cluster stays up without the keyspace, because the cure may be to finish its upgrade.
+if $etcd && ! await_keyspace && $check; then exit 1; fi
 
 for ((node = 1; node <= nodes; node++)); do
   kill -0 "${pids[node - 1]}" 2>/dev/null ||
@@ -257,6 +285,7 @@ for ((node = 1; node <= nodes; node++)); do
     "started again by ${folder#"$root"/}/node$node/start.sh"
 done
 echo "Try: ${rasputin#"$root"/} --endpoints $(all_of client_port "$nodes") kv set key value"
+if $etcd; then echo "Try: etcdctl --endpoints $(all_of etcd_port "$nodes") put key value"; fi
 echo "Data and logs are under ${folder#"$root"/}/. Ctrl-C stops all nodes and keeps the data."
 # On 2 bash would report in its own words, with the whole command, that a node was killed.
 exec 3>&2

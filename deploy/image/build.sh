@@ -64,7 +64,7 @@ buildah umount "$container" >/dev/null
 buildah config --user "$user:$user" --entrypoint '["/usr/bin/rasputind"]' \
   --cmd '["--single-node", "--listen-host=0.0.0.0"]' --env PATH=/usr/bin \
   --workingdir /var/lib/rasputin --volume /var/lib/rasputin --stop-signal SIGTERM \
-  --port 7770/tcp --port 8880/tcp --port 9090/tcp \
+  --port 2379/tcp --port 7770/tcp --port 8880/tcp --port 9090/tcp \
   --label org.opencontainers.image.title=rasputin \
   --label org.opencontainers.image.description="A replicated key-value store by ranges" \
   --label org.opencontainers.image.version="$version" \

@@ -46,6 +46,7 @@ spec:
   dnsNames:
     - rasputin
     - rasputin.NAMESPACE.svc
+    - rasputin-etcd.NAMESPACE.svc
     - "*.rasputin-peer.NAMESPACE.svc"
   ipAddresses:
     - 127.0.0.1

@@ -39,6 +39,19 @@ spec:
           podSelector:
             matchLabels:
               rasputin-client: "true"
+    # The nodes listen here only with deploy/etcd.
+    - ports:
+        - port: 2379
+      from:
+        - podSelector:
+            matchLabels:
+              rasputin-client: "true"
+        - namespaceSelector:
+            matchLabels:
+              rasputin-client: "true"
+          podSelector:
+            matchLabels:
+              rasputin-client: "true"
     - ports:
         - port: 9090
       from:

@@ -37,13 +37,13 @@ def render(folder):
     return sorted(yaml.safe_load_all(run.stdout), key=name_of)
 
 
-def render_secure():
-    """Renders deploy/base with the component deploy/secure, in the namespace shop."""
+def render_secure(resource="base"):
+    """Renders deploy/base or an overlay of it with deploy/secure, in the namespace shop."""
     with tempfile.TemporaryDirectory() as overlay:
-        for name in ("base", "secure"):
+        for name in {"base", resource, "secure"}:
             shutil.copytree(os.path.join("deploy", name), os.path.join(overlay, name))
         with open(os.path.join(overlay, "kustomization.yaml"), "w", encoding="utf-8") as output:
-            yaml.dump({"resources": ["base"], "components": ["secure"], "namespace": "shop"},
+            yaml.dump({"resources": [resource], "components": ["secure"], "namespace": "shop"},
                       output)
         return render(overlay)
 

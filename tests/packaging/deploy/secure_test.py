@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""Checks deploy/secure, and runs its pods' arguments with the certificates of its manual."""
+"""Checks deploy/secure and deploy/etcd, and runs their pods with the manual's certificates."""
 
 import contextlib
+import copy
 import http.client
 import json
 import pathlib
 import re
 import shlex
 import shutil
+import ssl
 import unittest
 
 import yaml
@@ -23,8 +25,9 @@ SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", MANU
 
 
 def setUpModule():
-    global OBJECTS, NODE, JOB, BACKUP
+    global OBJECTS, ETCD_OBJECTS, NODE, JOB, BACKUP
     OBJECTS = {manifests.name_of(thing): thing for thing in manifests.render_secure()}
+    ETCD_OBJECTS = {manifests.name_of(thing): thing for thing in manifests.render_secure("etcd")}
     NODE, JOB = (OBJECTS[name]["spec"]["template"]
                  for name in ("StatefulSet/rasputin", "Job/rasputin-init"))
     BACKUP = OBJECTS["CronJob/rasputin-backup"]["spec"]["jobTemplate"]["spec"]["template"]
@@ -56,7 +59,7 @@ class ManifestsTest(unittest.TestCase):
         for pod, namespace, ports in (
                 (node, None, {7770, 8880}), (JOB["metadata"]["labels"], None, {8880}),
                 (BACKUP["metadata"]["labels"], None, {8880}),
-                (client, None, {8880}), (client, client, {8880}), ({}, None, set()),
+                (client, None, {2379, 8880}), (client, client, {2379, 8880}), ({}, None, set()),
                 (client, {}, set()), ({}, client, set()), (node, client, set()),
                 ({}, {"rasputin-metrics": "true"}, {9090})):
             self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
@@ -79,6 +82,17 @@ class ManifestsTest(unittest.TestCase):
             self.assertEqual({field for field in old | new if old.get(field) != new.get(field)},
                              {"args", "env", "volumeMounts"})
         self.assertEqual(new["args"][:-1], old["args"])
+
+    def test_the_etcd_overlay_adds_only_a_flag_a_port_and_a_service_that_leads_there(self):
+        objects = copy.deepcopy(ETCD_OBJECTS)
+        service = objects.pop("Service/rasputin-etcd")["spec"]
+        (container,) = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]["containers"]
+        container["args"].remove("--etcd-keyspace=etcd")
+        container["ports"].remove({"name": "etcd", "containerPort": 2379})
+        self.assertEqual(objects, OBJECTS)
+        self.assertEqual(service["selector"], NODE["metadata"]["labels"])
+        self.assertEqual(service["ports"], [{"name": "etcd", "port": 2379, "targetPort": "etcd"}])
+        self.assertIn("rasputin-etcd.shop.svc", CREATE[-1].split("+"))
 
 
 class PodsTest(harness.TestCase):
@@ -123,12 +137,24 @@ class PodsTest(harness.TestCase):
                 self.folder, "env", "-i", *(expand("=".join(pair)) for pair in values.items()),
                 self.programs / program, *map(expand, arguments or container["args"])]
 
-    def test_the_job_makes_a_cluster_that_serves_only_those_with_rights(self):
+    def start_cluster(self, node):
         for number, name in enumerate(PODS, 1):
             # The pods share one network here, so each needs an address of its own.
-            self.enterContext(harness.Process(*self.command(NODE, name, "rasputind"),
+            self.enterContext(harness.Process(*self.command(node, name, "rasputind"),
                                               f"--listen-host=127.0.0.{number}"))
         run(*self.command(JOB, "job", "rasputin"))
+
+    def test_the_etcd_overlay_serves_a_keyspace_only_to_those_with_rights(self):
+        self.start_cluster(ETCD_OBJECTS["StatefulSet/rasputin"]["spec"]["template"])
+        root = self.folder / SECRETS["rasputin-root"]
+        stranger, known = (ssl.create_default_context(cafile=root / "ca.crt") for _ in range(2))
+        known.load_cert_chain(root / "tls.crt", root / "tls.key")
+        harness.put_through_etcd(2379, known)
+        self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(2379, known))
+        self.assertIn("user name is empty", harness.get_through_etcd(2379, stranger))
+
+    def test_the_job_makes_a_cluster_that_serves_only_those_with_rights(self):
+        self.start_cluster(NODE)
         for probe in ("livenessProbe", "readinessProbe"):
             path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
             harness.wait_for("200", lambda: http_status(path))

@@ -135,6 +135,10 @@ class TypesTest(unittest.TestCase):
         objects = manifests.render_secure()
         self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 1))
 
+    def test_every_object_of_the_etcd_overlay_has_its_type(self):
+        objects = manifests.render_secure("etcd")
+        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 2))
+
     def test_wrong_objects_do_not_compile(self):
         for (change, expected), messages in zip(_WRONG, self.of_wrong):
             with self.subTest(change.__name__):

@@ -128,6 +128,10 @@ class WithSystemdTest(Machine):
             sockets = run("nsenter", "--net", "--target", self.enter[-1], "ss", "-Hltn")
             self.assertEqual(["127.0.0.1" in line for line in sockets.splitlines()], [True] * 3)
             self.assertIn("network-online.target", self.show("After"))
+        with self.subTest("a keyspace of etcd"):
+            self.configure("etcd-keyspace = etcd")
+            wait_for("127.0.0.1:2379",
+                     lambda: run("nsenter", "--net", "--target", self.enter[-1], "ss", "-Hltn"))
         with self.subTest("data that was restored as root"):
             self.sh(f"systemctl stop {SERVICE}; chown -R root: /var/lib/rasputin")
             self.assertEqual(self.sh(f"systemctl start {SERVICE}; {GET}"), "hello")

@@ -5,6 +5,8 @@ The programs under test come from $RASPUTIN_PROGRAMS, or else from the runfiles 
 
 import contextlib
 import ctypes
+import http.client
+import json
 import os
 import pathlib
 import signal
@@ -16,6 +18,8 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 VERSION = (ROOT / "VERSION").read_text().strip()
+ETCD_VALUE = "aGVsbG8="  # This is "hello" in base64.
+_ETCD_KEY = "Z3JlZXRpbmc="
 _WAIT_SECONDS = 120
 _CLONE_NEWNET = 0x40000000
 os.environ["PATH"] += ":/usr/sbin:/sbin"
@@ -35,6 +39,31 @@ def wait_for(text, read):
     while text not in (last := read()):
         assert time.monotonic() < deadline, f"waited in vain for {text!r} in:\n{last}"
         time.sleep(0.3)
+
+
+def _call_etcd(port, tls, call, **fields):
+    """Returns the JSON that a keyspace on the loopback answers, or why there is none."""
+    if tls:
+        tls.set_alpn_protocols(["http/1.1"])
+    address = {"host": "127.0.0.1", "port": port, "timeout": _WAIT_SECONDS}
+    connection = (http.client.HTTPSConnection(**address, context=tls) if tls
+                  else http.client.HTTPConnection(**address))
+    with contextlib.closing(connection):
+        try:
+            connection.request("POST", "/v3/kv/" + call, json.dumps({"key": _ETCD_KEY, **fields}))
+            return connection.getresponse().read().decode()
+        except OSError as error:
+            return str(error)
+
+
+def put_through_etcd(port, tls=None):
+    """Stores ETCD_VALUE, and waits for the keyspace if necessary. `tls` is an SSLContext."""
+    wait_for('"revision"', lambda: _call_etcd(port, tls, "put", value=ETCD_VALUE))
+
+
+def get_through_etcd(port, tls=None):
+    """Returns the answer to a get of the key that `put_through_etcd` writes."""
+    return _call_etcd(port, tls, "range")
 
 
 def scratch(add_cleanup):

@@ -64,6 +64,11 @@ class PackagesTest(harness.TestCase):
         (self.folder / "all.conf").write_text(text)
         run(self.rasputind, "--config", self.folder / "all.conf", "--version")
 
+    def test_one_setting_serves_a_keyspace(self):
+        self.node(1, "single-node = true", re.search(r"(?m)^#(etcd-keyspace.*)", self.settings)[1])
+        harness.put_through_etcd(2379)
+        self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(2379))
+
     def test_the_tarball_is_one_folder_of_root_that_everybody_may_read(self):
         with tarfile.open(self.tarball) as archive:
             found = {(one.name.split("/")[0], one.uid, one.gid, one.mode | 0o111)

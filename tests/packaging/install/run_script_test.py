@@ -3,6 +3,7 @@
 
 import shutil
 import signal
+import socket
 
 import harness
 from harness import run
@@ -42,6 +43,16 @@ class RunScriptTest(harness.TestCase):
             self.ask(8880, "kv get greeting", code=1)
             self.assertFalse((self.data / "node2").exists())
 
+    def test_each_node_serves_the_keyspace_at_its_own_port(self):
+        with socket.create_server(("127.0.0.1", 2380)):
+            self.assertIn("port 2380 is in use", run(*self.script, "--etcd", code=1))
+        with self.cluster("--etcd"):
+            harness.put_through_etcd(2379)
+            for port in (2380, 2381):
+                self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(port))
+        with self.cluster("--etcd", "--base-port=20000"):
+            harness.wait_for(harness.ETCD_VALUE, lambda: harness.get_through_etcd(20032))
+
     def test_a_kept_cluster_grows_and_does_not_shrink(self):
         with self.cluster("1"):
             self.ask(8880, "kv set greeting kept")
@@ -72,7 +83,8 @@ class RunScriptTest(harness.TestCase):
 
     def test_wrong_arguments_change_nothing(self):
         for arguments in ("0", "--base-port", "--base-port=80", "--base-port=65508",
-                          "--base-port=08880", "--base-port=x", "--dir=", "--dir --fresh"):
+                          "--base-port=08880", "--base-port=x", "--dir=", "--dir --fresh",
+                          "--base-port=65498 --etcd"):
             run(*self.script, *arguments.split(), code=2)
         self.assertFalse(self.data.exists())
 
