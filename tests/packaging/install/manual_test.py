@@ -68,6 +68,16 @@ class ManualTest(unittest.TestCase):
         self.assertEqual([link for link in links
                           if not leads_somewhere(self.folder / "README.md", link)], [])
 
+    def test_the_table_of_etcds_calls_is_that_of_the_code(self):
+        rows = re.findall(r"(?m)^\| (.*?) \| (served|refused) \|", prose(ROOT / "docs/etcd.md"))
+        listed = [(call, state) for calls, state in rows for call in re.findall(r"\w+", calls)]
+        protos = "".join(path.read_text("utf-8") for path in ROOT.glob("third_party/etcd/*.proto"))
+        refusals = (ROOT / "server/net/rpc/etcd_refusals.cc").read_text("utf-8")
+        self.assertIn(("Put", "served"), listed)
+        self.assertCountEqual(listed, [
+            (call, "refused" if f"case Rpc::kEtcd{call}:" in refusals else "served")
+            for call in re.findall(r"(?m)^  rpc (\w+)", protos)])
+
     def test_flags_and_metrics_are_those_of_the_code(self):
         subprocess.run([ROOT / "deploy/reference_pages.py", os.path.abspath("server/rasputind"),
                         self.folder], check=True)
