@@ -201,16 +201,20 @@ class ProbeEncoder final : public ResponseEncoder {
   }
 
   ResponsePart Report(const absl::Status& status) const {
+    // Anybody may ask, and Rasputin's own texts can name stores, addresses and the cluster.
+    const std::string why = absl::StartsWith(status.message(), "etcdserver: ")
+                                ? std::string(status.message())
+                                : absl::StatusCodeToString(status.code());
     if (question_.in_json) {
-      if (status.message() == "etcdserver: no leader") return Health("RAFT NO LEADER");
-      return Health(status.ok() ? "" : absl::StrCat("RANGE ERROR:", status.message()));
+      if (why == "etcdserver: no leader") return Health("RAFT NO LEADER");
+      return Health(status.ok() ? "" : absl::StrCat("RANGE ERROR:", why));
     }
     const char* const read = question_.linearizable ? "linearizable_read" : "serializable_read";
     std::string lines;
     for (const absl::string_view check : question_.checks) {
       lines += status.ok() || check != read
                    ? absl::StrCat("[+]", check, " ok\n")
-                   : absl::StrCat("[-]", check, " failed: ", status.message(), "\n");
+                   : absl::StrCat("[-]", check, " failed: ", why, "\n");
     }
     if (!status.ok()) return WholeResponse(503, kPlainText, lines + "\n");
     return WholeResponse(200, kPlainText, question_.verbose ? lines + "ok\n" : "ok\n");

@@ -105,8 +105,10 @@ TEST(GatewayRoute, HealthFollowsTheQuorumAndTheQuota) {
   EXPECT_EQ(Shown(Routed("GET", "/readyz").translation.encoder->Encode(alarm)), "200 ok\n");
   const GatewayRoute ready = Routed("GET", "/readyz/linearizable_read");
   EXPECT_EQ(ready.path, "/etcdserverpb.Maintenance/Alarm");
-  EXPECT_EQ(Shown(ready.translation.encoder->End(absl::UnavailableError("why"))),
-            "503 [-]linearizable_read failed: why\n\n");
+  EXPECT_EQ(Shown(ready.translation.encoder->End(absl::UnavailableError("etcdserver: why"))),
+            "503 [-]linearizable_read failed: etcdserver: why\n\n");
+  EXPECT_EQ(Shown(ready.translation.encoder->End(absl::DataLossError("store 2 is damaged"))),
+            "503 [-]linearizable_read failed: DATA_LOSS\n\n");
   for (const char* target :
        {"/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read"}) {
     EXPECT_EQ(Routed("GET", target).path, "/etcdserverpb.Maintenance/Status");

@@ -33,7 +33,7 @@ constexpr int kChainBytesMax = 48 << 10;
 constexpr int kIntermediatesMax = 8;
 
 int SelectHttpVersion(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
-                const unsigned char* offered, unsigned int offered_size, void*) {
+                      const unsigned char* offered, unsigned int offered_size, void*) {
   const bool either = static_cast<CertificateVerifier*>(SSL_get_app_data(ssl))->TakesHttp1();
   const int result =
       SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size, kEitherHttp,
