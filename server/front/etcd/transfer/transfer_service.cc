@@ -106,38 +106,15 @@ class TransferService final : public EtcdService {
                      });
   }
 
-  // [E-18] Takes the answer to `revision_at`. That names the swept revision also if the wanted one
-  // is gone, and the version of its changes tells the two cases apart.
-  void ConfirmRevision(const ClockReading& now, const Task& task, uint64_t version,
-                       const Answer& found, const std::function<void(const ClockReading&)>& then) {
-    if (found.revision() > found.state().swept()) return then(now);
-    storage::v1::KeyspaceRead read;
-    read.mutable_changes()->set_from(found.revision());
-    read.mutable_changes()->set_until(found.revision());
-    read.mutable_changes()->set_bytes_wanted(1);
-    auto judge = [this, task, version, then](const ClockReading& when, const Answer& changes) {
-      if (changes.revisions().empty() || changes.revisions(0).version() <= version) {
-        return then(when);
-      }
-      Finish(task, RefuseOtherHistory("the snapshot has ended, and its revision has been compacted "
-                                      "away; begin again"));
-    };
-    Read(now, task, std::move(read), std::move(judge));
-  }
-
   void Describe(const ClockReading& now, const Task& task,
                 const keyspace::v1::DescribeRequest& request) {
     storage::v1::KeyspaceRead read;
-    const uint64_t version = request.at_version();
-    if (version != 0) read.set_revision_at(version);
-    auto then = [this, task, version](const ClockReading& when, KeyspaceReply<Answer> reply) {
-      if (version == 0 || reply.error) return FinishDescribe(task, version != 0, reply);
-      const auto finish = [this, task, reply](const ClockReading&) {
-        FinishDescribe(task, /*earlier=*/true, reply);
-      };
-      ConfirmRevision(when, task, version, reply.message, finish);
-    };
-    keyspaces_->Read(now, task.keyspace, std::move(read), task.deadline, std::move(then));
+    const bool earlier = request.at_version() != 0;
+    if (earlier) read.set_revision_at(request.at_version());
+    keyspaces_->Read(now, task.keyspace, std::move(read), task.deadline,
+                     [this, task, earlier](const ClockReading&, KeyspaceReply<Answer> reply) {
+                       FinishDescribe(task, earlier, reply);
+                     });
   }
 
   void FinishDescribe(const Task& task, bool earlier, const KeyspaceReply<Answer>& reply) {
@@ -167,13 +144,11 @@ class TransferService final : public EtcdService {
     }
     storage::v1::KeyspaceRead read;
     read.set_revision_at(request.at_version());
-    auto then = [this, task, request](const ClockReading& when, const Answer& found) {
-      const auto dump = [this, task, request, revision = found.revision()](const ClockReading& at) {
-        DumpKeys(at, task, revision, request.resume_key());
-      };
-      ConfirmRevision(when, task, request.at_version(), found, dump);
-    };
-    Read(now, task, std::move(read), std::move(then));
+    Read(
+        now, task, std::move(read),
+        [this, task, start = request.resume_key()](const ClockReading& when, const Answer& answer) {
+          DumpKeys(when, task, answer.revision(), start);
+        });
   }
 
   // [E-18] A dump goes on below the compacted revision. It also shows what a load has stored.
