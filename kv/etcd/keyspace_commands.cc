@@ -212,7 +212,7 @@ class KeyspaceExecution {
   }
 
   // Deletes the keys of a lease in one revision, and adds that work to `spent`. If they are too
-  // many, it deletes the first ones, leaves the lease and sets `more`.
+  // many, it deletes the first ones, marks the lease as ending and sets `more`.
   void EndLease(uint64_t id, KeyspaceWork* spent) {
     const KeySpan span = rows_.AttachedSpan(id, "");
     std::vector<std::string> keys;
@@ -229,14 +229,14 @@ class KeyspaceExecution {
     writer_.EndRevision();
     spent->keys += static_cast<int64_t>(keys.size());
     spent->bytes += bytes;
-    if (result_.more()) return;
+    if (result_.more()) return writer_.MarkAsEnding(id);
     writer_.Erase(rows_.LeaseKey(id));
     --state_.leases;
   }
 
   void Revoke(const storage::v1::KeyspaceLeaseChange& revoke) {
     const auto id = static_cast<uint64_t>(revoke.id());
-    result_.set_refusal(CheckKeyspaceLease(id, revoke.caller(), &rows_));
+    result_.set_refusal(CheckKeyspaceLease(rows_.Lease(id), revoke.caller()));
     KeyspaceWork spent;
     if (result_.refusal() == storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) EndLease(id, &spent);
   }

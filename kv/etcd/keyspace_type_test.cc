@@ -493,6 +493,8 @@ TEST_F(Keyspace, DividesLargeWorkOrRefusesIt) {
   const pb::KeyspaceResult first = Lease(Operation::kKeyspaceRevoke, 1);
   EXPECT_TRUE(first.more());
   EXPECT_EQ(first.state().keys(), 1u);
+  EXPECT_EQ(Write({PutOf("a", "", 1)}).decisions(0).refusal(),
+            pb::KEYSPACE_REFUSAL_LEASE_NOT_FOUND);
   const uint64_t revision = first.state().revision();
   EXPECT_EQ(Changes(revision, 0)[revision].size(), 50'000u);
   EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, 1).state().leases(), 0u);

@@ -4,6 +4,8 @@
 
 #include <glog/logging.h>
 
+#include <optional>
+
 #include "kv/format/key.h"
 #include "kv/history/change_sink.h"
 
@@ -110,6 +112,13 @@ void KeyspaceWriter::Load(absl::string_view key, const KeyspaceKeyRow& row,
 void KeyspaceWriter::PutLease(storage::v1::KeyspaceLease lease) {
   lease.set_version(version_);
   PutRow(rows_.LeaseKey(static_cast<uint64_t>(lease.id())), lease.SerializeAsString());
+}
+
+void KeyspaceWriter::MarkAsEnding(uint64_t id) {
+  std::optional<storage::v1::KeyspaceLease> lease = rows_.Lease(id);
+  if (!lease.has_value() || lease->ending()) return;
+  lease->set_ending(true);
+  PutRow(rows_.LeaseKey(id), lease->SerializeAsString());
 }
 
 absl::Status KeyspaceWriter::Finish() {

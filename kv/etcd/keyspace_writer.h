@@ -42,6 +42,8 @@ class KeyspaceWriter {
   void Load(absl::string_view key, const KeyspaceKeyRow& row, absl::string_view value);
   // The lease gets the command's version.
   void PutLease(storage::v1::KeyspaceLease lease);
+  // The lease keeps the version of its grant.
+  void MarkAsEnding(uint64_t id);
   void Erase(std::string engine_key) { batch_->Delete(std::move(engine_key)); }
 
   // Writes the state row if it has changed, and tells the scope's sink. It must come last.

@@ -27,10 +27,9 @@ absl::string_view EndOfRange(const std::string& range_end) {
 
 }  // namespace
 
-storage::v1::KeyspaceRefusal CheckKeyspaceLease(uint64_t id,
-                                                const storage::v1::KeyspaceCaller& caller,
-                                                KeyspaceRows* rows) {
-  const std::optional<storage::v1::KeyspaceLease> lease = rows->Lease(id);
+storage::v1::KeyspaceRefusal CheckKeyspaceLease(
+    const std::optional<storage::v1::KeyspaceLease>& lease,
+    const storage::v1::KeyspaceCaller& caller) {
   if (!lease.has_value()) return storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
   return caller.any_user() || caller.user() == lease->user()
              ? storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED
@@ -135,7 +134,9 @@ void TransactionPlanner::CheckRange(const etcdserverpb::RangeRequest& range,
 void TransactionPlanner::PlanPut(const etcdserverpb::PutRequest& put,
                                  const storage::v1::KeyspaceCaller& caller) {
   if (put.lease() != 0) {
-    Refuse(CheckKeyspaceLease(static_cast<uint64_t>(put.lease()), caller, rows_));
+    auto lease = rows_->Lease(static_cast<uint64_t>(put.lease()));
+    if (lease.has_value() && lease->ending()) lease.reset();
+    Refuse(CheckKeyspaceLease(lease, caller));
   }
   const KeyspaceKeyRow old = rows_->Newest(put.key());
   if (!old.lives() && (put.ignore_value() || put.ignore_lease())) {

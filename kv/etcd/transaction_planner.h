@@ -7,6 +7,7 @@
 #define RASPUTIN_KV_ETCD_TRANSACTION_PLANNER_H_
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,9 +31,9 @@ struct KeyspaceWork {
 inline constexpr KeyspaceWork kKeyspaceWorkMax = {50'000, 500'000, 64 << 20};
 
 // Returns the refusal, if the lease is missing or the caller may not use it [E-15].
-storage::v1::KeyspaceRefusal CheckKeyspaceLease(uint64_t id,
-                                                const storage::v1::KeyspaceCaller& caller,
-                                                KeyspaceRows* rows);
+storage::v1::KeyspaceRefusal CheckKeyspaceLease(
+    const std::optional<storage::v1::KeyspaceLease>& lease,
+    const storage::v1::KeyspaceCaller& caller);
 
 class TransactionPlanner {
  public:

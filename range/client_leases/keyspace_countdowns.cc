@@ -84,10 +84,12 @@ absl::StatusOr<std::optional<KeyspaceCountdowns::Lease>> KeyspaceCountdowns::Ref
 void KeyspaceCountdowns::Track(Instant began, const Lease& lease) {
   const auto [place, is_new] = by_id_.try_emplace(lease.id());
   Countdown& countdown = place->second;
-  if (!is_new && countdown.version == lease.version()) return;
-  countdown.version = lease.version();
-  countdown.run_out = false;
-  Restart(began, lease);
+  if (is_new || countdown.version != lease.version()) {
+    countdown.version = lease.version();
+    countdown.run_out = false;
+    Restart(began, lease);
+  }
+  if (lease.ending() && !std::exchange(countdown.run_out, true)) SetDue(lease.id(), began);
 }
 
 void KeyspaceCountdowns::Restart(Instant began, const Lease& lease) {

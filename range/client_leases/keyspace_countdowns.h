@@ -56,7 +56,7 @@ class KeyspaceCountdowns {
 
   // Reads the row of a lease, and makes its countdown agree with it.
   absl::StatusOr<std::optional<Lease>> Refresh(const Rows& rows, int64_t id);
-  // Starts the countdown at `began`, unless the lease has one.
+  // Starts the countdown at `began`, unless the lease has one. An ending lease is due at once.
   void Track(consensus::Instant began, const Lease& lease);
   void Restart(consensus::Instant began, const Lease& lease);
   void SetDue(int64_t id, consensus::Instant due);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "etcd/rpc.pb.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/etcd/keyspace_type.h"
 #include "range/client_leases/client_lease_keeper.h"
@@ -116,6 +117,27 @@ TEST_F(KeyspaceLeases, AreAllFoundByANewLeaderAndListedInBoundedSteps) {
   EXPECT_EQ(DueAfter(2000).size(), 512u);
   EXPECT_EQ(DueAfter(1).size(), 512u);
   EXPECT_EQ(DueAfter(1).size(), 76u);
+}
+
+TEST_F(KeyspaceLeases, HaveRunOutForEveryLeaderOnceTheirEndHasBegun) {
+  Change(Operation::kKeyspaceGrant, 7);
+  etcdserverpb::TxnRequest puts;
+  for (int i = 0; i <= 50'000; ++i) {
+    etcdserverpb::PutRequest* const put = puts.add_success()->mutable_request_put();
+    put->set_key(std::to_string(i));
+    put->set_lease(7);
+    if (i % 10'000 != 0) continue;
+    storage::v1::KeyspaceWrite write;
+    write.add_transactions()->set_request(puts.SerializeAsString());
+    Apply(Operation::kKeyspaceWrite, write);
+    puts.Clear();
+  }
+  EXPECT_FALSE(Ask(Read::KIND_KEEP_ALIVE, 7).leases(0).run_out());
+  Change(Operation::kKeyspaceRevoke, 7);
+  EXPECT_TRUE(Ask(Read::KIND_KEEP_ALIVE, 7).leases(0).run_out());
+  EXPECT_THAT(DueAfter(1), ElementsAre(7));
+  moment_.term = consensus::Term(4);
+  EXPECT_TRUE(Ask(Read::KIND_KEEP_ALIVE, 7).leases(0).run_out());
 }
 
 TEST_F(KeyspaceLeases, MayLiveForCenturies) {
