@@ -83,4 +83,23 @@ etcdserverpb::TxnRequest DeleteIfCreatedAt(const std::string& key, int64_t creat
   return request;
 }
 
+etcdserverpb::TxnRequest TouchIfCreatedAt(const std::string& key, int64_t created) {
+  etcdserverpb::TxnRequest request = IfCreatedAt(key, created);
+  etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
+  put.set_key(key);
+  put.set_ignore_value(true);
+  put.set_ignore_lease(true);
+  return request;
+}
+
+etcdserverpb::TxnRequest DeleteIfWrittenAt(const std::string& key, int64_t written) {
+  etcdserverpb::TxnRequest request;
+  etcdserverpb::Compare& compare = *request.add_compare();
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_key(key);
+  compare.set_mod_revision(written);
+  request.add_success()->mutable_request_delete_range()->set_key(key);
+  return request;
+}
+
 }  // namespace rasputin::server

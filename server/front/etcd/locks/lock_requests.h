@@ -26,10 +26,14 @@ etcdserverpb::TxnRequest EnterContest(const std::string& name, int64_t lease,
 etcdserverpb::TxnRequest ReadRival(const std::string& name, int64_t lease, int64_t created);
 // Reads the oldest contender.
 etcdserverpb::TxnRequest ReadOldestContender(const std::string& name);
-// These two succeed only if the key was created at the revision `created`.
+// These three succeed only if the key was created at the revision `created`.
 etcdserverpb::TxnRequest PutIfCreatedAt(const std::string& key, int64_t created, int64_t lease,
                                         const std::string& value);
 etcdserverpb::TxnRequest DeleteIfCreatedAt(const std::string& key, int64_t created);
+// Writes the key again as it is.
+etcdserverpb::TxnRequest TouchIfCreatedAt(const std::string& key, int64_t created);
+// Succeeds only if the key was last written at the revision `written`.
+etcdserverpb::TxnRequest DeleteIfWrittenAt(const std::string& key, int64_t written);
 
 }  // namespace rasputin::server
 

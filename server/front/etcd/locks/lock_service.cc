@@ -2,6 +2,9 @@
 //
 // Each call is a chain of steps. A step either finishes the call, or names the step that follows
 // its transaction or its wait. Lock and Campaign are the same chain with different answers.
+//
+// Calls with the same lease share a key, and the deletion for one that has gone may come late. So a
+// call wins only if it has written the key last, and deletes the key only in that case too.
 
 #include "server/front/etcd/locks/lock_service.h"
 
@@ -68,6 +71,7 @@ class ContestService final : public EtcdService {
 
     v3electionpb::LeaderKey own;  // Its `rev` is the revision that created the key.
     std::string value;
+    int64_t written = 0;    // The call has last written the key at this revision.
     bool contends = false;  // The key must go unless the call succeeds.
     etcdserverpb::ResponseHeader entered;
 
@@ -88,9 +92,10 @@ class ContestService final : public EtcdService {
 
   void Enter(const ClockReading& now, const CallPtr& call);
   void OnEntered(const ClockReading& now, const CallPtr& call);
-  void OnValueReplaced(const ClockReading& now, const CallPtr& call);
+  void OnAdopted(const ClockReading& now, const CallPtr& call);
   void FindRival(const ClockReading& now, const CallPtr& call);
   void OnRival(const ClockReading& now, const CallPtr& call);
+  void OnReclaimed(const ClockReading& now, const CallPtr& call);
   void Win(const CallPtr& call);
 
   void Proclaim(const ClockReading& now, const CallPtr& call);
@@ -235,20 +240,24 @@ void ContestService::OnEntered(const ClockReading& now, const CallPtr& call) {
   call->own.set_rev(earlier != nullptr ? earlier->create_revision() : response.header().revision());
   // What the lease held before this call is not taken from it.
   call->contends = earlier == nullptr;
+  if (call->contends) call->written = call->own.rev();
   if (call->is_over) {
     if (call->contends) abandoned_.push_back(call);
-  } else if (call->method == Method::kEtcdCampaign && earlier != nullptr &&
-             earlier->value() != call->value) {
+  } else if (earlier == nullptr) {
+    FindRival(now, call);
+  } else if (call->method == Method::kEtcdCampaign) {
     Transact(now, call,
              PutIfCreatedAt(call->own.key(), call->own.rev(), call->own.lease(), call->value),
-             &ContestService::OnValueReplaced);
+             &ContestService::OnAdopted);
   } else {
-    FindRival(now, call);
+    Transact(now, call, TouchIfCreatedAt(call->own.key(), call->own.rev()),
+             &ContestService::OnAdopted);
   }
 }
 
-void ContestService::OnValueReplaced(const ClockReading& now, const CallPtr& call) {
-  if (!call->response.succeeded()) return Fail(call, ContestError("election: not leader"));
+void ContestService::OnAdopted(const ClockReading& now, const CallPtr& call) {
+  if (!call->response.succeeded()) return Enter(now, call);
+  call->written = call->response.header().revision();
   FindRival(now, call);
 }
 
@@ -265,13 +274,23 @@ void ContestService::OnRival(const ClockReading& now, const CallPtr& call) {
     return Fail(call, ContestError(locks ? "mutex: session is expired" : "election: not leader"));
   }
   const mvccpb::KeyValue* const rival = FirstKeyOf(call->response, 1);
-  if (rival == nullptr) return Win(call);
+  if (rival == nullptr) {
+    if (own->mod_revision() == call->written) return Win(call);
+    return Transact(now, call, TouchIfCreatedAt(call->own.key(), call->own.rev()),
+                    &ContestService::OnReclaimed);
+  }
   call->contends = true;
   etcdserverpb::WatchCreateRequest watch;
   watch.set_key(rival->key());
   watch.set_start_revision(call->response.header().revision() + 1);
   watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
   Await(now, call, watch, &ContestService::FindRival);
+}
+
+// No older rival can appear, so the key holds the lock if it is still there.
+void ContestService::OnReclaimed(const ClockReading& now, const CallPtr& call) {
+  if (!call->response.succeeded()) return FindRival(now, call);
+  Win(call);
 }
 
 void ContestService::Win(const CallPtr& call) {
@@ -458,7 +477,7 @@ void ContestService::DeleteAbandoned(const ClockReading& now, const Call& call) 
   storage::v1::KeyspaceWrite write;
   storage::v1::KeyspaceWrite::Transaction& transaction = *write.add_transactions();
   *transaction.mutable_caller() = call.caller;
-  transaction.set_request(DeleteIfCreatedAt(call.own.key(), call.own.rev()).SerializeAsString());
+  transaction.set_request(DeleteIfWrittenAt(call.own.key(), call.written).SerializeAsString());
   keyspaces_->Write(now, call.keyspace.id(), kv::Operation::kKeyspaceWrite,
                     absl::Cord(write.SerializeAsString()), now.boot + 4 * kEtcdCallDuration,
                     [](const ClockReading&, const auto&) {});

@@ -78,6 +78,26 @@ TEST_F(LockServiceTest, DeletesTheKeyOfACallThatGoesDuringItsWrite) {
   EXPECT_TRUE(second.ok());
 }
 
+TEST_F(LockServiceTest, ACallThatGoesLeavesTheKeyToARepetitionWithItsLease) {
+  Contend(1, Method::kEtcdLock, 10, &first);
+  Contend(2, Method::kEtcdLock, 11, &second);
+  Contend(3, Method::kEtcdLock, 11, &third);
+  cluster.front(2).Cancel(second.id);
+  Pass();
+  Unlock("n/a");
+  ASSERT_TRUE(third.ok());
+  EXPECT_EQ(third.Body<v3lockpb::LockResponse>().key(), "n/b");
+}
+
+TEST_F(LockServiceTest, TwoWaitersWithOneLeaseBothWin) {
+  Contend(1, Method::kEtcdLock, 10, &first);
+  Contend(2, Method::kEtcdLock, 11, &second);
+  Contend(3, Method::kEtcdLock, 11, &third);
+  Unlock("n/a");
+  EXPECT_TRUE(second.ok());
+  EXPECT_TRUE(third.ok());
+}
+
 TEST_F(LockServiceTest, AWaiterWithoutItsKeyDoesNotWin) {
   Contend(1, Method::kEtcdLock, 10, &first);
   Contend(2, Method::kEtcdLock, 11, &second);
