@@ -200,10 +200,9 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
   }
   RangeCopy copy(data);
   if (!NeedsDisk([&] { TryCommand(*engine, *command, entry.term, &copy); })) return;
-  start([view = engine->NewView(), tried = *command, term = entry.term,
-         fresh = std::make_shared<RangeCopy>(data)] {
-    TryCommand(*view, tried, term, fresh.get());
-  });
+  start(
+      [view = engine->NewView(), tried = *command, term = entry.term,
+       fresh = std::make_shared<RangeCopy>(data)] { TryCommand(*view, tried, term, fresh.get()); });
 }
 
 bool RowLoader::ProbeSessions(const Ports& ports, const RangeData& data, bool is_next,

@@ -34,8 +34,8 @@ class VersionLayer final : public Socket::Cipher {
     absl::StatusOr<size_t> count = !decided_            ? ReadFirst(into, size)
                                    : bridge_ != nullptr ? ReadThroughBridge(into, size)
                                                         : ReadDirectly(into, size);
-    *may_have_more = bridge_ != nullptr ? HasInput()
-                                        : socket_.may_have_more() || (decided_ && !first_.empty());
+    *may_have_more =
+        bridge_ != nullptr ? HasInput() : socket_.may_have_more() || (decided_ && !first_.empty());
     return count;
   }
 

@@ -212,9 +212,8 @@ class ProbeEncoder final : public ResponseEncoder {
     const char* const read = question_.linearizable ? "linearizable_read" : "serializable_read";
     std::string lines;
     for (const absl::string_view check : question_.checks) {
-      lines += status.ok() || check != read
-                   ? absl::StrCat("[+]", check, " ok\n")
-                   : absl::StrCat("[-]", check, " failed: ", why, "\n");
+      lines += status.ok() || check != read ? absl::StrCat("[+]", check, " ok\n")
+                                            : absl::StrCat("[-]", check, " failed: ", why, "\n");
     }
     if (!status.ok()) return WholeResponse(503, kPlainText, lines + "\n");
     return WholeResponse(200, kPlainText, question_.verbose ? lines + "ok\n" : "ok\n");

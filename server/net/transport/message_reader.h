@@ -91,7 +91,7 @@ class MessageReader {
   bool ended_ = false;
   bool words_of_go_ = false;
   absl::Status status_;
-  std::unique_ptr<Unpacker> unpacker_;  // It works on the next message, or is null.
+  std::unique_ptr<Unpacker> unpacker_;    // It works on the next message, or is null.
   std::unique_ptr<BodyDecoder> decoder_;  // With it, `messages_` holds texts.
 
   // These describe the message that is arriving.
