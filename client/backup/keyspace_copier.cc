@@ -1,4 +1,6 @@
-// Copies a keyspace of etcd [E-18]; see item_copier.h, and README.md for the records.
+// Copies a keyspace of etcd [E-18]; see item_copier.h.
+//
+// README.md describes the records.
 
 #include <algorithm>
 #include <mutex>

@@ -1,4 +1,6 @@
-// The functions of FakeCluster that concern keyspaces and their streams; see fake_cluster.h.
+// The functions of FakeCluster that concern keyspaces and their streams.
+//
+// See fake_cluster.h.
 
 #include <glog/logging.h>
 
