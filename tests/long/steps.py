@@ -50,6 +50,8 @@ _PARTITION_TARGETS = ("//server:rasputind", "//client:rasputin",
                       "//tests/system/partition:clock_shim.so")
 _RUNS = r"^(\d+) runs, \d+ findings"
 _FINDINGS = r"^\d+ runs, (\d+) findings"
+_ETCD_JUDGES = ["tests/etcd/run.sh", "--rasputind={bin}/server/rasputind", "--folder={folder}"]
+_DIFFERENCES = r"^\d+ .*, (\d+) differences$"
 _SKIPPED = 77
 
 
@@ -140,6 +142,12 @@ STEPS = (
          amounts=r"^porcupine: (\d+) operations",
          violations=r"^  (\d+) histories not linearizable, \d+ undecided, (\d+) wrong answers",
          also=(("kills", r"^  (\d+) kills"),), skip_code=_SKIPPED, weak_code=3),
+    Step("etcd-requests", "etcd-answers", 1_000_000, ("//server:rasputind",),
+         _ETCD_JUDGES + ["--only=requests", "--requests={amount}", "--seed={first}"], alone=True,
+         amounts=r"^(\d+) requests of seed ", violations=_DIFFERENCES, skip_code=_SKIPPED),
+    Step("etcdctl", "etcd-answers", 1, ("//server:rasputind",), _ETCD_JUDGES + ["--only=etcdctl"],
+         alone=True, amounts=r"^(\d+) commands of etcdctl", violations=_DIFFERENCES,
+         skip_code=_SKIPPED),
     Step("client-kills", "kills", 30,
          ("//server:rasputind", "//client:rasputin",
           "//tests/harness/linearizability:judge_history"),

@@ -30,6 +30,7 @@ GOALS = (
     ("partition-runs", "scenarios of cut links and bad disks, real processes", None, False),
     ("replacements", "programs of nodes replaced by another version's", None, False),
     ("finishes", "tests of finishing an upgrade, real processes", None, False),
+    ("etcd-answers", "answers compared with those of a real etcd", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )
 _FIELDS = {"date": str, "commit": str, "step": str, "measure": str, "amount": int,
