@@ -166,7 +166,9 @@ func orderTies(target pb.RangeRequest_SortTarget, theirs, ours *pb.RangeResponse
 				}
 			}
 		}
-		slices.SortStableFunc(run, func(x, y *mvccpb.KeyValue) int { return bytes.Compare(x.Key, y.Key) })
+		slices.SortStableFunc(run, func(x, y *mvccpb.KeyValue) int {
+			return bytes.Compare(x.Key, y.Key)
+		})
 		copy(rest[:length], slices.CompactFunc(run, haveSameKey))
 		rest = rest[length:]
 	}

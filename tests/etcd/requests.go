@@ -7,11 +7,15 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
+	"os/signal"
 	"slices"
 	"sync"
+	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -30,6 +34,7 @@ const (
 type requestJudge struct {
 	*verdict
 	*pair
+	signaled context.Context
 	random   *generator
 	sent     int
 	events   int
@@ -38,9 +43,12 @@ type requestJudge struct {
 }
 
 func judgeRequests(found *verdict) error {
-	j := &requestJudge{verdict: found, outcomes: map[string]int{}}
+	// After a signal, the judge still removes the servers' files and tells how far it came.
+	signaled, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer release()
+	j := &requestJudge{verdict: found, signaled: signaled, outcomes: map[string]int{}}
 	source := rand.New(rand.NewPCG(*seed, 0))
-	for pairs := 0; j.sent < *requests && pairs < pairsMax; pairs++ {
+	for pairs := 0; j.goesOn() && pairs < pairsMax; pairs++ {
 		var err error
 		if j.pair, err = startPair(); err != nil {
 			return err
@@ -51,13 +59,15 @@ func judgeRequests(found *verdict) error {
 	}
 	j.summarize(j.sent, fmt.Sprintf("requests of seed %d and %d events", *seed, j.events))
 	printCounts("etcd", j.outcomes)
-	return nil
+	return context.Cause(signaled)
 }
 
+func (j *requestJudge) goesOn() bool { return j.sent < *requests && j.signaled.Err() == nil }
+
 func (j *requestJudge) run() {
-	for rounds := 0; j.sent < *requests && !j.parted; {
+	for rounds := 0; j.goesOn() && !j.parted; {
 		watches := j.openWatches()
-		for i := 0; i < roundsPerStream && j.sent < *requests && !j.parted; i++ {
+		for i := 0; i < roundsPerStream && j.goesOn() && !j.parted; i++ {
 			if rounds++; rounds%roundsPerCrowd == roundsPerCrowd/4 {
 				j.crowd(watches)
 			}

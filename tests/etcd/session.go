@@ -103,7 +103,8 @@ type terminal struct {
 }
 
 func (t *terminal) run(c command) {
-	names := strings.NewReplacer("~", " ", "LEASE", t.lease, "ENDPOINT", t.address, "ETCDCTL", *etcdctl)
+	names := strings.NewReplacer(
+		"~", " ", "LEASE", t.lease, "ENDPOINT", t.address, "ETCDCTL", *etcdctl)
 	arguments := []string{"--endpoints=" + t.address}
 	for _, word := range strings.Fields(c.words) {
 		arguments = append(arguments, names.Replace(word))
@@ -135,7 +136,9 @@ func (t *terminal) execute(c command, arguments []string) (string, int) {
 	if err != nil {
 		return err.Error(), 127
 	}
-	timer := time.AfterFunc(patience, func() { _ = syscall.Kill(-process.Process.Pid, syscall.SIGKILL) })
+	timer := time.AfterFunc(patience, func() {
+		_ = syscall.Kill(-process.Process.Pid, syscall.SIGKILL)
+	})
 	pending := c.meanwhile
 	runPending := func() {
 		for _, other := range pending {

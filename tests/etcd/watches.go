@@ -158,7 +158,7 @@ func (w *watchJudge) step() {
 }
 
 // each takes a step on both streams, unless they are spoiled, and tells whether it succeeded.
-func (w *watchJudge) each(what string, request any, step func(side int, s *watchStream) error) bool {
+func (w *watchJudge) each(what string, request any, step func(int, *watchStream) error) bool {
 	if w.spoiled || w.parted {
 		return false
 	}
