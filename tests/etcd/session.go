@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -152,7 +151,8 @@ func (t *terminal) execute(c command, arguments []string) (string, int) {
 			runPending()
 		}
 		if count == c.lines {
-			_ = process.Process.Signal(os.Interrupt) // The exit code shows what came of it.
+			// A job in the background ignores SIGINT. The exit code shows what came of the signal.
+			_ = process.Process.Signal(syscall.SIGTERM)
 		}
 	}
 	_ = process.Wait()
