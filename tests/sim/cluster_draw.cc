@@ -167,9 +167,8 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   int members = random->Chance(0.6) ? 3 : 5;
   if (options.stores_max != 0) members = std::min(members, options.stores_max);
   cluster.replicas = members == 5 && random->Chance(0.5) ? 5 : 3;
-  cluster.front_ends =
-      random->Chance(0.5) || options.placement || options.transactions || options.collections ||
-      options.keyspaces;
+  cluster.front_ends = random->Chance(0.5) || options.placement || options.transactions ||
+                       options.collections || options.keyspaces;
   cluster.fair = DrawFair(options.seed);
   // A front end on a store without any range would have to be told of the meta range.
   cluster.spares = cluster.front_ends ? 0 : static_cast<int>(random->Below(3));
