@@ -14,7 +14,7 @@ for language; do
   [[ -x "client/$language/package.sh" ]] ||
     { echo "package.sh: there is no package for '$language'; see --help" >&2; exit 2; }
 done
-third_party/install.sh test deploy stubs go clients
+third_party/install.sh test deploy stubs go clients clients-long
 for language; do
   mkdir -p "dist/clients/$language"
   "client/$language/package.sh" "$PWD/dist/clients/$language"
