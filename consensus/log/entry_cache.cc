@@ -9,9 +9,9 @@
 
 namespace rasputin::consensus::log {
 
-void EntryCache::Add(uint64_t sequence, const absl::Cord& payload) {
+void EntryCache::Add(uint64_t sequence, const absl::Cord& payload, Name name) {
   CHECK(items_.empty() || items_.back().sequence < sequence);
-  items_.push_back({sequence, payload});
+  items_.push_back({sequence, payload, name});
   bytes_ += Cost(items_.back());
   Evict();
 }
@@ -41,11 +41,13 @@ void EntryCache::SetWrittenBelow(uint64_t sequence) {
   Evict();
 }
 
+void EntryCache::PopFront() {
+  bytes_ -= Cost(items_.front());
+  items_.pop_front();
+}
+
 void EntryCache::Evict() {
-  while (bytes_ > bytes_max_ && !items_.empty() && items_.front().sequence < written_below_) {
-    bytes_ -= Cost(items_.front());
-    items_.pop_front();
-  }
+  while (bytes_ > bytes_max_ && CanEvict()) PopFront();
 }
 
 }  // namespace rasputin::consensus::log

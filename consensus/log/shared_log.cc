@@ -42,6 +42,8 @@ constexpr uint64_t kReadSpanBytes = 1 << 20;
 constexpr uint64_t kReadGapBytes = 4 << 10;
 // A read makes room for at most so many entries in advance; its limit of bytes may end it sooner.
 constexpr uint64_t kReservedEntries = 256;
+// Entries that were cut leave the cache in such steps, because the mutex is held meanwhile.
+constexpr size_t kForgottenPerWrite = 2048;
 
 uint64_t ReserveSegments(const LogOptions& options) {
   if (options.reserve_bytes == 0) return 0;
@@ -280,7 +282,7 @@ void SharedLog::Impl::AppendRange(const RangeAppend& append) {
       queue_.back().bytes.AppendReference(entry.payload);
     }
     Encoded(RecordType::kEntry, range.value(), sequence, size, entry.index);
-    cache_.Add(sequence, entry.payload);
+    cache_.Add(sequence, entry.payload, {range.value(), entry.index.value()});
   }
 }
 
@@ -468,6 +470,10 @@ Lsn SharedLog::Impl::FinishWrite(std::unique_ptr<WriteJob::Body> job) {
     stats_.bytes_copied += copy.key.bytes;
   }
   cache_.SetWrittenBelow(job->chunk.next_sequence);
+  cache_.ForgetUnneeded(kForgottenPerWrite, [this](EntryCache::Name name) {
+    const RangeIndex* known = index_.Find(RangeId(name.range));
+    return known != nullptr && known->Holds(Index(name.index));
+  });
   durable_ = std::max(durable_, job->chunk.last);
   stats_.syncs = segments_->syncs();
   stats_.bytes_written = segments_->bytes_written();

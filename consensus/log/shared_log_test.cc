@@ -198,6 +198,18 @@ TEST_F(SharedLogTest, TheCacheIsBoundedOnceEntriesAreWritten) {
   EXPECT_LE(log_->stats().cache_bytes, options_.cache_bytes);
 }
 
+TEST_F(SharedLogTest, EntriesThatWereCutLeaveTheCacheWithTheNextWrite) {
+  ASSERT_TRUE(Open().ok());
+  log_->Append({Entries(1, 1, 4)});
+  WriteAll();
+  const uint64_t full = log_->stats().cache_bytes;
+  ASSERT_GT(full, 400u);
+  log_->Cut(RangeId(1), Index(3));
+  log_->AppendDiskProbe();
+  WriteAll();
+  EXPECT_EQ(log_->stats().cache_bytes, full / 4);
+}
+
 TEST_F(SharedLogTest, LaterEntriesReplaceEarlierOnes) {
   ASSERT_TRUE(Open().ok());
   log_->Append({Entries(1, 1, 5, 1)});

@@ -35,7 +35,6 @@
 #include "server/node/bootstrap/init_permit.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/os/clock/clock.h"
-#include "server/os/memory/free_pages.h"
 #include "server/status/health/security_report.h"
 #include "server/status/health/status_page.h"
 #include "server/telemetry/metrics/process_metrics.h"
@@ -413,7 +412,7 @@ void Node::PollHealth() {
 
 void Node::TrimMemory() {
   if (slow_work_.shutting_down()) return;
-  ReleaseFreePages(FreePageBytesMax(flags_.memory_bytes));
+  free_pages_.Trim(FreePageBytesMax(flags_.memory_bytes));
   slow_work_.AddAfter(std::chrono::milliseconds(500), [this] { TrimMemory(); });
 }
 

@@ -44,6 +44,7 @@
 #include "server/node/storage/local_store.h"
 #include "server/os/background/slow_work.h"
 #include "server/os/flags/flags.h"
+#include "server/os/memory/free_pages.h"
 #include "server/status/health/isolation.h"
 #include "server/status/health/metrics_page.h"
 #include "server/status/health/readiness.h"
@@ -109,6 +110,7 @@ class Node {
   Catalog catalog_;
   MetricsRegistry registry_;
   SlowWork slow_work_;
+  FreePageTrimmer free_pages_;
   RightsHolder rights_;
   RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
 

@@ -37,4 +37,11 @@ void ReleaseFreePages(uint64_t kept_bytes) {
   }
 }
 
+void FreePageTrimmer::Trim(uint64_t kept_bytes_max) {
+  const uint64_t free_bytes = FreePageBytes().value_or(0);
+  unused_bytes_ = trims_ == 0 ? free_bytes : std::min(unused_bytes_, free_bytes);
+  trims_ = (trims_ + 1) % kTrimsPerWindow;
+  ReleaseFreePages(std::min(kept_bytes_max, free_bytes - (trims_ == 0 ? unused_bytes_ : 0)));
+}
+
 }  // namespace rasputin::server

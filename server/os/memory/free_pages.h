@@ -17,6 +17,21 @@ std::optional<uint64_t> FreePageBytes();
 // Returns pages until about `kept_bytes` are left. This may take milliseconds.
 void ReleaseFreePages(uint64_t kept_bytes);
 
+// Keeps the free pages that a load takes again and again, and returns those that nothing has needed
+// for a while. It is not thread-safe.
+class FreePageTrimmer {
+ public:
+  // Pages are returned once they have stayed free during so many calls of Trim.
+  static constexpr int kTrimsPerWindow = 20;
+
+  // Call this at a steady pace. It leaves at most about `kept_bytes_max`.
+  void Trim(uint64_t kept_bytes_max);
+
+ private:
+  int trims_ = 0;
+  uint64_t unused_bytes_ = 0;  // This is the least that was free in the present window.
+};
+
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_OS_MEMORY_FREE_PAGES_H_
