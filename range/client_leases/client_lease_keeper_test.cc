@@ -104,7 +104,8 @@ class Keeper : public testing::Test {
 TEST_F(Keeper, CountsFromTheLastKeepAliveAndAllowsForClockRates) {
   EXPECT_THAT(DueAfter(900).run_out(), IsEmpty());
   EXPECT_EQ(Ask(Read::KIND_KEEP_ALIVE).state(), Result::STATE_ALIVE);
-  EXPECT_THAT(DueAfter(1020).run_out(), IsEmpty());
+  EXPECT_THAT(DueAfter(120).run_out(), IsEmpty());
+  EXPECT_THAT(DueAfter(900).run_out(), IsEmpty());
   EXPECT_EQ(Ask(Read::KIND_DESCRIBE).remaining_ms(), 0u);
   EXPECT_THAT(DueAfter(1).run_out(), ElementsAre(7));
   EXPECT_EQ(Ask(Read::KIND_KEEP_ALIVE).state(), Result::STATE_RUN_OUT);
@@ -157,9 +158,28 @@ TEST_F(Keeper, CountsAnewOnlyWhatWasAwayInAnotherRange) {
   EXPECT_THAT(DueAfter(1100).run_out(), ElementsAre(6, 7));
 }
 
-TEST_F(Keeper, WaitsOnceAfterAStall) {
-  EXPECT_THAT(DueAfter(5000).run_out(), IsEmpty());
-  EXPECT_THAT(DueAfter(5000).run_out(), ElementsAre(7));
+TEST_F(Keeper, WaitsTwiceAsLongAsAListingWasLate) {
+  const Result late = DueAfter(1300);
+  EXPECT_THAT(late.run_out(), IsEmpty());
+  EXPECT_EQ(late.remaining_ms(), 600u);
+  EXPECT_THAT(DueAfter(599).run_out(), IsEmpty());
+  EXPECT_THAT(DueAfter(1).run_out(), ElementsAre(7));
+}
+
+TEST_F(Keeper, WaitsThreePeriodsAfterALongStall) {
+  for (const int ms : {3'600'000, 1000, 1000}) EXPECT_THAT(DueAfter(ms).run_out(), IsEmpty());
+  EXPECT_THAT(DueAfter(1000).run_out(), ElementsAre(7));
+}
+
+// [T-61] Each listing is late, and the renewals of lease 7 take three times its time to live.
+TEST_F(Keeper, ABusyLeaderEndsOnlyWhatHasBeenDueForThirtyPeriods) {
+  Grant(6);
+  for (int ms = 1500; ms <= 30'000; ms += 1500) {
+    ASSERT_THAT(DueAfter(1500).run_out(), IsEmpty()) << ms;
+    if (ms % 3000 != 0) continue;
+    ASSERT_EQ(Ask(Read::KIND_KEEP_ALIVE).state(), Result::STATE_ALIVE) << ms;
+  }
+  EXPECT_THAT(DueAfter(1500).run_out(), ElementsAre(6));
 }
 
 TEST_F(Keeper, LetsNoOtherUserProlongOrRevoke) {

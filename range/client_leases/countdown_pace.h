@@ -30,21 +30,51 @@ class CountdownPace {
     return std::chrono::ceil<consensus::Duration>(ttl * stretch_);
   }
 
-  // Notes a listing, and returns whether it may name leases. After a stall the owners get one
-  // period to be heard, but not twice in a row.
-  bool MayList(consensus::Instant now, consensus::Duration period) {
-    const bool has_stalled = now > stalled_after_;
-    stalled_after_ = has_stalled ? consensus::Instant::max() : now + 2 * period;
-    return !has_stalled;
+  // Notes a listing, and returns the horizon: only leases that were due by then may be named.
+  //
+  // A late listing shows that renewals may wait too [T-61]. So the horizon stands until the leader
+  // has been punctual for twice as long as it was late.
+  consensus::Instant BeginListing(consensus::Instant now, consensus::Duration period) {
+    if (now - period / 10 > expected_at_) {
+      busy_since_ = std::min(busy_since_, now);
+      calm_at_ = std::min(std::max(calm_at_, now) + 2 * (now - expected_at_),
+                          now + kCalmPeriodsMax * period);
+    }
+    if (now >= calm_at_) {
+      busy_since_ = consensus::Instant::max();
+      horizon_ = now;
+    } else if (now - kGracePeriodsMax * period >= busy_since_) {
+      horizon_ = now - kGracePeriodsMax * period;
+    }
+    return horizon_;
+  }
+
+  // Returns the time until the next listing. `first_due` is Instant::max() without any lease.
+  consensus::Duration EndListing(consensus::Instant now, consensus::Duration period,
+                                 consensus::Instant first_due, bool has_other_work) {
+    consensus::Duration wait = std::chrono::milliseconds(1);
+    if (first_due > horizon_ && !has_other_work) {
+      const consensus::Instant next = std::max({first_due, calm_at_, now + kGrain});
+      wait = std::min(next, now + period) - now;
+    }
+    expected_at_ = now + wait;
+    return wait;
   }
 
  private:
   // No leadership lasts so long, and a much longer time would overflow an Instant.
   static constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 24 * 3600 * 1000;
+  // So many periods of punctual listings make up for any lateness.
+  static constexpr int kCalmPeriodsMax = 3;
+  // A leader that stays busy still ends the leases that have been due for so many periods.
+  static constexpr int kGracePeriodsMax = 30;
 
   const double stretch_;
-  // A listing after this instant means that the leader could not serve for a while.
-  consensus::Instant stalled_after_ = consensus::Instant::max();
+  consensus::Instant expected_at_ = consensus::Instant::max();  // The next listing is asked for.
+  // The leader counts as busy from its first late listing until `calm_at_`.
+  consensus::Instant busy_since_ = consensus::Instant::max();
+  consensus::Instant calm_at_ = consensus::Instant::min();
+  consensus::Instant horizon_ = consensus::Instant::min();
 };
 
 }  // namespace rasputin::range

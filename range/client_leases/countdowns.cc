@@ -122,21 +122,17 @@ absl::Status Countdowns::ListDue(Instant now, const kv::RangeScope& scope, Durat
     if (!next.ok()) return next.status();
     unsearched_ = *std::move(next);
   }
-  Duration wait = period;
-  if (pace_.MayList(now, period)) {
-    const auto has_due = [&] { return !by_due_.empty() && by_due_.begin()->first <= now; };
-    for (int i = 0; i < kListedMax && has_due(); ++i) {
-      if (absl::Status status = ListFirst(now, scope, period, engine, result); !status.ok())
-        return status;
-    }
-    while (!to_prune_.empty() && result->to_prune_size() < kListedMax) {
-      result->add_to_prune(to_prune_.extract(to_prune_.begin()).value());
-    }
-    if (!by_due_.empty()) {
-      wait = std::min(wait, std::max(by_due_.begin()->first - now, CountdownPace::kGrain));
-    }
-    if (has_due() || !to_prune_.empty() || unsearched_.has_value()) wait = milliseconds(1);
+  const Instant horizon = pace_.BeginListing(now, period);
+  const auto first_due = [&] { return by_due_.empty() ? Instant::max() : by_due_.begin()->first; };
+  for (int i = 0; i < kListedMax && first_due() <= horizon; ++i) {
+    if (absl::Status status = ListFirst(now, scope, period, engine, result); !status.ok())
+      return status;
   }
+  while (!to_prune_.empty() && result->to_prune_size() < kListedMax) {
+    result->add_to_prune(to_prune_.extract(to_prune_.begin()).value());
+  }
+  const Duration wait =
+      pace_.EndListing(now, period, first_due(), !to_prune_.empty() || unsearched_.has_value());
   result->set_remaining_ms(static_cast<uint64_t>(std::chrono::ceil<milliseconds>(wait).count()));
   result->set_counted(by_id_.size());
   return absl::OkStatus();

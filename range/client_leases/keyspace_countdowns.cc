@@ -149,25 +149,22 @@ absl::Status KeyspaceCountdowns::Search(const Rows& rows) {
 absl::Status KeyspaceCountdowns::ListDue(const Rows& rows, Duration period,
                                          KeyspaceLeaseAnswer* answer) {
   if (absl::Status status = Search(rows); !status.ok()) return status;
-  if (!pace_.MayList(rows.now, period)) return absl::OkStatus();
-  const auto has_due = [&] { return !by_due_.empty() && by_due_.begin()->first <= rows.now; };
-  for (int i = 0; i < CountdownPace::kListedMax && has_due(); ++i) {
+  const Instant horizon = pace_.BeginListing(rows.now, period);
+  const auto first_due = [&] { return by_due_.empty() ? Instant::max() : by_due_.begin()->first; };
+  for (int i = 0; i < CountdownPace::kListedMax && first_due() <= horizon; ++i) {
     const int64_t id = by_due_.begin()->second;
     auto stored = Refresh(rows, id);
     if (!stored.ok()) return stored.status();
     // The lease has ended, or a new one has its id.
-    if (!stored->has_value() || by_id_.at(id).due > rows.now) continue;
+    if (!stored->has_value() || by_id_.at(id).due > horizon) continue;
     by_id_.at(id).run_out = true;
     SetDue(id, rows.now + period);
     KeyspaceLeaseAnswer::Countdown* const listed = answer->add_leases();
     *listed->mutable_lease() = **std::move(stored);
     listed->set_run_out(true);
   }
-  Duration wait = period;
-  if (!by_due_.empty()) {
-    wait = std::min(wait, std::max(by_due_.begin()->first - rows.now, CountdownPace::kGrain));
-  }
-  if (has_due() || !named_.empty() || unsearched_.has_value()) wait = milliseconds(1);
+  const Duration wait =
+      pace_.EndListing(rows.now, period, first_due(), !named_.empty() || unsearched_.has_value());
   answer->set_again_ms(CeilMs(wait));
   return absl::OkStatus();
 }

@@ -114,8 +114,20 @@ TEST_F(KeyspaceLeases, BeginAnewWhenTheirIdIsGrantedAgain) {
   Change(Operation::kKeyspaceRevoke, 7);
   Change(Operation::kKeyspaceGrant, 7, 15'000);
   EXPECT_FALSE(Ask(Read::KIND_DESCRIBE, 7).leases(0).run_out());
-  EXPECT_THAT(DueAfter(14'999), IsEmpty());
+  EXPECT_THAT(DueAfter(10'000), IsEmpty());
+  EXPECT_THAT(DueAfter(4999), IsEmpty());
   EXPECT_THAT(DueAfter(1), ElementsAre(7));
+}
+
+// [T-61] Each listing is half a period late.
+TEST_F(KeyspaceLeases, DoNotRunOutWhileTheirLeaderIsBusy) {
+  Change(Operation::kKeyspaceGrant, 6);
+  Change(Operation::kKeyspaceGrant, 7);
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_THAT(DueAfter(15'000), IsEmpty()) << i;
+    ASSERT_FALSE(Ask(Read::KIND_KEEP_ALIVE, 7).leases(0).run_out()) << i;
+  }
+  EXPECT_THAT(DueAfter(15'000), ElementsAre(6));
 }
 
 TEST_F(KeyspaceLeases, GetTheirFullTimeFromANewLeaderOnceItHasSettled) {

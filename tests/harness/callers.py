@@ -109,6 +109,11 @@ class Caller:
         stub, _ = self._methods(RPCS[rpc].service)[RPCS[rpc].method.name]
         return stub(request, timeout=seconds, metadata=[*self.headers, *headers])
 
+    def begin(self, rpc, **fields):
+        """Sends a unary request, and returns its future."""
+        stub, _ = self._methods(RPCS[rpc].service)[RPCS[rpc].method.name]
+        return stub.future(request_of(rpc, **fields), PATIENCE_SECONDS, self.headers)
+
     def call(self, rpc, seconds=PATIENCE_SECONDS, headers=(), **fields):
         """Sends one request. An endless stream is read until it has shown the present state."""
         request, method = request_of(rpc, **fields), RPCS[rpc].method

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/pairs/fields.h"
+#include "rasputin/storage/v1/client_lease.pb.h"
 
 namespace rasputin::server {
 
@@ -31,6 +32,18 @@ constexpr size_t kCollectionsMax = 4096;
 
 // The cost of such a read is guessed from the last ones of its collection.
 bool ReadsPages(kv::Operation read) { return read == kv::Operation::kScan || kv::IsOfItems(read); }
+
+// A lease must neither run out nor linger in the queue [T-61].
+bool TimesLeases(const range::Request& request) {
+  using Read = storage::v1::ClientLeaseRead;
+  if (request.operation != kv::Operation::kClientLeaseRead) {
+    return request.operation == kv::Operation::kKeyspaceLeaseRead ||
+           request.operation == kv::Operation::kKeyspaceExpire;
+  }
+  Read read;
+  return read.ParseFromString(std::string(request.body)) &&
+         (read.kind() == Read::KIND_KEEP_ALIVE || read.kind() == Read::KIND_LIST_DUE);
+}
 
 }  // namespace
 
@@ -78,10 +91,7 @@ FairItem Admission::ItemOf(const range::Request& request) const {
 }
 
 uint64_t Admission::Submit(const ClockReading& now, range::Request request) {
-  // A lease of a keyspace must neither run out nor linger in the queue [E-13].
-  if (!kv::IsOfClients(request.operation) ||
-      request.operation == kv::Operation::kKeyspaceLeaseRead ||
-      request.operation == kv::Operation::kKeyspaceExpire) {
+  if (!kv::IsOfClients(request.operation) || TimesLeases(request)) {
     store_->Submit(now, std::move(request));
     return 0;
   }

@@ -18,7 +18,9 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr Duration kRequestTime = std::chrono::seconds(3);
+constexpr size_t kEndingMax = 512;
 constexpr int kSweepsMax = 16;
+constexpr Duration kSweepPause = milliseconds(20);
 constexpr int kPrunesMax = 16;
 constexpr size_t kLeasesPerSweep = 256;
 
@@ -101,13 +103,12 @@ void LeaseReaper::Poll(const ClockReading& now, RangeId range) {
       return dispatcher_->After(when, period_ / 10, poll);
     counters_->client_leases_counted +=
         due.counted() - std::exchange(polled_.at(range), due.counted());
-    dispatcher_->After(when, milliseconds(due.remaining_ms()), poll);
-    OnDue(when, due);
+    OnDue(when, range, due);
   };
   ranges_->Read(now, replica->descriptor.start_key(), read, now.boot + kRequestTime, on_answer);
 }
 
-void LeaseReaper::OnDue(const ClockReading& now, const LeaseRanges::Result& due) {
+void LeaseReaper::OnDue(const ClockReading& now, RangeId range, const LeaseRanges::Result& due) {
   for (const uint64_t id : due.ended()) {
     if (to_sweep_.known.insert(id).second) to_sweep_.waiting.push_back(id);
   }
@@ -115,8 +116,21 @@ void LeaseReaper::OnDue(const ClockReading& now, const LeaseRanges::Result& due)
     if (to_prune_.known.insert(id).second) to_prune_.waiting.push_back(id);
   }
   StartJobs(now);
+  const auto poll_later =
+      [this, range, next = now.boot + milliseconds(due.remaining_ms())](const ClockReading& when) {
+        dispatcher_->After(when, std::max(next - when.boot, Duration::zero()),
+                           [=](const ClockReading& later) { Poll(later, range); });
+      };
+  // [T-61] Ends skip admission, and a lease is listed again while its end is under way. A slow log
+  // would thus get ever more of them. A few that wait for locks hold up no others.
+  const size_t count = static_cast<size_t>(due.run_out_size());
+  ending_ += count;
+  const bool awaits_end = ending_ >= kEndingMax;
+  if (!awaits_end) poll_later(now);
   sweeper_->End(now, due.leadership(), {due.run_out().begin(), due.run_out().end()},
-                [this](const ClockReading& when, const LeaseSweeper::Ids& ended) {
+                [=](const ClockReading& when, const LeaseSweeper::Ids& ended) {
+                  ending_ -= count;
+                  if (awaits_end) poll_later(when);
                   counters_->client_leases_expired += ended.size();
                   // These go before the leases whose keys could not be deleted at the first try.
                   for (const uint64_t id : ended) {
@@ -126,7 +140,7 @@ void LeaseReaper::OnDue(const ClockReading& now, const LeaseRanges::Result& due)
                 });
 }
 
-void LeaseReaper::StartJobs(const ClockReading& now) {
+void LeaseReaper::StartJobs(const ClockReading& now, bool has_time) {
   const auto take = [](size_t count, Backlog* backlog) {
     ++backlog->jobs;
     LeaseSweeper::Ids leases;
@@ -142,9 +156,16 @@ void LeaseReaper::StartJobs(const ClockReading& now) {
       StartJobs(when);
     };
   };
-  while (to_sweep_.jobs < kSweepsMax && !to_sweep_.waiting.empty()) {
+  // [T-61] Sweeps that begin together make one long turn, which all renewals have to await.
+  if (to_sweep_.jobs < (has_time ? kSweepsMax : 1) && !to_sweep_.waiting.empty()) {
     const LeaseSweeper::Ids leases = take(kLeasesPerSweep, &to_sweep_);
     sweeper_->Sweep(now, leases, release(leases, &to_sweep_));
+  }
+  if (!to_sweep_.waiting.empty() && !std::exchange(pausing_, true)) {
+    dispatcher_->After(now, kSweepPause, [=](const ClockReading& when) {
+      pausing_ = false;
+      StartJobs(when, when.boot < now.boot + 2 * kSweepPause);
+    });
   }
   while (to_prune_.jobs < kPrunesMax && !to_prune_.waiting.empty()) {
     const LeaseSweeper::Ids leases = take(1, &to_prune_);

@@ -43,8 +43,10 @@ class LeaseReaper {
 
   void FindCollection(const ClockReading& now, uint64_t highest_seen);
   void Poll(const ClockReading& now, RangeId range);
-  void OnDue(const ClockReading& now, const LeaseRanges::Result& due);
-  void StartJobs(const ClockReading& now);
+  // Starts the work that a listing asks for, and arranges the next listing.
+  void OnDue(const ClockReading& now, RangeId range, const LeaseRanges::Result& due);
+  // `has_time` says that the event loop has just run a timer punctually.
+  void StartJobs(const ClockReading& now, bool has_time = false);
 
   const Duration period_;
   const StorePort* const store_;
@@ -59,6 +61,8 @@ class LeaseReaper {
   // If the collection of the leases has an id up to this one, it has been found.
   uint64_t searched_to_;
   std::map<RangeId, uint64_t> polled_;  // The value is the number of leases in the range.
+  size_t ending_ = 0;                   // So many leases are named by ends without an answer.
+  bool pausing_ = false;                // A timer will try to start another sweep.
   Backlog to_sweep_;
   Backlog to_prune_;
 };

@@ -3,9 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "client/route/full_key.h"
@@ -137,6 +139,63 @@ TEST_F(Reaper, ThousandsOfLeasesEndWithFewCommandsUnderANewLeader) {
   EXPECT_LT(commands_, 64);
   EXPECT_EQ(cluster_.front(2).counters().client_leases_expired, 2048u);
   EXPECT_EQ(cluster_.front(2).counters().client_lease_keys_deleted, 3148u);
+}
+
+TEST_F(Reaper, ALogThatCommitsNothingGetsOneEndAtATime) {
+  for (int i = 0; i < 2048; ++i) Grant(1000);
+  // The front end repeats a command with an unknown outcome, so this counts the different ones.
+  std::set<std::string> ends;
+  cluster_.intercept = [&](StoreId store, const range::Request& request) {
+    if (request.operation == kv::Operation::kClientLeaseEnd) ends.emplace(request.body);
+    return Serve(store, request);
+  };
+  refuses_ = [] { return true; };
+  Pass(seconds(2));
+  EXPECT_EQ(ends.size(), 1u);
+  refuses_ = [] { return false; };
+  Pass(seconds(8));
+  EXPECT_EQ(CountRows(kLeases), 0);
+}
+
+TEST_F(Reaper, ASecondSweepBeginsOnlyIfTheEventLoopHasTime) {
+  cluster_.SplitSilently(client::FullKey(kKeys, "m"), 900);
+  cluster_.SetLeader(900, 0);  // So no sweep ends soon.
+  for (int i = 0; i < 1024; ++i) Attach(Grant(1000), "z" + std::to_string(i));
+  int sweeps = 0;
+  cluster_.intercept = [&](StoreId store, const range::Request& request) {
+    ClientLeaseRead read;
+    sweeps += request.operation == kv::Operation::kClientLeaseRead &&
+              read.ParseFromString(std::string(request.body)) &&
+              read.kind() == ClientLeaseRead::KIND_LIST_ATTACHMENTS;
+    return Serve(store, request);
+  };
+  for (int turn = 0; turn < 40; ++turn) cluster_.Advance(std::chrono::milliseconds(50));
+  EXPECT_EQ(sweeps, 1);
+  Pass(std::chrono::milliseconds(100));
+  EXPECT_EQ(sweeps, 4);
+}
+
+TEST_F(Reaper, RenewalsPassAQueueThatRefusesOtherRequests) {
+  lease::v1::KeepAliveRequest request;
+  request.set_lease_id(first_);
+  cluster_.stores_that_hold.insert(1);
+  std::deque<FakeCall> crowd(FairOptions().range_requests_max);
+  for (FakeCall& call : crowd)
+    cluster_.Start(1, Method::kGetClientLease, request.SerializeAsString(), &call);
+  cluster_.Settle();
+  const auto refused = [&] {
+    return cluster_.front(1).counters().refused[static_cast<size_t>(FairLimit::kRangeRequests)];
+  };
+  FakeCall renewal;
+  cluster_.Start(1, Method::kKeepClientLeaseAlive, request.SerializeAsString(), &renewal);
+  cluster_.Settle();
+  EXPECT_EQ(refused(), 0u);
+  cluster_.Start(1, Method::kGetClientLease, request.SerializeAsString(), &crowd.emplace_back());
+  cluster_.Settle();
+  EXPECT_EQ(refused(), 1u);
+  cluster_.Release(1);
+  cluster_.RunUntilDone(renewal);
+  EXPECT_TRUE(renewal.ok());
 }
 
 TEST_F(Reaper, ARestartedNodeFinishesAfterEachStep) {

@@ -29,6 +29,9 @@ namespace {
 
 // An overloaded node advises clients to wait this long. It must be less than a second.
 constexpr std::chrono::milliseconds kRetryAfter(100);
+// So many renewals of client leases are taken beyond the limits for calls [T-61].
+constexpr uint64_t kSpareRenewals = 4096;
+constexpr uint64_t kRenewalBytesMax = 64;
 
 struct FrontMethod {
   const char* path;
@@ -442,6 +445,11 @@ bool CallDispatch::Follows(const ServerCall* call) const {
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
+  if (routes_[call->method].method == Method::kKeepClientLeaseAlive &&
+      call->request_bytes() <= kRenewalBytesMax &&
+      bounds_.calls() < bounds_.calls_max() + kSpareRenewals) {
+    return false;
+  }
   const std::optional<CallBounds::Breach> breach =
       bounds_.BreachOf(Follows(call), call->request_bytes());
   const uint64_t weight = WeightOf(call);

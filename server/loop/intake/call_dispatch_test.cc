@@ -190,6 +190,20 @@ TEST_F(HeldCallsTest, HeldCallsCountAmongAllCalls) {
   EXPECT_FALSE(next.result.has_value());
 }
 
+TEST_F(HeldCallsTest, AFullNodeStillTakesSomeRenewalsOfLeases) {
+  dispatch_.SetLimits(1, 1 << 20);
+  dispatch_.ExpectStore(false);
+  AnyCall held(kGet, kTime);
+  dispatch_.OnCall(&held);
+  std::vector<std::unique_ptr<AnyCall>> renewals;
+  for (int i = 0; i <= 4096; ++i) {
+    renewals.push_back(std::make_unique<AnyCall>("lease.v1.LeaseService/KeepAlive", kTime));
+    dispatch_.OnCall(renewals.back().get());
+    ASSERT_EQ(renewals.back()->result.has_value(), i == 4096) << i;
+  }
+  EXPECT_EQ(renewals.back()->result->code, absl::StatusCode::kResourceExhausted);
+}
+
 // A message of a pipeline with so many sets, whose ids count from 0.
 class SetsMessage final : public ServerCall {
  public:
