@@ -6,6 +6,8 @@ import (
 	"context"
 	"hash/crc32"
 	"iter"
+	"slices"
+	"strings"
 
 	objectv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/object/v1"
 )
@@ -106,24 +108,58 @@ func (o *Objects) List(ctx context.Context, prefix string,
 	options ...Option) iter.Seq2[ObjectInfo, error] {
 	s, err := o.client.settings(options, "Objects.List", atOption|readIndexOption)
 	return iterate(err, func(yield func(ObjectInfo) bool) error {
-		request := &objectv1.ListRequest{Collection: o.collection, Prefix: []byte(prefix), At: s.at,
-			Consistency: s.consistency}
-		for {
-			var page objectv1.ListResponse
-			err := o.client.call(ctx, s.plan, objectv1.ObjectService_List_FullMethodName,
-				request, &page)
-			if err != nil {
+		return o.list(ctx, s, prefix, "", func(e FolderEntry) bool { return yield(e.ObjectInfo) })
+	})
+}
+
+// A FolderEntry is an object or a folder.
+type FolderEntry struct {
+	// ObjectInfo describes the object. Of a folder it has only Name, which ends in the delimiter.
+	ObjectInfo
+	// IsFolder says that the entry stands for all objects whose names begin with Name.
+	IsFolder bool
+}
+
+// ListByFolder works like [Objects.List], but shows one level. Names that agree up to the first
+// delimiter behind the prefix, usually "/", give one folder. Objects and folders come in one order.
+func (o *Objects) ListByFolder(ctx context.Context, prefix, delimiter string,
+	options ...Option) iter.Seq2[FolderEntry, error] {
+	s, err := o.client.settings(options, "Objects.ListByFolder", atOption|readIndexOption)
+	return iterate(err, func(yield func(FolderEntry) bool) error {
+		return o.list(ctx, s, prefix, delimiter, yield)
+	})
+}
+
+func (o *Objects) list(ctx context.Context, s settings, prefix, delimiter string,
+	yield func(FolderEntry) bool) error {
+	request := &objectv1.ListRequest{Collection: o.collection, Prefix: []byte(prefix),
+		Delimiter: []byte(delimiter), At: s.at, Consistency: s.consistency}
+	for {
+		var page objectv1.ListResponse
+		err := o.client.call(ctx, s.plan, objectv1.ObjectService_List_FullMethodName,
+			request, &page)
+		if err != nil {
+			return err
+		}
+		for _, entry := range folderEntriesOf(&page) {
+			if err := o.client.ended(ctx); err != nil || !yield(entry) {
 				return err
 			}
-			for _, info := range page.Objects {
-				err := o.client.ended(ctx)
-				if err != nil || !yield(objectInfoOf(string(info.Name), info)) {
-					return err
-				}
-			}
-			if request.Start = page.NextStart; len(request.Start) == 0 {
-				return nil
-			}
 		}
-	})
+		if request.Start = page.NextStart; len(request.Start) == 0 {
+			return nil
+		}
+	}
+}
+
+func folderEntriesOf(page *objectv1.ListResponse) []FolderEntry {
+	entries := make([]FolderEntry, 0, len(page.Objects)+len(page.Folders))
+	for _, info := range page.Objects {
+		entries = append(entries, FolderEntry{ObjectInfo: objectInfoOf(string(info.Name), info)})
+	}
+	for _, name := range page.Folders {
+		entries = append(entries, FolderEntry{ObjectInfo{Name: string(name)}, true})
+	}
+	slices.SortFunc(entries, func(a, b FolderEntry) int { return strings.Compare(a.Name, b.Name) })
+	return entries
 }

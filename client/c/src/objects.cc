@@ -93,14 +93,20 @@ absl::StatusOr<bool> FetchObjects(const Call& call, std::optional<object::v1::Li
                                   object::v1::ListResponse* page) {
   if (!request->has_value()) return false;
   page->Clear();
-  const absl::Status status = call.objects().List(**request, [page](const ObjectInfo& info) {
+  const auto take = [page](const ObjectInfo& info) {
     if (page->objects_size() == kListedObjectsMax) {
       page->set_next_start(info.name());
       return false;
     }
     *page->add_objects() = info;
     return true;
-  });
+  };
+  const absl::Status status =
+      call.objects().ListByFolder(**request, take, [&take](const std::string& name) {
+        ObjectInfo folder;
+        folder.set_name(name);
+        return take(folder);
+      });
   if (!status.ok()) return status;
   (*request)->set_start(page->next_start());
   if (page->next_start().empty()) request->reset();
@@ -262,12 +268,20 @@ rasputin_error* rasputin_object_list_open(rasputin_client* client, const char* c
                                           rasputin_bytes prefix,
                                           const rasputin_object_options* options,
                                           rasputin_object_list** list) noexcept {
+  return rasputin_object_list_open_by_folder(client, collection, prefix, {}, options, list);
+}
+
+rasputin_error* rasputin_object_list_open_by_folder(rasputin_client* client, const char* collection,
+                                                    rasputin_bytes prefix, rasputin_bytes delimiter,
+                                                    const rasputin_object_options* options,
+                                                    rasputin_object_list** list) noexcept {
   auto cursor = std::make_unique<rasputin_object_list>(client, options);
   Call& call = cursor->call;
   call.Out(list, "the place for the list");
   std::optional<object::v1::ListRequest> request(std::in_place);
   request->set_collection(call.Collection(collection));
   request->set_prefix(call.Bytes(prefix, "the prefix"));
+  request->set_delimiter(call.Bytes(delimiter, "the delimiter"));
   SetReadOptions(OptionsWithoutPart(options, &call), &*request);
   if (rasputin_error* error = call.Begin()) return error;
   cursor->Start(

@@ -31,6 +31,18 @@ function infoOf(info) {
   };
 }
 
+/**
+ * @param {Message} page
+ * @returns {api.FolderEntry[]}
+ */
+function entriesOf(page) {
+  /** @type {api.FolderEntry[]} */
+  const entries = [];
+  for (const info of page.objects) entries.push({ ...infoOf(info), isFolder: false });
+  for (const name of page.folders) entries.push({ name: Buffer.from(name), isFolder: true });
+  return entries.sort((a, b) => a.name.compare(b.name));
+}
+
 /** @param {api.PutOptions} options */
 function putOptionsOf(options) {
   if (options.expectedAbsent && options.expectedVersion !== undefined) {
@@ -141,18 +153,35 @@ class Objects {
 
   /** @type {api.Objects['list']} */
   list(options = {}) {
+    return this.#pages(options, EMPTY, (page) => page.objects.map(infoOf));
+  }
+
+  /** @type {api.Objects['listByFolder']} */
+  listByFolder(options = {}) {
+    return this.#pages(options, check.bytes(options.delimiter ?? '/', 'delimiter'), entriesOf);
+  }
+
+  /**
+   * @template T
+   * @param {api.ObjectListOptions} options
+   * @param {Uint8Array} delimiter
+   * @param {(page: Message) => T[]} itemsOf
+   * @returns {api.Cursor<T>}
+   */
+  #pages(options, delimiter, itemsOf) {
     const caller = this.#caller;
     const request = {
       collection: this.#collection,
       prefix: check.bytes(options.prefix ?? EMPTY, 'prefix'),
       start: check.bytes(options.start ?? EMPTY, 'start'),
+      delimiter,
       ...stateOf(options),
     };
     return new Cursor(caller.plan(options), async function* (plan) {
       do {
         const page = await caller.call(objects.List, request, plan);
         request.start = page.nextStart;
-        yield page.objects.map(infoOf);
+        yield itemsOf(page);
       } while (request.start.length > 0);
     });
   }

@@ -44,6 +44,16 @@ export interface DownloadOptions extends ObjectReadOptions {
   length?: number | undefined;
 }
 
+/** The options of a listing. */
+export interface ObjectListOptions extends ObjectReadOptions {
+  prefix?: Bytes | undefined;
+  /** The names below this one are left out. */
+  start?: Bytes | undefined;
+}
+
+/** An object or a folder. The name of a folder includes the prefix, and ends in the delimiter. */
+export type FolderEntry = (ObjectInfo & { isFolder: false }) | { name: Buffer; isFolder: true };
+
 /** Says whether an object was removed. */
 export interface ObjectDeleteResult {
   /** It is false if there was no object, or one of another version than expected. */
@@ -81,7 +91,12 @@ export interface Objects {
     options?: CallOptions & { expectedVersion?: bigint | undefined },
   ): Promise<ObjectDeleteResult>;
   /** Describes the objects in the order of their names. */
-  list(
-    options?: ObjectReadOptions & { prefix?: Bytes | undefined; start?: Bytes | undefined },
-  ): Cursor<ObjectInfo>;
+  list(options?: ObjectListOptions): Cursor<ObjectInfo>;
+  /**
+   * Lists one level, with objects and folders in one order. Names that agree up to the first
+   * `delimiter` behind the prefix give one folder. The default is a slash.
+   */
+  listByFolder(
+    options?: ObjectListOptions & { delimiter?: Bytes | undefined },
+  ): Cursor<FolderEntry>;
 }

@@ -241,7 +241,10 @@ Json RunObjectCommand(const Fields& in, Session* session) {
                   ShowObjectResult);
   }
   if (in.op() != "object_list") return nullptr;
-  return session->Open(in, objects.List(in.Bytes("prefix"), options), ShowObject);
+  const std::string prefix = in.Bytes("prefix");
+  if (!in.Has("delimiter")) return session->Open(in, objects.List(prefix, options), ShowObject);
+  return session->Open(in, objects.ListByFolder(prefix, in.Bytes("delimiter"), options),
+                       ShowObject);
 }
 
 Json RunTimeseriesCommand(const Fields& in, Session* session) {

@@ -157,10 +157,18 @@ Result DeleteObject(const Invocation& call) {
 Result ListObjects(const Invocation& call) {
   return call.Open([clients = call.clients, request = call.As<object::v1::ListRequest>()](
                        Items* items) -> absl::StatusOr<bool> {
-    const absl::Status status = clients->objects.List(request, [&](const auto& info) {
+    const auto take = [&](const object::v1::ObjectInfo& info) {
       items->push_back(InfoJson(info));
       return true;
-    });
+    };
+    const auto take_folder = [&](const std::string& name) {
+      object::v1::ObjectInfo folder;
+      folder.set_name(name);
+      return take(folder);
+    };
+    const absl::Status status = request.delimiter().empty()
+                                    ? clients->objects.List(request, take)
+                                    : clients->objects.ListByFolder(request, take, take_folder);
     if (!status.ok()) return status;
     return false;
   });

@@ -294,7 +294,9 @@ class Commands:
         return await self._client.objects(collection).delete(**fields)
 
     async def object_list(self, collection, **fields):
-        await self._open(self._client.objects(collection).list(**fields))
+        objects = self._client.objects(collection)
+        listing = objects.list_by_folder if "delimiter" in fields else objects.list
+        await self._open(listing(**fields))
 
     async def timeseries_record(self, collection, cells, **options):
         measurements = [rasputin.Measurement(**cell) for cell in cells]

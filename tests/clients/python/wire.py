@@ -16,6 +16,7 @@ _BYTES = {
     "start",
     "end",
     "prefix",
+    "delimiter",
     "stream",
     "name",
     "holder",

@@ -73,7 +73,10 @@ module CollectionCommands
     objects(command).delete(command[:name], **command.within(:expected_version))
   end
 
-  def object_list(command) = iterate(objects(command).list(**command.within(:prefix)))
+  def object_list(command)
+    listing = command[:delimiter] ? :list_by_folder : :list
+    iterate(objects(command).public_send(listing, **command.within(:prefix, :delimiter)))
+  end
 
   def timeseries_record(command)
     cells = command.list(:cells).map { |cell| cell.pick(:metric, :labels, :values, time: :time_ms) }

@@ -56,6 +56,27 @@ def a_small_object_keeps_its_attributes(s):
 
 
 @scenario
+def objects_and_folders_are_listed_in_one_order(s):
+    def in_pages_of_three(call):
+        call.request.limit = 3
+        return forward(call)
+
+    def listed(prefix, delimiter):
+        entries = s.drain("object_list", collection="object", prefix=s.prefix + prefix,
+                          delimiter=delimiter)
+        return [(one.name.removeprefix(s.prefix), bool(one.version)) for one in entries]
+
+    for name in (b"a", b"a/", b"a/b/c", b"a/d", b"a0", b"b::c", b"c/d", b"\xff/\xff"):
+        s.call("object_put", collection="object", name=s.prefix + name, data=b"x")
+    s.on("Object/List", in_pages_of_three, lose_answer, in_pages_of_three)
+    same(listed(b"", b"/"), [(b"a", True), (b"a/", False), (b"a0", True), (b"b::c", True),
+                             (b"c/", False), (b"\xff/", False)])
+    assert len(s.calls("Object/List")) >= 3
+    same(listed(b"a/", b"/"), [(b"a/", True), (b"a/b/", False), (b"a/d", True)])
+    same(listed(b"b", b"::"), [(b"b::", False)])
+
+
+@scenario
 def objects_have_conditions(s):
     version = s.call("object_put", data=b"", expires_after_ms=3600000, **place(s)).version
     same(s.requests("Object/Put")[0].options.expires_after_ms, 3600000)

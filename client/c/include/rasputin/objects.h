@@ -117,6 +117,13 @@ typedef struct rasputin_object_list rasputin_object_list;
 RASPUTIN_NODISCARD rasputin_error* rasputin_object_list_open(
     rasputin_client* client, const char* collection, rasputin_bytes prefix,
     const rasputin_object_options* options, rasputin_object_list** list) RASPUTIN_NOEXCEPT;
+// Begins to list one level. Names that agree up to the first `delimiter` behind the prefix give one
+// folder, in its place among the objects. A folder has the version 0, and only a name, which ends
+// in the delimiter.
+RASPUTIN_NODISCARD rasputin_error* rasputin_object_list_open_by_folder(
+    rasputin_client* client, const char* collection, rasputin_bytes prefix,
+    rasputin_bytes delimiter, const rasputin_object_options* options,
+    rasputin_object_list** list) RASPUTIN_NOEXCEPT;
 // Lends the next description until the next call, or gives null at the end.
 RASPUTIN_NODISCARD rasputin_error* rasputin_object_list_next(
     rasputin_object_list* list, const rasputin_object_info** info) RASPUTIN_NOEXCEPT;

@@ -34,6 +34,9 @@ struct ObjectInfo {
   std::uint64_t expires = 0;
   // Only Objects::Get sets it.
   std::string data{};
+
+  // Only Objects::ListByFolder gives folders. They have nothing but a name.
+  bool is_folder() const { return version == 0; }
 };
 
 // The options of a put. See rasputin_put_options.
@@ -223,10 +226,18 @@ class Objects {
 
   // Describes the objects whose names begin with `prefix`, in the order of their names.
   Range<ObjectInfo> List(std::string_view prefix = "", const ObjectOptions& options = {}) const {
+    return ListByFolder(prefix, "", options);
+  }
+
+  // Does the same for one level. Names that agree up to the first `delimiter` behind the prefix
+  // give one folder.
+  Range<ObjectInfo> ListByFolder(std::string_view prefix = "", std::string_view delimiter = "/",
+                                 const ObjectOptions& options = {}) const {
     const rasputin_object_options plain = detail::ToC(options);
     rasputin_object_list* list = nullptr;
-    rasputin_error* const error = rasputin_object_list_open(client_.get(), collection(),
-                                                            detail::Bytes(prefix), &plain, &list);
+    rasputin_error* const error =
+        rasputin_object_list_open_by_folder(client_.get(), collection(), detail::Bytes(prefix),
+                                            detail::Bytes(delimiter), &plain, &list);
     return detail::RangeOf<ObjectInfo>(error,
                                        detail::Share(client_, list, rasputin_object_list_free),
                                        rasputin_object_list_next, detail::From);

@@ -74,7 +74,7 @@ from rasputin.metrics import (
     RecordResult,
     Refusal,
 )
-from rasputin.objects import ObjectDeleteResult, ObjectInfo, PutResult, StoredObject
+from rasputin.objects import ObjectDeleteResult, ObjectFolder, ObjectInfo, PutResult, StoredObject
 from rasputin.operations import (
     Compare,
     CompareAndSet,
@@ -157,6 +157,7 @@ __all__ = [
     "NewRecord",
     "NotFoundError",
     "ObjectDeleteResult",
+    "ObjectFolder",
     "ObjectGoneError",
     "ObjectInfo",
     "Objects",

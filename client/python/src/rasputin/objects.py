@@ -20,6 +20,13 @@ class ObjectInfo:
 
 
 @dataclass(frozen=True, slots=True)
+class ObjectFolder:
+    """Stands for the objects whose names begin with `name`, which ends in the delimiter."""
+
+    name: bytes
+
+
+@dataclass(frozen=True, slots=True)
 class StoredObject:
     """An object with the bytes that were asked for."""
 

@@ -93,13 +93,24 @@ module Rasputin
     # @yieldparam info [ObjectInfo]
     # @return [Cursor<ObjectInfo>, nil] a cursor, unless a block is given
     def list(prefix: "", start: "", at: nil, read_index: false, timeout: nil, &block)
+      list_by_folder(prefix:, delimiter: "", start:, at:, read_index:, timeout:, &block)
+    end
+
+    # Works like {#list}, but shows one level, with objects and folders in one order.
+    # @param delimiter [String] names that agree up to its first place behind the prefix give one
+    #   folder
+    # @yieldparam entry [ObjectInfo, ObjectFolder]
+    # @return [Cursor<ObjectInfo, ObjectFolder>, nil] a cursor, unless a block is given
+    def list_by_folder(prefix: "", delimiter: "/", start: "", at: nil, read_index: false,
+                       timeout: nil, &block)
       first = Internal::Arguments.bytes(start, "start")
       fields = { collection: name, prefix: Internal::Arguments.bytes(prefix, "prefix"),
+                 delimiter: Internal::Arguments.bytes(delimiter, "delimiter"),
                  **reading(at, read_index) }
       Internal::Pages.cursor(@transport, block) do |token, scope|
         page = @transport.call(Internal::Api::OBJECT[:list], { start: token || first, **fields },
                                timeout, scope:)
-        [page.objects.map { |info| Internal::ObjectMessages.info(info) }, page.next_start]
+        [Internal::ObjectMessages.entries(page), page.next_start]
       end
     end
 

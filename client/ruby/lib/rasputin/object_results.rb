@@ -22,6 +22,13 @@ module Rasputin
     fields :name, :version, :size, :crc32c, :content_type, :metadata, :expires
   end
 
+  # All objects whose names begin alike, as one entry of a listing by folder.
+  # @!attribute [r] name
+  #   @return [String] that binary beginning, which ends in the delimiter
+  class ObjectFolder < Value
+    fields :name
+  end
+
   # An object that was read into memory.
   # @!attribute [r] info
   #   @return [ObjectInfo] the description of the whole object

@@ -105,6 +105,13 @@ func infoOf(info rasputin.ObjectInfo) any {
 		"crc32c": info.CRC32C, "content_type": info.ContentType, "metadata": info.Metadata}
 }
 
+func folderEntryOf(entry rasputin.FolderEntry) any {
+	if entry.IsFolder {
+		return object{"name": []byte(entry.Name)}
+	}
+	return infoOf(entry.ObjectInfo)
+}
+
 func (c *command) objectOptions() options {
 	all := optional(c.timeout(), c.ContentType, rasputin.WithContentType)
 	if c.Metadata != nil {
@@ -137,6 +144,11 @@ func (d *driver) objects(ctx context.Context, c *command) (any, error) {
 		r, err := objects.Delete(ctx, name, c.objectOptions()...)
 		return object{"success": r.Success}, err
 	case "object_list":
+		if c.Delimiter != nil {
+			return open(d, func(ctx context.Context) iter.Seq2[rasputin.FolderEntry, error] {
+				return objects.ListByFolder(ctx, c.prefix(), string(*c.Delimiter))
+			}, folderEntryOf)
+		}
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.ObjectInfo, error] {
 			return objects.List(ctx, c.prefix(), c.objectOptions()...)
 		}, infoOf)

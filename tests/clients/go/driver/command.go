@@ -31,7 +31,7 @@ func (m *milliseconds) duration() time.Duration {
 type command struct {
 	Op, Collection, Group, Path, Metric string
 	Key, Start, End, Stream, Name       binary
-	Prefix                              *binary
+	Prefix, Delimiter                   *binary
 	Value, Data, Holder                 []byte
 	Endpoints                           []string
 	Type                                rasputin.CollectionType

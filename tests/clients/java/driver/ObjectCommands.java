@@ -12,7 +12,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import rasputin.client.Bytes;
+import rasputin.client.FolderEntry;
 import rasputin.client.ObjectCollection;
+import rasputin.client.ObjectReadOptions;
 import rasputin.client.ObjectStream;
 import rasputin.client.PutOptions;
 import rasputin.client.PutResult;
@@ -43,7 +45,7 @@ final class ObjectCommands {
         case "object_stat" ->
             driver.call(() -> objects.stat(name), () -> objects.async().stat(name));
         case "object_delete" -> Answers.fields("success", delete(c.number("expected_version")));
-        default -> driver.open(() -> objects.list(c.bytes("prefix")));
+        default -> list(c.bytes("prefix"));
       };
     } catch (IOException | UncheckedIOException e) {
       if (e.getCause() == SOURCE_FAILED) {
@@ -51,6 +53,17 @@ final class ObjectCommands {
       }
       throw e.getCause() instanceof RasputinException error ? error : new IllegalStateException(e);
     }
+  }
+
+  private Object list(Bytes prefix) {
+    if (!c.has("delimiter")) {
+      return driver.open(() -> objects.list(prefix));
+    }
+    return driver.open(
+        () -> objects.listByFolder(prefix, c.bytes("delimiter"), ObjectReadOptions.defaults()),
+        item -> item instanceof FolderEntry entry && entry.isFolder()
+            ? Answers.fields("name", entry.name())
+            : ((FolderEntry) item).info());
   }
 
   private Object put(PutOptions options) throws IOException {

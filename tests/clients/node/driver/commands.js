@@ -278,7 +278,8 @@ const COMMANDS = {
   object_get: getObject,
   object_stat: (s, c) => objects(s, c).stat(c.name, c),
   object_delete: (s, c) => objects(s, c).delete(c.name, c),
-  object_list: (s, c) => s.open(c, (options) => objects(s, c).list(options)),
+  object_list: (s, c) =>
+    s.open(c, (options) => objects(s, c)[c.delimiter ? 'listByFolder' : 'list'](options)),
   timeseries_record: (s, c) =>
     timeseries(s, c).record(
       c.cells.map((cell) => ({ ...cell, time: cell.timeMs })),

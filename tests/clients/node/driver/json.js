@@ -8,6 +8,7 @@ const BYTES = new Set([
   'start',
   'end',
   'prefix',
+  'delimiter',
   'stream',
   'name',
   'holder',

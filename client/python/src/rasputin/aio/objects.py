@@ -1,7 +1,8 @@
 """The calls on a collection of objects."""
 
 import io
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from typing import TypeVar
 
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
@@ -16,7 +17,15 @@ from rasputin.aio._runtime import Sink, Source
 from rasputin.aio._scope import Scope
 from rasputin.aio.cursor import Cursor, paged
 from rasputin.errors import InvalidArgumentError
-from rasputin.objects import ObjectDeleteResult, ObjectInfo, PutResult, StoredObject
+from rasputin.objects import ObjectDeleteResult, ObjectFolder, ObjectInfo, PutResult, StoredObject
+
+_T = TypeVar("_T")
+
+
+def _objects_and_folders(page: Message) -> Iterable[ObjectInfo | ObjectFolder]:
+    entries: list[ObjectInfo | ObjectFolder] = [*map(object_info, page.objects)]
+    entries += map(ObjectFolder, page.folders)
+    return sorted(entries, key=lambda entry: entry.name)
 
 
 class Objects:
@@ -147,17 +156,42 @@ class Objects:
         timeout: Duration | None = None,
     ) -> Cursor[ObjectInfo]:
         """Describes the objects whose names have the prefix, in order and from `start` on."""
-        caller, method = self._caller, protocol.OBJECT_LIST
-        request = method.request(collection=self._collection, prefix=arguments.as_bytes(prefix))
-        request.start = arguments.as_bytes(start)
+        request = self._list_request(prefix, start, at, read_index)
+        return self._pages(request, timeout, lambda page: map(object_info, page.objects))
+
+    def list_by_folder(
+        self,
+        *,
+        prefix: Data = b"",
+        delimiter: Data = b"/",
+        start: Data = b"",
+        at: int | None = None,
+        read_index: bool = False,
+        timeout: Duration | None = None,
+    ) -> Cursor[ObjectInfo | ObjectFolder]:
+        """Works like `list`, but shows one level, with objects and folders in one order.
+
+        Names that agree up to the first delimiter behind the prefix give one folder.
+        """
+        request = self._list_request(prefix, start, at, read_index)
+        request.delimiter = arguments.as_bytes(delimiter)
+        return self._pages(request, timeout, _objects_and_folders)
+
+    def _list_request(self, prefix: Data, start: Data, at: int | None, read_index: bool) -> Message:
+        request = protocol.OBJECT_LIST.request(collection=self._collection)
+        request.prefix, request.start = arguments.as_bytes(prefix), arguments.as_bytes(start)
         messages.set_read_options(request, at, None, read_index, None)
+        return request
 
-        async def fetch(scope: Scope) -> tuple[Iterable[ObjectInfo], bool]:
-            response = await caller.call(method, request, timeout, scope=scope)
-            request.start = response.next_start
-            return map(object_info, response.objects), bool(response.next_start)
+    def _pages(
+        self, request: Message, timeout: Duration | None, items: Callable[[Message], Iterable[_T]]
+    ) -> Cursor[_T]:
+        async def fetch(scope: Scope) -> tuple[Iterable[_T], bool]:
+            page = await self._caller.call(protocol.OBJECT_LIST, request, timeout, scope=scope)
+            request.start = page.next_start
+            return items(page), bool(page.next_start)
 
-        return paged(caller, fetch)
+        return paged(self._caller, fetch)
 
     def _request(self, method: Method, name: Data) -> Message:
         return method.request(collection=self._collection, name=arguments.as_bytes(name))

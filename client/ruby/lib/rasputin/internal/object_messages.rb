@@ -23,6 +23,11 @@ module Rasputin
                       size: (response.size if success), crc32c: (response.crc32c if success))
       end
 
+      def entries(page)
+        folders = page.folders.map { |name| ObjectFolder.new(name:) }
+        (page.objects.map { |object| info(object) } + folders).sort_by(&:name)
+      end
+
       def info(info)
         content_type = info.attributes&.content_type
         metadata = info.attributes&.metadata

@@ -10,6 +10,7 @@ import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -169,21 +170,41 @@ public final class ObjectCollection {
 
   /** Describes the objects whose names begin with a prefix, in the order of their names. */
   public Cursor<ObjectInfo> list(Bytes prefix, ObjectReadOptions options) {
-    var request = ObjectProto.ListRequest.newBuilder()
-        .setCollection(caller.collection())
-        .setAt(options.at)
-        .setConsistency(options.consistency)
-        .setPrefix(prefix.raw);
-    Function<ByteString, Work<ObjectProto.ListResponse>> from =
-        start -> caller.read(LIST, request.setStart(start).build(), Function.identity());
-    return new PagedCursor<>(caller, from.apply(ByteString.EMPTY),
-        page -> page.getObjectsList().stream().map(ObjectInfo::of).toList(),
-        page -> page.getNextStart().isEmpty() ? null : from.apply(page.getNextStart()));
+    return pages(prefix, Bytes.EMPTY, options,
+        page -> page.getObjectsList().stream().map(ObjectInfo::of).toList());
   }
 
   /** Describes the objects whose names begin with a prefix, in the order of their names. */
   public Cursor<ObjectInfo> list(String prefix) {
     return list(Bytes.of(prefix));
+  }
+
+  /**
+   * Lists one level. Names that agree up to the first delimiter behind the prefix give one folder.
+   * Objects and folders come in the order of their names.
+   */
+  public Cursor<FolderEntry> listByFolder(
+      Bytes prefix, Bytes delimiter, ObjectReadOptions options) {
+    return pages(prefix, delimiter, options, FolderEntry::allOf);
+  }
+
+  /** Lists the objects and folders behind a prefix such as "docs/", with a slash as delimiter. */
+  public Cursor<FolderEntry> listByFolder(String prefix) {
+    return listByFolder(Bytes.of(prefix), Bytes.of("/"), ObjectReadOptions.defaults());
+  }
+
+  private <T> Cursor<T> pages(Bytes prefix, Bytes delimiter, ObjectReadOptions options,
+      Function<ObjectProto.ListResponse, List<T>> items) {
+    var request = ObjectProto.ListRequest.newBuilder()
+        .setCollection(caller.collection())
+        .setAt(options.at)
+        .setConsistency(options.consistency)
+        .setPrefix(prefix.raw)
+        .setDelimiter(delimiter.raw);
+    Function<ByteString, Work<ObjectProto.ListResponse>> from =
+        start -> caller.read(LIST, request.setStart(start).build(), Function.identity());
+    return new PagedCursor<>(caller, from.apply(ByteString.EMPTY), items,
+        page -> page.getNextStart().isEmpty() ? null : from.apply(page.getNextStart()));
   }
 
   private Work<Optional<StoredObject>> startGet(Bytes name, ObjectReadOptions options) {
