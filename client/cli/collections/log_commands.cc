@@ -314,13 +314,13 @@ void NoteOtherPartitions(const Context& context) {
     context.Note("this concerns only partition 0, and others are in use: choose with --partition");
 }
 
-void NoteLosses(const Context& context, uint32_t partition) {
+void NoteLosses(const Context& context, const std::function<bool(const GroupStanding&)>& concerns) {
   const auto stream = Log(ImpatientOptions(context))
                           .Describe(LogFlags(context).NewRequest<log::v1::DescribeRequest>());
   if (!stream.ok()) return;
   std::vector<GroupStanding> losers;
   for (const GroupStanding& one : StandingsOf(*stream)) {
-    if (one.partition == partition && one.lost != 0) losers.push_back(one);
+    if (one.lost != 0 && concerns(one)) losers.push_back(one);
   }
   for (const std::string& note : StandingsNotes(losers)) context.Note(note);
 }
@@ -456,7 +456,11 @@ int LogRead(const Context& context) {
   printer.ended().Cancel();
   watcher.join();
   interrupt.Obey();
-  return status.ok() ? kDone : context.Fail(status, false);
+  if (status.ok()) return kDone;
+  const int code = context.Fail(status, false);
+  if (request.has_from_group() && ReasonOf(status) == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE)
+    NoteLosses(context, [&](const auto& one) { return one.group == request.from_group(); });
+  return code;
 }
 
 int LogTrim(const Context& context) {
@@ -472,7 +476,7 @@ int LogTrim(const Context& context) {
   context.Write({{"partition", request.partition()}, {"oldest_offset", response->oldest_offset()}},
                 absl::StrCat("partition ", request.partition(), " begins at offset ",
                              response->oldest_offset(), "\n"));
-  NoteLosses(context, request.partition());
+  NoteLosses(context, [&](const auto& one) { return one.partition == request.partition(); });
   return kDone;
 }
 

@@ -22,6 +22,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "client/cli/collections/file_download.h"
@@ -330,6 +331,12 @@ int ObjectPut(const Context& context) {
     if (!arguments.status().ok()) return context.FailUsage(arguments.status());
     request.set_name(into_folder ? name + LastPart(paths[0]) : name);
     return PutFromFile(context, request, paths[0]);
+  }
+  for (const absl::string_view part : absl::StrSplit(name, '/')) {
+    if (part != "." && part != "..") continue;
+    arguments.Refuse(
+        "NAME has the part '.' or '..', which the collection would keep: leave it out, or write '' "
+        "for the top; note that NAME comes first, and the files follow");
   }
   arguments.Check(CheckSourcesDiffer(paths));
   const TreeOperands operands = arguments.Tree(paths, name, {"expect-version", "size"});

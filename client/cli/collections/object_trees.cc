@@ -15,6 +15,12 @@
 namespace rasputin::client {
 namespace {
 
+const char* AdviceOnStar(const std::string& name) {
+  return name.find('*') == std::string::npos
+             ? ""
+             : "; names have no wildcards, so name a folder with --recursive";
+}
+
 // Passes on the object `name`, and with --recursive those in the folder of that name. A name that
 // stands for none is a failure.
 void ForEachObjectOf(const Context& context, const std::string& name, uint64_t at, Objects* objects,
@@ -47,8 +53,8 @@ void ForEachObjectOf(const Context& context, const std::string& name, uint64_t a
   }
   if (!status.ok()) return pool->Report(name, TransferResult::FailedInCluster(status, false));
   if (found || name.empty()) return;
-  pool->Report(
-      name, {kNo, recursive ? "no such object or folder" : NoSuchObject(context, name, objects)});
+  pool->Report(name, {kNo, recursive ? absl::StrCat("no such object or folder", AdviceOnStar(name))
+                                     : NoSuchObject(context, name, objects)});
 }
 
 TransferResult GetIntoFolder(Objects* objects, object::v1::GetRequest request,
@@ -165,7 +171,8 @@ std::string NoSuchObject(const Context& context, const std::string& name, Object
     return false;
   };
   objects->List(request, take).IgnoreError();
-  return absl::StrCat("no such object", is_folder ? ", but a folder: add --recursive" : "");
+  return absl::StrCat("no such object",
+                      is_folder ? ", but a folder: add --recursive" : AdviceOnStar(name));
 }
 
 }  // namespace rasputin::client

@@ -287,7 +287,7 @@ class LogTest(cluster.ClusterCase):
         until(lambda: self.warnings() == [("log-group-stuck", "has lost 2 unread records.")],
               "the loss")
         self.assertEqual(self.standing(), (10, 2, 2))
-        self.assertIn(b"trimmed", self.cluster.rasputin("log", "read", *words, code=4))
+        self.assertIn(b"--skip-trimmed", self.cluster.rasputin("log", "read", *words, code=4))
         self.assertEqual(self.cluster.rasputin("log", "set-position", *words, "--skip-trimmed"),
                          b"skipped 2 trimmed records\n")
         self.assertEqual(len(self.cluster.rasputin("log", "read", *words).splitlines()), 10)

@@ -93,6 +93,8 @@ class FolderTest(TreeCase):
                 (("put", "x/", "@d"), 2, "--recursive"), (("put", "x/", "-"), 2, "no name"),
                 (("put", "x/", "@a", "@no"), 2, "No such"), (("put", "@a", "x/"), 2, "comes first"),
                 (("put", "x/", "@d", "-r", "--size", 1), 2, "one object"),
+                (("put", ".", "@d", "-r"), 2, "for the top"), (("rm", "d/*"), 1, "wildcards"),
+                (("get", "d/*", "@x", "-r"), 1, "wildcards"),
                 (("get", "x", "y", "@a"), 2, "a folder"), (("get", "d", "-r"), 2, "a folder"),
                 (("get", "d", "-", "-r"), 2, "a folder"), (("get", "d", "@a", "-r"), 2, "Not a"),
                 (("get", "d", "@x/"), 1, "--recursive"), (("rm", "d"), 1, "--recursive"),
