@@ -66,8 +66,11 @@ absl::StatusOr<bool> CsvRecords::Next(char separator, CsvRecord* record) {
       return absl::InvalidArgumentError(absl::StrCat("it has more than ", kCellsMax, " columns"));
     status.Update(ReadCell(separator, &record->cells.emplace_back()));
   } while (at_++ < line_.text.size());
-  if (!status.ok()) return status;
-  return true;
+  if (status.ok()) return true;
+  if (line_.number == record->line) return status;
+  // The lines that a stray quote has swallowed may have been rows.
+  return absl::InvalidArgumentError(absl::StrCat("an open quote makes one row of all up to line ",
+                                                 line_.number, "; ", status.message()));
 }
 
 absl::Status CsvRecords::ReadCell(char separator, CsvCell* cell) {

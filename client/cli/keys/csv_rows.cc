@@ -62,7 +62,7 @@ class CsvRows : public RowInput {
       absl::StatusOr<bool> more = records_.Next(header_.separator, &record_);
       line_ = record_.line;
       if (!more.ok() || !*more) return more;
-    } while (IsEmptyRecord(record_) || IsHeaderAgain());
+    } while (IsEmptyRecord(record_) || IsRuleBelowHeader() || IsHeaderAgain());
     absl::Status status = FitCells();
     if (status.ok()) status = Take(header_.key, &row->key);
     if (status.ok())
@@ -80,6 +80,11 @@ class CsvRows : public RowInput {
     }
     padded_.Tell("blanks around a cell were kept; --trim leaves them out", &remarks);
     controls_.Tell("control characters, such as zero bytes or colours, were kept", &remarks);
+    rules_.Tell("the dashes below the names of the columns were left out", &remarks);
+    joined_.Tell(
+        "quotes make one cell of several lines with tabs; if those are rows, put each "
+        "text with a quote in quotes, and write its own quotes twice",
+        &remarks);
     headers_.Tell("the names of the columns stand here again, and were left out", &remarks);
     namesakes_.Tell("it looks like the names of the columns, but was taken as a row", &remarks);
     if (sum_line_ != 0) {
@@ -90,6 +95,32 @@ class CsvRows : public RowInput {
   }
 
  private:
+  // Markdown and the shells of databases draw such a line.
+  bool IsRuleBelowHeader() {
+    if (std::exchange(is_below_first_row_, true)) return false;
+    const auto is_stroke = [](const CsvCell& cell) {
+      const absl::string_view text = absl::StripAsciiWhitespace(cell.text);
+      return !cell.quoted && text.find_first_not_of("-:+") == absl::string_view::npos &&
+             (text.empty() || absl::StrContains(text, "--"));
+    };
+    const auto is_drawn = [this](std::optional<size_t> place) {
+      return !place.has_value() || *place >= record_.cells.size() ||
+             !record_.cells[*place].text.empty();
+    };
+    if (!std::all_of(record_.cells.begin(), record_.cells.end(), is_stroke) ||
+        !is_drawn(header_.key.text) || !is_drawn(header_.value.text)) {
+      return false;
+    }
+    rules_.Add(line_);
+    return true;
+  }
+
+  // Many programs write no quotes between tabs, so a quote there may be part of a text.
+  bool MayHoldRows(const CsvCell& cell) const {
+    return header_.separator == '\t' && !record_.cells[0].quoted &&
+           cell.text.find('\t', cell.text.find_first_of("\r\n")) != std::string::npos;
+  }
+
   // Files that were joined have a header each. Two columns might be a row all the same.
   bool IsHeaderAgain() {
     const auto is_name = [](const CsvCell& cell, const std::string& name) {
@@ -110,6 +141,7 @@ class CsvRows : public RowInput {
     const std::vector<std::string>& names = header_.names;
     for (CsvCell& cell : cells) {
       if (!IsUtf8(cell.text)) return NotUtf8Error();
+      if (MayHoldRows(cell)) joined_.Add(line_);
       if (cell.quoted || !(options_.trim || header_.padded)) continue;
       absl::StripAsciiWhitespace(&cell.text);
       cell.padded = false;
@@ -122,7 +154,8 @@ class CsvRows : public RowInput {
       return absl::InvalidArgumentError(absl::StrCat(
           "it has ", count, " columns, and the header has ", names.size(), ": ",
           count > names.size() ? "put text that holds the separator in double quotes"
-                               : "give it the header's separators, also for empty cells"));
+                               : "give it the header's separators, also for empty cells, or see "
+                                 "whether the file is the whole"));
     }
     cells.resize(names.size());
     return absl::OkStatus();
@@ -174,8 +207,11 @@ class CsvRows : public RowInput {
   CsvHeader header_;
   CsvRecord record_;
   uint64_t sum_line_ = 0;  // The last row stands here, if it looks like the sum of a report.
+  bool is_below_first_row_ = false;
   RemarkedLines padded_;
   RemarkedLines controls_;
+  RemarkedLines rules_;
+  RemarkedLines joined_;
   RemarkedLines headers_;
   RemarkedLines namesakes_;
 };

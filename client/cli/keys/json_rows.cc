@@ -103,7 +103,10 @@ class RowParser final : public nlohmann::json_sax<Json> {
 
   bool null() override { return Offer(nullptr); }
   bool boolean(bool value) override { return OfferText(value ? "true" : "false"); }
-  bool number_integer(number_integer_t value) override { return OfferText(absl::StrCat(value)); }
+  bool number_integer(number_integer_t value) override {
+    // Only numbers with a minus come here.
+    return OfferText(value == 0 ? "-0" : absl::StrCat(value));
+  }
   bool number_unsigned(number_unsigned_t value) override { return OfferText(absl::StrCat(value)); }
   bool number_float(number_float_t, const string_t& text) override { return Offer(&text); }
   bool string(string_t& text) override { return Offer(&text); }

@@ -70,6 +70,7 @@ TEST(RowInput, TakesOtherFieldsNumbersAndWholeRowsOfJson) {
   EXPECT_THAT(Read(R"({"id":1.5,"name":"x"})", options), ElementsAre("1.5=x"));
   EXPECT_THAT(Read(R"({"ID":123456789012345678901,"name":1.10})", options),
               ElementsAre("123456789012345678901=1.10"));
+  EXPECT_THAT(Read(R"({"id":0,"name":-0})", options), ElementsAre("0=-0"));
   EXPECT_THAT(Read(R"({"Id":1,"id":2,"name":true})", options), ElementsAre("2=true"));
   options.whole_row = true;
   EXPECT_THAT(Read(R"( {"id":17,"price":1.10} )", options),
@@ -144,6 +145,25 @@ TEST(RowInput, RemarksOnCsvThatMayNotBeMeantSo) {
   RowInputOptions options;
   options.trim = true;
   EXPECT_THAT(Read(padded, options), ElementsAre("a=1", "b=2"));
+}
+
+TEST(RowInput, LeavesOutOnlyTheRuleThatUnderlinesTheHeader) {
+  for (const char* text : {"| key | value |\n|:---|---:|\n| a | 1 |\n", "key,value\n---,-----\na,1",
+                           " key | value\n-----+------\n a   | 1\n"}) {
+    EXPECT_THAT(Read(text), ElementsAre("a=1", HasSubstr("line 2: the dashes"))) << text;
+  }
+  EXPECT_THAT(Read("key,value\n-,-\n--,--\n"), ElementsAre("-=-", "--=--"));
+  EXPECT_THAT(Read("key,value\n--,\n"), ElementsAre("--="));
+  EXPECT_THAT(Read("key,value\n\"--\",\"--\"\n"), ElementsAre("--=--"));
+}
+
+TEST(RowInput, TellsOfTheLinesThatAStrayQuoteSwallows) {
+  EXPECT_THAT(Read("key,value\na,\"x\nb,y\nc,\"z\"\nd,w\n"),
+              ElementsAre(HasSubstr("2: an open quote makes one row of all up to line 4"), "d=w"));
+  EXPECT_THAT(Read("key,value\na,\"x\nb,y\nc,z\n"), ElementsAre(HasSubstr("up to line 4")));
+  EXPECT_THAT(Read("key\tvalue\na\t\"x\nb\ty\"\n"),
+              ElementsAre("a=x\nb\ty", HasSubstr("line 2: quotes make one cell")));
+  EXPECT_THAT(Read("key\tvalue\n\"a\"\t\"x\nb\ty\"\n"), ElementsAre("a=x\nb\ty"));
 }
 
 TEST(RowInput, DropsTheApostrophesOfAnExportWhicheverColumnsAreTaken) {
