@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <limits>
 #include <vector>
 
 #include "absl/types/span.h"
@@ -17,6 +18,10 @@
 
 namespace rasputin::api {
 namespace {
+
+// Beyond this error, the ends of a bucket are more than a factor of 3 apart, and the estimate with
+// the least error lies far below most values.
+constexpr double kNarrowErrorMax = 0.5;
 
 // Visits what has values, except for the shifted buckets.
 template <typename Visit>
@@ -61,7 +66,8 @@ double Times(double value, uint64_t count) {
   return std::clamp(value * static_cast<double>(count), -kSumMax, kSumMax);
 }
 
-// A value in a sender's outer bucket is bounded by what the other values leave of the sum.
+// A value in a sender's outer bucket is bounded by what the other values leave of the sum. With a
+// positive sum the least stays unknown, because a negative bound would pass for a value.
 void BoundBySum(const std::vector<Span>& intervals, CellSummary* summary) {
   double lows = 0;
   double highs = 0;
@@ -81,7 +87,7 @@ void BoundBySum(const std::vector<Span>& intervals, CellSummary* summary) {
   if (open_above && !open_below) {
     summary->max =
         std::clamp(summary->sum - lows + highest_low + room(lows), highest_low, kValueMax);
-  } else if (open_below && !open_above) {
+  } else if (open_below && !open_above && summary->sum < 0) {
     summary->min =
         std::clamp(summary->sum - highs + lowest_high - room(highs), -kValueMax, lowest_high);
   }
@@ -97,10 +103,10 @@ const Span& AtRank(const std::vector<Span>& intervals, double rank) {
   return intervals.back();
 }
 
-// Returns the worst relative error of `value`, or 2 if that has no bound.
+// Returns the worst relative error of `value`, which may be infinite.
 double ErrorOf(double value, double low, double high) {
   if (low == high && value == low) return 0;
-  if (low <= 0 && high >= 0) return value == 0 ? 1 : 2;
+  if (low <= 0 && high >= 0) return value == 0 ? 1 : std::numeric_limits<double>::infinity();
   return std::max(std::fabs((value - low) / low), std::fabs((value - high) / high));
 }
 
@@ -125,6 +131,58 @@ void PreferShiftedMiddle(const CellContents& cell, double rank, QuantileEstimate
                                   cell.counted.min, cell.counted.max);
   const double error = ErrorOf(value, estimate->low, estimate->high);
   if (error <= 1) *estimate = {value, estimate->low, estimate->high, error};
+}
+
+// Returns a quantile of the distribution from 0 to 1 that assumes least about values with this
+// mean, which is at most 1/2. That is an exponential one, cut off at 1.
+double LikeliestQuantile(double mean, double share) {
+  if (!(mean > 1e-300)) return 0;
+  double rate = 0.5 / mean;
+  double step = rate;
+  for (int i = 0; i < 24; ++i) {
+    step /= 2;
+    rate += 1 / rate - 1 / std::expm1(rate) > mean ? step : -step;
+  }
+  return -std::log1p(share * std::expm1(-rate)) / rate;
+}
+
+// In a wide bucket of a sender, the sum tells where the values lie. It may itself be an estimate,
+// so it narrows no bound. Without a least value, those of a positive sum are taken as positive.
+void EstimateBySum(const CellSummary& summary, const std::vector<Span>& intervals, double rank,
+                   QuantileEstimate* estimate) {
+  const double floor = summary.min_is_bound && summary.sum > 0 ? 0 : -kValueMax;
+  const double low = std::max(estimate->low, floor);
+  const double high = estimate->high;
+  if (low < 0 || high <= low) return;
+  double count = 0;
+  double middles = 0;
+  double leeway = 0;
+  double other_leeways = 0;  // This is the sum of their squares.
+  double rest = summary.sum;
+  for (Span span : intervals) {
+    span = {std::max(span.low, floor), std::max(span.high, floor), span.count};
+    const double middle = Times(MiddleOf(span), span.count);
+    const double width = Times(span.high - span.low, span.count);
+    rest -= middle;
+    if (span.high > low && span.low < high) {
+      count += static_cast<double>(span.count);
+      middles += middle;
+      leeway += width;
+    } else {
+      other_leeways += width * width;
+      if (span.high <= low) rank -= static_cast<double>(span.count);
+    }
+  }
+  if (!(leeway * leeway > 0)) return;
+  // As in least squares, the intervals with most leeway explain what their middles leave over.
+  const double mean = (middles + rest / (1 + other_leeways / (leeway * leeway))) / count;
+  const double share = std::clamp((rank - 0.5) / count, 1e-9, 1 - 1e-9);
+  const double width = high - low;
+  const double value = mean - low <= high - mean
+                           ? low + width * LikeliestQuantile((mean - low) / width, share)
+                           : high - width * LikeliestQuantile((high - mean) / width, 1 - share);
+  estimate->value = std::clamp(value, low, high);
+  estimate->error = ErrorOf(estimate->value, estimate->low, high);
 }
 
 }  // namespace
@@ -226,8 +284,11 @@ std::vector<QuantileEstimate> EstimateQuantiles(const CellContents& cell,
       estimates.push_back({summary.max, summary.max, summary.max, 0});
     } else {
       estimates.push_back(Between(AtRank(by_low, rank).low, AtRank(by_high, rank).high));
-      if (!cell.has_relative() && !cell.has_spans())
-        PreferShiftedMiddle(cell, rank, &estimates.back());
+      if (!cell.has_spans()) {
+        if (!cell.has_relative()) PreferShiftedMiddle(cell, rank, &estimates.back());
+      } else if (estimates.back().error > kNarrowErrorMax) {
+        EstimateBySum(summary, by_low, rank, &estimates.back());
+      }
     }
   }
   return estimates;

@@ -111,7 +111,8 @@ struct Sample {
   uint64_t bits = 0;
 };
 
-// The true quantile v lies from `low` to `high`, and |value - v| <= error x |v|, with error <= 1.
+// The true quantile v lies from `low` to `high`, and |value - v| <= error x |v|. The error exceeds
+// 1 only in the buckets of a sender, and is infinite if v may then be 0.
 struct QuantileEstimate {
   double value = 0;
   double low = 0;

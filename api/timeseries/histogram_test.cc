@@ -114,7 +114,8 @@ void ExpectTrueBounds(const Histogram& sum, Values values) {
     const QuantileEstimate& found = estimates[i];
     ASSERT_LE(found.low, values[i]);
     ASSERT_GE(found.high, values[i]);
-    ASSERT_LE(found.error, 1);
+    ASSERT_TRUE(found.error <= 1 || sum.has_spans());
+    if (std::isinf(found.error)) continue;
     ASSERT_LE(std::fabs(found.value - values[i]), found.error * std::fabs(values[i]) * (1 + 1e-14));
   }
 }
@@ -230,6 +231,45 @@ TEST(Histogram, ExplicitBucketsKeepTheirBoundsAndStateTheirWidth) {
   EXPECT_NEAR(median.error, 1.0 / 3, 1e-9);
 }
 
+// Nearly all these seconds lie in the bucket from 0 to 5.
+TEST(Histogram, TheSumGivesAUsefulEstimateWithinAWideBucket) {
+  std::mt19937_64 random(1);
+  std::lognormal_distribution<double> seconds(std::log(0.0019), 0.7);
+  std::vector<Values> cases(3);
+  for (int i = 0; i < 10'000; ++i) {
+    cases[0].push_back(seconds(random));
+    cases[1].push_back(0.0001 + i * 0.000'001);
+    cases[2].push_back(0.01 - seconds(random) / 10);
+  }
+  for (const double more : {0.0, 6.0}) {
+    cases.push_back(cases[0]);
+    cases.back().push_back(more);
+  }
+  for (Values& values : cases) {
+    Distribution sent = Explicit(values, kDefaultBounds);
+    std::sort(values.begin(), values.end());
+    for (const bool has_extremes : {true, false}) {
+      if (!has_extremes) sent.min = sent.max = std::nullopt;
+      const Histogram cell = From(sent);
+      ExpectTrueBounds(cell, values);
+      for (const double quantile : {0.5, 0.9}) {
+        const double truth = values[static_cast<size_t>(quantile * 10'000)];
+        const double factor = cell.Quantile(quantile) / truth;
+        EXPECT_LT(std::max(factor, 1 / factor), has_extremes ? 1.3 : 2.5) << truth;
+      }
+    }
+  }
+}
+
+TEST(Histogram, AQuantileOfASummaryHasNoKnownError) {
+  Distribution sent;
+  sent.sum = 10;
+  sent.spans = {{-kInfinity, kInfinity, 5}};
+  const QuantileEstimate median = From(sent).Estimate({0.5})[0];
+  EXPECT_NEAR(median.value, 2 * std::log(2), 0.001);
+  EXPECT_EQ(median.error, kInfinity);
+}
+
 TEST(Histogram, TheSumBoundsAValueBeyondTheLastBound) {
   Distribution sent = Explicit({7, 8, 20'000}, kDefaultBounds);
   sent.min = sent.max = std::nullopt;
@@ -238,6 +278,9 @@ TEST(Histogram, TheSumBoundsAValueBeyondTheLastBound) {
   EXPECT_NEAR(summary.max, 20'005, 0.001);
   EXPECT_EQ(summary.last, 20'015.0 / 3);
   EXPECT_EQ(From(sent, CellFormat::kShifted).summary().max, 10'000);
+  sent = Explicit({1, 2}, {5});
+  sent.min = std::nullopt;
+  EXPECT_EQ(From(sent).summary().min, -kValueMax);
 }
 
 // Other products have lost counts or accuracy in each of these cases.

@@ -27,7 +27,9 @@ using timeseries::v1::QueryResponse;
 
 constexpr std::array<const char*, 5> kFigures = {"count", "sum", "min", "max", "last"};
 
-std::string NumberText(double number) { return absl::StrFormat("%.15g", number); }
+std::string NumberText(double number) {
+  return std::isnan(number) ? "NaN" : absl::StrFormat("%.15g", number);
+}
 
 // Writes so many significant digits for people. Seconds down to a nanosecond get no exponent.
 std::string DigitsText(double number, int digits) {
@@ -38,12 +40,24 @@ std::string DigitsText(double number, int digits) {
   return text.erase(text.find_last_not_of('0') + 1);
 }
 
-std::string FigureText(double number) { return DigitsText(number, 15); }
+std::string FigureText(double number) { return std::isnan(number) ? "-" : DigitsText(number, 15); }
+
+// Returns NaN, which is null in JSON, for an extreme that is merely the limit of all values. A true
+// value of that size would show in the sum.
+double KnownExtreme(double extreme, const timeseries::v1::Histogram& values) {
+  const bool is_open = std::fabs(extreme) == 0x1p64 && values.sum() / extreme < 0.5;
+  return is_open ? std::nan("") : extreme;
+}
+
+std::string ErrorText(double error) {
+  return std::isinf(error) ? "-" : absl::StrFormat("%.*f%%", error > 1 ? 0 : 1, error * 100);
+}
 
 std::array<std::string, kFigures.size()> FiguresOf(const Point& point,
                                                    std::string (*text)(double)) {
   const timeseries::v1::Histogram& values = point.histogram();
-  return {absl::StrCat(values.count()), text(values.sum()), text(values.min()), text(values.max()),
+  return {absl::StrCat(values.count()), text(values.sum()),
+          text(KnownExtreme(values.min(), values)), text(KnownExtreme(values.max(), values)),
           text(values.last())};
 }
 
@@ -120,7 +134,7 @@ std::string PointsTable(const QueryRequest& query, const QueryResponse& response
       row.push_back(std::fabs(value) < 1000 ? DigitsText(value, 4)
                                             : absl::StrFormat("%.0f", value));
     }
-    if (!query.quantiles().empty()) row.push_back(absl::StrFormat("%.1f%%", point.error() * 100));
+    if (!query.quantiles().empty()) row.push_back(ErrorText(point.error()));
     if (shows_total) row.push_back(point.total_series() == 0 ? "-" : FigureText(point.total()));
   }
   return AlignedTable(rows);
@@ -142,8 +156,8 @@ Json PointsJson(const QueryRequest& query, const QueryResponse& response) {
     one["time_ms"] = point.time_ms();
     one["count"] = point.histogram().count();
     one["sum"] = point.histogram().sum();
-    one["min"] = point.histogram().min();
-    one["max"] = point.histogram().max();
+    one["min"] = KnownExtreme(point.histogram().min(), point.histogram());
+    one["max"] = KnownExtreme(point.histogram().max(), point.histogram());
     one["last"] = point.histogram().last();
     one["total"] = point.total_series() == 0 ? Json() : Json(point.total());
     one["total_series"] = point.total_series();

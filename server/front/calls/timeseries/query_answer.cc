@@ -161,8 +161,9 @@ class QueryAnswer final : public SeriesAnswer {
     }
     if (has_wide_spans_) {
       response->add_notes(
-          "the sender has counted in wide buckets, which widens the error; let it send exponential "
-          "histograms, or choose finer bounds");
+          "the sender has counted in wide buckets or none, so the quantiles are rough; give it "
+          "finer bounds, or set OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION="
+          "base2_exponential_bucket_histogram");
     }
     if (has_old_cells_) {
       response->add_notes(
