@@ -550,7 +550,7 @@ TEST_F(ProgramTest, ShowsOnATerminalWhatAReplacementOrAReadWaitsFor) {
   hangs.hangs = true;
   server_.Fail("ChangeReplicas", hangs, 10);
   EXPECT_THAT(shown({"store", "replace", "2", "3"}),
-              HasSubstr("0 of 1 ranges done, 0/s, 0%; changing the replicas of range 7"));
+              HasSubstr("0 of 1 range done, 0/s, 0%; changing the replicas of range 7"));
   FakeFailure no_leader = Failure(14, v1::ERROR_REASON_NOT_LEADER);
   no_leader.names_range = true;
   server_.Fail("Get", no_leader, 10'000);

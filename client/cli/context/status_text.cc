@@ -6,11 +6,17 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "api/text/amounts.h"
 #include "client/cli/context/load_text.h"
 
 namespace rasputin::client {
 namespace {
+
+// The words before the last one name what is counted, as in "rows and changes checked".
+std::string InSingular(const std::string& what) {
+  return absl::StrReplaceAll(what, {{"series ", "series "}, {"s and ", " or "}, {"s ", " "}});
+}
 
 std::string AmountText(const AmountFacts& amount) {
   const auto text = [&](uint64_t count) {
@@ -24,7 +30,8 @@ std::string AmountText(const AmountFacts& amount) {
     share = done / static_cast<double>(amount.total);
   }
   const double rate = amount.seconds > 0 ? done / amount.seconds : 0;
-  absl::StrAppend(&line, " ", amount.what, ", ",
+  const bool is_one = !amount.in_bytes && (amount.total == 0 ? amount.done : amount.total) == 1;
+  absl::StrAppend(&line, " ", is_one ? InSingular(amount.what) : amount.what, ", ",
                   amount.in_bytes ? api::SizeText(rate) : RateText(rate), "/s");
   if (share.has_value()) {
     absl::StrAppend(&line, ", ", static_cast<int>(100 * std::min(*share, 1.0)), "%");

@@ -27,6 +27,16 @@ TEST(StatusText, ShowsAmountAndRateAndAPercentageOnlyIfThatIsKnown) {
   EXPECT_THAT(StatusText(facts, 80), testing::HasSubstr(" 100%"));
 }
 
+TEST(StatusText, CountsOneThingInTheSingular) {
+  const auto text = [](const char* what, uint64_t done, uint64_t total) {
+    return StatusText({2, "", "", "", AmountFacts{what, false, done, total, {}, 2}}, 80);
+  };
+  EXPECT_THAT(text("ranges done", 0, 1), testing::HasSubstr("0 of 1 range done"));
+  EXPECT_THAT(text("ranges done", 1, 2), testing::HasSubstr("1 of 2 ranges done"));
+  EXPECT_THAT(text("series deleted", 1, 0), testing::HasSubstr("1 series deleted"));
+  EXPECT_THAT(text("rows and changes checked", 1, 0), testing::HasSubstr("1 row or change"));
+}
+
 TEST(StatusText, NeitherWrapsNorSteersTheTerminal) {
   EXPECT_EQ(StatusText({1, "", "a\n\x1b[2J\xC3\xA4 and more", "", {}}, 14), "[1 s] a??[2J??");
   EXPECT_EQ(StatusText({1, "top", "", "", {}}, 0), "");

@@ -110,7 +110,7 @@ class ProgressTest(unittest.TestCase):
         terminal.expect(r"\[y/N\] ")
         with self.stopped_server():
             terminal.type("y\n")
-            terminal.expect(rf"0 of 1 keys removed, {RATE}, 0%")
+            terminal.expect(rf"0 of 1 key removed, {RATE}, 0%")
         self.expect_end(terminal, r"rasputin: remove 1 keys .* \[y/N\] y", "1 keys removed")
 
     def test_objects_show_their_bytes(self):
