@@ -28,6 +28,14 @@ struct RefusedPoints {
   size_t points = 1;
 };
 
+// A cumulative point whose start is its own time. That is right only for the first of a stream.
+struct StartlessPoint {
+  uint64_t identity = 0;  // A hash of all that makes its stream, except for the start.
+  uint64_t time_ms = 0;
+  std::string sender;
+  std::string metric;
+};
+
 struct CellPortion {
   // A portion has at most api::kRecordCellsMax cells, and about so many bytes.
   static constexpr size_t kBytes = 1 << 20;
@@ -40,6 +48,7 @@ struct CellPortion {
   // The ingestion sets their places.
   std::vector<storage::v1::RecordedCell> cells;
   std::vector<RefusedPoints> refused;
+  std::vector<StartlessPoint> startless;  // These have cells too.
   // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
   // its sender.
   std::vector<Sender> senders;

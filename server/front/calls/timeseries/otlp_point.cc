@@ -2,6 +2,7 @@
 
 #include "server/front/calls/timeseries/otlp_point.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 #include <limits>
@@ -150,6 +151,11 @@ void SettleHistogram(RunningTotal* total) {
     if (total->counts_size() == bounds + 1 && total->counts(bounds) == 0)
       total->mutable_counts()->RemoveLast();
   }
+  // Some senders leave out the bucket above the last bound.
+  if (total->counts().empty() || total->counts_size() != total->bounds_size()) return;
+  uint64_t above = total->count();
+  for (const uint64_t count : total->counts()) above -= std::min(above, count);
+  total->add_counts(above);
 }
 
 }  // namespace

@@ -297,6 +297,10 @@ absl::Status OtlpReader::Convert(const PointList& list, absl::string_view bytes,
     if (cell.histogram().empty()) return ImpossiblePoint();
   } else {
     status = MakeCumulative(list, &cell);
+    if (point_.start_ns == point_.time_ns) {
+      portion->startless.push_back({MixIntoHash(list_hash_ + point_.attributes.hash(), list.name),
+                                    time_ms, sender_, std::string(list.name)});
+    }
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
   }
   return status;

@@ -130,7 +130,8 @@ TEST(OtlpReader, ASummaryIsAHistogramAndGaugesOfItsQuantiles) {
 TEST(OtlpReader, TakesTheOddHistogramsOfRealSenders) {
   for (const char* point : {"count: 0 min: inf max: -inf explicit_bounds: [1]", "count: 2 sum: 3",
                             "count: 2 explicit_bounds: [1, inf] bucket_counts: [1, 1, 0]",
-                            "count: 2 explicit_bounds: [1, inf] bucket_counts: [1, 1]"}) {
+                            "count: 2 explicit_bounds: [1, inf] bucket_counts: [1, 1]",
+                            "count: 3 explicit_bounds: [1, 2] bucket_counts: [1, 1]"}) {
     const CellPortion portion = ReadExport(
         "", absl::StrCat("name: 'h' histogram { aggregation_temporality: 2 data_points { "
                          "time_unix_nano: 9000000000 ",
@@ -148,6 +149,25 @@ TEST(OtlpReader, BeforeTheUpgradeItWritesOldCellsAndRefusesCumulativePoints) {
   const RefusedPoints refused = ReadExport(resource, CounterOf(), {}).refused.at(0);
   EXPECT_EQ(refused.sender + " " + refused.metric, "shop (p) hits");
   EXPECT_NE(refused.reason.find("cluster upgrade"), std::string::npos);
+}
+
+TEST(RefusalTally, ListsAStreamThatKeepsBeginningAnewButNoFirstPoints) {
+  EXPECT_TRUE(ReadExport("", CounterOf("start_time_unix_nano: 1")).startless.empty());
+  const auto point_of = [](int host) {
+    const std::string point = "start_time_unix_nano: 9000000007 ";
+    return ReadExport("", CounterOf(point + Attribute("host", absl::StrCat(host)))).startless.at(0);
+  };
+  const auto takes_data = [](absl::string_view) { return true; };
+  RefusalTally tally;
+  const Instant now;
+  for (int i = 0; i < 30; ++i) tally.AddStartless(now, "c", "", point_of(i % 10));
+  StartlessPoint later = point_of(0);
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_TRUE(tally.List(now, takes_data).empty());
+    ++later.time_ms;
+    tally.AddStartless(now, "c", "", later);
+  }
+  EXPECT_EQ(tally.List(now, takes_data).at(0).metrics(0), "hits");
 }
 
 TEST(RefusalTally, StaysSmallKeepsTextValidAndForgets) {

@@ -89,6 +89,19 @@ void RefusalTally::Add(Instant now, absl::string_view collection, absl::string_v
   entries_.erase(oldest);
 }
 
+void RefusalTally::AddStartless(Instant now, absl::string_view collection,
+                                absl::string_view address, const StartlessPoint& point) {
+  Starts& starts = starts_[point.identity % starts_.size()];
+  if (starts.count == 0 || starts.last + kShownFor <= now) starts = {point.identity, 0, now, 0};
+  if (starts.identity != point.identity || point.time_ms <= starts.time_ms) return;
+  starts = {point.identity, point.time_ms, now, starts.count + 1};
+  if (starts.count < 3) return;
+  Add(now, collection, address,
+      {point.sender, point.metric,
+       "each cumulative point begins at its own time, so its growth cannot be counted: keep "
+       "start_time_unix_nano the same, or leave it out"});
+}
+
 std::vector<inspection::v1::RefusedMetrics> RefusalTally::List(
     Instant now, absl::FunctionRef<bool(absl::string_view collection)> takes_data) const {
   std::vector<inspection::v1::RefusedMetrics> list;

@@ -6,8 +6,10 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_REFUSAL_TALLY_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_REFUSAL_TALLY_H_
 
+#include <array>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <tuple>
@@ -36,6 +38,10 @@ class RefusalTally {
   // `address` is that of the connection, or empty. 0 points mean a whole request.
   void Add(Instant now, absl::string_view collection, absl::string_view address,
            const RefusedPoints& refused, bool blames_collection = false);
+  // Lists the point as refused once its stream has begun anew three times in a row, each time
+  // within `kShownFor`. Of many streams it follows only some.
+  void AddStartless(Instant now, absl::string_view collection, absl::string_view address,
+                    const StartlessPoint& point);
   // Leaves out the refusals that blamed a collection which now takes data.
   std::vector<inspection::v1::RefusedMetrics> List(
       Instant now, absl::FunctionRef<bool(absl::string_view collection)> takes_data) const;
@@ -47,6 +53,14 @@ class RefusalTally {
     bool blames_collection = false;
   };
 
+  struct Starts {
+    uint64_t identity = 0;
+    uint64_t time_ms = 0;
+    Instant last;
+    uint64_t count = 0;
+  };
+
+  std::array<Starts, 1024> starts_;
   // A key has the collection, the address, the sender, and the reason without its digits.
   std::map<std::tuple<std::string, std::string, std::string, std::string>, Entry> entries_;
 };
