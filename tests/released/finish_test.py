@@ -4,7 +4,7 @@
 Usage: finish_test.py [--bin DIR] [--commit COMMIT] [ARGUMENTS OF UNITTEST]
 
 Without --commit, only today's programs run, on recorded directories. With it, the programs of that
-release of cluster version 1 take part as well.
+release take part as well.
 """
 
 import argparse
@@ -24,11 +24,13 @@ from tests.harness import nodes
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", default=".")
-PARSER.add_argument("--commit")
+CLUSTER_VERSIONS = {"fef9d64": 1, "8a8308a": 4}
+PARSER.add_argument("--commit", choices=CLUSTER_VERSIONS)
 ARGUMENTS, REST = PARSER.parse_known_args()
 TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
                        os.path.join(ARGUMENTS.bin, "client/rasputin"))
 NEW = 7  # The newest cluster version.
+OLD = CLUSTER_VERSIONS.get(ARGUMENTS.commit)
 HOLD = ["--finish-upgrade-after-seconds=0"]
 SOON = ["--finish-upgrade-after-seconds=1"]
 
@@ -48,9 +50,9 @@ class ClusterTest(unittest.TestCase):
     def log(self, node):
         return pathlib.Path(self.cluster.log(node)).read_text(errors="replace")
 
-    def unpack(self):
+    def unpack(self, commit="fef9d64"):
         for node in range(3):
-            nodes.unpack(os.path.join(HERE, "fef9d64/node%d.tar.xz" % node), self.cluster.folder)
+            nodes.unpack(os.path.join(HERE, commit, "node%d.tar.xz" % node), self.cluster.folder)
 
     def start(self, programs, which=range(3), flags=()):
         for node in which:
@@ -212,7 +214,7 @@ class MixedTest(ClusterTest):
     def expect_no_way_back(self, node):
         self.start(self.old, [node])
         self.assertEqual(self.until(lambda: self.cluster.ended(node)), 1)
-        self.assertIn(f"format {NEW}; this version reads up to 1", self.log(node))
+        self.assertIn(f"format {NEW}; this version reads up to {OLD}", self.log(node))
 
     def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
         for node in range(3):
@@ -223,29 +225,29 @@ class MixedTest(ClusterTest):
         self.do("cluster init")
         self.do("kv set key value")
         for node in (0, 2):
-            self.state([NEW, NEW, 1], node)
+            self.state([NEW, NEW, OLD], node)
             self.do("lease transfer 1 %d" % (node + 1))
-            state = self.state([NEW, NEW, 1], node)
-            self.assertEqual((state["cluster_version"], state["finished"]), (1, False))
-            self.expect_refusal("store 3 knows only cluster version 1")
-        self.expect_refusal("the node asked knows only cluster version 1", node=2)
+            state = self.state([NEW, NEW, OLD], node)
+            self.assertEqual((state["cluster_version"], state["finished"]), (OLD, False))
+            self.expect_refusal(f"store 3 knows only cluster version {OLD}")
+        self.expect_refusal(f"the node asked knows only cluster version {OLD}", node=2)
         self.start(TODAY, [2], HOLD)
         self.state([NEW, NEW, NEW])
         self.start(self.old)
-        self.state([1, 1, 1])
+        self.state([OLD, OLD, OLD])
         self.assertEqual(self.do("kv get key")["value"], "value")
 
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
-        self.unpack()
+        self.unpack(ARGUMENTS.commit)
         shutil.rmtree(self.data(2))
         self.start(self.old, [0, 1])
         self.start(TODAY, [2], ["--join-as-new-store"])
-        self.state([1, 1, None, NEW])
+        self.state([OLD, OLD, None, NEW])
         self.start(self.old, [2])
-        self.state([1, 1, None, 1])
+        self.state([OLD, OLD, None, OLD])
 
     def test_the_old_program_has_no_way_into_a_finished_cluster(self):
-        self.unpack()
+        self.unpack(ARGUMENTS.commit)
         copy = shutil.copytree(self.data(2), self.data(9))
         self.start(TODAY)
         self.finish()
@@ -255,7 +257,7 @@ class MixedTest(ClusterTest):
         shutil.rmtree(self.data(2))
         copy.rename(self.data(2))
         self.start(self.old, [2])
-        self.until(lambda: "store 3 knows only cluster version 1" in self.log(2))
+        self.until(lambda: f"store 3 knows only cluster version {OLD}" in self.log(2))
 
         self.cluster.kill(2)
         (self.data(2) / "DAMAGED").write_text("marked by a test")

@@ -4,6 +4,7 @@ Only what a generated client does: encode the request, call the method by its na
 answer. Fields that came later are unknown here. Thread-safe after construction.
 """
 
+import pathlib
 from typing import Any, Callable, List
 
 # Debian's packages; another Python of the user need not have them.
@@ -14,9 +15,12 @@ from tests.harness.protos import Protos
 _SECONDS = 20
 
 
-def connect(endpoint: str) -> grpc.Channel:
-    """A channel as a program makes it that sets nothing."""
-    return grpc.insecure_channel(endpoint)
+def connect(endpoint: str, certs: str = "") -> grpc.Channel:
+    """A channel as a program makes it that sets nothing, except for a folder of certificates."""
+    if not certs:
+        return grpc.insecure_channel(endpoint)
+    return grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(
+        *(pathlib.Path(certs, name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt"))))
 
 
 def code_of(call: Callable, request: Any) -> str:

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Takes a cluster under load from a released version to today's and back, node by node.
 
-Usage: upgrade.py [--rounds N] [--commit COMMIT | --released DIR] [--bin DIR] [--folder DIR]
+Usage: upgrade.py [--rounds N] [--commit COMMIT] [--released DIR] [--bin DIR] [--folder DIR]
 
 A round replaces the program of each of three nodes by today's, then by the released one again: in
 an orderly way in the first round, by a kill in the next, and so on. After each replacement, with
@@ -9,12 +9,14 @@ both versions in the cluster, rows are scanned through every node, leaderships a
 one version to the other, ranges split and merge, collections come and go, all by the command lines
 of both versions. Today's program would finish the upgrade after a second, but one hold, placed at
 the first replacement, must keep the way back open. After the last round the upgrade is made again,
-and finished. Counters are incremented all the while.
+and finished. Counters are incremented all the while. From version 0.2.0 on, the cluster has TLS,
+and types_load.py runs too.
 
 Last line: `N replacements, M wrong`; exit code 1 if anything was.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import re
@@ -29,13 +31,12 @@ from typing import Any, Callable, Dict, List, Sequence
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 # pylint: disable=wrong-import-position
+import stubs
 from tests.harness import nodes
 
-nodes.enter_own_network()  # Before anything starts a thread.
-import stubs
-
 _HERE = os.path.dirname(os.path.abspath(__file__))
-_COMMIT = "fef9d64"
+_ROOT = os.path.join(_HERE, "../..")
+_COMMIT = "fef9d64"  # This release has only plain keys, and no TLS.
 _BASE = 26400
 _ROWS = 3000  # Three pages of a scan.
 _BATCH = 1000
@@ -60,8 +61,10 @@ def _gave_up_early(words: Sequence[str], done: subprocess.CompletedProcess) -> b
 class Upgrade:
     """One cluster, whose nodes run either version."""
 
-    def __init__(self, cluster: nodes.Nodes, released: nodes.Programs, today: nodes.Programs):
+    def __init__(self, cluster: nodes.Nodes, released: nodes.Programs, today: nodes.Programs,
+                 certs: str):
         self._cluster = cluster
+        self._certs = certs
         self._released = released
         self._today = today
         self._runs = [released] * cluster.count
@@ -90,7 +93,7 @@ class Upgrade:
     def _batch(self, collection: str, operations: List[Dict[str, Any]]) -> None:
         """Many operations, by the stubs of the released version."""
         protos = stubs.Protos(os.path.join(_HERE, _COMMIT, "protos.binpb"))
-        with stubs.connect(self._cluster.endpoint(0)) as channel:
+        with stubs.connect(self._cluster.endpoint(0), self._certs) as channel:
             call, request = protos.methods("rasputin.kv.v1.KvService", channel)["Batch"]
             for first in range(0, len(operations), _BATCH):
                 answer = call(request(collection=collection,
@@ -271,25 +274,47 @@ class Upgrade:
         self.wrong += 1
 
 
+def _released_python(commit: str, folder: str) -> List[str]:
+    """Returns the command of a Python that imports the library of this release."""
+    tools = subprocess.check_output([os.path.join(_ROOT, "tests/clients/python/run.sh"), "tools"],
+                                    text=True).strip()
+    archive = subprocess.check_output(["git", "archive", commit + ":client/python/src"], cwd=_ROOT)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    return ["env", "PYTHONPATH=" + folder, os.path.join(tools, "python"), "-B"]
+
+
 def run(arguments: argparse.Namespace) -> int:
     """All rounds; the number of what was wrong."""
-    released = arguments.released or subprocess.run(
-        [os.path.join(_HERE, "programs.sh"), arguments.commit], stdout=subprocess.PIPE,
-        check=True, universal_newlines=True).stdout.strip()
+    released = nodes.Programs.of(arguments.released or subprocess.check_output(
+        [os.path.join(_HERE, "programs.sh"), arguments.commit], text=True).strip())
     today = nodes.Programs(os.path.join(arguments.bin, "server/rasputind"),
                            os.path.join(arguments.bin, "client/rasputin"))
-    with tempfile.TemporaryDirectory(dir=arguments.folder) as folder, \
-            nodes.Nodes(folder, _BASE) as cluster:
-        upgrade = Upgrade(cluster, nodes.Programs.of(released), today)
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(dir=arguments.folder))
+        has_types = _version_of(released) != "0.1.0"
+        if has_types and arguments.commit == _COMMIT:
+            sys.exit("these programs are not of %s; name theirs with --commit" % _COMMIT)
+        python = _released_python(arguments.commit, folder) if has_types else []
+        nodes.enter_own_network()  # After all downloads, and before anything starts a thread.
+        cluster = stack.enter_context(nodes.Nodes(folder, _BASE, programs=released))
+        commands = [[os.path.join(arguments.bin, "tests/released/upgrade_load"),
+                     cluster.endpoints()]]
+        certs = ""
+        if has_types:
+            cluster.use_tls()
+            certs = str(cluster.certs / "root")
+            commands[0].append(certs)
+            commands.append([*python, os.path.join(_HERE, "types_load.py"), cluster.endpoints(),
+                             certs, folder, released.rasputin, today.rasputin])
+        upgrade = Upgrade(cluster, released, today, certs)
         upgrade.begin()
-        with subprocess.Popen([os.path.join(arguments.bin, "tests/released/upgrade_load"),
-                               cluster.endpoints()], stdin=subprocess.PIPE) as load:
+        with contextlib.ExitStack() as running:  # It closes the input of each load, and waits.
+            loads = [running.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE))
+                     for command in commands]
             for number in range(arguments.rounds):
                 upgrade.round(kill=number % 2 == 1)
             upgrade.finish()
-            assert load.stdin is not None
-            load.stdin.close()
-        upgrade.wrong += load.returncode != 0
+        upgrade.wrong += sum(load.returncode != 0 for load in loads)
         print("%d replacements, %d wrong" % (upgrade.replacements, upgrade.wrong))
         return upgrade.wrong
 

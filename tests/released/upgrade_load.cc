@@ -1,4 +1,4 @@
-// The load of an upgrade: upgrade_load HOST:PORT,...
+// The load of an upgrade: upgrade_load HOST:PORT,... [CERTS]
 //
 // Counters are incremented and read until standard input ends. Then the counters and the history
 // are judged, and one line says what became of all calls. Exit code 1: something was wrong.
@@ -15,10 +15,11 @@
 int main(int argc, char** argv) {
   google::InitGoogleLogging(argv[0]);
   FLAGS_logtostderr = true;
-  CHECK_EQ(argc, 2) << "usage: upgrade_load HOST:PORT,...";
+  CHECK(argc == 2 || argc == 3) << "usage: upgrade_load HOST:PORT,... [CERTS]";
   rasputin::process::LoadOptions options;
   options.endpoints = absl::StrSplit(argv[1], ',');
   options.pipeline = true;
+  if (argc == 3) options.certs_dir = argv[2];
   rasputin::process::Load load(options);
   load.Start();
   char byte;

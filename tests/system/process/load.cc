@@ -37,6 +37,13 @@ absl::StatusOr<Response> Await(
   return result.get();
 }
 
+client::ClientOptions ClientOptionsOf(const LoadOptions& load) {
+  client::ClientOptions options;
+  options.endpoints = load.endpoints;
+  options.certs_dir = load.certs_dir;
+  return options;
+}
+
 }  // namespace
 
 int64_t Load::NowNs() {
@@ -47,10 +54,10 @@ int64_t Load::NowNs() {
 
 Load::Load(const LoadOptions& options)
     : options_(options),
-      client_({options.endpoints, std::chrono::seconds(10)}),
+      client_(ClientOptionsOf(options)),
       tallies_(static_cast<size_t>(options.counters)) {
   if (options.pipeline) {
-    pipeline_ = std::make_unique<client::Pipeline>(client::ClientOptions{options.endpoints});
+    pipeline_ = std::make_unique<client::Pipeline>(ClientOptionsOf(options));
   }
 }
 

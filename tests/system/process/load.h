@@ -31,6 +31,7 @@ struct LoadOptions {
   // Every second worker uses a shared client::Pipeline. One more sends bursts of sets and gets
   // through it, on keys beside the counters, so that the servers combine writes.
   bool pipeline = false;
+  std::string certs_dir;  // This folder switches TLS on, as in client::ClientOptions.
 };
 
 // For every counter must hold: acknowledged increments <= final value <= acknowledged + unknown.

@@ -1,0 +1,43 @@
+#!/bin/bash
+# Plays a release's own scenarios with its own drivers against today's server.
+#
+#   tests/released/libraries.sh COMMIT released|today [LANGUAGE...] [--only REGEX] [--driver REGEX]
+#
+#   released  the drivers use the libraries of that release
+#   today     the drivers are built, unchanged, with today's libraries
+#
+# RASPUTIN_BIN names the folder with today's programs (default: bazel-bin). Without further
+# arguments, all languages with a package play. That of C contains the C++ client.
+set -euo pipefail
+self="$(realpath "${BASH_SOURCE[0]}")"
+if [[ ! "${2:-}" =~ ^(released|today)$ ]]; then
+  sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self" >&2
+  exit 2
+fi
+commit="$1" libraries="$2"
+shift 2
+[[ $# -gt 0 ]] || set -- python go java node ruby c
+root="$(realpath "$(dirname "$self")/../..")"
+RASPUTIN_BIN="$(realpath "${RASPUTIN_BIN:-$root/bazel-bin}")"
+cd "$root"
+third_party/install.sh test go clients clients-long
+
+# The tree keeps its path and the dates of its files, so that a second run compiles nothing again.
+folder="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-released/$commit"
+tree="$folder/with-$libraries-libraries"
+mkdir -p "$folder"
+exec 9>"$folder/libraries.lock"
+flock 9
+rm -rf "$tree"
+mkdir "$tree"
+git archive "$commit" | tar -x -C "$tree"
+if [[ "$libraries" == today ]]; then
+  rm -r "$tree"/{api,client}
+  git ls-files -z --cached --others --exclude-standard api client VERSION |
+    tar -c --null --files-from=- --ignore-failed-read | tar -x -C "$tree"
+  git archive "$commit" client/test.sh | tar -x -C "$tree"
+fi
+
+# Both kinds of libraries then get the same flags of Go, and share a cache that is not today's.
+export RASPUTIN_BIN RASPUTIN_CLIENT_LONG=true XDG_CACHE_HOME="$folder/cache"
+"$tree/client/test.sh" --steps scenarios "$@" 9>&-
