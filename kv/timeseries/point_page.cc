@@ -113,7 +113,7 @@ SeriesWalk::Move PointPage::OnCell(absl::string_view, CellPlace place, absl::str
   if (const std::optional<SeriesWalk::Move> move = walk_->Leave(place)) return *move;
   const uint64_t step_ms = StepOf(place.start_ms);
   if (has_total_ && !TakeLast(payload, step_ms)) return walk_->Damaged();
-  if (place.start_ms < query_.from_ms()) return SeriesWalk::Move::kNextRow;
+  if (!walk_->EndsAfter(place, query_.from_ms())) return SeriesWalk::Move::kNextRow;
   api::Histogram& values = SumAt(step_ms).values;
   const size_t before = values.MemoryBytes();
   if (!values.AddValues(payload)) return walk_->Damaged();

@@ -156,7 +156,10 @@ SeriesWalk::Step SeriesWalk::Visit(absl::string_view key, absl::string_view payl
   if (series_.empty() || !absl::StartsWith(key, series_)) {
     if (const std::optional<Step> step = EnterSeries(key, payload)) return *step;
   }
-  if (key.size() == series_.size()) return Follow(visitor_->OnHead(payload));
+  if (key.size() == series_.size()) {
+    const Move move = visitor_->OnHead(payload);
+    return Follow(move == Move::kToSpan ? ToFirstCell(payload) : move);
+  }
   if (IsBehindCells(series_, key)) return Follow(Move::kNextSeries);
   const std::optional<CellPlace> place = PlaceOfCell(series_, key);
   return Follow(place.has_value() ? visitor_->OnCell(key, *place, payload) : Damaged());
@@ -176,6 +179,21 @@ std::optional<SeriesWalk::Step> SeriesWalk::EnterSeries(absl::string_view key,
   if (!admitted) return Jump(&filter_probe_);
   if (series_ >= start_) page_.set_series(page_.series() + 1);
   return std::nullopt;
+}
+
+// The front end rounds the span by the times to keep that it knows, but cells may have been rolled
+// up by shorter ones. Roll-ups go from old to new, so a finer cell before a place spares its seek.
+SeriesWalk::Move SeriesWalk::ToFirstCell(absl::string_view payload) {
+  const absl::StatusOr<SeriesHead> head = SeriesHead::Decode(payload);
+  if (!head.ok()) return Damaged();
+  uint64_t first_ms = levels_.StartOf(0, span_.from_ms);
+  uint64_t finer_ms = kNeverMs;
+  for (int level = 1; level < levels_.size(); ++level) {
+    finer_ms = std::min(finer_ms, head->oldest_ms[level - 1]);
+    const uint64_t start_ms = levels_.StartOf(level, span_.from_ms);
+    if (head->oldest_ms[level] <= start_ms && start_ms <= finer_ms) first_ms = start_ms;
+  }
+  return ToTime(first_ms);
 }
 
 SeriesWalk::Step SeriesWalk::Follow(Move move) {
@@ -205,8 +223,20 @@ SeriesWalk::Step SeriesWalk::Jump(Probe* probe) {
   return Step::kNext;
 }
 
-std::optional<SeriesWalk::Move> SeriesWalk::Leave(CellPlace place) const {
-  if (place.start_ms < span_.from_ms) return Move::kToSpan;
+bool SeriesWalk::EndsAfter(CellPlace place, uint64_t time_ms) const {
+  return place.start_ms >= time_ms ||
+         time_ms - place.start_ms < levels_.IntervalMs(std::min(place.level, levels_.last()));
+}
+
+std::optional<SeriesWalk::Move> SeriesWalk::Leave(CellPlace place) {
+  if (!EndsAfter(place, span_.from_ms)) {
+    for (int level = levels_.last(); level > 0; --level) {
+      const uint64_t start_ms = levels_.StartOf(level, span_.from_ms);
+      if (start_ms > place.start_ms) return ToTime(start_ms);
+      if (start_ms == place.start_ms) return Move::kNextRow;
+    }
+    return ToTime(levels_.StartOf(0, span_.from_ms));
+  }
   if (span_.to_ms != 0 && place.start_ms >= span_.to_ms) return Move::kNextSeries;
   return std::nullopt;
 }

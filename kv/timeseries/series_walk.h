@@ -45,7 +45,7 @@ class SeriesWalk {
     virtual void OnEnd() {}
   };
 
-  // The cells that begin from `from_ms` on and before `to_ms`. A `to_ms` of 0 means no end.
+  // The cells that end after `from_ms` and begin before `to_ms`. A `to_ms` of 0 means no end.
   struct Span {
     uint64_t from_ms = 0;
     uint64_t to_ms = 0;
@@ -64,7 +64,8 @@ class SeriesWalk {
   const SeriesFilter& filter() const { return *filter_; }
   const CellLevels& levels() const { return levels_; }
   // Returns the move that leaves a cell outside of the span, or nullopt for one within it.
-  std::optional<Move> Leave(CellPlace place) const;
+  std::optional<Move> Leave(CellPlace place);
+  bool EndsAfter(CellPlace place, uint64_t time_ms) const;
   // Returns the move to the first cell of the series that begins at this time or later.
   Move ToTime(uint64_t time_ms);
   void Charge(uint64_t steps) { steps_ += steps; }
@@ -89,6 +90,8 @@ class SeriesWalk {
   Step Visit(absl::string_view key, absl::string_view payload);
   // Returns nullopt if the row is for the visitor.
   std::optional<Step> EnterSeries(absl::string_view key, absl::string_view payload);
+  // Returns the move from a head to the first place where a cell of the span can begin.
+  Move ToFirstCell(absl::string_view payload);
   Step Follow(Move move);
   // Begins to go to `target_`.
   Step Jump(Probe* probe);

@@ -165,6 +165,32 @@ class CumulativeTest(collections.ClusterCase):
         self.assertIn(b"at most one *", self.cluster.rasputin(
             "collection", "update", self.name, "--resource-attributes", "*.*", code=4))
 
+    def test_what_a_summary_does_not_tell_is_shown_as_unknown(self):
+        self.create()
+        self.send(Process().measure(1, 3))
+        self.cluster.rasputin("metrics", "record", "huge", 2 ** 64, "--collection", self.name)
+
+        def query(metric, *flags):
+            return self.cluster.rasputin("metrics", "query", metric, "--collection", self.name,
+                                         "--quantile", "0.5", *flags).decode()
+        row = dict(zip(*map(str.split, query("summary").splitlines())))
+        self.assertEqual([row[title] for title in ("SUM", "MIN", "MAX", "ERROR")], list("4---"))
+        (point,) = json.loads(query("summary", "--output", "json"))["points"]
+        self.assertEqual([point[key] for key in ("min", "max", "error")], [None] * 3)
+        self.assertIn("summary_max NaN\n", query("summary", "--output", "openmetrics"))
+        self.assertEqual(json.loads(query("huge", "--output", "json"))["points"][0]["max"], 2 ** 64)
+
+    def test_doctor_names_a_sender_whose_points_all_begin_at_their_own_time(self):
+        self.create()
+        process = Process()
+        for _ in range(3):
+            export = process.measure(1)
+            point = export["scope_metrics"][0]["metrics"][0]["sum"]["data_points"][0]
+            point["start_time_unix_nano"] = point["time_unix_nano"]
+            self.send(export)
+        (line,) = until(lambda: self.refusals(node=1), "the refusal")
+        self.assertRegex(line, "shop at .* of sum.*start_time_unix_nano")
+
     def test_doctor_names_sender_and_metric_of_each_refusal_at_any_node(self):
         process = Process(**{"k8s.pod.name": "web-1"})
         self.assertEqual(self.offer(process.measure(1)).code, "NOT_FOUND")

@@ -203,8 +203,13 @@ class PrometheusTest(collections.ClusterCase):
                 self.compare(f"{query} in cells of {length}", reader.graph(f"sum({query})", *span),
                              {(): dict.fromkeys(range(span[0], span[1] + 1, span[2]), truth)},
                              tolerance + (0.02 if length == "1 hour" else 1e-9))
-        (total,) = reader.ask("query", query="http_requests_total", time=start + 7200)["result"]
-        self.assertEqual(total["metric"]["service_name"], "shop")
+        # The reader's node now expects short cells, like one that has not heard of a change yet.
+        self.cluster.check("collection", "update", self.name, "--levels", UNROLLED,
+                           endpoints=self.cluster.endpoint(1))
+        (rate,) = reader.ask("query", query="rate(http_requests_total[5m])",
+                             time=start + 7000)["result"]
+        self.assertEqual(rate["metric"]["service_name"], "shop")
+        self.assertAlmostEqual(float(rate["value"][1]), 10)
 
     def test_recorded_values_have_quantiles_and_a_single_event_is_an_increase(self):
         self.create(UNROLLED)

@@ -93,16 +93,32 @@ struct RemoteReads::Reading {
     return true;
   }
 
-  // Ranges select cells by their beginnings.
+  // The margin counts from the beginning of the cell in which the window begins.
   void SetSpan(uint64_t margin_ms, timeseries::v1::QueryRequest* query) {
     const SampleWindow& window = result->selector().window();
     const kv::CellLevels levels(read.levels());
     const auto cell_of = [&](uint64_t time_ms) {
-      return levels.StartOf(std::min(levels.LevelFor(time_ms, now_ms), levels.last()), time_ms);
+      span_level = std::max(levels.LevelFor(time_ms, now_ms), level_min);
+      return levels.StartOf(std::min(span_level, levels.last()), time_ms);
     };
     const uint64_t first_ms = cell_of(window.first_ms);
     query->set_from_ms(cell_of(first_ms - std::min(first_ms, margin_ms)));
     query->set_to_ms(std::min(window.last_ms + margin_ms + 1, kv::kCellTimeMaxMs));
+  }
+
+  // A cell can be longer than its age lets this node expect, if the times to keep have changed. The
+  // query then begins anew, or it would lack the cell before that one.
+  bool BeginsAnew(const storage::v1::TimeseriesRow& row) {
+    if (row.cells().empty() || row.cells(0).level() >= kv::kCellLevelsMax) return false;
+    const auto level = static_cast<int>(row.cells(0).level());
+    if (level <= span_level) return false;
+    level_min = level;
+    --queries_begun;
+    result.reset();
+    prefixes_begun = 0;
+    metrics.clear();
+    has_page = false;
+    return true;
   }
 
   // Returns false if the row is malformed.
@@ -137,6 +153,7 @@ struct RemoteReads::Reading {
   uint64_t now_ms = 0;
   Instant deadline;
   int queries_begun = 0;
+  int level_min = 0;  // Spans are rounded to this level at least.
   absl::Cord response;
   uint64_t bytes = 0;  // This is its share of `bytes_`.
 
@@ -145,6 +162,7 @@ struct RemoteReads::Reading {
   size_t prefixes_begun = 0;
   std::deque<Metric> metrics;
   TimeseriesRead read;
+  int span_level = 0;     // The span of `read` is rounded to this level.
   bool has_page = false;  // `read` asks for a page that has not come yet.
 };
 
@@ -214,6 +232,7 @@ void RemoteReads::OnPage(const ClockReading& now, CallId id, RangeAnswer answer)
     return Finish(id, ToCallResult(answer, items_->router()));
   for (const storage::v1::TimeseriesRow& row : page.rows()) {
     counters_->cells_queried += row.cells_size();
+    if (reading->BeginsAnew(row)) return Continue(now, id);
     if (reading->Take(row)) continue;
     return Finish(
         id, RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,

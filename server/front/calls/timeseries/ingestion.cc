@@ -179,6 +179,8 @@ class Ingestion::Job : public std::enable_shared_from_this<Job> {
 
   void Deliver(const ClockReading& now, CellPortion portion) {
     for (const RefusedPoints& refused : portion.refused) Refuse(now, refused);
+    for (const StartlessPoint& point : portion.startless)
+      tally_->AddStartless(now.boot, name_, address_, point);
     if (portion.cells.empty()) return;
     if (id_.has_value()) {
       ++id_->sequence;

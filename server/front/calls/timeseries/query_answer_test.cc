@@ -258,6 +258,28 @@ TEST_F(QueryAnswerTest, AWideErrorGetsANoteWithItsCause) {
   }
 }
 
+// The reader takes the hour for the time of short cells, as after a time to keep was raised.
+TEST_F(QueryAnswerTest, ALongCellCountsIfItReachesIntoTheSpan) {
+  api::Histogram cell;
+  cell.Add(5, kStart + 50 * kMinute);
+  kv::SeriesHead head;
+  head.oldest_ms[0] = kStart;
+  head.newest_ms = kStart + kHour;
+  head.oldest_ms[1] = kStart - kHour;
+  const std::string series = SeriesWith({});
+  PutRow(series, head.Encode());
+  PutRow(kv::CellKey(series, kStart - kHour, 1), cell.Encode());
+  for (const int level : {0, 1}) PutRow(kv::CellKey(series, kStart, level), cell.Encode());
+  PutRow(kv::CellKey(series, kStart + kHour, 0), cell.Encode());
+  for (const uint32_t steps_max : {1, 1000}) {
+    read_.set_steps_max(steps_max);
+    for (const auto& [minutes, cells] : {std::pair(0u, 3u), {30u, 2u}, {60u, 1u}}) {
+      query_.set_from_ms(kStart + minutes * kMinute);
+      EXPECT_EQ(Query().points(0).histogram().count(), cells) << minutes;
+    }
+  }
+}
+
 TEST_F(QueryAnswerTest, TheWorkFollowsTheSeriesThatAreSelected) {
   for (int i = 0; i < 101'000; ++i) {
     const bool ended = i != 50'500;

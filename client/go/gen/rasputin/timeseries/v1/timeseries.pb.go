@@ -841,7 +841,7 @@ type Point struct {
 	Histogram *Histogram `protobuf:"bytes,3,opt,name=histogram,proto3" json:"histogram,omitempty"`
 	// The quantiles of the request, in its order.
 	Quantiles []float64 `protobuf:"fixed64,4,rep,packed,name=quantiles,proto3" json:"quantiles,omitempty"`
-	// Each of `quantiles` with the true value v is off by at most error x |v|. It is at most 1.
+	// Each of `quantiles` with the true value v is off by at most error x |v|.
 	Error float64 `protobuf:"fixed64,5,opt,name=error,proto3" json:"error,omitempty"`
 	// For each of `quantiles`, a number that its true value is not below.
 	QuantileLows []float64 `protobuf:"fixed64,6,rep,packed,name=quantile_lows,json=quantileLows,proto3" json:"quantile_lows,omitempty"`
