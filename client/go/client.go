@@ -11,7 +11,7 @@ import (
 )
 
 // LibraryVersion is the version of this library.
-const LibraryVersion = "0.2.0"
+const LibraryVersion = "0.3.0"
 
 // Config says where the cluster is, and how to call it. Only Endpoints is required.
 type Config struct {

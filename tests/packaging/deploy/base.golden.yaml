@@ -43,7 +43,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['rasputin-service']
-            image: rasputin:0.2.0
+            image: rasputin:0.3.0
             imagePullPolicy: IfNotPresent
             name: rasputin
             resources:
@@ -271,7 +271,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
-        image: rasputin:0.2.0
+        image: rasputin:0.3.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -350,7 +350,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-founder']
-        image: rasputin:0.2.0
+        image: rasputin:0.3.0
         imagePullPolicy: IfNotPresent
         name: start
         resources:
