@@ -11,40 +11,6 @@
 #include "absl/strings/str_cat.h"
 
 namespace rasputin::client {
-namespace {
-
-// Returns the length of the UTF-8 sequence at `at`, or 0 if it is invalid (Unicode 15, table 3-7).
-size_t SequenceAt(const std::string& bytes, size_t at) {
-  const auto byte = [&](size_t i) {
-    return at + i < bytes.size() ? static_cast<uint8_t>(bytes[at + i]) : uint8_t{0};
-  };
-  const auto follows = [&](size_t i) { return byte(i) >= 0x80 && byte(i) <= 0xBF; };
-  const uint8_t first = byte(0);
-  if (first < 0x80) return 1;
-  if (first >= 0xC2 && first <= 0xDF) return follows(1) ? 2 : 0;
-  if (first >= 0xE0 && first <= 0xEF) {
-    const bool second =
-        byte(1) >= (first == 0xE0 ? 0xA0 : 0x80) && byte(1) <= (first == 0xED ? 0x9F : 0xBF);
-    return second && follows(2) ? 3 : 0;
-  }
-  if (first >= 0xF0 && first <= 0xF4) {
-    const bool second =
-        byte(1) >= (first == 0xF0 ? 0x90 : 0x80) && byte(1) <= (first == 0xF4 ? 0x8F : 0xBF);
-    return second && follows(2) && follows(3) ? 4 : 0;
-  }
-  return 0;
-}
-
-}  // namespace
-
-bool IsUtf8(const std::string& bytes) {
-  for (size_t at = 0; at < bytes.size();) {
-    const size_t length = SequenceAt(bytes, at);
-    if (length == 0) return false;
-    at += length;
-  }
-  return true;
-}
 
 void SetBytes(Json* object, const std::string& name, const std::string& bytes) {
   if (IsUtf8(bytes)) {

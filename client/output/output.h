@@ -13,12 +13,13 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/text/utf8.h"
 
 namespace rasputin::client {
 
+using api::IsUtf8;
 using Json = nlohmann::ordered_json;
 
-bool IsUtf8(const std::string& bytes);
 // Sets `name`, or `name`_base64 if the bytes are not UTF-8.
 void SetBytes(Json* object, const std::string& name, const std::string& bytes);
 

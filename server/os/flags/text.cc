@@ -1,4 +1,4 @@
-// See text.h; what UTF-8 is says RFC 3629, section 4.
+// See text.h.
 
 #include "server/os/flags/text.h"
 
@@ -10,9 +10,6 @@ namespace rasputin::server {
 namespace {
 
 constexpr char32_t kDelete = 0x7f;
-
-// Least character that takes 2, 3 and 4 bytes.
-constexpr char32_t kLeast[] = {0x80, 0x800, 0x10000};
 
 bool IsControl(char32_t c) { return c < ' ' || (c >= kDelete && c < 0xa0); }
 
@@ -37,35 +34,6 @@ std::string Escape(absl::string_view bytes, const Escapes& escapes) {
 }
 
 }  // namespace
-
-size_t FirstCharacter(absl::string_view bytes, char32_t* character) {
-  if (bytes.empty()) return 0;
-  const auto first = static_cast<uint8_t>(bytes[0]);
-  *character = first;
-  if (first < 0x80) return 1;
-  const size_t more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-  if (first < 0xc0 || first >= 0xf8 || bytes.size() <= more) return 0;
-  char32_t value = first & (0x3f >> more);
-  for (size_t i = 1; i <= more; ++i) {
-    const auto next = static_cast<uint8_t>(bytes[i]);
-    if ((next & 0xc0) != 0x80) return 0;
-    value = value << 6 | (next & 0x3f);
-  }
-  const bool surrogate = value >= 0xd800 && value < 0xe000;
-  if (value < kLeast[more - 1] || value > 0x10ffff || surrogate) return 0;
-  *character = value;
-  return more + 1;
-}
-
-bool IsUtf8(absl::string_view bytes) {
-  char32_t character = 0;
-  while (!bytes.empty()) {
-    const size_t length = FirstCharacter(bytes, &character);
-    if (length == 0) return false;
-    bytes.remove_prefix(length);
-  }
-  return true;
-}
 
 std::string ToUtf8(absl::string_view bytes) {
   return Escape(bytes, [](char32_t) { return false; });

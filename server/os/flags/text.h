@@ -10,14 +10,12 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "api/text/utf8.h"
 
 namespace rasputin::server {
 
-// Length of the character that `bytes` begin with, and the character; 0: it is not UTF-8 (or there
-// is none).
-size_t FirstCharacter(absl::string_view bytes, char32_t* character);
-
-bool IsUtf8(absl::string_view bytes);
+using api::FirstCharacter;
+using api::IsUtf8;
 
 // The same text if it is UTF-8; what is not stands there as \xNN.
 std::string ToUtf8(absl::string_view bytes);
