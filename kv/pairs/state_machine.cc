@@ -286,24 +286,4 @@ absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
   return Answer(EncodeGetResponse(std::move(read->row), parsed.at == 0 ? scope.floor : parsed.at));
 }
 
-absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& request,
-                                 const Engine& engine) {
-  ParsedRequest parsed;
-  absl::Status status = ParseRequest(Operation::kBatch, request, &parsed);
-  if (!status.ok()) return Refuse(OutcomeCode::kInvalidArgument, status.message());
-  const CordBytes bytes(request);
-  std::string scratch;
-  BatchAnswer answer;
-  for (const ParsedOperation& operation : parsed.operations) {
-    if (operation.kind != Operation::kGet) {
-      return absl::InternalError("a batch that writes was given to be read");
-    }
-    absl::StatusOr<RowRead> read = ReadRowAt(scope, bytes.View(operation.key, &scratch), 0, engine);
-    if (!read.ok()) return read.status();
-    if (read->refusal.has_value()) return *std::move(read->refusal);
-    answer.Add(Operation::kGet, AnswerGetOfBatch(std::move(read->row), answer.budget()));
-  }
-  return answer.Take();
-}
-
 }  // namespace rasputin::kv

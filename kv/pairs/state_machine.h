@@ -40,9 +40,6 @@ inline constexpr uint64_t kBatchResponseBytesMax = 16 << 20;
 // ignores `scope.clock`.
 absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
                             const Engine& engine);
-// Answers an encoded BatchRequest that holds only gets (RequestFields::mutates is false).
-absl::StatusOr<Outcome> GetBatch(const RangeScope& scope, const absl::Cord& request,
-                                 const Engine& engine);
 
 // These are the defaults and limits for a page of a scan. kPageBytesMax leaves room for three keys
 // that describe the page, so that the response fits the 4 MiB that gRPC clients accept by default.

@@ -258,22 +258,6 @@ TEST_F(StateMachine, ABatchNeverAnswersMoreThanItsLimit) {
   EXPECT_TRUE(response.results(4).delete_().found());
 }
 
-TEST_F(StateMachine, ABatchThatOnlyReadsNeedsNoCommand) {
-  Set("a", "1");
-  ASSERT_TRUE(edits_.Commit().ok());
-  v1::BatchRequest request;
-  request.add_operations()->mutable_get()->set_key("a");
-  request.add_operations()->mutable_get()->set_key("b");
-  const absl::StatusOr<Outcome> outcome =
-      GetBatch(kScope, absl::Cord(request.SerializeAsString()), engine_);
-  const auto response = Decode<v1::BatchResponse>(*outcome);
-  EXPECT_EQ(response.results(0).get().value(), "1");
-  EXPECT_FALSE(response.results(1).get().found());
-  EXPECT_TRUE(response.results(1).has_get());
-  request.add_operations()->mutable_set()->set_key("a");
-  EXPECT_FALSE(GetBatch(kScope, absl::Cord(request.SerializeAsString()), engine_).ok());
-}
-
 TEST_F(StateMachine, ABodyThatIsNoRequestIsRefusedAndChangesNothing) {
   Command command;
   command.version = NextVersion();

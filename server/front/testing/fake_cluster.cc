@@ -13,7 +13,6 @@
 #include "client/route/router.h"
 #include "google/rpc/status.pb.h"
 #include "kv/format/key.h"
-#include "kv/pairs/fields.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
@@ -571,11 +570,6 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
       return ExecuteMergeStep(request);
     case kv::Operation::kDropRange:
       return ExecuteDrop(range.range_id());
-    case kv::Operation::kBatch:
-      if (!kv::ReadFields(request.operation, request.body)->mutates) {
-        return FromKv(kv::GetBatch(scope, request.body, engine_));
-      }
-      return ExecuteWrite(request, range);
     default:
       return ExecuteWrite(request, range);
   }

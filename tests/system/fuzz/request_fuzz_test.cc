@@ -63,10 +63,10 @@ class Replicas {
   // The outcome of the operation at both, which must be the same; `refused`: it must be refused.
   template <typename Response>
   void Run(Operation operation, const absl::Cord& one, const absl::Cord& other, bool refused,
-           const std::optional<kv::RequestId>& session, bool mutates) {
+           const std::optional<kv::RequestId>& session) {
     version_ += 1 << 14;
-    const auto first = On(0, operation, one, session, mutates);
-    const auto second = On(1, operation, other, session, mutates);
+    const auto first = On(0, operation, one, session);
+    const auto second = On(1, operation, other, session);
     ASSERT_TRUE(first.ok()) << first.status();
     ASSERT_TRUE(second.ok()) << second.status();
     ASSERT_EQ(first->code, second->code);
@@ -87,11 +87,10 @@ class Replicas {
 
  private:
   absl::StatusOr<kv::Outcome> On(int replica, Operation operation, const absl::Cord& body,
-                                 const std::optional<kv::RequestId>& session, bool mutates) {
+                                 const std::optional<kv::RequestId>& session) {
     kv::MemoryEngine* engine = replica == 0 ? &engine_ : &other_engine_;
     if (operation == Operation::kGet) return kv::Get(kSpace, body, *engine);
     if (operation == Operation::kScan) return kv::ScanPage(kSpace, "", "", body, *engine);
-    if (!mutates && operation == Operation::kBatch) return kv::GetBatch(kSpace, body, *engine);
     kv::Command command;
     command.generation = 1;
     command.version = version_;
@@ -150,8 +149,7 @@ void Fuzz(Operation operation) {
     }
     // A forged command may hold what no node let in.
     replicas->Run<Response>(operation, one, Fragmented(random, bytes), !fields.ok(),
-                            fields.ok() ? fields->request_id : std::nullopt,
-                            !fields.ok() || fields->mutates);
+                            fields.ok() ? fields->request_id : std::nullopt);
     if (testing::Test::HasFatalFailure() || run % 5000 != 4999) return;
     ASSERT_EQ(replicas->Hash(0), replicas->Hash(1));
     replicas = std::make_unique<Replicas>();
