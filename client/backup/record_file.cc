@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -20,18 +21,6 @@ constexpr uint64_t kBlockBytesMax = 8 << 20;
 // A record takes about this much more in memory than encoded.
 constexpr uint64_t kRecordOverheadBytes = 128;
 
-std::string BigEndian(uint64_t number) {
-  std::string bytes;
-  for (int shift = 24; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
-  return bytes;
-}
-
-uint32_t NumberOf(absl::string_view bytes) {
-  uint32_t number = 0;
-  for (const char byte : bytes) number = number << 8 | static_cast<uint8_t>(byte);
-  return number;
-}
-
 absl::Status ReadBlock(File* file, Extent* done, change::v1::SubscribeResponse* block) {
   const auto damage = [&](absl::string_view fault) {
     return DamageError(file->path(), absl::StrCat(fault, " in the block at byte ", done->bytes));
@@ -39,13 +28,13 @@ absl::Status ReadBlock(File* file, Extent* done, change::v1::SubscribeResponse* 
   const absl::StatusOr<std::string> head = file->Read(kHeadBytes);
   if (!head.ok()) return head.status();
   if (head->size() < kHeadBytes) return damage("ends too early");
-  const uint32_t bytes = NumberOf(head->substr(0, 4));
+  const uint32_t bytes = api::ReadBigEndian(head->substr(0, 4));
   if (bytes == 0 || bytes > kBlockBytesMax) return damage("has a wrong length");
   const absl::StatusOr<std::string> body = file->Read(bytes);
   if (!body.ok()) return body.status();
   if (body->size() < bytes) return damage("ends too early");
   done->checksum = Checksum(done->checksum, *body);
-  if (done->checksum != NumberOf(head->substr(4))) return damage("has a wrong checksum");
+  if (done->checksum != api::ReadBigEndian(head->substr(4))) return damage("has a wrong checksum");
   if (!block->ParseFromString(*body)) return damage("has unreadable records");
   done->bytes += kHeadBytes + bytes;
   done->records += static_cast<uint64_t>(block->changes_size());
@@ -80,7 +69,8 @@ absl::Status RecordWriter::WriteBlock() {
   block_bytes_ = 0;
   extent_.bytes += kHeadBytes + body.size();
   extent_.checksum = Checksum(extent_.checksum, body);
-  return file_.Write(absl::StrCat(BigEndian(body.size()), BigEndian(extent_.checksum), body));
+  return file_.Write(
+      absl::StrCat(api::BigEndian(body.size(), 4), api::BigEndian(extent_.checksum, 4), body));
 }
 
 absl::StatusOr<Extent> RecordWriter::Sync() {

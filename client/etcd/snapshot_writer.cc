@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "api/wire/big_endian.h"
 #include "client/etcd/bolt_file.h"
 
 namespace rasputin::client::etcd {
@@ -12,15 +13,9 @@ namespace {
 
 constexpr uint64_t kSortedRunBytes = 32 << 20;
 
-std::string BigEndian(uint64_t number) {
-  std::string bytes;
-  for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
-  return bytes;
-}
-
 // `place` tells the keys of one revision apart.
 std::string RevisionKey(uint64_t revision, uint64_t place) {
-  return BigEndian(revision) + '_' + BigEndian(place);
+  return api::BigEndian(revision, 8) + '_' + api::BigEndian(place, 8);
 }
 
 // Encodes a field of a protocol buffer that holds an integer.
@@ -61,7 +56,7 @@ absl::StatusOr<uint64_t> SnapshotWriter::Finish(uint64_t revision) {
   if (!status.ok()) return status;
   file.BeginBucket("lease");
   for (const auto& [id, seconds] : ttl_seconds_) {
-    file.Put(BigEndian(id), IntegerField(1, id) + IntegerField(2, seconds));
+    file.Put(api::BigEndian(id, 8), IntegerField(1, id) + IntegerField(2, seconds));
   }
   for (const char* name : {"members", "members_removed", "meta"}) file.BeginBucket(name);
   // etcd starts at its compacted revision if no key lies above that.

@@ -91,10 +91,6 @@ void Group::OnDurable(const ClockReading& now, log::Lsn durable, TurnEffects* ef
   core_.OnPersisted(now, sequence);
 }
 
-log::Lsn Group::FirstPendingLsn() const {
-  return pending_.empty() ? log::Lsn() : pending_.front().lsn;
-}
-
 Index Group::DurableIndex() const {
   Index durable = durable_last_;
   for (const Pending& pending : pending_) {

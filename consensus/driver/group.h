@@ -44,8 +44,6 @@ class Group {
   void OnAppended(log::Lsn lsn);
   // Everything up to `durable` is synced: tells the core and releases messages into `effects`.
   void OnDurable(const ClockReading& now, log::Lsn durable, TurnEffects* effects);
-  // LSN of the earliest append that is not durable; 0: none.
-  log::Lsn FirstPendingLsn() const;
   // The entries that were collected are durable here up to this index.
   Index DurableIndex() const;
 

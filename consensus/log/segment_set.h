@@ -74,7 +74,6 @@ class SegmentSet {
   // The reserve is not whole because the disk is full.
   bool out_of_space() const { return out_of_space_.load(std::memory_order_relaxed); }
 
-  uint64_t active_segment() const { return tail_.sequence; }
   uint64_t end() const { return tail_.end; }
   size_t spares() const { return tail_.spares.size(); }
   uint64_t syncs() const { return syncs_; }

@@ -18,9 +18,7 @@ namespace rasputin::consensus::wire {
 
 enum WireType : uint32_t {
   kWireVarint = 0,
-  kWireFixed64 = 1,
   kWireBytes = 2,
-  kWireFixed32 = 5,
 };
 
 constexpr uint32_t WireTag(uint32_t field, WireType type) { return field << 3 | type; }

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/checksum/crc32c.h"
+#include "api/wire/big_endian.h"
 
 namespace rasputin::kv {
 namespace {
@@ -20,15 +21,8 @@ constexpr char kFormat = 1;
 constexpr size_t kPlaceBytes = 22;        // The head of the value follows.
 constexpr size_t kValueHeaderBytes = 16;  // The key follows.
 
-void AppendFixed32(uint32_t value, std::string* out) {
-  for (int shift = 24; shift >= 0; shift -= 8) out->push_back(static_cast<char>(value >> shift));
-}
-
-uint32_t ReadFixed32(absl::string_view bytes) {
-  uint32_t value = 0;
-  for (size_t i = 0; i < 4; ++i) value = value << 8 | static_cast<uint8_t>(bytes[i]);
-  return value;
-}
+void AppendFixed32(uint32_t value, std::string* out) { api::AppendBigEndian(value, 4, out); }
+uint32_t ReadFixed32(absl::string_view bytes) { return api::ReadBigEndian(bytes.substr(0, 4)); }
 
 void AppendPosition(const Location& location, std::string* out) {
   AppendFixed64(location.file, out);

@@ -71,8 +71,6 @@ constexpr int kLevel0TablesToCompactMax = 10;
 constexpr size_t kDeletionWindowKeys = 4096;
 constexpr size_t kDeletionsPerWindowMax = 3072;
 
-rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
-
 int Level0TablesToCompact(const RocksOptions& options) {
   if (options.memtable_bytes < kGatheredMemtableBytesMin) return kLevel0TablesToCompact;
   const uint64_t gathered_bytes = options.table_bytes * 11 / 4;

@@ -23,8 +23,6 @@ constexpr uint64_t kDeletionSurplusMax = 2048;
 // their cost, and a later read of such a row needs only one request to the disk.
 constexpr uint64_t kLargeRowBytes = 64 << 10;
 
-rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
-
 // Sets `*among_deletions` to a key in a run with too many deletions, if there is one.
 rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
                           const rocksdb::Options& options, rocksdb::ExternalSstFileInfo* table,

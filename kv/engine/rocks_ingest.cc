@@ -22,8 +22,6 @@ constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 // so there must be few even of a keyspace [E-17].
 constexpr uint64_t kTablesPerStagedFile = 8;
 
-rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
-
 bool LacksSpace(const rocksdb::Status& status) {
   return status.IsNoSpace() || IsCausedBy(status, EDQUOT);
 }

@@ -19,7 +19,6 @@ namespace {
 // that number, or a resumed iterator could pause at the same key forever.
 constexpr uint64_t kPassesMin = 64;
 
-rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 absl::string_view ToView(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
 // Returns how many entries the iterators of this thread have stepped over.

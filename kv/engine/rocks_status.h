@@ -1,9 +1,10 @@
-// Converts rocksdb::Status to absl::Status.
+// Converts between RocksDB's statuses and slices and those of Abseil.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
 
 #include <errno.h>
+#include <rocksdb/slice.h>
 #include <rocksdb/status.h>
 
 #include <string>
@@ -15,6 +16,8 @@
 #include "absl/strings/string_view.h"
 
 namespace rasputin::kv {
+
+inline rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
 // `what` names the action that failed. A stall or a full disk becomes RESOURCE_EXHAUSTED, and
 // corruption becomes DATA_LOSS.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "api/wire/big_endian.h"
 #include "etcd/mvcc.pb.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
@@ -148,7 +149,7 @@ std::string KeyspaceRows::ValueKey(absl::string_view key, uint64_t revision) con
 std::string KeyspaceRows::ChangesKey(uint64_t revision, uint32_t part) const {
   std::string key = ItemStart('c', "") + kChangesPosition;
   AppendFixed64(revision, &key);
-  for (int shift = 24; shift >= 0; shift -= 8) key.push_back(static_cast<char>(part >> shift));
+  api::AppendBigEndian(part, sizeof(part), &key);
   return key;
 }
 

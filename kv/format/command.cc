@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/field_head.h"
 #include "kv/format/wire.h"
 
 namespace rasputin::kv {
@@ -71,15 +72,9 @@ bool IsMutation(uint8_t operation) {
 }
 
 bool TakeVarint(absl::string_view* in, uint64_t* value) {
-  *value = 0;
-  for (int shift = 0; shift < 64 && !in->empty(); shift += 7) {
-    const uint8_t byte = static_cast<uint8_t>(in->front());
-    in->remove_prefix(1);
-    if (shift == 63 && byte > 1) return false;
-    *value |= static_cast<uint64_t>(byte & 0x7f) << shift;
-    if (byte < 0x80) return true;
-  }
-  return false;
+  const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
+  if (next != nullptr) in->remove_prefix(next - in->begin());
+  return next != nullptr;
 }
 
 }  // namespace

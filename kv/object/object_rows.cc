@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "api/wire/big_endian.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
 #include "kv/history/window.h"
@@ -63,8 +64,7 @@ std::optional<KeySpan> PiecesInRange(const RangeScope& scope, absl::string_view 
 
 std::string EncodePiece(PieceHeader header, const absl::Cord& bytes) {
   std::string row = EncodeRowHeader({header.version}, sizeof(header.crc32c) + bytes.size());
-  for (int shift = 24; shift >= 0; shift -= 8)
-    row.push_back(static_cast<char>(header.crc32c >> shift));
+  api::AppendBigEndian(header.crc32c, sizeof(header.crc32c), &row);
   for (const absl::string_view chunk : bytes.Chunks()) row.append(chunk.data(), chunk.size());
   return row;
 }
@@ -74,9 +74,7 @@ absl::StatusOr<PieceHeader> DecodePiece(absl::string_view row) {
   if (absl::Status status = DecodeRow(row, &view); !status.ok()) return status;
   PieceHeader header{view.version};
   if (view.payload.size() < sizeof(header.crc32c)) return DamagedObjectRow();
-  for (const char byte : view.payload.substr(0, sizeof(header.crc32c))) {
-    header.crc32c = header.crc32c << 8 | static_cast<uint8_t>(byte);
-  }
+  header.crc32c = api::ReadBigEndian(view.payload.substr(0, sizeof(header.crc32c)));
   return header;
 }
 

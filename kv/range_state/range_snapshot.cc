@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/one_pass.h"
 #include "kv/format/key.h"
@@ -31,7 +32,7 @@ constexpr size_t kLengthBytes = 4;
 constexpr uint64_t kPassesMax = 4000;
 
 void AppendLength(size_t length, std::string* out) {
-  for (int shift = 24; shift >= 0; shift -= 8) out->push_back(static_cast<char>(length >> shift));
+  api::AppendBigEndian(length, kLengthBytes, out);
 }
 
 // Returns the engine key in `key_space` that corresponds to the bound `full_key`. An empty bound
@@ -53,10 +54,7 @@ std::string Boundary(char key_space, absl::string_view full_key) {
 // Takes a length off the front of `*in`.
 bool ConsumeLength(absl::string_view* in, uint32_t* length) {
   if (in->size() < kLengthBytes) return false;
-  *length = 0;
-  for (size_t i = 0; i < kLengthBytes; ++i) {
-    *length = *length << 8 | static_cast<uint8_t>((*in)[i]);
-  }
+  *length = api::ReadBigEndian(in->substr(0, kLengthBytes));
   in->remove_prefix(kLengthBytes);
   return true;
 }

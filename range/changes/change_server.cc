@@ -57,13 +57,6 @@ constexpr int kChangeJobsMax = 16;
 constexpr Duration kOverduePeriod = std::chrono::milliseconds(100);
 constexpr uint64_t kNoNews = ~uint64_t{0};
 
-Response Refuse(Outcome outcome, std::string message) {
-  Response response;
-  response.outcome = outcome;
-  response.message = std::move(message);
-  return response;
-}
-
 Response HistoryGone(const kv::Outcome& refusal) {
   Response response = Refuse(Outcome::kHistoryGone, refusal.message);
   std::string body;

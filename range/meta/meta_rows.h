@@ -41,10 +41,7 @@ inline std::string EndOfKind(char kind) {
 }
 // Decodes 8 big-endian bytes. Returns 0 for any other length.
 inline uint64_t DecodeNumber(absl::string_view bytes) {
-  if (bytes.size() != 8) return 0;
-  uint64_t number = 0;
-  for (const char c : bytes) number = number << 8 | static_cast<uint8_t>(c);
-  return number;
+  return bytes.size() == 8 ? kv::ReadFixed64(bytes) : 0;
 }
 
 // Serializes maps in a fixed order, so that every replica writes the same bytes.

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/wire/big_endian.h"
 #include "range/meta/meta_access.h"
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
@@ -24,7 +25,6 @@ namespace {
 using meta::Done;
 using meta::EndOfKind;
 using meta::IdRow;
-using meta::Load;
 using meta::Parse;
 using meta::Refusal;
 using meta::Row;
@@ -56,11 +56,8 @@ absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& batch) {
   if (!value->has_value() || (*value)->size() != 24) {
     return absl::DataLossError("meta range: the id allocator's row is missing or damaged");
   }
-  uint64_t ids[3] = {0, 0, 0};
-  for (size_t i = 0; i < 24; ++i) {
-    ids[i / 8] = ids[i / 8] << 8 | static_cast<uint8_t>((**value)[i]);
-  }
-  return Allocator{ids[0], ids[1], ids[2]};
+  const auto id = [&](size_t place) { return api::ReadBigEndian((*value)->substr(8 * place, 8)); };
+  return Allocator{id(0), id(1), id(2)};
 }
 
 void StoreAllocator(const Allocator& ids, kv::IndexedBatch* batch) {
@@ -100,11 +97,7 @@ absl::StatusOr<kv::Outcome> WithCollectionIds(kv::IndexedBatch* batch, const Cha
 absl::StatusOr<uint64_t> LoadNumber(const std::string& row, const kv::IndexedBatch& batch) {
   absl::StatusOr<std::optional<std::string>> value = batch.Get(row);
   if (!value.ok()) return value.status();
-  uint64_t number = 0;
-  if (value->has_value()) {
-    for (const char c : **value) number = number << 8 | static_cast<uint8_t>(c);
-  }
-  return number;
+  return api::ReadBigEndian(value->value_or(""));
 }
 
 std::string RetiredText(uint64_t store_id) {

@@ -11,13 +11,6 @@
 
 namespace rasputin::range {
 
-Response Refuse(Outcome outcome, std::string message) {
-  Response response;
-  response.outcome = outcome;
-  response.message = std::move(message);
-  return response;
-}
-
 Response RefuseLocked(consensus::Duration retry_after) {
   Response response = Refuse(Outcome::kLocked,
                              "locks of transactions stood in the way; not executed, try again; "

@@ -6,14 +6,12 @@
 #define RASPUTIN_RANGE_REPLICA_REFUSALS_H_
 
 #include <cstdint>
-#include <string>
 
 #include "kv/format/outcome.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
 
-Response Refuse(Outcome outcome, std::string message);
 // The sender may ask again after `retry_after` [T-14].
 Response RefuseLocked(consensus::Duration retry_after = {});
 // Says that `version` lies above `limit`, while the clock of `store` shows `clock` [T-2].

@@ -33,7 +33,6 @@ namespace {
 
 using consensus::Index;
 using consensus::Instant;
-using consensus::Term;
 
 ReplicaId SelfIn(const RangeDescriptor& descriptor, StoreId store) {
   for (const auto& replica : descriptor.replicas()) {

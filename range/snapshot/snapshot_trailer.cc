@@ -6,6 +6,7 @@
 
 #include "absl/strings/string_view.h"
 #include "api/checksum/crc32c.h"
+#include "api/wire/big_endian.h"
 
 namespace rasputin::range {
 namespace {
@@ -14,22 +15,12 @@ constexpr char kFormat = 1;
 constexpr size_t kCrcBytes = 4;
 constexpr size_t kCountBytes = 8;
 
-void AppendNumber(uint64_t value, size_t bytes, std::string* out) {
-  for (size_t i = bytes; i-- > 0;) out->push_back(static_cast<char>(value >> (8 * i)));
-}
-
-uint64_t ReadNumber(absl::string_view bytes) {
-  uint64_t value = 0;
-  for (const char byte : bytes) value = value << 8 | static_cast<uint8_t>(byte);
-  return value;
-}
-
 }  // namespace
 
 absl::Cord EncodeTrailer(const SnapshotTrailer& trailer) {
   std::string bytes(1, kFormat);
-  AppendNumber(trailer.crc32c, kCrcBytes, &bytes);
-  AppendNumber(trailer.chunks, kCountBytes, &bytes);
+  api::AppendBigEndian(trailer.crc32c, kCrcBytes, &bytes);
+  api::AppendBigEndian(trailer.chunks, kCountBytes, &bytes);
   return absl::Cord(std::move(bytes));
 }
 
@@ -37,8 +28,9 @@ std::optional<SnapshotTrailer> DecodeTrailer(const absl::Cord& data) {
   const std::string bytes(data);
   if (bytes.size() != 1 + kCrcBytes + kCountBytes || bytes[0] != kFormat) return std::nullopt;
   SnapshotTrailer trailer;
-  trailer.crc32c = static_cast<uint32_t>(ReadNumber(absl::string_view(bytes).substr(1, kCrcBytes)));
-  trailer.chunks = ReadNumber(absl::string_view(bytes).substr(1 + kCrcBytes));
+  trailer.crc32c =
+      static_cast<uint32_t>(api::ReadBigEndian(absl::string_view(bytes).substr(1, kCrcBytes)));
+  trailer.chunks = api::ReadBigEndian(absl::string_view(bytes).substr(1 + kCrcBytes));
   return trailer;
 }
 

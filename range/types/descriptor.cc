@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 
 namespace rasputin::range {
 
@@ -24,11 +25,7 @@ absl::string_view View(const std::string& s) { return absl::string_view(s.data()
 }  // namespace
 
 std::string CollectionPrefix(uint64_t collection_id) {
-  std::string prefix(kPrefixBytes, '\0');
-  for (size_t i = 0; i < kPrefixBytes; ++i) {
-    prefix[i] = static_cast<char>(collection_id >> (8 * (kPrefixBytes - 1 - i)));
-  }
-  return prefix;
+  return api::BigEndian(collection_id, kPrefixBytes);
 }
 
 absl::string_view UserKey(absl::string_view full_key) {

@@ -23,12 +23,6 @@ bool HasPlainVoters(const RangeDescriptor& descriptor) {
   return std::all_of(descriptor.replicas().begin(), descriptor.replicas().end(), IsPlainVoter);
 }
 
-std::set<uint64_t> StoresOf(const RangeDescriptor& descriptor) {
-  std::set<uint64_t> stores;
-  for (const auto& replica : descriptor.replicas()) stores.insert(replica.store_id());
-  return stores;
-}
-
 RangeDescriptor Next(const RangeDescriptor& before) {
   RangeDescriptor after = before;
   after.set_generation(before.generation() + 1);
@@ -206,6 +200,12 @@ absl::StatusOr<RangeDescriptor> Decoded(
 
 bool IsMergeStep(kv::Operation operation) {
   return operation >= kv::Operation::kMergeBegin && operation <= kv::Operation::kDropRange;
+}
+
+std::set<uint64_t> StoresOf(const RangeDescriptor& descriptor) {
+  std::set<uint64_t> stores;
+  for (const auto& replica : descriptor.replicas()) stores.insert(replica.store_id());
+  return stores;
 }
 
 bool IsMerging(const RangeDescriptor& descriptor) {

@@ -6,6 +6,9 @@
 #ifndef RASPUTIN_RANGE_TYPES_MERGE_H_
 #define RASPUTIN_RANGE_TYPES_MERGE_H_
 
+#include <cstdint>
+#include <set>
+
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "kv/format/command.h"
@@ -18,6 +21,9 @@ using RangeDescriptor = type::v1::RangeDescriptor;
 
 // Returns true for the operations from kMergeBegin to kDropRange.
 bool IsMergeStep(kv::Operation operation);
+
+// Returns the stores of all replicas. Only ranges on the same stores merge.
+std::set<uint64_t> StoresOf(const RangeDescriptor& descriptor);
 
 // Returns whether a merge is noted and not abandoned. Such a range cannot split, change its members
 // or be frozen for another merge.

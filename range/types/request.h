@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -57,6 +58,13 @@ struct Response {
   consensus::Duration retry_after{};  // This is 0 if the store has no advice.
   consensus::Duration took{};         // The time that a scan took. It is not sent to other nodes.
 };
+
+inline Response Refuse(Outcome outcome, std::string message = "") {
+  Response response;
+  response.outcome = outcome;
+  response.message = std::move(message);
+  return response;
+}
 
 // Receives exactly one answer, in the thread that runs the store's turn; must not call back into
 // the store. The store does not own it and forgets it afterwards.

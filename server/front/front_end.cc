@@ -414,7 +414,6 @@ FrontEnd::~FrontEnd() = default;
 
 CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
   const CallId id = impl_->calls.Add(call.completion, call.caller);
-  ++impl_->counters.calls_started;
   Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
   if (EtcdCalls::Serves(call.method)) {
     call.deadline = deadline;

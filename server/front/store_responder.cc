@@ -31,13 +31,6 @@ Response Success(const Message& message) {
   return response;
 }
 
-Response Refusal(Outcome outcome, std::string message = "") {
-  Response response;
-  response.outcome = outcome;
-  response.message = std::move(message);
-  return response;
-}
-
 }  // namespace
 
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
@@ -86,7 +79,7 @@ void StoreResponder::ChangeReplicas(const ClockReading& now, const range::RangeR
   const std::optional<range::ReplicaChange> change = DecodeReplicaChange(request.body);
   if (!change.has_value()) {
     return completion->Done(
-        Refusal(Outcome::kInvalidArgument, "the step is not known to this version"));
+        range::Refuse(Outcome::kInvalidArgument, "the step is not known to this version"));
   }
   store_->ChangeReplicas(now, request.range, request.generation, *change, completion);
 }
@@ -124,7 +117,7 @@ Response StoreResponder::DescribeLoad(const ClockReading& now) {
 
 Response StoreResponder::DescribePlan(const ClockReading& now, RangeId range) const {
   const std::optional<admin::v1::GetPlanResponse> plan = autopilot_.plan(now);
-  if (!plan.has_value()) return Refusal(Outcome::kNotLeader);
+  if (!plan.has_value()) return range::Refuse(Outcome::kNotLeader);
   if (!range.IsSet()) return Success(*plan);
   admin::v1::GetPlanResponse filtered;
   filtered.set_controller_store_id(plan->controller_store_id());
@@ -166,19 +159,19 @@ Response StoreResponder::TransferLease(const ClockReading& now, RangeId range, S
   const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
   if (!replica.has_value()) return NoReplica(range);
   if (!replica->serving) {
-    Response response = Refusal(Outcome::kNotLeader);
+    Response response = range::Refuse(Outcome::kNotLeader);
     response.leader_store = replica->leader_store;
     return response;
   }
   const absl::Status begun = store_->TransferLease(now, range, target);
-  if (!begun.ok()) return Refusal(Outcome::kFailedPrecondition, std::string(begun.message()));
+  if (!begun.ok()) return range::Refuse(Outcome::kFailedPrecondition, std::string(begun.message()));
   return Response();
 }
 
 Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord& body) {
   admin::v1::StoreVersion wanted;
   if (!wanted.ParseFromString(std::string(body))) {
-    return Refusal(Outcome::kInvalidArgument, "the versions cannot be read");
+    return range::Refuse(Outcome::kInvalidArgument, "the versions cannot be read");
   }
   version_->Save(wanted);
   return Success(version_->Describe(now));
@@ -186,16 +179,17 @@ Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord
 
 Response StoreResponder::ConfirmRights(const absl::Cord& change) const {
   storage::v1::AccessPosition position;
-  if (!position.ParseFromString(std::string(change))) return Refusal(Outcome::kInvalidArgument);
+  if (!position.ParseFromString(std::string(change)))
+    return range::Refuse(Outcome::kInvalidArgument);
   return Success(on_rights_change_(position));
 }
 
 Response StoreResponder::NoReplica(RangeId range) const {
   const auto absorbed = store_->FindAbsorbed(range);
   if (!absorbed.has_value()) {
-    return Refusal(Outcome::kNotFound, "the store holds no replica of the range");
+    return range::Refuse(Outcome::kNotFound, "the store holds no replica of the range");
   }
-  Response response = Refusal(
+  Response response = range::Refuse(
       Outcome::kNotFound,
       absl::StrCat("range ", range.value(), " was absorbed by range ", absorbed->left_range_id()));
   range::RangeDescriptor& left = response.descriptors.emplace_back();

@@ -72,11 +72,8 @@ struct ObjectCounters {
 };
 
 struct FrontCounters {
-  uint64_t calls_started = 0;
   uint64_t calls_done = 0;
-  uint64_t served_locally = 0;  // Counts requests submitted to the local store.
-  uint64_t forwarded = 0;       // Counts requests sent to another store.
-  uint64_t relayed = 0;         // Counts requests of other front ends that were sent on.
+  uint64_t forwarded = 0;  // Counts requests sent to another store.
   uint64_t retries = 0;
   uint64_t sets_regrouped = 0;  // Counts combined sets whose batch met a split.
   uint64_t stale_routes = 0;    // Counts answers that reported a range mismatch.

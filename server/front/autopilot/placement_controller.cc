@@ -398,7 +398,6 @@ void PlacementController::StartMove(const ClockReading& now, const PlacementMove
   running->decision = DecisionOf(now, move);
   running->decision.set_outcome(type::v1::DECISION_OUTCOME_BEGUN);
   Announce(running->decision);
-  ++counters_->calls_started;
   running->call = calls_->Add(running);
   if (move.kind == MoveKind::kTransferLease) {
     admin::v1::TransferLeaseRequest request;

@@ -7,6 +7,8 @@
 
 #include <glog/logging.h>
 
+#include "api/wire/big_endian.h"
+
 namespace rasputin::server {
 
 using range::Outcome;
@@ -64,9 +66,7 @@ ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const client
     }
   }
   if (answer.response.outcome == Outcome::kHistoryGone) {
-    for (const char byte : answer.response.body.Chars()) {
-      detail.set_oldest_version(detail.oldest_version() << 8 | static_cast<uint8_t>(byte));
-    }
+    detail.set_oldest_version(api::ReadBigEndian(std::string(answer.response.body)));
   }
   const int64_t after = answer.response.retry_after.count();
   if (after > 0) {
@@ -162,6 +162,11 @@ CallResult RefuseChecked(const absl::Status& status) {
   if (!absl::IsUnavailable(status)) return RefuseInvalid(status);
   return RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_CLOCKS_DIFFER,
                     std::string(status.message()));
+}
+
+CallResult RefusePrecondition(std::string message) {
+  return RefuseCall(absl::StatusCode::kFailedPrecondition,
+                    rasputin::v1::ERROR_REASON_FAILED_PRECONDITION, std::move(message));
 }
 
 CallResult RefuseOtherHistory(std::string message) {

@@ -36,6 +36,7 @@ CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, s
 CallResult RefuseInvalid(const absl::Status& status);
 // Works like RefuseInvalid, but passes on the UNAVAILABLE of Holds::CheckNotAhead as CLOCKS_DIFFER.
 CallResult RefuseChecked(const absl::Status& status);
+CallResult RefusePrecondition(std::string message);
 // Refuses a position or a call that belongs to another history [T-41].
 CallResult RefuseOtherHistory(std::string message);
 

@@ -41,11 +41,6 @@ size_t CountStoresFor(const range::RangeDescriptor& range, const std::map<uint64
       }));
 }
 
-CallResult RefusePrecondition(std::string text) {
-  return RefuseCall(absl::StatusCode::kFailedPrecondition,
-                    rasputin::v1::ERROR_REASON_FAILED_PRECONDITION, std::move(text));
-}
-
 }  // namespace
 
 // The state of one DrainStore call.

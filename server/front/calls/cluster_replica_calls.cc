@@ -31,11 +31,6 @@ constexpr Duration kRoundMax = std::chrono::milliseconds(200);
 // A store that does not answer is asked for this long, because it may have only just joined.
 constexpr Duration kAnswerWaitMax = std::chrono::seconds(2);
 
-CallResult RefusePrecondition(std::string text) {
-  return RefuseCall(absl::StatusCode::kFailedPrecondition,
-                    rasputin::v1::ERROR_REASON_FAILED_PRECONDITION, std::move(text));
-}
-
 }  // namespace
 
 // The state of one ChangeReplicas call.

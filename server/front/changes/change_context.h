@@ -47,14 +47,6 @@ inline Duration RetryPause(Duration extra_wait) {
   return std::chrono::milliseconds(50) + extra_wait / 4;
 }
 
-// Returns a failure that the front end has found itself.
-inline RangeAnswer ChangeFailure(range::Outcome outcome, std::string message) {
-  RangeAnswer answer;
-  answer.response.outcome = outcome;
-  answer.response.message = std::move(message);
-  return answer;
-}
-
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_FRONT_CHANGES_CHANGE_CONTEXT_H_

@@ -193,7 +193,7 @@ void IntervalReader::OnAnswer(const ClockReading& now, Pieces::iterator at, Rang
   auto changes = kv::SplitChanges(absl::Cord(std::move(*result.mutable_changes())));
   ChangePosition next{result.next_version(), result.next_key()};
   if (!parsed || !changes.has_value() || next < piece.next) {
-    failure_ = ChangeFailure(Outcome::kDataLoss, "a store sent malformed changes; subscribe again");
+    failure_ = RefusedAnswer(Outcome::kDataLoss, "a store sent malformed changes; subscribe again");
     return;
   }
   if (!result.range_end().empty()) {

@@ -88,7 +88,7 @@ void Subscriptions::Start(const ClockReading& now, CallId id, Request request, I
         "this node has ", subscribers_.size(), " subscriptions with ", context_->counters->bytes,
         " bytes; the limits are ", options.subscriptions_max, " and ", options.memory_bytes,
         ": subscribe at another node, or to fewer and wider intervals");
-    return ended_(id, ChangeFailure(Outcome::kOverloaded, message));
+    return ended_(id, RefusedAnswer(Outcome::kOverloaded, message));
   }
   Subscriber* subscriber = (subscribers_[id] = std::make_unique<Subscriber>()).get();
   subscriber->id = id;
@@ -385,7 +385,7 @@ void Subscriptions::Review(const ClockReading& now, Subscriber* subscriber) {
         Seconds(now.boot - subscriber->sent_at), " ago; history is held for ",
         Seconds(context_->hold()),
         " (--subscription-hold-seconds): begin with a new snapshot, and read faster");
-    return End(subscriber, ChangeFailure(Outcome::kHistoryGone, message));
+    return End(subscriber, RefusedAnswer(Outcome::kHistoryGone, message));
   }
   context_->holds->Advance(subscriber->hold, mark);
   // A client that does not read must not make the others pause.

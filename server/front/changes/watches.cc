@@ -36,7 +36,7 @@ void Watches::Start(const ClockReading& now, CallId id, CollectionInterval inter
         "this node has ", context_->counters->watches, " watches, and ", context_->counters->bytes,
         " bytes for them and its subscriptions; the limits are ", options.watches_max, " and ",
         options.memory_bytes, ": watch at another node, or fewer and wider intervals");
-    return ended_(id, ChangeFailure(Outcome::kOverloaded, message));
+    return ended_(id, RefusedAnswer(Outcome::kOverloaded, message));
   }
   ++context_->counters->watches;
   context_->counters->bytes += MemoryOf(interval);
@@ -105,7 +105,7 @@ void Watches::OnAnswer(const ClockReading& now, CallId id, size_t index,
   storage::v1::WatchResult result;
   if (!result.ParseFromString(std::string(answer.response.body))) {
     return OnFailure(now, id, index,
-                     ChangeFailure(Outcome::kDataLoss, "a store sent a malformed answer"));
+                     RefusedAnswer(Outcome::kDataLoss, "a store sent a malformed answer"));
   }
   Watch& watch = watches_.at(id);
   const bool divided = !result.range_end().empty();
@@ -143,7 +143,7 @@ void Watches::OnFailure(const ClockReading& now, CallId id, size_t index, RangeA
     if (piece.answered) return OnPieceDone(now, id);
   }
   if (unavailable && answer.response.outcome == Outcome::kDeadlineExceeded) {
-    answer = ChangeFailure(Outcome::kNotLeader, {});
+    answer = RefusedAnswer(Outcome::kNotLeader, {});
   }
   Cancel(id);
   ended_(id, answer);

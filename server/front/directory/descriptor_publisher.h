@@ -32,7 +32,6 @@ class DescriptorPublisher {
   // work.
   bool Run(const ClockReading& now);
   bool HasWork() const { return !removed_.empty() || (!pending_.empty() && !busy_); }
-  size_t PendingCount() const { return pending_.size(); }
 
  private:
   void OnWritten(const ClockReading& now, const std::map<uint64_t, uint64_t>& generations,

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "kv/history/history_start.h"
 #include "range/types/formats.h"
 #include "server/front/history/range_closer.h"
@@ -42,12 +43,8 @@ std::string Seconds(Duration time) {
 }
 
 RangeAnswer HistoryGone(uint64_t horizon, std::string message) {
-  std::string body;
-  for (int shift = 56; shift >= 0; shift -= 8) body.push_back(static_cast<char>(horizon >> shift));
-  RangeAnswer answer;
-  answer.response.outcome = Outcome::kHistoryGone;
-  answer.response.body = std::move(body);
-  answer.response.message = std::move(message);
+  RangeAnswer answer = RefusedAnswer(Outcome::kHistoryGone, std::move(message));
+  answer.response.body = api::BigEndian(horizon, sizeof(horizon));
   return answer;
 }
 

@@ -19,10 +19,7 @@ using type::v1::ReplicaDescriptor;
 using Kind = ReplicaChange::Kind;
 
 const ReplicaDescriptor* ReplicaOn(const range::RangeDescriptor& range, uint64_t store) {
-  for (const ReplicaDescriptor& replica : range.replicas()) {
-    if (store != 0 && replica.store_id() == store) return &replica;
-  }
-  return nullptr;
+  return store == 0 ? nullptr : range::FindStore(range, StoreId(store));
 }
 
 MemberStep Ask(Kind kind, uint64_t store, std::string text) {

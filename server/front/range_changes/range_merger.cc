@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/load/merge_decider.h"
+#include "range/types/merge.h"
 
 namespace rasputin::server {
 
@@ -35,17 +36,8 @@ constexpr int kRoundsMax = 5;
 constexpr int kWindowChecksMax = 3;
 constexpr Duration kRoundPause = std::chrono::milliseconds(100);
 
-std::set<uint64_t> StoresOf(const RangeDescriptor& range) {
-  std::set<uint64_t> stores;
-  for (const auto& replica : range.replicas()) stores.insert(replica.store_id());
-  return stores;
-}
-
 RangeAnswer Refusal(std::string message) {
-  RangeAnswer answer;
-  answer.response.outcome = Outcome::kFailedPrecondition;
-  answer.response.message = std::move(message);
-  return answer;
+  return RefusedAnswer(Outcome::kFailedPrecondition, std::move(message));
 }
 
 template <typename Message>
@@ -151,7 +143,7 @@ void RangeMerger::OnFound(const ClockReading& now, std::shared_ptr<MergeState> s
   const uint64_t wanted = state->wanted_right;
   if (wanted != 0 && (is_last || wanted != right->range_id())) {
     std::vector<StoreId> stores;
-    for (const uint64_t store : StoresOf(state->left)) {
+    for (const uint64_t store : range::StoresOf(state->left)) {
       const bool leads = store == router_->Leader(state->left_id);
       stores.insert(leads ? stores.begin() : stores.end(), StoreId(store));
     }
@@ -270,7 +262,7 @@ void RangeMerger::Begin(const ClockReading& now, std::shared_ptr<MergeState> sta
 void RangeMerger::Freeze(const ClockReading& now, std::shared_ptr<MergeState> state) {
   storage::v1::FreezeRange freeze;
   freeze.set_left_range_id(state->left_id);
-  for (const uint64_t store : StoresOf(state->left)) freeze.add_store_ids(store);
+  for (const uint64_t store : range::StoresOf(state->left)) freeze.add_store_ids(store);
   RangeCall call = CommandTo(state->right, kv::Operation::kFreeze, freeze,
                              std::min(state->deadline, now.boot + kFreezeDuration));
   call.pinned = state->right;

@@ -240,7 +240,6 @@ void Dispatcher::SendTo(const ClockReading& now, PendingCall* pending, StoreId s
 
 void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
   const RangeCall& call = pending->call;
-  ++counters_->served_locally;
   LocalAttempt* attempt = NewLocalAttempt();
   attempt->call_id = pending->id;
   pending->state = PendingCall::State::kSent;

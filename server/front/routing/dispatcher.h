@@ -75,6 +75,13 @@ struct RangeAnswer {
   bool unreachable = false;  // The last attempt failed for lack of a connection or a route.
 };
 
+// Returns a failure that the front end has found itself.
+inline RangeAnswer RefusedAnswer(range::Outcome outcome, std::string message) {
+  RangeAnswer answer;
+  answer.response = range::Refuse(outcome, std::move(message));
+  return answer;
+}
+
 // Returns true if the outcome says that the attempt was not executed, but another one may succeed.
 inline bool IsNotExecuted(range::Outcome outcome) {
   switch (outcome) {

@@ -35,7 +35,6 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
   if (request.kind != ForwardKind::kRange && (!changes_replicas || for_other)) {
     return OnStoreRequest(now, from, std::move(request));
   }
-  ++counters_->served_locally;
   LocalAttempt* attempt = NewLocalAttempt();
   attempt->from = from;
   attempt->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
@@ -81,10 +80,7 @@ bool Dispatcher::Relay(const ClockReading& now, StoreId from, StoreId to, Instan
   const uint64_t id = request.id;
   remote_attempts_[id] = remote;
   due_.insert({deadline, id});
-  if (ports_.peers->Forward(to, std::move(request))) {
-    ++counters_->relayed;
-    return true;
-  }
+  if (ports_.peers->Forward(to, std::move(request))) return true;
   remote_attempts_.erase(id);
   due_.erase({deadline, id});
   reach_.OnSilent(now.boot, to);

@@ -40,20 +40,14 @@ uint64_t RankOf(uint64_t clock_version, uint64_t ticket, StoreId store) {
       (clock_version >> 16 << 22) | (ticket % 1024 << 12) | (store.value() % 4096), 1);
 }
 
-RangeAnswer Failure(Outcome outcome, std::string message) {
-  RangeAnswer answer;
-  answer.response.outcome = outcome;
-  answer.response.message = std::move(message);
-  return answer;
-}
-
 RangeAnswer Conflict() {
-  return Failure(Outcome::kLocked,
-                 "other transactions held the keys until the deadline: try again; not executed");
+  return RefusedAnswer(
+      Outcome::kLocked,
+      "other transactions held the keys until the deadline: try again; not executed");
 }
 
 RangeAnswer AnswerOf(std::string encoded) {
-  if (encoded.empty()) return Failure(Outcome::kNotFound, kv::kGuardFailedMessage);
+  if (encoded.empty()) return RefusedAnswer(Outcome::kNotFound, kv::kGuardFailedMessage);
   RangeAnswer answer;
   answer.response.body = absl::Cord(std::move(encoded));
   return answer;
@@ -140,7 +134,7 @@ void Job::OnUnready(const ClockReading& now, const Plan& plan) {
   if (plan.state == Plan::State::kTooWide) {
     return Answer(
         now,
-        Failure(
+        RefusedAnswer(
             Outcome::kInvalidArgument,
             absl::StrCat(
                 "the compared intervals fall into over ", kParticipantsMax,
@@ -260,7 +254,7 @@ void Job::OnResult(const ClockReading& now, const Plan& plan, AttemptResult resu
       return Next(now);
     case Kind::kTooLarge:
       if (!std::exchange(reads_much_, true) && plan.parts.size() > 1) return Next(now);
-      return Answer(now, Failure(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage));
+      return Answer(now, RefusedAnswer(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage));
     case Kind::kConflict:
       ++conflicts_;
       context_.queue->NoteConflict(ticket_);
@@ -341,9 +335,10 @@ void Job::Conclude(const ClockReading& now, std::string answer, std::string reme
 }
 
 void Job::GiveUp(const ClockReading& now) {
-  Answer(now, failure_.value_or(Failure(Outcome::kDeadlineExceeded,
-                                        "not all ranges of the transaction answered before the "
-                                        "deadline: try again; not executed")));
+  Answer(now,
+         failure_.value_or(RefusedAnswer(Outcome::kDeadlineExceeded,
+                                         "not all ranges of the transaction answered before the "
+                                         "deadline: try again; not executed")));
 }
 
 void Job::Answer(const ClockReading& now, RangeAnswer answer) {

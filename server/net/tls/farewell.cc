@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -26,24 +27,12 @@ constexpr char kAcknowledges = 1;
 constexpr char kEndsHeadersAndStream = 5;
 constexpr uint32_t kInadequateSecurity = 12;
 
-std::string BigEndian(size_t number, int bytes) {
-  std::string text;
-  while (bytes-- > 0) text.push_back(static_cast<char>(number >> (8 * bytes)));
-  return text;
-}
-
-uint32_t NumberOf(const std::string& bytes) {
-  uint32_t number = 0;
-  for (const char byte : bytes) number = number << 8 | static_cast<uint8_t>(byte);
-  return number;
-}
-
 std::string Frame(char type, char flags, uint32_t stream, const std::string& payload) {
-  return BigEndian(payload.size(), 3) + type + flags + BigEndian(stream, 4) + payload;
+  return api::BigEndian(payload.size(), 3) + type + flags + api::BigEndian(stream, 4) + payload;
 }
 
 std::string Literal(absl::string_view name, absl::string_view value) {
-  return absl::StrCat(BigEndian(name.size(), 2), name, BigEndian(value.size(), 1), value);
+  return absl::StrCat(api::BigEndian(name.size(), 2), name, api::BigEndian(value.size(), 1), value);
 }
 
 }  // namespace
@@ -93,8 +82,8 @@ void Farewell::LookForCall(absl::string_view bytes) {
     }
     frame_header_.push_back(byte);
     if (frame_header_.size() < kFrameHeaderBytes) continue;
-    if (frame_header_[3] == kHeaders) return Finish(NumberOf(frame_header_.substr(5)));
-    skipped_bytes_ = NumberOf(frame_header_.substr(0, 3));
+    if (frame_header_[3] == kHeaders) return Finish(api::ReadBigEndian(frame_header_.substr(5)));
+    skipped_bytes_ = api::ReadBigEndian(frame_header_.substr(0, 3));
     frame_header_.clear();
   }
 }
@@ -110,8 +99,8 @@ void Farewell::Finish(uint32_t stream) {
   }
   if (std::exchange(notice_, Notice::kNone) != Notice::kNone) {
     Send(frames + Frame(kGoaway, 0, 0,
-                        absl::StrCat(BigEndian(stream, 4), BigEndian(kInadequateSecurity, 4),
-                                     status_.message())));
+                        absl::StrCat(api::BigEndian(stream, 4),
+                                     api::BigEndian(kInadequateSecurity, 4), status_.message())));
   }
   // A client that is still sending its call would report the end of the socket, not the status.
   if (stream == 0) socket_.EndWriting();

@@ -9,22 +9,18 @@
 #include "absl/strings/str_join.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/io/zero_copy_stream_impl_lite.h"
+#include "range/types/descriptor.h"
 #include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
 
-constexpr uint64_t kMetaRangeId = 1;
-constexpr uint64_t kFirstRangeId = 2;
-constexpr uint64_t kMetaCollectionId = 1;
-constexpr uint64_t kDefaultCollectionId = 2;
+using range::CollectionPrefix;
+using range::kDefaultCollectionId;
+using range::kMetaCollectionId;
+using range::kMetaRangeId;
 
-// A full key begins with the collection's id, 8 bytes big-endian.
-std::string CollectionPrefix(uint64_t id) {
-  std::string prefix(8, '\0');
-  for (int i = 7; i >= 0; --i, id >>= 8) prefix[i] = static_cast<char>(id & 0xff);
-  return prefix;
-}
+constexpr uint64_t kFirstRangeId = 2;
 
 type::v1::RangeDescriptor FirstRange(uint64_t range_id, uint64_t collection_id,
                                      const std::string& end, int members) {

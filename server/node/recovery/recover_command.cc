@@ -22,6 +22,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "api/wire/big_endian.h"
 #include "google/protobuf/util/json_util.h"
 #include "kv/engine/rocks_engine.h"
 #include "kv/locks/lock_table.h"
@@ -39,7 +40,6 @@
 namespace rasputin::server {
 namespace {
 
-using consensus::RangeId;
 using consensus::StoreId;
 using range::RangeVerdict;
 using storage::v1::ReplicaReport;
@@ -186,8 +186,7 @@ std::string Names(const std::vector<StoreId>& stores) {
 
 std::string KeyText(const std::string& full_key) {
   if (full_key.size() < 8) return "end of the keys";
-  uint64_t collection = 0;
-  for (size_t i = 0; i < 8; ++i) collection = collection << 8 | static_cast<uint8_t>(full_key[i]);
+  const uint64_t collection = api::ReadBigEndian(full_key.substr(0, 8));
   return absl::StrCat("collection ", collection, " '", absl::CHexEscape(full_key.substr(8)), "'");
 }
 

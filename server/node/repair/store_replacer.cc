@@ -3,27 +3,13 @@
 #include "server/node/repair/store_replacer.h"
 
 #include "absl/strings/str_cat.h"
+#include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::server {
 
 using type::v1::RangeDescriptor;
 using type::v1::ReplicaDescriptor;
-
-namespace {
-
-const ReplicaDescriptor* ReplicaOn(const RangeDescriptor& range, uint64_t store) {
-  for (const ReplicaDescriptor& replica : range.replicas()) {
-    if (replica.store_id() == store) return &replica;
-  }
-  return nullptr;
-}
-
-bool IsLearner(const ReplicaDescriptor* replica) {
-  return replica != nullptr && replica->role() == type::v1::REPLICA_ROLE_LEARNER;
-}
-
-}  // namespace
 
 StoreReplacer::StoreReplacer(uint64_t own_store, std::vector<uint64_t> old_stores, Call call)
     : own_store_(own_store), call_(std::move(call)) {
@@ -54,10 +40,10 @@ bool StoreReplacer::FindRanges(Step* step) {
       return false;
     }
     for (const auto& route : page.routes()) {
-      const ReplicaDescriptor* there = ReplicaOn(route.range(), old);
+      const ReplicaDescriptor* there = range::FindStore(route.range(), StoreId(old));
       if (there == nullptr) continue;
-      const ReplicaDescriptor* here = ReplicaOn(route.range(), own_store_);
-      const bool local = here != nullptr && !IsLearner(here) && !IsLearner(there);
+      const ReplicaDescriptor* here = range::FindStore(route.range(), StoreId(own_store_));
+      const bool local = here != nullptr && range::IsVoter(*here) && range::IsVoter(*there);
       (local ? already_local_ : ranges_).push_back(route.range().range_id());
     }
     request.set_from_key(page.resume_key());

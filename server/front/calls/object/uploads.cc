@@ -24,13 +24,6 @@ using storage::v1::ObjectUpload;
 constexpr size_t kKnownMax = 4096;
 constexpr int kLateAttemptsMax = 3;
 
-RangeAnswer Refusal(range::Outcome outcome, std::string message) {
-  RangeAnswer answer;
-  answer.response.outcome = outcome;
-  answer.response.message = std::move(message);
-  return answer;
-}
-
 // Returns why the pieces are not the object that `head` describes, or "".
 std::string FlawOf(const ObjectTally& pieces, const storage::v1::ObjectHead& head,
                    bool checks_crc) {
@@ -164,7 +157,7 @@ void Uploads::Send(const ClockReading& now, const std::shared_ptr<PieceJob>& job
   const Piece& piece = job->piece;
   const uint32_t full = upload.piece_bytes();
   if (piece.bytes.empty() || piece.bytes.size() > full || piece.offset % full != 0) {
-    const RangeAnswer refusal = Refusal(
+    const RangeAnswer refusal = RefusedAnswer(
         range::Outcome::kInvalidArgument,
         absl::StrCat("the piece has ", piece.bytes.size(), " bytes at offset ", piece.offset,
                      "; it must have 1 to ", full, " bytes, at a multiple of that"));
@@ -184,9 +177,10 @@ void Uploads::Send(const ClockReading& now, const std::shared_ptr<PieceJob>& job
     if (answer.response.outcome == range::Outcome::kNotFound) {
       // The piece was late. Only the note knows whether the upload has ended.
       if (++job->late_attempts < kLateAttemptsMax) return ProlongAndSend(when, job);
-      answer = Refusal(range::Outcome::kClocksDiffer,
-                       "a piece keeps arriving after the end of its upload: set the clocks of the "
-                       "nodes, or raise --object-upload-seconds");
+      answer =
+          RefusedAnswer(range::Outcome::kClocksDiffer,
+                        "a piece keeps arriving after the end of its upload: set the clocks of the "
+                        "nodes, or raise --object-upload-seconds");
     }
     job->done(when, std::move(answer));
   });
