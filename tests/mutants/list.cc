@@ -57,6 +57,9 @@ constexpr MutantInfo kMutants[] = {
     {35, "session table lost at snapshot", {kSim, "changes", 600, false}},
     {36, "joint quorum counts one half", {kCores, "halves", 100, true}},
     {37, "a learner counted", {kCores, "learners-go", 100, true}},
+    // Only the outgoing half of a joint configuration counts. Counting a removed member's own vote
+    // would be no fault, because a member that was removed later holds entries that the candidate
+    // lacks.
     {38,
      "removed members vote: the half that a change removes decides alone",
      {kCores, "halves", 100, true}},
@@ -169,12 +172,15 @@ constexpr MutantInfo kMutants[] = {
      "a store does not copy a hold that it missed",
      {Instrument::kUpgrades, "hold", 200, false}},
     {130, "a check does not make a missing vote a no", {kTxn, "finishers", 200, true}},
+    // A prepare runs again once its locks are resolved. It still obeys a remembered no, whose loss
+    // is mutant 130.
     {131, "a late prepare runs again", {kTxn, "lost-votes", 200, false}},
     {132, "the others are resolved before the home", {kTxn, "finishers", 200, true}},
     {133, "an attempt is ended before all its locks are resolved", {kTxn, "finishers", 200, true}},
     {134, "a finisher carries its own result, not the home's", {kTxn, "finishers", 200, false}},
     {135, "a coordinator takes a forgotten vote for a no", {kTxn, "lost-votes", 200, false}},
     {136, "a prepare ignores the remembered answer", {kTxn, "repeats", 200, false}},
+    // The separate command that remembers a failed comparison [T-17] is left out.
     {137, "a failed comparison is not remembered", {kTxn, "repeats", 200, false}},
     {138, "votes ignore when rows expire", {kTxn, "expiry", 200, false}},
     {139, "compared keys are not locked", {kTxn, "locks", 200, true}},
@@ -189,17 +195,23 @@ constexpr MutantInfo kMutants[] = {
     {148, "a snapshot does not wait for locks", {kTxn, "snapshots", 200, false}},
     {149, "a snapshot takes its version from the node's clock", {kTxn, "snapshots", 200, false}},
     {150, "pages at a version pass locks", {kTxn, "snapshots", 200, false}},
+    // The leader reads above its floor, and a snapshot sends no second close. That also holds for
+    // 152, but under 151 that leader's later versions stay above the read.
     {151, "a range is closed only in its leader's memory", {kTxn, "handovers", 200, false}},
     {152, "a range is not closed for a read at a version", {kTxn, "handovers", 200, false}},
     {153, "a mark is taken from the clock", {kTxn, "streams", 200, true}},
     {154, "a mark ignores locks", {kTxn, "streams", 200, true}},
     {155, "a transaction has the home's version, not the highest", {kTxn, "locks", 200, true}},
     {156, "reads do not wait for real-time order", {kTxn, "real-time", 200, false}},
+    // No compaction filter drops garbage here [T-7], so a close deletes it without writing the
+    // window row.
     {157, "garbage is deleted by a horizon that is only in memory", {kTxn, "retention", 200, true}},
     {158, "a retention that grows does not raise `since`", {kTxn, "retention", 200, true}},
     {159, "a split loses the window", {kTxn, "splits", 200, false}},
     {160, "a merge loses the window", {kTxn, "merges", 200, false}},
     {161, "a row expires by the leader's clock alone", {kTxn, "expiry", 200, false}},
+    // A deposed leader cannot commit. Its node sends the end to the next leader, and the mutant
+    // ignores the term in it.
     {162, "a deposed leader ends a client lease", {kTxn, "client-leases", 200, false}},
     {163, "a subscription skips a change at a merge", {kTxn, "merges", 200, false}},
     {164, "a subscription skips a change at the ring's end", {kTxn, "streams", 200, true}},
@@ -219,16 +231,20 @@ constexpr MutantInfo kMutants[] = {
     {174, "a value is freed by the flushed state alone", {kTypes, "bulk-crashes", 300, true}},
     {175, "a value is freed under an open view", {kTypes, "bulk-snapshots", 300, true}},
     {176, "a late piece is executed", {kTypes, "late-pieces", 300, true}},
+    // The collector forgets a note after its first round, although pieces may still be executed.
     {177, "a note goes before the ranges are closed", {kTypes, "late-pieces", 300, true}},
     {178, "a note goes before its pieces", {kTypes, "dying-collectors", 1000, false}},
     {179, "publishing does not look for its upload", {kTypes, "late-pieces", 300, true}},
     {180, "batches lie at their first offset", {kTypes, "log-splits", 300, true}},
     {181, "a split beyond the next offset", {kTypes, "log-splits", 300, true}},
+    // The range of the head notes a trim as finished before the older ranges have removed their
+    // rows.
     {182, "a trim goes from new to old", {kTypes, "log-splits", 300, true}},
     {183, "an early answer behind a split", {kTypes, "early-splits", 300, true}},
     {184, "the window has no bound", {kTypes, "early-losses", 300, true}},
     {185, "a repeated append counts again", {kTypes, "log-packs", 300, true}},
     {186, "a repeated Record counts again", {kTypes, "roll-ups", 300, true}},
+    // Subscribers get all batches of a packed row under the version of that row.
     {187, "packing loses a batch's version", {kTypes, "log-packs", 300, true}},
     {188, "a rolled-up value stays", {kTypes, "roll-ups", 300, true}},
     {189, "a late value is dropped", {kTypes, "roll-ups", 300, true}},
@@ -265,6 +281,7 @@ constexpr MutantInfo kMutants[] = {
     {275, "a job that has waited trusts the queue's hint", {kTxn, "locks", 200, false}},
     {280, "two jobs stage one snapshot at a time", {kSim, "changes", 600, false}},
     {300, "a count ignores keys that were deleted later", {kEtcd, "keyspace-reads", 300, false}},
+    // The node lets the transaction pass. The replicas then refuse it with a wrong error.
     {301, "a key changes twice in a revision", {kEtcd, "keyspace-reads", 300, false}},
     {302, "an operation sees what later ones change", {kEtcd, "keyspace-reads", 300, false}},
     {303, "the sweep takes the compacted revision", {kEtcd, "keyspace-sweeps", 300, false}},

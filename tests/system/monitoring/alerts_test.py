@@ -268,11 +268,16 @@ class AlertsTest(unittest.TestCase):
         for name, rule in RULES.items():
             with self.subTest(name):
                 self.assertEqual(set(rule["annotations"]), {"summary", "description", "runbook"})
-                # tests/tools/tidy checks the links of the manual, and so the runbooks.
+                # Other tests check the links of the manual, and the heading of each problem.
                 runbook = os.path.relpath(rule["annotations"]["runbook"], "docs/operate")
-                link = f"[`{rule['labels'].get('id', rule['alert'])}`]({runbook})"
+                if "id" in rule["labels"]:
+                    self.assertEqual(runbook, "troubleshooting.md#" + rule["labels"]["id"])
+                    continue
+                link = f"[`{rule['alert']}`]({runbook})"
                 row = f"| {link} | {rule['labels']['severity']} | {rule.get('for', '-')} |"
                 self.assertIn(row.replace("(monitoring.md", "("), manual)
+        critical = manual.split("all others are warnings:")[1].split("\n\n")[0]
+        self.assertCountEqual(re.findall("`(.*?)`", critical), CRITICAL_IDS)
 
     def test_sample_configurations_are_valid(self):
         run = promtool("check", "config", *MONITORING.glob("prometheus*.yaml"))

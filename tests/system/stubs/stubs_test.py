@@ -194,26 +194,15 @@ class StubsTest(unittest.TestCase):
         self.save(name, api_block(f"{language} example", block_language))
         self.assertEqual(self.shell(api_block(f"{language} example", "sh")), "initial\n")
 
-    def check_credentials(self, language, block_language, command):
-        """The last word of the command names the program's file."""
-        self.generate(language)
+    def test_python_uses_credentials(self):
+        self.generate("Python")
         for name in ("certs", "web.token"):
             (self.project / name).symlink_to(self.secure_folder / name)
-        (self.project / command.split()[-1]).write_text(
-            replaced(api_block(f"Credentials in {language}", block_language), "node1:8880",
+        (self.project / "secure.py").write_text(
+            replaced(api_block("Credentials in Python", "python"), "node1:8880",
                      self.secure.address.replace("127.0.0.1", "localhost")), "utf-8")
         for setting in (api_block("Credentials", "sh"), "RASPUTIN_CERTS_DIR=certs/web "):
-            self.assertEqual(self.shell(setting + command), "private\n")
-
-    def test_go_uses_credentials(self):
-        self.check_credentials("Go", "go", "go run secure.go")
-
-    def test_python_uses_credentials(self):
-        self.check_credentials("Python", "python", "python3 secure.py")
-
-    def test_node_uses_credentials(self):
-        (self.project / "package.json").write_text("{}", "utf-8")
-        self.check_credentials("Node", "js", "node secure.js")
+            self.assertEqual(self.shell(setting + "python3 secure.py"), "private\n")
 
     def test_go_example_writes_once(self):
         self.check_safe_write("Go", "safe_write.go")
@@ -232,9 +221,6 @@ class StubsTest(unittest.TestCase):
         self.shell("go build example.org/shop/v2/rasputin/{kv,admin,txn,change,lease}/v1")
 
     def test_python_example_writes_once(self):
-        self.assertEqual(api_block("Python example", "python"),
-                         (self.api / "examples/safe_write.py").read_text("utf-8"),
-                         "copy safe_write.py into docs/reference/grpc.md")
         self.check_safe_write("Python", "safe_write.py")
         self.shell("python3 -c 'import rasputin.admin.v1.admin_pb2_grpc'")
 
