@@ -106,7 +106,7 @@ int Caller::ChooseTarget(const RangeDescriptor& descriptor) {
 }
 
 void Caller::Attempt() {
-  ++counters_.attempts;
+  ++attempts_;
   const uint64_t attempt = ++attempt_;
   const RealTime time_left = TimeLeft();
   if (call_.method.has_value()) {
@@ -193,7 +193,6 @@ void Caller::OnFrontError(const client::CallError& error) {
 
 void Caller::OnTimeout(uint64_t attempt) {
   if (!busy() || attempt != attempt_) return;
-  ++counters_.timeouts;
   ++attempt_;
   if (call_.method.has_value()) {
     // As gRPC says it.
@@ -224,12 +223,10 @@ void Caller::OnReply(uint64_t attempt, uint64_t call, const range::Response& res
   const uint64_t range = routed_by_.range_id();
   switch (response.outcome) {
     case Outcome::kNotLeader:
-      ++counters_.not_leader;
       better_route = response.leader_store.IsSet();
       router_.LearnLeader(range, response.leader_store.value());
       break;
     case Outcome::kRangeMismatch:
-      ++counters_.mismatches;
       // Without anything better the directory is asked, as by the front end.
       if (Route()->generation() <= routed_by_.generation()) {
         for (const auto& [id, known] : cluster_->KnownRanges()) router_.Learn(known);
@@ -239,12 +236,6 @@ void Caller::OnReply(uint64_t attempt, uint64_t call, const range::Response& res
       if (better_route && !response.descriptors.empty()) {
         cluster_->coverage().Hit(Situation::kStaleRouteRepaired);
       }
-      break;
-    case Outcome::kOverloaded:
-      ++counters_.overloaded;
-      break;
-    case Outcome::kSessionExpired:
-      ++counters_.sessions_expired;
       break;
     default:
       break;
@@ -282,7 +273,6 @@ void Caller::RetryAfter(RealTime wait) {
 }
 
 void Caller::Finish(CallOutcome outcome, const range::Response& response) {
-  if (outcome == CallOutcome::kUnknown) ++counters_.unknown;
   ++attempt_;
   cluster_->scheduler().Hash(static_cast<uint64_t>(outcome) << 8 ^ response.body.size());
   Done done = std::move(done_);

@@ -63,23 +63,13 @@ class Caller {
  public:
   using Done = std::function<void(CallResult)>;
 
-  struct Counters {
-    uint64_t attempts = 0;
-    uint64_t timeouts = 0;
-    uint64_t mismatches = 0;
-    uint64_t not_leader = 0;
-    uint64_t overloaded = 0;
-    uint64_t unknown = 0;
-    uint64_t sessions_expired = 0;
-  };
-
   Caller(Cluster* cluster, int endpoint, const Random& random);
 
   // One call at a time (CHECK). `done` is called later, never from here.
   void Start(Call call, Done done);
   bool busy() const { return done_ != nullptr; }
   const client::Router& router() const { return router_; }
-  const Counters& counters() const { return counters_; }
+  uint64_t attempts() const { return attempts_; }
 
  private:
   void Attempt();
@@ -116,7 +106,7 @@ class Caller {
   int front_store_ = 0;  // Whose front end is asked; another one after a timeout.
   std::vector<absl::Cord> pages_;
   std::vector<RealTime> pages_at_;
-  Counters counters_;
+  uint64_t attempts_ = 0;
 };
 
 }  // namespace rasputin::sim

@@ -177,7 +177,6 @@ class Client {
   void Think();
   bool busy() const { return caller_.busy() || reading_all_; }
   void ReadAll(std::vector<std::string> keys);
-  const Caller& caller() const { return caller_; }
 
  private:
   void Begin();
@@ -319,11 +318,7 @@ void Client::Record(Operation operation, CallOutcome outcome) {
       ++workload_->acknowledged_;
       operation.result = Result::kOk;
       operation.returned_ns = now();
-      if (operation.kind != Kind::kGet) {
-        workload_->longest_silence_ =
-            std::max(workload_->longest_silence_, now() - workload_->last_mutation_);
-        workload_->last_mutation_ = now();
-      }
+      if (operation.kind != Kind::kGet) workload_->last_mutation_ = now();
       last_seen_[operation.key] = operation.kind == Kind::kSet || operation.swapped
                                       ? std::optional<std::string>(operation.value)
                                   : operation.kind == Kind::kDelete ? std::nullopt
@@ -568,10 +563,10 @@ void Client::SendPipeline(std::vector<Pipelined> operations, bool first) {
     }
   }
   call.body = Encode(request);
-  const uint64_t attempts = caller_.counters().attempts;
+  const uint64_t attempts = caller_.attempts();
   caller_.Start(std::move(call), [this, operations = std::move(operations), first,
                                   attempts](const CallResult& result) mutable {
-    OnPipelined(result, caller_.counters().attempts > attempts + 1, &operations);
+    OnPipelined(result, caller_.attempts() > attempts + 1, &operations);
     std::vector<Pipelined> repeats;
     for (Pipelined& one : operations) {
       const bool answered = one.outcome == CallOutcome::kAnswered;
@@ -663,21 +658,6 @@ void Workload::ReadAllKeys() {
 
 uint64_t Workload::CountOf(const std::optional<std::string>& value) {
   return value.has_value() ? std::strtoull(value->c_str(), nullptr, 10) : 0;
-}
-
-Caller::Counters Workload::CallCounters() const {
-  Caller::Counters sum;
-  for (const auto& client : clients_) {
-    const Caller::Counters& one = client->caller().counters();
-    sum.attempts += one.attempts;
-    sum.timeouts += one.timeouts;
-    sum.mismatches += one.mismatches;
-    sum.not_leader += one.not_leader;
-    sum.overloaded += one.overloaded;
-    sum.unknown += one.unknown;
-    sum.sessions_expired += one.sessions_expired;
-  }
-  return sum;
 }
 
 }  // namespace rasputin::sim

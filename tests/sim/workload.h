@@ -79,10 +79,6 @@ class Workload {
   uint64_t not_executed() const { return not_executed_; }
   // Real time of the last acknowledged mutation.
   RealTime last_mutation() const { return last_mutation_; }
-  // The longest time without an acknowledged mutation between two that were.
-  RealTime longest_silence() const { return longest_silence_; }
-  void ResetSilence() { longest_silence_ = 0; }
-  Caller::Counters CallCounters() const;
   const WorkloadOptions& options() const { return options_; }
 
  private:
@@ -102,7 +98,6 @@ class Workload {
   uint64_t unknown_ = 0;
   uint64_t not_executed_ = 0;
   RealTime last_mutation_ = 0;
-  RealTime longest_silence_ = 0;
 };
 
 }  // namespace rasputin::sim

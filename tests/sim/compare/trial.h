@@ -86,7 +86,6 @@ class Trial : public Watcher {
   void Restart(int replica);
   void RaiseTermOfTheDead(int replica, uint64_t by) { protocol_->RaiseTerm(replica, by); }
   int LastLeader() const { return last_leader_; }
-  uint64_t LastAcknowledged() const { return acknowledged_index_; }
   // Whether some replica up and running takes writes.
   bool HasLeader() const;
   const TrialReport& so_far() const { return report_; }

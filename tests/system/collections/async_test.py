@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import tempfile
 import unittest
 
@@ -98,14 +97,7 @@ class AsyncTest(unittest.TestCase):
 
     def test_the_manual_shows_what_its_commands_print(self):
         manual = pathlib.Path("docs/guide/async.md").read_text("utf-8")
-        lines = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", manual)).splitlines()
-        programs = os.path.abspath(os.path.dirname(self.cluster.programs.rasputin))
-        printed = subprocess.run(
-            ["bash", "-ec", "\n".join(line[2:] for line in lines if line.startswith("$ "))],
-            env=dict(PATH=programs + ":/usr/bin:/bin", RASPUTIN_ENDPOINTS=self.cluster.endpoints()),
-            stdout=subprocess.PIPE, text=True, check=True).stdout
-        shown = "\n".join(line for line in lines if not line.startswith("$ "))
-        self.assertEqual(*(re.sub(r"\d{9,}", "N", text).split() for text in (printed, shown)))
+        self.assertEqual(*self.cluster.type_manual(manual))
 
     def test_the_quorum_needs_a_round_trip(self):
         self.assertGreaterEqual(median_set_seconds(self.cluster, 0)[1], 0.02)

@@ -3,7 +3,9 @@
 import itertools
 import os
 import random
+import re
 import shutil
+import subprocess
 import tempfile
 import time
 import unittest
@@ -24,6 +26,17 @@ class Cluster(transactions.Cluster):
         """Returns the output of a command, or its complaint if `code` says that it must fail."""
         run = self.check(*words, code=code, data=stdin)
         return run.stderr if code else run.stdout
+
+    def type_manual(self, manual):
+        """Runs a page's commands. Returns the words that they print, and those that it shows."""
+        lines = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", manual)).splitlines()
+        programs = os.path.abspath(os.path.dirname(self.programs.rasputin))
+        printed = subprocess.run(
+            ["bash", "-ec", "\n".join(line[2:] for line in lines if line.startswith("$ "))],
+            env=dict(PATH=programs + ":/usr/bin:/bin", RASPUTIN_ENDPOINTS=self.endpoints()),
+            stdout=subprocess.PIPE, text=True, check=True).stdout
+        shown = "\n".join(line for line in lines if not line.startswith("$ "))
+        return [re.sub(r"\d{9,}", "N", text).split() for text in (printed, shown)]
 
     def request_id(self):
         return dict(client_id=self._client_id, sequence=next(self._sequences),

@@ -1,10 +1,8 @@
-#!/usr/bin/python3
 """Puts a tree of files with odd names and gets it back, through kills of a node and of the client.
 
 The copy must equal the tree, and no half file may ever stand under its name.
 """
 
-import argparse
 import contextlib
 import hashlib
 import json
@@ -12,14 +10,9 @@ import os
 import random
 import signal
 import subprocess
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
-
-from tests.harness import network
-from tests.harness.programs import bin_folder
-from tests.system.collections.cluster import Cluster
 
 MIB = 1 << 20
 ODD_PARTS = [
@@ -134,19 +127,3 @@ class Trial:
         result = json.loads(self._cluster.rasputin(*self._words(words)))
         print(f"{words[0]} in {time.monotonic() - began:.1f} s: {result}", flush=True)
         return result
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--files", type=int, default=10_000, help="number of files")
-    parser.add_argument("--large-mib", type=int, default=64, help="size of the four large ones")
-    arguments = parser.parse_args()
-    network.enter_own_network()
-    with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as folder:
-        with Cluster(bin_folder(), folder, ["--autopilot=true"]) as cluster:
-            cluster.rasputin("collection", "create", "tree", "--type", "object")
-            Trial(cluster, "tree", folder, arguments.files, arguments.large_mib).run()
-
-
-if __name__ == "__main__":
-    main()

@@ -86,14 +86,7 @@ class TimeseriesTest(collections.ClusterCase):
 
     def test_the_manual_shows_what_its_commands_print(self):
         manual = pathlib.Path("docs/guide/time-series.md").read_text("utf-8")
-        lines = "".join(re.findall(r"(?ms)^```console\n(.*?)^```$", manual)).splitlines()
-        programs = os.path.abspath(os.path.dirname(self.cluster.programs.rasputin))
-        printed = subprocess.run(
-            ["bash", "-ec", "\n".join(line[2:] for line in lines if line.startswith("$ "))],
-            env=dict(PATH=programs + ":/usr/bin:/bin", RASPUTIN_ENDPOINTS=self.cluster.endpoints()),
-            stdout=subprocess.PIPE, text=True, check=True).stdout
-        shown = "\n".join(line for line in lines if not line.startswith("$ "))
-        self.assertEqual(*(re.sub(r"\d{9,}", "N", text).split() for text in (printed, shown)))
+        self.assertEqual(*self.cluster.type_manual(manual))
         source = pathlib.Path("client/examples/record_values.cc").read_text("utf-8")
         quoted = re.search(r"(?ms)^```cpp\n(.*?)^```$", manual)[1]
         self.assertIn(" ".join(quoted.split()), " ".join(source.split()))

@@ -89,6 +89,3 @@ class Prometheus:
     def await_alert(self, name):
         """Returns the alerts of this name or id as soon as one fires."""
         return self.until(lambda: self.firing(name), f"the alert {name}")
-
-    def await_end_of_alert(self, name):
-        self.until(lambda: not self.firing(name), f"the end of the alert {name}")

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Makes every problem happen on real nodes, and sees it begin and end wherever operators look.
 
-Usage: problems_test.py [--bin DIR] [--plays NAME,...] [--page] [--texts]
+Usage: problems_test.py [--bin DIR] [--plays NAME,...] [--texts]
 
 `rasputin doctor`, the console and the alerts of a real Prometheus must show each problem and its
 expected consequences, and nothing else. One more cluster stays healthy under load, and may report
@@ -29,12 +29,11 @@ from tests.system.problems.watch import VIEWS, Watch
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", type=pathlib.Path, default=bin_folder())
 PARSER.add_argument("--plays", default=",".join(scenes.PLAYS), help="see scenes.py")
-PARSER.add_argument("--page", action="store_true", help="also looks with a browser")
 PARSER.add_argument("--texts", action="store_true", help="prints what the doctor says")
 ARGUMENTS, REST = PARSER.parse_known_args()
 
 
-def perform(name, page, seen):
+def perform(name, seen):
     play = scenes.PLAYS[name]
     begun = time.monotonic()
     with contextlib.ExitStack() as stack:
@@ -42,7 +41,7 @@ def perform(name, page, seen):
         stage = Stage(ARGUMENTS.bin.absolute(), pathlib.Path(folder), play.base, play.node_count)
         stack.enter_context(stage)
         targets = [stage.http_address(node) for node in range(stage.count)]
-        watch = Watch(stage, stack.enter_context(Prometheus(folder, targets, wait="0s")), page)
+        watch = Watch(stage, stack.enter_context(Prometheus(folder, targets, wait="0s")))
         try:
             play.begin(stage, watch)
             for scene in [scenes.SCENES[one] for one in play.ids] or [scenes.no_problem]:
@@ -76,20 +75,14 @@ class ProblemsTest(unittest.TestCase):
     def test_each_problem_begins_and_ends_in_all_views(self):
         network.require_own_mounts()
         names, seen = ARGUMENTS.plays.split(","), {}
-        with contextlib.ExitStack() as stack:
-            page = None
-            if ARGUMENTS.page:
-                from tests.system.problems.page import Page  # Only this option needs Selenium.
-                page = stack.enter_context(Page()).read
-            with concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
-                plays = {name: threads.submit(perform, name, page, seen) for name in names}
+        with concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
+            plays = {name: threads.submit(perform, name, seen) for name in names}
         print_table(seen)
-        views = set(VIEWS) - (set() if ARGUMENTS.page else {"page"})
         for name, play in plays.items():
             with self.subTest(name):
                 play.result()
                 for problem in scenes.PLAYS[name].ids:
-                    self.assertEqual(seen.get(problem), views, problem)
+                    self.assertEqual(seen.get(problem), set(VIEWS), problem)
 
 
 if __name__ == "__main__":

@@ -2,16 +2,15 @@
 
 import json
 import re
-from typing import Any, Callable, Dict, Iterable, List, Optional, Set
+from typing import Any, Dict, Iterable, List, Optional, Set
 
 from tests.harness.waiting import until
 from tests.system.monitoring.prometheus import Prometheus
 from tests.system.problems.stage import Stage
 
 Problem = Dict[str, Any]
-ReadPage = Callable[[str], str]  # It returns the text of the console at an address.
 
-VIEWS = ("doctor", "console", "page", "alert", "ended")
+VIEWS = ("doctor", "console", "alert", "ended")
 
 # These commands change the cluster, so only the scenes run them.
 _CHANGES = re.compile(r"decommission|drain|resume|--finish")
@@ -20,12 +19,11 @@ _CHANGES = re.compile(r"decommission|drain|resume|--finish")
 class Watch:
     """Asks through node 0, which the scenes leave alone. Prometheus scrapes all nodes."""
 
-    def __init__(self, stage: Stage, prometheus: Prometheus, page: Optional[ReadPage]):
+    def __init__(self, stage: Stage, prometheus: Prometheus):
         self.seen: Dict[str, Set[str]] = {}  # It holds those of VIEWS that have passed, by id.
         self.reports: List[Problem] = []
         self._stage = stage
         self._prometheus = prometheus
-        self._page = page
 
     def doctor(self, node: int = 0) -> Optional[List[Problem]]:
         """Returns the problems, or None if the node does not answer."""
@@ -60,16 +58,6 @@ class Watch:
             until(agrees, lambda: f"{sorted(ids)} in the {name}, which shows {shown[name]}")
         return shown
 
-    def _await_page(self, *patterns: str) -> None:
-        page, text = self._page, ""
-        assert page is not None
-
-        def matches() -> bool:
-            nonlocal text
-            text = page(self._stage.page(0, ""))
-            return all(re.search(pattern, text) for pattern in patterns)
-        until(matches, lambda: f"{patterns} on the page, which says: {text}")
-
     def await_health(self) -> None:
         """Waits until no view shows a problem."""
         self._await_exactly(set())
@@ -93,9 +81,6 @@ class Watch:
         (alert,) = [labels for labels in shown["alert"] if labels["id"] == name]
         assert described("console")[0]["severity"] == "SEVERITY_" + alert["severity"].upper(), shown
         self.seen.setdefault(name, set()).update(("doctor", "console", "alert"))
-        if self._page is not None:
-            self._await_page(name, pattern)
-            self.seen[name].add("page")
         self._check_advice(problem)
         self.reports.append(problem)
         return problem
@@ -110,8 +95,5 @@ class Watch:
 
     def see_end(self, name: str, remaining: Iterable[str] = ()) -> None:
         """Waits until all views show only the `remaining` problems."""
-        ids = set(remaining)
-        self._await_exactly(ids)
-        if self._page is not None:
-            self._await_page(f"^(?!.*{name})", *(ids or ["All is well"]))
+        self._await_exactly(set(remaining))
         self.seen[name].add("ended")
