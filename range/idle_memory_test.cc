@@ -33,13 +33,15 @@ size_t SizeOf(void* block) { return malloc_usable_size(block) + kMallocHeaderByt
 
 }  // namespace
 
-void* operator new(size_t size) {
+void* operator new(size_t size, const std::nothrow_t& /*tag*/) noexcept {
   void* block = std::malloc(size);
   if (block == nullptr) std::abort();
   live_bytes += SizeOf(block);
   ++live_blocks[std::min(SizeOf(block), kSizeMax)];
   return block;
 }
+
+void* operator new(size_t size) { return operator new(size, std::nothrow); }
 
 void operator delete(void* block) noexcept {
   if (block == nullptr) return;

@@ -31,8 +31,7 @@ class AllTypesTest(unittest.TestCase):
         then = (int((recording / "snapshot.txt").read_text()) >> 16) // 1000
         faults = folder / "faults"
         faults.write_bytes(struct.pack("q", then + 600 - int(time.time())).ljust(64, b"\0"))
-        self.then = ["env", f"LD_PRELOAD={SHIM}", f"RASPUTIN_TEST_FAULTS={faults}",
-                     "ASAN_OPTIONS=verify_asan_link_order=0"]
+        self.then = ["env", f"LD_PRELOAD={SHIM}", f"RASPUTIN_TEST_FAULTS={faults}"]
         self.rasputin = folder / "rasputin"
         self.rasputin.write_text(f'#!/bin/sh\nexec {" ".join(self.then)} {TODAY.rasputin} "$@"\n')
         self.rasputin.chmod(0o755)

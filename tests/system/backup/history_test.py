@@ -178,8 +178,7 @@ class HistoryTest(Test):
         faults = self.folder / "faults"
         faults.write_bytes(struct.pack("3q", -7200, 0, 0))
         shim = os.path.abspath("tests/system/problems/fault_shim.so")
-        cluster.restart(0, before=["env", f"LD_PRELOAD={shim}", f"RASPUTIN_TEST_FAULTS={faults}",
-                                   "ASAN_OPTIONS=verify_asan_link_order=0"])
+        cluster.restart(0, before=["env", f"LD_PRELOAD={shim}", f"RASPUTIN_TEST_FAULTS={faults}"])
         cluster.get(b"k")
         caller = Caller(cluster.endpoints[0])
         self.addCleanup(caller.close)

@@ -49,10 +49,11 @@ std::string MakeSegment(Random* random, std::vector<uint64_t>* frames, int* reco
           AppendLeasePairRecord(sequence++, lease::PairState(), &body);
           break;
         default:
-          AppendEntryRecord(range, sequence++,
+          AppendEntryRecord(range, sequence,
                             {Term(1), Index(sequence), EntryType::kCommand,
                              absl::Cord(std::string((*random)() % 100, 'p'))},
                             &body);
+          ++sequence;
       }
       frame.records += 1;
     }
