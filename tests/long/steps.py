@@ -1,8 +1,8 @@
 """The steps of the long suite, as data: what is run, how much of it, and how its output is read.
 
-Amounts are for one run of the suite, of an hour on two quiet cores (README.md). `{amount}` and
-`{first}` in a command are the step's own share and the first seed; `{bin}` is bazel's output
-folder, `{folder}` one for what the step leaves behind.
+Amounts are for one run of the suite. `{amount}` and `{first}` in a command are the step's own share
+and the first seed; `{bin}` is bazel's output folder, `{folder}` one for what the step leaves
+behind.
 """
 
 import re
@@ -75,6 +75,14 @@ def _etcd(name, judge, measure, amount, *arguments, seconds_max=2 * 3600, **more
                 environment={"RASPUTIN_BIN": "{bin}"}.items(), **more)
 
 
+def _full_size(name, module, measure, amount, *arguments):
+    """A trial of tests/system that fails by an assertion. Its nodes' data goes into the folder."""
+    return Step(name, measure, amount, _PROGRAMS,
+                ["/usr/bin/python3", "-B", "-m", "tests.system." + module, *arguments], alone=True,
+                seconds_max=3600,
+                environment={"RASPUTIN_BIN": "{bin}", "TMPDIR": "{folder}"}.items())
+
+
 STEPS = (
     # One core each, two at a time.
     Step("safety", "safety-seeds", 20000, ("//tests/sim:sim",),
@@ -83,6 +91,9 @@ STEPS = (
     Step("placement", "safety-seeds", 6000, ("//tests/sim:sim",),
          [_SIM, "--placement", "--first_seed={first}", "--seeds={amount}", "--seconds=30"],
          shards=2, amounts=_SEEDS, violations=_VIOLATED, also=_CHECKED, seconds_max=2 * 3600),
+    Step("determinism", "safety-seeds", 300, ("//tests/sim:sim",),
+         [_SIM, "--twice", "--task_orders", "--first_seed={first}", "--seeds={amount}",
+          "--seconds=30"], amounts=_SEEDS, violations=_VIOLATED),
     Step("transactions", "safety-seeds", 50000, ("//tests/sim:sim",),
          [_SIM, "--transactions", "--first_seed={first}", "--seeds={amount}"], shards=4,
          amounts=_SEEDS, violations=_VIOLATED, seconds_max=3 * 3600),
@@ -127,6 +138,10 @@ STEPS = (
          ["/usr/bin/python3", "-m", "tests.system.transactions.kills", "--bin={bin}",
           "--folder={folder}", "--kills={amount}", "--elle={folder}/history.edn"], alone=True,
          amounts=r"^(\d+) kills, ", violations=r"^  (\d+) [a-z]"),
+    _full_size("laggards", "transactions.laggards", "trials", 1, "--bin={bin}"),
+    _full_size("long-log", "collections.long_log", "records", 10_000_000, "--records={amount}"),
+    # The object needs 3.6 times its size on the disk.
+    _full_size("long-upload", "collections.long_upload", "object-mib", 4096, "--mib={amount}"),
     Step("flips", "damages", 30, ("//server:rasputind", "//tests/system/process:flip_servers"),
          ["{bin}/tests/system/process/flip_servers", "{bin}/server/rasputind", "{folder}",
           "{amount}", "{first}"], alone=True, amounts=r"^damage: (\d+) rounds",

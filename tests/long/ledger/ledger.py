@@ -27,6 +27,9 @@ GOALS = (
     ("damages", "bit flips, torn, lost and misdirected writes", 100_000, False),
     ("operations", "operations checked for linearizability", 10 ** 9, False),
     ("fuzz-inputs", "mutated inputs to decoders", 10 ** 10, False),
+    ("records", "records of a log that were followed through splits", None, False),
+    ("object-mib", "MiB of objects put and read back under kills", None, False),
+    ("trials", "trials of clients that would keep all history", None, False),
     ("scenario-seeds", "seeds of every scenario of cut links, simulated", None, False),
     ("partition-runs", "scenarios of cut links and bad disks, real processes", None, False),
     ("replacements", "programs of nodes replaced by another version's", None, False),
@@ -35,6 +38,7 @@ GOALS = (
     ("etcd-answers", "answers compared with those of a real etcd", None, False),
     ("etcd-cases", "cases of outside judges of etcd's API that passed", None, False),
     ("benchmark-rounds", "rounds of a keyspace's benchmark beside etcd", None, False),
+    ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )
 _FIELDS = {"date": str, "commit": str, "step": str, "measure": str, "amount": int,
