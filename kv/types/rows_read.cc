@@ -17,6 +17,7 @@
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
 #include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::kv {
@@ -48,6 +49,9 @@ class RowLister {
         break;
       case Operation::kClose:
         AddGarbage();
+        break;
+      case Operation::kRecord:
+        AddRecord();
         break;
       case Operation::kClientLeaseGrant:
       case Operation::kClientLeaseEnd:
@@ -102,6 +106,18 @@ class RowLister {
     std::vector<std::string> keys;
     read_.finds_more = ListKeyspaceRowsRead(scope_, command_, &keys);
     for (std::string& key : keys) read_.rows.push_back({std::move(key)});
+  }
+
+  // Most cells read only the head of their series, and most commands are too large for a trial.
+  void AddRecord() {
+    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    const auto record = Parse<storage::v1::RecordCommand>();
+    absl::string_view last;
+    for (const storage::v1::RecordedCell& cell : record.cells()) {
+      if (std::exchange(last, cell.series()) == cell.series()) continue;
+      read_.rows.push_back({DataKey(scope_.collection_id, cell.series())});
+    }
+    read_.finds_more = true;
   }
 
   void AddCommit() {

@@ -32,6 +32,7 @@ constexpr consensus::Duration kColdFor = std::chrono::seconds(1);
 constexpr consensus::Duration kSamplePeriod = std::chrono::milliseconds(10);
 constexpr int64_t kSampleBytes = 8 << 10;
 constexpr int64_t kSampledEntryBytesMin = 512;
+constexpr size_t kSampledRows = 64;
 constexpr size_t kJobsPerEntryMax = 32;
 // A trial copies the command's values. Larger commands are pieces, which read rows that are in use.
 constexpr size_t kTrialBytesMax = 64 << 10;
@@ -49,6 +50,15 @@ bool NeedsDisk(absl::FunctionRef<void()> read) {
 // These two ignore errors, because applying will meet them again.
 void TouchRow(const kv::Engine& engine, const kv::RowsRead::Row& row) {
   (row.whole ? engine.Get(row.key).status() : engine.GetHead(row.key).status()).IgnoreError();
+}
+
+// Judges a long list by some of its rows, and no short one.
+bool SeemInMemory(const kv::Engine& engine, const std::vector<kv::RowsRead::Row>& rows) {
+  if (rows.size() <= 2 * kSampledRows) return false;
+  return !NeedsDisk([&] {
+    for (size_t i = 0; i < kSampledRows; ++i)
+      TouchRow(engine, rows[i * rows.size() / kSampledRows]);
+  });
 }
 
 // Applies the command to a copy of the range, and to a batch that is never written.
@@ -183,6 +193,7 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
     Start(ports, scope, entry.index, std::move(read));
   };
   kv::RowsRead read = kv::ListRowsRead(scope, *command);
+  if (!IsCold(now, scope.collection_id) && SeemInMemory(*engine, read.rows)) read.rows.clear();
   std::vector<std::vector<kv::RowsRead::Row>> shares;
   size_t missing = 0;
   for (kv::RowsRead::Row& row : read.rows) {
