@@ -54,6 +54,11 @@ void AddToSummary(Sample sample, CellSummary* sum) {
   if (IsRecordable(value)) AddSummary({1, value, value, value, value, sample.time_ms}, sum);
 }
 
+Histogram::Outline OutlineWithoutSamples(const EncodedCell& cell) {
+  return {cell.counted, cell.format,         cell.kind,
+          cell.unit,    !cell.marks.empty(), !cell.samples.empty()};
+}
+
 bool AddBuckets(const EncodedBuckets& other, uint32_t divisor, BucketCounts* sum) {
   if (other.pairs.empty()) return true;
   const int32_t first = DivideDown(other.low, divisor);
@@ -115,8 +120,7 @@ void ForgetOldest(std::vector<Mark>* marks) {
 std::optional<Histogram::Outline> Histogram::Inspect(absl::string_view encoded) {
   EncodedCell cell;
   if (!SplitCell(encoded, &cell)) return std::nullopt;
-  Outline outline{cell.counted, cell.format,         cell.kind,
-                  cell.unit,    !cell.marks.empty(), !cell.samples.empty()};
+  Outline outline = OutlineWithoutSamples(cell);
   const auto ignore = [](auto...) {};
   ExponentialBuckets front;
   if (ForEachBucket(cell.positive, ignore) && ForEachBucket(cell.negative, ignore) &&
@@ -267,10 +271,14 @@ bool Histogram::AddEncoded(absl::string_view encoded) {
   return ForEachSample(other.samples, [this](Sample sample) { AddSample(sample); });
 }
 
-bool Histogram::AddValues(absl::string_view encoded) {
+bool Histogram::AddValues(absl::string_view encoded, Outline* outline) {
   EncodedCell other;
-  return SplitCell(encoded, &other) && AddCounted(other) &&
-         ForEachSample(other.samples, [this](Sample sample) { CountSample(sample); });
+  if (!SplitCell(encoded, &other) || !AddCounted(other)) return false;
+  if (outline != nullptr) *outline = OutlineWithoutSamples(other);
+  return ForEachSample(other.samples, [this, outline](Sample sample) {
+    CountSample(sample);
+    if (outline != nullptr) AddToSummary(sample, outline);
+  });
 }
 
 void Histogram::KeepOnlyValues() {

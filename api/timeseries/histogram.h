@@ -90,7 +90,8 @@ class Histogram {
   // contents are then unspecified, until Clear.
   [[nodiscard]] bool AddEncoded(absl::string_view encoded);
   // Does the same for a cell of any series: it leaves out marks, and samples become plain values.
-  [[nodiscard]] bool AddValues(absl::string_view encoded);
+  // It sets any `outline` to what Inspect would return.
+  [[nodiscard]] bool AddValues(absl::string_view encoded, Outline* outline = nullptr);
   // Drops the marks, and turns the samples into plain values.
   void KeepOnlyValues();
   // Turns samples into plain values, except for those that sample_thinning.h chooses.

@@ -112,37 +112,41 @@ void PointPage::Grew(uint64_t bytes) {
 SeriesWalk::Move PointPage::OnCell(absl::string_view, CellPlace place, absl::string_view payload) {
   if (const std::optional<SeriesWalk::Move> move = walk_->Leave(place)) return *move;
   const uint64_t step_ms = StepOf(place.start_ms);
-  if (has_total_ && !TakeLast(payload, step_ms)) return walk_->Damaged();
-  if (!walk_->EndsAfter(place, query_.from_ms())) return SeriesWalk::Move::kNextRow;
+  if (!walk_->EndsAfter(place, query_.from_ms())) {
+    const std::optional<api::Histogram::Outline> earlier = api::Histogram::Inspect(payload);
+    if (!earlier.has_value()) return walk_->Damaged();
+    if (has_total_) TakeLast(*earlier, payload, step_ms);
+    return SeriesWalk::Move::kNextRow;
+  }
   api::Histogram& values = SumAt(step_ms).values;
   const size_t before = values.MemoryBytes();
-  if (!values.AddValues(payload)) return walk_->Damaged();
+  api::Histogram::Outline cell;
+  if (!values.AddValues(payload, &cell)) return walk_->Damaged();
+  if (has_total_) TakeLast(cell, payload, step_ms);
   Grew(std::max(values.MemoryBytes(), before) - before);
   walk_->page().set_cells(walk_->page().cells() + 1);
   return bytes_ <= kPointMemoryBytesMax ? SeriesWalk::Move::kNextRow
                                         : walk_->Refuse(kTooManyPoints);
 }
 
-bool PointPage::TakeLast(absl::string_view payload, uint64_t step_ms) {
-  const std::optional<api::Histogram::Outline> cell = api::Histogram::Inspect(payload);
-  if (!cell.has_value()) return false;
-  if (cell->kind == api::MetricKind::kCounter || cell->kind == api::MetricKind::kHistogram) {
+void PointPage::TakeLast(const api::Histogram::Outline& cell, absl::string_view payload,
+                         uint64_t step_ms) {
+  if (cell.kind == api::MetricKind::kCounter || cell.kind == api::MetricKind::kHistogram) {
     has_total_ = false;
     last_.clear_valid_until_ms();
-    return true;
+    return;
   }
-  if (cell->count == 0) {
+  if (cell.count == 0) {
     CheckStaleness();
-  } else if (last_.valid_until_ms() == 0 || cell->last_time_ms >= last_.last_time_ms()) {
+  } else if (last_.valid_until_ms() == 0 || cell.last_time_ms >= last_.last_time_ms()) {
     if (last_.step_ms() < step_ms) SettleLast(step_ms);
-    last_.set_last(cell->last);
-    last_.set_last_time_ms(cell->last_time_ms);
-    last_.set_valid_until_ms(std::min(cell->last_time_ms, kCellTimeMaxMs) + window_ms_);
+    last_.set_last(cell.last);
+    last_.set_last_time_ms(cell.last_time_ms);
+    last_.set_valid_until_ms(std::min(cell.last_time_ms, kCellTimeMaxMs) + window_ms_);
     last_.set_step_ms(step_ms);
     sampled_cell_.clear();
   }
-  if (cell->has_samples) sampled_cell_.assign(payload.data(), payload.size());
-  return true;
+  if (cell.has_samples) sampled_cell_.assign(payload.data(), payload.size());
 }
 
 void PointPage::CheckStaleness() {

@@ -43,8 +43,7 @@ class PointPage final : public SeriesWalk::Visitor {
   void FindGroup(const SeriesFilter& filter);
   uint64_t StepOf(uint64_t time_ms) const;
   Sum& SumAt(uint64_t step_ms);
-  // Returns false for a malformed cell.
-  bool TakeLast(absl::string_view payload, uint64_t step_ms);
+  void TakeLast(const api::Histogram::Outline& cell, absl::string_view payload, uint64_t step_ms);
   // Ends the last value at a stale marker of Prometheus.
   void CheckStaleness();
   // Adds the last value to the totals of its steps before `end_ms`, and forgets it.
