@@ -96,7 +96,10 @@ void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
   std::string encoded = EncodeBook(book);
   if (encoded == saved_book_) return;
   // A failed write is not repeated until the list changes, because the cluster still has the list.
-  const bool queued = scheduler_->Add([this, encoded] {
+  const bool queued = scheduler_->Add([this, encoded, number = ++last_queued_] {
+    const std::lock_guard<std::mutex> lock(write_mutex_);
+    if (number < last_written_) return;
+    last_written_ = number;
     const absl::Status status = store_->storage_dir()->WriteStores(encoded);
     if (!status.ok())
       LOG(WARNING) << "The list of stores is not saved: " << status.message()

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,9 @@ class StoreList {
   const Ports ports_;
   std::map<consensus::StoreId, Entry> entries_;
   std::string saved_book_;
+  uint64_t last_queued_ = 0;  // Numbers the books, because their tasks may run in any order.
+  std::mutex write_mutex_;    // Protects the file, and `last_written_`.
+  uint64_t last_written_ = 0;
 };
 
 }  // namespace rasputin::server

@@ -2,7 +2,9 @@
 
 #include "server/node/membership/store_list.h"
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -98,6 +100,24 @@ TEST_F(StoreListTest, SavesAListOnceEvenIfTheSchedulerWasFullAtFirst) {
   EXPECT_EQ(store->ReadBook(TestManifest()).stores(0).store_id(), 4u);
   list_.Save(Stores({{4, "n4:1"}}), {});
   EXPECT_TRUE(scheduler_.idle());
+}
+
+TEST_F(StoreListTest, ALateTaskDoesNotSaveAnOlderList) {
+  struct Tasks : Scheduler {
+    bool Add(std::function<void()> work) override {
+      queued.push_back(work);
+      return true;
+    }
+    void AddAfter(std::chrono::milliseconds, std::function<void()>) override {}
+    bool shutting_down() const override { return false; }
+    std::vector<std::function<void()>> queued;
+  } tasks;
+  StoreList list(store.get(), &tasks, Ports());
+  list.Save(Stores({{4, "old:1"}}), {});
+  list.Save(Stores({{4, "new:1"}}), {});
+  tasks.queued.at(1)();
+  tasks.queued.at(0)();
+  EXPECT_EQ(store->ReadBook(TestManifest()).stores(0).peer_address(), "new:1");
 }
 
 TEST_F(StoreListTest, TheKeyspacesOutliveARestart) {
