@@ -25,7 +25,6 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr char kTitle[] = "rasputin-backup";
-constexpr uint64_t kFormat = 3;
 // This is enough for tens of thousands of collections, dropped ones included.
 constexpr uint64_t kBytesMax = 16 << 20;
 
@@ -169,10 +168,10 @@ absl::StatusOr<Manifest> ReadManifest(const std::string& folder) {
   Words words(body);
   uint64_t format = 0;
   words.Read(kTitle, &format);
-  if (format > kFormat) {
+  if (format > kBackupFormat) {
     return absl::FailedPreconditionError(absl::StrCat("the backup has format ", format,
-                                                      ", and this program reads format ", kFormat,
-                                                      "; use a newer rasputin"));
+                                                      ", and this program reads format ",
+                                                      kBackupFormat, "; use a newer rasputin"));
   }
   Manifest manifest;
   if (!Decode(words, &manifest)) return DamageError(path, "cannot be understood");

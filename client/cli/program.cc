@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
+#include "client/backup/manifest.h"
 #include "client/cli/backup/backup_commands.h"
 #include "client/cli/bench_command.h"
 #include "client/cli/cluster/admin_commands.h"
@@ -358,7 +359,8 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   context.line = *std::move(line);
   if (context.line.Has("version") || (!context.line.help && context.line.topic == "version")) {
     *streams.out << "rasputin " << api::Version() << " (commit " << api::Commit()
-                 << "; reads formats: API v1, rows as jsonl and csv, backup 1)\n";
+                 << "; reads formats: API v1, rows as jsonl and csv, backup 1 to "
+                 << backup::kBackupFormat << ")\n";
     return streams.out->flush().good() ? kDone : kRefused;
   }
   if (context.line.help) {
