@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-third_party/install.sh build test go clients
+third_party/install.sh build test go clients soak
 mapfile -t targets < <(tests/long/suite.py --targets "$@")
 third_party/bazel.sh build "${targets[@]}"
 # The build server would take processor time and memory from what is measured.

@@ -83,6 +83,14 @@ def _full_size(name, module, measure, amount, *arguments):
                 environment={"RASPUTIN_BIN": "{bin}", "TMPDIR": "{folder}"}.items())
 
 
+def _released_drivers(libraries):
+    """A step in which the drivers of 0.2.0 play with those libraries."""
+    return Step(libraries + "-libraries", "released-scenarios", 1, _PROGRAMS,
+                ["tests/released/libraries.sh", "8a8308a", libraries], alone=True,
+                amounts=r"^clients: (\d+) passed", violations=r"^clients: \d+ passed, (\d+) failed",
+                seconds_max=2 * 3600, environment={"RASPUTIN_BIN": "{bin}"}.items())
+
+
 STEPS = (
     # One core each, two at a time.
     Step("safety", "safety-seeds", 20000, ("//tests/sim:sim",),
@@ -163,6 +171,10 @@ STEPS = (
     Step("finish", "finishes", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", "fef9d64"], alone=True,
          amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600),
+    Step("finish-from-0.2.0", "finishes", 1, _PROGRAMS,
+         ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", "8a8308a"], alone=True,
+         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600),
+    _released_drivers("released"), _released_drivers("today"),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED),
@@ -197,6 +209,10 @@ STEPS = (
          ["env", "RASPUTIN_BIN={bin}", "client/test.sh", "--steps=kills", "--kills={amount}"],
          alone=True, violations=r"^clients: \d+ passed, (\d+) failed",
          also=(("operations", r": (\d+) operations linearizable"),), seconds_max=3600),
+    Step("soak", "soak-minutes", 120, _PROGRAMS,
+         ["tests/soak/run.sh", "--minutes={amount}", "--folder={folder}", "--seed={first}"],
+         alone=True, amounts=r"^soak: (\d+) minutes", seconds_max=3 * 3600, skip_code=_SKIPPED,
+         weak_code=3, environment={"RASPUTIN_BIN": "{bin}"}.items()),
     Step("pauses", "pauses", 100, _PARTITION_TARGETS, _PARTITION + ["--pauses", "{amount}"],
          alone=True, amounts=r": (\d+) pauses of the leader", violations=_FINDINGS,
          also=(("operations", r"; (\d+) operations, "),), skip_code=_SKIPPED),

@@ -38,6 +38,7 @@ GOALS = (
     ("etcd-answers", "answers compared with those of a real etcd", None, False),
     ("etcd-cases", "cases of outside judges of etcd's API that passed", None, False),
     ("benchmark-rounds", "rounds of a keyspace's benchmark beside etcd", None, False),
+    ("released-scenarios", "scenarios of a release that its own drivers played", None, False),
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )
