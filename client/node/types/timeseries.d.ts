@@ -61,7 +61,7 @@ export interface LabelCondition {
 export interface QueryOptions extends CallOptions, Pick<ReadOptions, 'at' | 'atLeastVersion'> {
   /** A series counts if it meets all of these. */
   conditions?: readonly LabelCondition[] | undefined;
-  /** Cells count if they begin at this time or later. */
+  /** Cells count if they end after this time. */
   from?: Time | undefined;
   /** Cells count if they begin before this time. */
   to?: Time | undefined;

@@ -266,7 +266,7 @@ class TimeseriesTest(collections.ClusterCase):
             total, otlp("queue", "sum", dict(as_int=-3), aggregation_temporality=CUMULATIVE),
             otlp("heat", "gauge", dict(as_double=math.nan), dict(as_double=9, flags=1),
                  dict(as_int=1, time_unix_nano=2 ** 64 - 1), dict(as_double=21.5)),
-            otlp("odd", "histogram", dict(count=2, explicit_bounds=[1], bucket_counts=[2]),
+            otlp("odd", "histogram", dict(count=2, explicit_bounds=[1], bucket_counts=[3]),
                  dict(count=2, explicit_bounds=[math.nan], bucket_counts=[1, 1])))).partial_success
         self.assertEqual(partial.rejected_data_points, 5)
         self.assertRegex(partial.error_message, "time_unix_nano.*NaN.*ahead")

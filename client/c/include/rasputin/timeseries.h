@@ -103,7 +103,7 @@ typedef struct rasputin_query_options {
   // A series counts if it meets all of these.
   const rasputin_label_condition* conditions;
   size_t condition_count;
-  // Cells count if they begin from `from_ms` to before `to_ms`.
+  // Cells count if they end after `from_ms` and begin before `to_ms`.
   int64_t from_ms;
   int64_t to_ms;
   // There is a point for each step of this length.

@@ -699,7 +699,7 @@ type QueryRequest struct {
 	Metric string `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"`
 	// A series counts if it meets all of these, which are at most 64.
 	Conditions []*Condition `protobuf:"bytes,4,rep,name=conditions,proto3" json:"conditions,omitempty"`
-	// Cells count if they begin at this time or later. It is rounded down to the interval of the
+	// Cells count if they end after this time. It is rounded down to the interval of the
 	// level that holds values of its age.
 	FromMs uint64 `protobuf:"varint,5,opt,name=from_ms,json=fromMs,proto3" json:"from_ms,omitempty"`
 	// Cells count if they begin before this time. 0 means no end.
