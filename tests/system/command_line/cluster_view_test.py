@@ -52,7 +52,7 @@ class ClusterViewTest(unittest.TestCase):
         self.do("plan", "pause")
         self.do("lease", "transfer", "2", "3")
         with Terminal(self.command("store", "drain", "3", "--wait")) as drain:
-            drain.expect(r"0 of \d leaderships handed over, 0/s, 0%")
+            drain.expect(r"0 of \d leaderships? handed over, 0/s, 0%")
             self.assertEqual(self.status()[2]["WANTED"], "draining")
             self.do("plan", "resume")
             self.assertEqual(drain.finish(), 0, drain.received)
