@@ -230,7 +230,8 @@ class MixedTest(ClusterTest):
             state = self.state([NEW, NEW, OLD], node)
             self.assertEqual((state["cluster_version"], state["finished"]), (OLD, False))
             self.expect_refusal(f"store 3 knows only cluster version {OLD}")
-        self.expect_refusal(f"the node asked knows only cluster version {OLD}", node=2)
+        old_node = "the node asked" if OLD == 1 else "store 3"  # Version 0.1.0 lacks the call.
+        self.expect_refusal(f"{old_node} knows only cluster version {OLD}", node=2)
         self.start(TODAY, [2], HOLD)
         self.state([NEW, NEW, NEW])
         self.start(self.old)
