@@ -94,6 +94,17 @@ TEST_F(LoadTest, OnlyTheLeaderHasALoad) {
   }
 }
 
+TEST_F(LoadTest, ANewLeaderKnowsTheAgeButMeasuresAnew) {
+  for (int id = 1; id <= 3; ++id) cluster.store(id).ReviewRanges(cluster.Now(), {});
+  cluster.RunFor(30'000);
+  cluster.Crash(leader);
+  ASSERT_TRUE(cluster.RunUntil([this] { return cluster.Leader(kRange) != 0; }));
+  const type::v1::RangeLoad load =
+      cluster.store(cluster.Leader(kRange)).DescribeLoad(cluster.Now(), RangeId(kRange))->load;
+  EXPECT_GE(load.age_seconds(), 30u);
+  EXPECT_EQ(load.observed_seconds(), 0u);
+}
+
 TEST_F(LoadTest, QuietRangesAreReviewedInTurn) {
   SplitAtM();
   ASSERT_TRUE(cluster.RunUntil([this] { return cluster.Leader(10) == leader; }));
@@ -159,6 +170,7 @@ TEST_F(LoadTest, AMergedRangeIsNewUnlessItIsSaidWhatItsHalvesWereLike) {
   RangeDescriptor merged = store().DescribeLoad(cluster.Now(), RangeId(kRange))->descriptor;
   type::v1::RangeLoad before;
   before.set_age_seconds(1000);
+  before.set_observed_seconds(300);
   before.set_writes_per_second(50);
   before.set_cpu_cores(0.1);
   before.set_peak_requests_per_second(70);

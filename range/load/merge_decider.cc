@@ -59,21 +59,20 @@ std::string TooManySeries(const RangeDescriptor& range, const char* which, const
                       " series, ranges are merged up to ", limit);
 }
 
-std::string TooYoung(const RangeDescriptor& range, const char* which, const RangeLoad& load,
-                     const MergeRules& rules) {
-  if (range.dropped()) return "";
-  const consensus::Duration age = std::chrono::seconds(load.age_seconds());
-  if (age < rules.age_min) {
-    return absl::StrCat("the ", which, " range is ", FormatTime(age),
-                        " old, ranges are merged from ", FormatTime(rules.age_min), " on");
-  }
+std::string TooYoung(const RangeReview& left, consensus::Duration age_min) {
+  const consensus::Duration age = std::chrono::seconds(left.load.age_seconds());
+  if (left.descriptor.dropped() || age >= age_min) return "";
+  return absl::StrCat("the left range is ", FormatTime(age), " old, ranges are merged from ",
+                      FormatTime(age_min), " on");
+}
+
+std::string TooBrieflyMeasured(const RangeDescriptor& range, const char* which,
+                               const RangeLoad& load, consensus::Duration observed_min) {
   const consensus::Duration observed = std::chrono::seconds(load.observed_seconds());
-  if (observed < rules.observed_min) {
-    return absl::StrCat("the leader of the ", which, " range has measured its load for ",
-                        FormatTime(observed), ", it is believed from ",
-                        FormatTime(rules.observed_min), " on");
-  }
-  return "";
+  if (range.dropped() || observed >= observed_min) return "";
+  return absl::StrCat("the leader of the ", which, " range has measured its load for ",
+                      FormatTime(observed), ", it is believed from ", FormatTime(observed_min),
+                      " on");
 }
 
 // What a range had to do at most in the last five minutes. Not less than it has now: a range that
@@ -126,11 +125,14 @@ std::string TooBusy(const LoadPeaks& both, const SplitThresholds& thresholds,
   return "";
 }
 
+bool IsIdle(const LoadPeaks& both, const MergeRules& rules) {
+  return both.requests < rules.idle_requests_per_second && both.cpu_cores < rules.idle_cores;
+}
+
 // The left range's leader will lead the merged range.
 std::string TooMuchForOneStore(const LoadPeaks& both, double right_share, const MergeRules& rules,
                                const MergeContext& context) {
-  if (both.requests < rules.idle_requests_per_second && both.cpu_cores < rules.idle_cores)
-    return "";
+  if (IsIdle(both, rules)) return "";
   if (context.left_store == nullptr || context.right_store == nullptr) {
     return "they had load in the last five minutes, and a leader has not reported its room";
   }
@@ -210,15 +212,15 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
     busy = TooMuchForOneStore(peaks, right_load.store_share(), rules, context);
   }
   if (!busy.empty()) return refuse(std::move(busy));
-  MergeRules ages = rules;
-  if (context.split_for_relief) {
-    ages.age_min = rules.relief_age_min;
-    ages.observed_min = std::min(rules.observed_min, rules.relief_age_min);
-  }
+  std::string early =
+      TooYoung(left, context.split_for_relief ? rules.relief_age_min : rules.age_min);
+  const consensus::Duration observed_min = context.split_for_relief || IsIdle(peaks, rules)
+                                               ? std::min(rules.observed_min, rules.relief_age_min)
+                                               : rules.observed_min;
   for (const auto& side : sides) {
-    std::string young = TooYoung(side.range, side.which, side.load, ages);
-    if (!young.empty()) return refuse(std::move(young));
+    if (early.empty()) early = TooBrieflyMeasured(side.range, side.which, side.load, observed_min);
   }
+  if (!early.empty()) return refuse(std::move(early));
   std::string reason = absl::StrCat(
       "the ranges hold ", api::SizeText(left.load.size_bytes()), " and ",
       api::SizeText(right_load.size_bytes()), ", each below ", api::SizeText(size_limit),
@@ -237,8 +239,9 @@ RangeLoad LoadOfBoth(const RangeReview& left, const RangeDescriptor& right,
   const RangeLoad& b = right_load;
   RangeLoad both;
   both.set_range_id(left.descriptor.range_id());
-  both.set_age_seconds(right.dropped() ? a.age_seconds()
-                                       : std::min(a.age_seconds(), b.age_seconds()));
+  const RangeLoad& other = right.dropped() ? a : b;
+  both.set_age_seconds(std::min(a.age_seconds(), other.age_seconds()));
+  both.set_observed_seconds(std::min(a.observed_seconds(), other.observed_seconds()));
   both.set_reads_per_second(a.reads_per_second() + b.reads_per_second());
   both.set_writes_per_second(a.writes_per_second() + b.writes_per_second());
   both.set_read_bytes_per_second(a.read_bytes_per_second() + b.read_bytes_per_second());

@@ -17,7 +17,7 @@ namespace rasputin::range {
 // The fractions are small against the thresholds at which a range splits, so that what was merged
 // does not split again at once, and what was split does not merge.
 struct MergeRules {
-  // Both have been known to their leaders for so long without a split (RangeLoad.age_seconds).
+  // The left range, and so the boundary between the two, is this old (RangeLoad.age_seconds).
   consensus::Duration age_min = std::chrono::minutes(10);
   // Each is below this part of the size threshold, in hundredths.
   uint64_t size_percent = 20;
@@ -28,7 +28,8 @@ struct MergeRules {
   uint64_t load_percent = 50;
   // So long must the leaders have measured before a peak is believed; 0 to 300 s.
   consensus::Duration observed_min = std::chrono::minutes(5);
-  // Takes the place of both times for ranges that were split to relieve a store.
+  // Takes the place of both times for ranges that were split to relieve a store, and of the second
+  // for idle ranges, which would otherwise never merge while leaders change every few minutes.
   consensus::Duration relief_age_min = std::chrono::minutes(1);
   // Two ranges whose peaks together stay below both of these are merged however busy their stores
   // are. These are half of what makes a range busy (SplitRules).

@@ -110,8 +110,6 @@ TEST(MergeDecider, SaysWhatStandsAgainstIt) {
        "MiB/s"},
       {[](Pair* p) { p->left.load.set_age_seconds(599); },
        "the left range is 9 min old, ranges are merged from 10 min on"},
-      {[](Pair* p) { p->right_load.set_age_seconds(61); },
-       "the right range is 61 s old, ranges are merged from 10 min on"},
       {[](Pair* p) { p->right_load.set_observed_seconds(299); },
        "the leader of the right range has measured its load for 4 min, it is believed from 5 min "
        "on"},
@@ -222,9 +220,20 @@ TEST(MergeDecider, AChainEndsWhereTheLoadOfAllTogetherIsTooMuch) {
   int merged = 0;
   for (; merged < 10 && Decide(pair).merge; ++merged) {
     pair.left.load = LoadOfBoth(pair.left, pair.right, pair.right_load);
-    pair.left.load.set_observed_seconds(300);
   }
   EXPECT_EQ(merged, 2) << "1,200 requests/s are below half of the threshold, 1,600 are not";
+}
+
+TEST(MergeDecider, IdleRangesMergeAMinuteAfterTheirLeadersHaveChanged) {
+  Pair pair = Quiet();
+  for (type::v1::RangeLoad* load : {&pair.left.load, &pair.right_load}) {
+    load->set_peak_requests_per_second(1);
+    load->set_observed_seconds(60);
+  }
+  pair.right_load.set_age_seconds(60);  // Its leader has restarted.
+  EXPECT_TRUE(Decide(pair).merge);
+  pair.right_load.set_observed_seconds(59);
+  EXPECT_FALSE(Decide(pair).merge);
 }
 
 TEST(MergeDecider, OldEnoughIsAFlag) {

@@ -57,6 +57,9 @@ struct RangeMeter {
 // What a replica holds of its range's load.
 struct RangeLoadState {
   std::unique_ptr<RangeMeter> meter;  // Null: nothing to do lately, or does not lead.
+  // A hash of the bounds, and when they were seen first. Followers keep both, too.
+  uint64_t bounds = 0;
+  consensus::Instant bounds_since;
   // Of the leadership and the bounds that the rest belongs to; 0: none yet.
   uint64_t identity = 0;
   consensus::Instant since;  // When this identity was seen first.

@@ -34,7 +34,7 @@ constexpr size_t kLooksPerQuiet = 8;
 constexpr uint64_t kAgeMaxSeconds = 365 * 86400;
 
 // Hashes bounds and term with FNV-1a. Measurements are valid only while both stay the same.
-uint64_t IdentityOf(const RangeDescriptor& descriptor, consensus::Term term) {
+uint64_t IdentityOf(const RangeDescriptor& descriptor, consensus::Term term = {}) {
   uint64_t hash = 14695981039346656037u;
   const auto add = [&hash](uint64_t value) { hash = (hash ^ value) * 1099511628211u; };
   const std::string* const keys[] = {&descriptor.start_key(), &descriptor.end_key()};
@@ -190,8 +190,11 @@ void LoadReviewer::CarryLoad(const ClockReading& now, const RangeDescriptor& mer
   if (replica == nullptr || replica->descriptor().generation() != merged.generation()) return;
   if (!FollowLeadership(now, replica)) return;
   RangeLoadState& load = replica->load;
-  load.since = std::min(load.since, now.boot - std::chrono::seconds(static_cast<int64_t>(std::min(
-                                                   before.age_seconds(), kAgeMaxSeconds))));
+  const auto ago = [&now](uint64_t seconds) {
+    return now.boot - std::chrono::seconds(static_cast<int64_t>(std::min(seconds, kAgeMaxSeconds)));
+  };
+  load.bounds_since = std::min(load.bounds_since, ago(before.age_seconds()));
+  load.since = std::min(load.since, ago(before.observed_seconds()));
   std::unique_ptr<CarriedLoad>& carried =
       loads_->MeterOf(now.boot, replica->range(), &load)->carried;
   carried = std::make_unique<CarriedLoad>();
@@ -251,8 +254,11 @@ void LoadReviewer::OnTurnCpu(const ClockReading& now, Duration cpu) {
 
 bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   RangeLoadState& load = replica->load;
+  const uint64_t bounds = IdentityOf(replica->descriptor());
+  if (std::exchange(load.bounds, bounds) != bounds) load.bounds_since = now.boot;
   if (!replicas_->Leads(replica->range())) {
-    load = RangeLoadState();
+    load.meter.reset();
+    load.identity = load.size_bytes = 0;
     return false;
   }
   const uint64_t identity = IdentityOf(replica->descriptor(), replica->group().core().term());
@@ -311,9 +317,9 @@ RangeLoad LoadReviewer::LoadOf(const ClockReading& now, Replica* replica) {
   load.set_range_id(replica->range().value());
   load.set_size_bytes(state.size_bytes);
   load.set_series(SeriesOf(*replica, *engine_));
-  const uint64_t age = state.identity == 0 ? 0 : WholeSeconds(now.boot - state.since);
-  load.set_age_seconds(age);
-  load.set_observed_seconds(std::min<uint64_t>(age, LoadWindow::kPeakSeconds));
+  load.set_age_seconds(WholeSeconds(now.boot - state.bounds_since));
+  load.set_observed_seconds(
+      std::min<uint64_t>(WholeSeconds(now.boot - state.since), LoadWindow::kPeakSeconds));
   if (state.meter == nullptr) return load;
   LoadPeaks peaks;
   SetRates(RatesOf(now.boot, state.meter.get(), &peaks), &load);

@@ -335,7 +335,10 @@ void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> 
   if (under_way >= options_.merges_max || merger_->IsBusy(id)) return;
   type::v1::RangeLoad both = range::LoadOfBoth(candidate->left, right, right_load);
   // The colocation may have given the right range a new leader, which reports too low an age.
-  if (active) both.set_age_seconds(candidate->left.load.age_seconds());
+  if (active) {
+    both.set_age_seconds(candidate->left.load.age_seconds());
+    both.set_observed_seconds(candidate->left.load.observed_seconds());
+  }
   Merge(now, right, both, verdict.reason);
 }
 

@@ -168,7 +168,7 @@ type RangeLoad struct {
 	PeakRequestsPerSecond float64 `protobuf:"fixed64,8,opt,name=peak_requests_per_second,json=peakRequestsPerSecond,proto3" json:"peak_requests_per_second,omitempty"`
 	// For how long this leader has measured it, in seconds, at most 300.
 	ObservedSeconds uint64 `protobuf:"varint,9,opt,name=observed_seconds,json=observedSeconds,proto3" json:"observed_seconds,omitempty"`
-	// For how long this leader has known the range without a split, in seconds. A merge that follows
+	// For how long the leader's store has known these bounds, in seconds. A merge that follows
 	// from what was measured keeps the lesser age of the two; another merge begins anew.
 	AgeSeconds uint64 `protobuf:"varint,10,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
 	// The most bytes a second that reads returned in any 10 seconds of the last five minutes; 0 from
