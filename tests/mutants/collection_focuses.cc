@@ -119,8 +119,6 @@ void Groups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Only("recipes", cluster, load, plan);
   load->settings = {{"recipes.locks", 0}, {"recipes.groups", 2}, {"recipes.partitions", 5}};
   load->repeated = 1;
-  // A member makes many calls, and more members would exceed the turns that a store may take.
-  load->burst_interval_mean = 200 * kMillisecond;
 }
 
 // Values come late and twice, and none expires.

@@ -53,11 +53,11 @@ bool ReplicasAgree(Cluster* cluster, Report* report) {
   return true;
 }
 
-void JudgeTurns(Cluster* cluster) {
+void JudgeTurns(Cluster* cluster, uint64_t explained) {
   for (int i = 0; i < cluster->stores(); ++i) {
     const double turns = static_cast<double>(cluster->node(i).counters().turns);
     const double seconds = static_cast<double>(cluster->scheduler().now()) / 1e9;
-    if (turns / seconds < kTurnsPerSecondMax) continue;
+    if (turns < kTurnsPerSecondMax * seconds + static_cast<double>(explained)) continue;
     cluster->checkers().Report(
         "Idle Cost", absl::StrCat("store ", i + 1, " took ", turns / seconds, " turns per second"));
   }

@@ -300,7 +300,7 @@ void CollectionRun::Finish() {
   for (Troupe& troupe : troupes_) {
     if (!stage_.Failed()) troupe.Judge();
   }
-  JudgeTurns(&cluster_);
+  JudgeTurns(&cluster_, stage_.explained_turns);
 }
 
 void CollectionRun::Count() {

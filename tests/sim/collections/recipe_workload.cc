@@ -349,6 +349,9 @@ class JobClients {
 
   void Poll(log::v1::PollRequest poll, int left, const Then& done) {
     poll.set_leaving(left == 0 || (is_draining_ ? !HasOpenJobs() : stage_->ending));
+    // Pages may have one row here, so the poll may read each head, claim, position and member
+    // alone.
+    stage_->explained_turns += 4 * partitions;
     stage_->Call(Method::kLogPoll, poll, [=](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument &&
                   reply.code != absl::StatusCode::kOutOfRange,

@@ -79,6 +79,7 @@ class Stage : public FrontStage {
   std::map<std::string, uint64_t> situations;
   std::set<std::string> raised_settings;  // These are above their lowest values.
   int open_writes = 0;
+  uint64_t explained_turns = 0;  // See JudgeTurns.
 
  private:
   struct OpenWrite;
