@@ -97,6 +97,23 @@ TEST_F(RangeMergerTest, AMemberThatDoesNotHoldTheFreezeMeansThatTheRightRangeSer
   EXPECT_TRUE(Merge(1).ok());
 }
 
+TEST_F(RangeMergerTest, AStoreThatHasNotAppliedTheSplitDoesNotEndTheMerge) {
+  range::Response lagging;
+  lagging.outcome = Outcome::kRangeMismatch;
+  RangeDescriptor& parent = lagging.descriptors.emplace_back(*cluster_.RangeOf(Full("a")));
+  parent.clear_end_key();
+  parent.set_generation(parent.generation() - 1);
+  int freezes = 0;
+  cluster_.intercept = [&](StoreId,
+                           const range::Request& request) -> std::optional<range::Response> {
+    if (request.operation == Operation::kFreeze && ++freezes == 1) return lagging;
+    return std::nullopt;
+  };
+  const FakeCall call = Merge(1);
+  EXPECT_TRUE(call.ok()) << call.result->message;
+  EXPECT_GE(freezes, 2);
+}
+
 TEST_F(RangeMergerTest, ARightRangeThatChangedMeanwhileIsNotFrozen) {
   bool changed = false;
   cluster_.intercept = [&](StoreId,

@@ -37,6 +37,16 @@ uint64_t FirstId(uint64_t seed) {
   return ((z ^ (z >> 31)) >> 2) + 1;
 }
 
+// Returns whether the store that answered has an older range at the key than the pinned one.
+bool LagsBehind(const RangeCall& call, const Response& response) {
+  return std::any_of(response.descriptors.begin(), response.descriptors.end(),
+                     [&call](const range::RangeDescriptor& range) {
+                       return range.generation() < call.pinned->generation() &&
+                              client::KeyInBounds(call.first_key, range.start_key(),
+                                                  range.end_key());
+                     });
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
@@ -362,7 +372,12 @@ void Dispatcher::OnNotLeader(const ClockReading& now, PendingCall* pending, Stor
 
 void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Response response) {
   ++counters_->stale_routes;
-  if (pending->call.pinned.has_value()) return Finish(pending, std::move(response));
+  if (pending->call.pinned.has_value()) {
+    if (!LagsBehind(pending->call, response)) return Finish(pending, std::move(response));
+    response.outcome = Outcome::kNotLeader;
+    response.message = "a store has not yet applied the last change of the range";
+    return OnNotLeader(now, pending, pending->next_hop, std::move(response));
+  }
   const range::RangeDescriptor* range = router_->Locate(pending->call.first_key);
   const bool better = range != nullptr && (range->range_id() != pending->call.range.value() ||
                                            range->generation() != pending->call.generation.value());
