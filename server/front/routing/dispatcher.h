@@ -49,7 +49,8 @@ struct RangeCall : range::RangeRequest {
   bool any_replica = false;
   // kLocked and kClocksDiffer end the call. Otherwise it is sent again until its deadline.
   bool waits_once = false;
-  // If set, the call goes only to this range at this generation, and a mismatch is final.
+  // If set, the call goes only to this range at this generation. A mismatch ends the call, unless
+  // the store that answers has not yet reached that generation.
   std::optional<range::RangeDescriptor> pinned;
   uint64_t collection = 0;  // If not 0, the call goes only to ranges of this collection.
   // A store request goes to this store, through a relay if necessary. It is never retried.

@@ -358,8 +358,8 @@ std::vector<Flag> RangeFlags() {
       Number("autopilot-merges-max", "COUNT", &Flags::autopilot_merges_max, 0, 1000,
              "Merges under way at a time on this store; 0: none by itself."),
       Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 0, 1000000,
-             "Age since its last split below which a range is not merged by itself; 0: 60 after a "
-             "split that relieved a store, and 600 after any other."),
+             "Time after its last split before a range absorbs its right neighbour by itself; 0: "
+             "60 after a split that relieved a store, and 600 after any other."),
   };
 }
 
