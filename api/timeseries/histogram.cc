@@ -55,8 +55,7 @@ void AddToSummary(Sample sample, CellSummary* sum) {
 }
 
 Histogram::Outline OutlineWithoutSamples(const EncodedCell& cell) {
-  return {cell.counted, cell.format,         cell.kind,
-          cell.unit,    !cell.marks.empty(), !cell.samples.empty()};
+  return {cell.counted, cell.format, cell.kind, cell.unit, !cell.samples.empty()};
 }
 
 bool AddBuckets(const EncodedBuckets& other, uint32_t divisor, BucketCounts* sum) {

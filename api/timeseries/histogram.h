@@ -34,7 +34,6 @@ class Histogram {
     CellFormat format = CellFormat::kShifted;
     MetricKind kind = MetricKind::kUnknown;
     absl::string_view unit;
-    bool has_marks = false;
     bool has_samples = false;
   };
 

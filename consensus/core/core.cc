@@ -360,7 +360,6 @@ DualInstant Core::LeaseEnd() const { return impl_->LeaseEnd(); }
 Role Core::role() const { return impl_->role_; }
 Term Core::term() const { return impl_->hs_.term; }
 ReplicaId Core::self() const { return impl_->options_.self; }
-ReplicaId Core::leader_hint() const { return impl_->leader_; }
 Index Core::commit_index() const { return impl_->commit_; }
 Index Core::applied_index() const { return impl_->applied_; }
 Index Core::last_index() const { return impl_->log_.Last().index; }

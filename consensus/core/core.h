@@ -193,15 +193,13 @@ class Core {
   Role role() const;
   Term term() const;
   ReplicaId self() const;
-  // Last leader heard of in this term or bound to; 0: unknown. A hint only.
-  ReplicaId leader_hint() const;
   Index commit_index() const;
   Index applied_index() const;
   Index last_index() const;
   const HardState& hard_state() const;
   // In force: the last one appended, committed or not.
   const Configuration& configuration() const;
-  // Store of leader_hint(); 0: unknown.
+  // Store of the last leader heard of in this term or bound to; 0: unknown. A hint only.
   StoreId leader_store_hint() const;
   // Of all other members, sorted by id; empty unless leader.
   std::vector<MemberProgress> ListProgress(const ClockReading& now) const;

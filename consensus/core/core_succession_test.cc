@@ -68,7 +68,7 @@ TEST(Succession, AProbeThatMeetsTheOldBindingIsRepeatedForAQuarterOfALease) {
   while (const ProbeRequest* probe = lone.Last<ProbeRequest>(3)) {
     ASSERT_LE(lone.now.boot, expired + kD / 4);
     AnswerBound(&lone, 3, probe->attempt);
-    EXPECT_EQ(lone.core->leader_hint().IsSet(), lone.now.boot == expired + kD / 4);
+    EXPECT_EQ(lone.core->leader_store_hint().IsSet(), lone.now.boot == expired + kD / 4);
     lone.Advance(kRepeat);
   }
   EXPECT_EQ(lone.now.boot, expired + kD / 4 + kRepeat);
