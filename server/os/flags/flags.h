@@ -161,6 +161,9 @@ absl::Status CompleteFlags(Flags* flags);
 // ...".
 std::string WrongInHost(const std::string& host);
 
+// Looks up no name, so only "localhost" and addresses count as the loopback.
+bool IsLoopback(const std::string& host);
+
 // The text of --help: every flag with default, unit and a sentence.
 std::string DescribeFlags();
 

@@ -1,8 +1,12 @@
 // Derives the flags that follow from others, and refuses those that contradict each other.
 
+#include <arpa/inet.h>
+#include <netinet/in.h>
+
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/os/flags/flags.h"
 
@@ -10,10 +14,6 @@ namespace rasputin::server {
 namespace {
 
 constexpr int kUsualEtcdPort = 2379;
-
-bool IsLoopback(const std::string& host) {
-  return host == "localhost" || host == "::1" || host.rfind("127.", 0) == 0;
-}
 
 // A single node that listens on every address advertises its host name, like any other node. If a
 // container advertised the loopback, clients would follow that to whatever runs on their machine.
@@ -60,6 +60,15 @@ absl::Status CompleteEtcd(Flags* flags) {
 }
 
 }  // namespace
+
+bool IsLoopback(const std::string& host) {
+  in_addr four{};
+  in6_addr six{};
+  if (inet_pton(AF_INET, host.c_str(), &four) == 1)
+    return ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET;
+  if (inet_pton(AF_INET6, host.c_str(), &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
+  return absl::EqualsIgnoreCase(host, "localhost");
+}
 
 absl::Status CompleteFlags(Flags* flags) {
   if (flags->single_node && !flags->seed_peers.empty()) {

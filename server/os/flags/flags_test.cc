@@ -120,6 +120,8 @@ TEST(Flags, ALoopbackNodeListensOnTheLoopbackOnly) {
   EXPECT_EQ(ParseFlags({"--advertise-host=127.0.0.1"})->listen_host, "127.0.0.1");
   EXPECT_EQ(ParseFlags({"--advertise-host=::1"})->listen_host, "::1");
   EXPECT_EQ(ParseFlags({"--advertise-host=localhost"})->listen_host, "localhost");
+  EXPECT_EQ(ParseFlags({"--advertise-host=LOCALHOST"})->listen_host, "LOCALHOST");
+  EXPECT_EQ(ParseFlags({"--advertise-host=127.example.com"})->listen_host, "0.0.0.0");
   EXPECT_EQ(ParseFlags({"--dev"})->listen_host, "127.0.0.1");
   EXPECT_EQ(ParseFlags({"--dev", "--listen-host=0.0.0.0"})->listen_host, "0.0.0.0");
 }

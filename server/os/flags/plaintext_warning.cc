@@ -2,26 +2,10 @@
 
 #include "server/os/flags/plaintext_warning.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::server {
-namespace {
-
-bool IsLoopback(const std::string& host) {
-  in_addr four{};
-  in6_addr six{};
-  if (inet_pton(AF_INET, host.c_str(), &four) == 1)
-    return ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET;
-  if (inet_pton(AF_INET6, host.c_str(), &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
-  return absl::EqualsIgnoreCase(host, "localhost");
-}
-
-}  // namespace
 
 bool IsOpenInPlaintext(const Flags& flags) {
   return flags.tls != TlsMode::kRequired && !IsLoopback(flags.listen_host);

@@ -1,7 +1,4 @@
 // Words the warning for gRPC ports that are open to anybody.
-//
-// The function is pure. It looks up no name, so only "localhost" and addresses count as the
-// loopback.
 
 #ifndef RASPUTIN_SERVER_OS_FLAGS_PLAINTEXT_WARNING_H_
 #define RASPUTIN_SERVER_OS_FLAGS_PLAINTEXT_WARNING_H_
