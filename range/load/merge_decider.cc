@@ -214,9 +214,9 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
   if (!busy.empty()) return refuse(std::move(busy));
   std::string early =
       TooYoung(left, context.split_for_relief ? rules.relief_age_min : rules.age_min);
-  const consensus::Duration observed_min = context.split_for_relief || IsIdle(peaks, rules)
-                                               ? std::min(rules.observed_min, rules.relief_age_min)
-                                               : rules.observed_min;
+  consensus::Duration observed_min = rules.observed_min;
+  if (context.split_for_relief) observed_min = std::min(observed_min, rules.relief_age_min);
+  if (IsIdle(peaks, rules)) observed_min = std::min(observed_min, rules.idle_observed_min);
   for (const auto& side : sides) {
     if (early.empty()) early = TooBrieflyMeasured(side.range, side.which, side.load, observed_min);
   }
@@ -224,7 +224,7 @@ MergeVerdict DecideMerge(const RangeReview& left, const RangeDescriptor& right,
   std::string reason = absl::StrCat(
       "the ranges hold ", api::SizeText(left.load.size_bytes()), " and ",
       api::SizeText(right_load.size_bytes()), ", each below ", api::SizeText(size_limit),
-      ", and together had at most ", FormatCount(peaks.requests), " requests/s in five minutes");
+      ", and together had at most ", FormatCount(peaks.requests), " requests/s recently");
   if (kv::IsNeverSplit(left.descriptor.collection_type())) {
     reason = "the right range was dropped, and the left one is never split for its size";
   }

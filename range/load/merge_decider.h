@@ -28,8 +28,9 @@ struct MergeRules {
   uint64_t load_percent = 50;
   // So long must the leaders have measured before a peak is believed; 0 to 300 s.
   consensus::Duration observed_min = std::chrono::minutes(5);
-  // Takes the place of both times for ranges that were split to relieve a store, and of the second
-  // for idle ranges, which would otherwise never merge while leaders change every few minutes.
+  // The same for idle ranges, which would otherwise never merge while leaders change often.
+  consensus::Duration idle_observed_min = std::chrono::minutes(1);
+  // Takes the place of these times for ranges that were split to relieve a store.
   consensus::Duration relief_age_min = std::chrono::minutes(1);
   // Two ranges whose peaks together stay below both of these are merged however busy their stores
   // are. These are half of what makes a range busy (SplitRules).

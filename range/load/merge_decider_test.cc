@@ -70,7 +70,7 @@ TEST(MergeDecider, MergesSmallQuietOldNeighbours) {
   EXPECT_EQ(
       verdict.reason,
       "the ranges hold 10.0 MiB and 20.0 MiB, each below 51.2 MiB, and together had at most 200 "
-      "requests/s in five minutes");
+      "requests/s recently");
 }
 
 TEST(MergeDecider, SaysWhatStandsAgainstIt) {
@@ -230,7 +230,8 @@ TEST(MergeDecider, IdleRangesMergeAMinuteAfterTheirLeadersHaveChanged) {
     load->set_peak_requests_per_second(1);
     load->set_observed_seconds(60);
   }
-  pair.right_load.set_age_seconds(60);  // Its leader has restarted.
+  pair.right_load.set_age_seconds(60);                   // Its leader has restarted.
+  pair.rules.relief_age_min = std::chrono::minutes(10);  // As with --merge-age-seconds=600.
   EXPECT_TRUE(Decide(pair).merge);
   pair.right_load.set_observed_seconds(59);
   EXPECT_FALSE(Decide(pair).merge);

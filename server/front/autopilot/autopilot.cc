@@ -321,14 +321,15 @@ void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> 
                                        headroom_->PeakOf(right_leader)};
   const range::MergeVerdict verdict = range::DecideMerge(
       candidate->left, right, right_load, candidate->left.thresholds, rules, context);
-  if (verdict.align) return RequestColocation(now, left, right, verdict.reason);
+  const uint64_t right_age = right_load.age_seconds();
+  if (verdict.align) return RequestColocation(now, left, right, right_age, verdict.reason);
   if (!verdict.merge) {
     colocations_.Drop(id);
     return RecordRoutineRefusal(now, id, verdict.reason);
   }
   // The ranges share their stores now. The request keeps placement from parting them before the
   // merge.
-  if (active) colocations_.AddOrRenew(now.boot, left, right, verdict.reason);
+  if (active) colocations_.AddOrRenew(now.boot, left, right, right_age, verdict.reason);
   size_t under_way = 0;
   for (const uint64_t one : merging_) under_way += merger_->IsBusy(one);
   // If too many merges are running, a later review tries again.
@@ -336,16 +337,18 @@ void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> 
   type::v1::RangeLoad both = range::LoadOfBoth(candidate->left, right, right_load);
   // The colocation may have given the right range a new leader, which reports too low an age.
   if (active) {
-    both.set_age_seconds(candidate->left.load.age_seconds());
+    both.set_age_seconds(
+        std::min(candidate->left.load.age_seconds(), colocations_.RightAgeSeconds(now.boot, id)));
     both.set_observed_seconds(candidate->left.load.observed_seconds());
   }
   Merge(now, right, both, verdict.reason);
 }
 
 void Autopilot::RequestColocation(const ClockReading& now, const RangeDescriptor& left,
-                                  const RangeDescriptor& right, const std::string& reason) {
+                                  const RangeDescriptor& right, uint64_t right_age_seconds,
+                                  const std::string& reason) {
   const std::string text = absl::StrCat(reason, "; ", range::StoresObstacle(left, right));
-  if (colocations_.AddOrRenew(now.boot, left, right, reason)) {
+  if (colocations_.AddOrRenew(now.boot, left, right, right_age_seconds, reason)) {
     return Announce(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, left.range_id(), text);
   }
   RecordRoutineRefusal(now, left.range_id(), text);

@@ -71,7 +71,8 @@ class Autopilot {
               StoreId right_leader);
   // Asks placement to move two ranges onto the same stores, so that they can merge.
   void RequestColocation(const ClockReading& now, const range::RangeDescriptor& left,
-                         const range::RangeDescriptor& right, const std::string& reason);
+                         const range::RangeDescriptor& right, uint64_t right_age_seconds,
+                         const std::string& reason);
   // `load` is the combined load of both ranges.
   void Merge(const ClockReading& now, const range::RangeDescriptor& right,
              const type::v1::RangeLoad& load, const std::string& reason);

@@ -16,6 +16,11 @@ bool ColocationRequests::IsActive(Instant now, const RangeDescriptor& left,
          request.end_key == right.end_key();
 }
 
+uint64_t ColocationRequests::RightAgeSeconds(Instant now, uint64_t left_range_id) const {
+  const Request& request = requests_.at(left_range_id);
+  return request.right_age_seconds + (now - request.since) / std::chrono::seconds(1);
+}
+
 bool ColocationRequests::HasRoom(Instant now, uint64_t left_range_id) const {
   if (requests_.count(left_range_id) != 0) return true;
   const auto cooldown = cooldown_until_.find(left_range_id);
@@ -23,12 +28,16 @@ bool ColocationRequests::HasRoom(Instant now, uint64_t left_range_id) const {
 }
 
 bool ColocationRequests::AddOrRenew(Instant now, const RangeDescriptor& left,
-                                    const RangeDescriptor& right, const std::string& reason) {
+                                    const RangeDescriptor& right, uint64_t right_age_seconds,
+                                    const std::string& reason) {
   RemoveExpired(now);
   if (!HasRoom(now, left.range_id())) return false;
   const bool active = IsActive(now, left, right);
   Request& request = requests_[left.range_id()];
-  if (!active) request = {right.range_id(), left.end_key(), right.end_key(), now, now, now, ""};
+  if (!active) {
+    request = {
+        right.range_id(), left.end_key(), right.end_key(), right_age_seconds, now, now, now, ""};
+  }
   request.renewed_at = now;
   request.checked_at = now;
   request.reason = reason;

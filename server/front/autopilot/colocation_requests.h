@@ -36,14 +36,16 @@ class ColocationRequests {
   static constexpr consensus::Duration kCooldown = std::chrono::minutes(30);
 
   // Renews the request for these two ranges, or adds one if there is room. Returns true if it added
-  // one.
+  // one. Only then does `right_age_seconds` count.
   bool AddOrRenew(Instant now, const RangeDescriptor& left, const RangeDescriptor& right,
-                  const std::string& reason);
+                  uint64_t right_age_seconds, const std::string& reason);
   // Ends a request whose merge has happened or is no longer wanted.
   void Drop(uint64_t left_range_id) { requests_.erase(left_range_id); }
 
   // Returns true if a request for exactly these two ranges and bounds is active.
   bool IsActive(Instant now, const RangeDescriptor& left, const RangeDescriptor& right) const;
+  // Returns the age of the right range of an active request, which its new leader may not know.
+  uint64_t RightAgeSeconds(Instant now, uint64_t left_range_id) const;
   // Returns true if the left range has a request, or may add one.
   bool HasRoom(Instant now, uint64_t left_range_id) const;
 
@@ -59,6 +61,7 @@ class ColocationRequests {
     uint64_t right_range_id = 0;
     std::string middle_key;  // The end key of the left range.
     std::string end_key;
+    uint64_t right_age_seconds = 0;  // At `since`.
     Instant since;
     Instant renewed_at;
     Instant checked_at;

@@ -23,7 +23,7 @@ type::v1::RangeDescriptor Range(uint64_t id, const std::string& start, const std
 }
 
 struct ColocationRequestsTest : testing::Test {
-  bool AddOrRenew() { return requests.AddOrRenew(now, left, right, "both are small"); }
+  bool AddOrRenew() { return requests.AddOrRenew(now, left, right, 70, "both are small"); }
 
   ColocationRequests requests;
   Instant now{seconds(1000)};
@@ -41,6 +41,13 @@ TEST_F(ColocationRequestsTest, IsAddedOnceAndIsReportedWithItsAge) {
   EXPECT_EQ(list[0].right_range_id(), 8u);
   EXPECT_EQ(list[0].standing_ms(), 3000u);
   EXPECT_EQ(list[0].reason(), "both are small");
+}
+
+TEST_F(ColocationRequestsTest, KeepsTheAgeOfTheRightRangeThroughAChangeOfItsLeader) {
+  AddOrRenew();
+  now += seconds(20);
+  requests.AddOrRenew(now, left, right, /*right_age_seconds=*/1, "");
+  EXPECT_EQ(requests.RightAgeSeconds(now, 7), 90u);
 }
 
 TEST_F(ColocationRequestsTest, IsActiveOnlyForTheBoundsThatItWasMadeFor) {
@@ -88,7 +95,7 @@ TEST_F(ColocationRequestsTest, ExpiresAfterTenMinutesAndCoolsDown) {
 
 TEST_F(ColocationRequestsTest, AreLimitedInNumber) {
   for (uint64_t id = 100; id < 100 + ColocationRequests::kMax; ++id) {
-    EXPECT_TRUE(requests.AddOrRenew(now, Range(id, "a", "m"), right, ""));
+    EXPECT_TRUE(requests.AddOrRenew(now, Range(id, "a", "m"), right, 0, ""));
   }
   EXPECT_FALSE(requests.HasRoom(now, 7));
   EXPECT_FALSE(AddOrRenew());
