@@ -173,7 +173,7 @@ check_includes() {
 }
 
 # Bazel starts each action in a session of its own, and between sessions Linux may ignore niceness.
-# So only one action runs at a time, and the linters come afterwards.
+# So only one action runs at a time.
 other_checks() {
   RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
     one_step includes check_includes
@@ -181,7 +181,11 @@ other_checks() {
   RASPUTIN_JOBS=1 phase "compiling with the sanitizer (in the background)" \
     second_bazel build --keep_going --build_tests_only "${sanitized[@]}" || true
   phase "compiling etcd (in the background)" tests/etcd/run.sh --build || true
-  linters
+}
+
+finish_background() {
+  phase "waiting for the background" await_background ||
+    echo "failed a job ended with an error" >"$events/background.steps"
 }
 
 name_what_is_left_out() {
@@ -249,7 +253,7 @@ if $whole && ! $full; then in_background 19 linters; fi
 phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
   "${choice[@]}" -- "${targets[@]}" || true
 
-# The system tests and the scenarios of the clients mostly wait, which leaves time for other work.
+# The system tests, the clients and the judges often wait, which leaves time for other work.
 if $full; then
   second_base="$(first_bazel info output_base)/second"
   beside=(--workspace_status_command=/bin/true --experimental_convenience_symlinks=ignore)
@@ -268,15 +272,16 @@ if $whole && [[ "$tier" == long ]]; then
     "${long_tools[@]}" --build_tests_only "--test_tag_filters=long_tier${tags:+,}$tags" //...
   clients+=(--long)
 fi
-! $full || phase "client libraries" steps clients "${clients[@]}"
-phase "waiting for the background" await_background ||
-  echo "failed a job ended with an error" >"$events/background.steps"
 if $full; then
+  finish_background
+  in_background 19 linters
+  phase "client libraries" steps clients "${clients[@]}"
   phase "judges of etcd's API" steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
   phase "running the parsers under the sanitizer" record sanitizer second_bazel test \
     "${sanitized[@]}"
   second_bazel shutdown >/dev/null 2>&1 || true
 fi
+finish_background
 name_what_is_left_out || leave_out "Bazel could not list the tests"
 if [[ "$tier" == long ]]; then
   phase "tests/long" steps long-suite tests/long/run.sh "${long_options[@]}"
