@@ -128,6 +128,7 @@ class VersionLayer final : public Socket::Cipher {
 }  // namespace
 
 Socket AcceptEitherVersion(Socket socket) {
+  if (socket.HasAgreedOnHttp2()) return socket;
   auto layer = std::make_unique<VersionLayer>(std::move(socket));
   const Socket& below = layer->socket();
   return Socket::Over(below, std::move(layer));

@@ -1,6 +1,8 @@
 // Lets the connections of clients speak HTTP/1.1 as well as HTTP/2.
 //
-// The first bytes of the client decide, whatever ALPN has chosen. Until then nothing is sent.
+// If ALPN has chosen HTTP/2, the server speaks at once: a node that calls this port says nothing
+// until it has heard that its certificate was accepted (Session::Handshake). Otherwise the first
+// bytes of the client decide, and nothing is sent until then.
 
 #ifndef RASPUTIN_SERVER_NET_GATEWAY_EITHER_VERSION_H_
 #define RASPUTIN_SERVER_NET_GATEWAY_EITHER_VERSION_H_

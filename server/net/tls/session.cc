@@ -189,6 +189,13 @@ std::optional<client::Identity> Session::identity() const {
   return holder_->identity;
 }
 
+bool Session::HasAgreedOnHttp2() const {
+  const unsigned char* name = nullptr;
+  unsigned int size = 0;
+  SSL_get0_alpn_selected(ssl_, &name, &size);
+  return absl::string_view(reinterpret_cast<const char*>(name), size) == "h2";
+}
+
 // A handshake reads no more than OpenSSL asks for, so what follows it stays in the socket.
 size_t Session::Supply(char* into, size_t size) {
   if (!failure_.ok()) return 0;

@@ -61,6 +61,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   absl::Status Write(absl::Cord* bytes) override;
   void EndWriting() override;
   bool IsDistrusted() override;
+  bool HasAgreedOnHttp2() const override;
 
  private:
   struct Callbacks;

@@ -36,6 +36,7 @@ class Socket {
     // Returns whether Read has something to do after a Write, although no bytes have arrived.
     virtual bool HasInput() const { return false; }
     virtual size_t held_bytes() const { return 0; }
+    virtual bool HasAgreedOnHttp2() const { return false; }
   };
 
   Socket() = default;
@@ -55,6 +56,8 @@ class Socket {
   // Returns whether the node has ceased to trust the other side's certificate. Read and Write then
   // fail, at once or after a short grace.
   bool IsDistrusted() const { return cipher_ != nullptr && cipher_->IsDistrusted(); }
+  // Returns whether the TLS handshake has chosen HTTP/2 by ALPN.
+  bool HasAgreedOnHttp2() const { return cipher_ != nullptr && cipher_->HasAgreedOnHttp2(); }
   // Returns roughly how much memory a layer holds.
   size_t held_bytes() const { return cipher_ == nullptr ? 0 : cipher_->held_bytes(); }
 

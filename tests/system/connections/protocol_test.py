@@ -189,6 +189,17 @@ class SlowClientTest(SecurityCase):
                 self.assertTrue(more := connection.recv(4096), "the node has closed")
                 received += more
 
+    def test_the_node_speaks_first_once_tls_has_chosen_http2(self):
+        """Nodes wait for that when they call a client port, also those of version 0.2.0."""
+        cluster = self.new_cluster(1)
+        cluster.launch(0)
+        context = ssl.create_default_context(cafile=cluster.public / "ca.crt")
+        context.set_alpn_protocols(["h2"])
+        host, port = cluster.endpoint(0).split(":")
+        with socket.create_connection((host, int(port)), PATIENCE_SECONDS) as plain:
+            with context.wrap_socket(plain, server_hostname=host) as connection:
+                self.assertEqual(connection.recv(4)[3:], bytes([frames.SETTINGS]))
+
 
 if __name__ == "__main__":
     main()

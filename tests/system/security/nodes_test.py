@@ -42,6 +42,17 @@ class NodesTest(SecurityCase):
         cluster.found(*flags)
         return cluster
 
+    def test_a_removed_store_learns_of_it_at_the_client_port_of_another(self):
+        cluster = self.founded(1)
+        cluster.launch(1)
+        cluster.await_page(1, "readyz")
+        store = cluster.store_id(1)
+        cluster.kill(1)
+        cluster.rasputin("store", "forget", store, endpoints=cluster.endpoint(0))
+        cluster.await_log(0, "event=store-removed")  # From now on the peer port refuses the store.
+        cluster.launch(1)
+        self.show("it logs", cluster.await_log(1, "event=store-retired"))
+
     def test_rights_hold_after_a_restart_without_the_meta_range_etcd_14355_and_7165(self):
         cluster = self.founded(2, "--first-replicas=1")
         token = cluster.add_user("web", grant("read", "default", b"m", b"n"))
