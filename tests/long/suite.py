@@ -159,19 +159,18 @@ class Suite:
 
     def run(self, chosen):
         """`chosen`: pairs of a step and an amount."""
+        pool = concurrent.futures.ThreadPoolExecutor(_CORES)
         try:
-            with concurrent.futures.ThreadPoolExecutor(_CORES) as pool:
-                started = [(step, self._submit(pool, step, amount))
-                           for step, amount in chosen if not step.alone]
-                for step, shards in started:
-                    self._report(step, shards)
+            started = [(step, self._submit(pool, step, amount))
+                       for step, amount in chosen if not step.alone]
+            for step, shards in started:
+                self._report(step, shards)
             for step, amount in chosen:
-                if not step.alone:
-                    continue
-                with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                if step.alone:
                     self._report(step, self._submit(pool, step, amount))
         finally:
-            self._runner.stop()
+            self._runner.stop()  # This comes first, because the pool waits for its steps.
+            pool.shutdown()
             if self._arguments.events:
                 with open(self._arguments.events, "w", encoding="utf-8") as out:
                     out.writelines(line + "\n" for line in self._events)

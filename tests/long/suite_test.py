@@ -134,6 +134,14 @@ class SuiteTest(unittest.TestCase):
         self.assertEqual((failed, events), (1, ["failed"]))
         self.assertFalse(os.path.exists(self.ledger))
 
+    def test_an_interruption_ends_the_running_step_instead_of_awaiting_it(self):
+        step = fake("endless", "import signal; signal.alarm(20); signal.signal(signal.SIGALRM, "
+                    "lambda *_: print('awaited')); signal.pause()")
+        with mock.patch.object(suite.Suite, "_report", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, self.run_steps, step)
+        with open(os.path.join(self.folder.name, "endless.log"), encoding="utf-8") as out:
+            self.assertEqual(out.read(), "")
+
 
 class CatalogTest(unittest.TestCase):
     """The steps themselves."""
