@@ -198,7 +198,7 @@ void TestCluster::StepNode(Node* node) {
   CarryLeases(node);
   WriteLog(node);
   CarryLeases(node);
-  if (!jobs_stalled_[node->id]) node->readers.RunDue(now_ms_);
+  node->readers.RunDue(now_ms_);
   if (before_turn != nullptr) before_turn(node->id);
   const absl::Status status = node->store->RunTurn(now);
   if (const auto peers = node->store->TakeLeasePeers()) node->store->SetLeasePeers(*peers);

@@ -87,8 +87,6 @@ class TestCluster {
   void HoldFlushes(int id, bool held) { flushes_held_[id] = held; }
   // Until undone, no write of this log is begun.
   void StallLog(int id, bool stalled) { logs_stalled_[id] = stalled; }
-  // Until undone, no job of this store runs or ends.
-  void StallJobs(int id, bool stalled) { jobs_stalled_[id] = stalled; }
   // Sets the lease duration D of stores that start from now on.
   void SetLeaseDuration(consensus::Duration duration) { lease_duration_ = duration; }
   // Until undone, nothing goes from or to the store.
@@ -134,7 +132,6 @@ class TestCluster {
   std::map<int, bool> isolated_;
   std::map<int, bool> flushes_held_;
   std::map<int, bool> logs_stalled_;
-  std::map<int, bool> jobs_stalled_;
   std::map<int, int64_t> wall_error_ms_;
   std::vector<Delivery> in_flight_;
   std::vector<consensus::Event> events_;

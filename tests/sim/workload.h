@@ -63,7 +63,6 @@ class Workload {
   int unread_keys() const { return unread_; }
 
   const linearizability::History& history() const { return history_; }
-  linearizability::History* mutable_history() { return &history_; }
   // By key of the counter.
   const std::map<std::string, CounterTally>& tallies() const { return tallies_; }
   // The count that a counter's value means; 0 for none.
