@@ -160,9 +160,13 @@ class Sandbox:
 
     def _token(self, seconds):
         pod = {"kind": "Pod", "apiVersion": "v1", "name": self.name, "uid": self.metadata["uid"]}
-        return self._machine.plane.check(
+        status, answer = self._machine.plane.request(
             "POST", f"{self._machine.core}/serviceaccounts/{self.spec['serviceAccountName']}/token",
-            {"spec": {"expirationSeconds": seconds, "boundObjectRef": pod}})["status"]["token"]
+            {"spec": {"expirationSeconds": seconds, "boundObjectRef": pod}})
+        if status in (404, 409):
+            return ""  # The pod was deleted or replaced just now, so the runner will abandon it.
+        assert status == 201, f"no token for {self.name}: {status} {answer}"
+        return answer["status"]["token"]
 
     def _group(self):
         return self.spec["securityContext"].get("fsGroup", 0) if _HAS_USERS else 0
