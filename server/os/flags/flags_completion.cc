@@ -64,8 +64,8 @@ absl::Status CompleteEtcd(Flags* flags) {
 bool IsLoopback(const std::string& host) {
   in_addr four{};
   in6_addr six{};
-  if (inet_pton(AF_INET, host.c_str(), &four) == 1)
-    return ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET;
+  // Unlike inet_pton, this takes every form that the resolver takes, such as 127.1.
+  if (inet_aton(host.c_str(), &four) != 0) return ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET;
   if (inet_pton(AF_INET6, host.c_str(), &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
   return absl::EqualsIgnoreCase(host, "localhost");
 }

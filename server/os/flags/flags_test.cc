@@ -118,6 +118,8 @@ TEST(Flags, BothFormsOfAValueAreTaken) {
 
 TEST(Flags, ALoopbackNodeListensOnTheLoopbackOnly) {
   EXPECT_EQ(ParseFlags({"--advertise-host=127.0.0.1"})->listen_host, "127.0.0.1");
+  EXPECT_EQ(ParseFlags({"--advertise-host=127.1"})->listen_host, "127.1");
+  EXPECT_EQ(ParseFlags({"--advertise-host=127.000.000.001"})->listen_host, "127.000.000.001");
   EXPECT_EQ(ParseFlags({"--advertise-host=::1"})->listen_host, "::1");
   EXPECT_EQ(ParseFlags({"--advertise-host=localhost"})->listen_host, "localhost");
   EXPECT_EQ(ParseFlags({"--advertise-host=LOCALHOST"})->listen_host, "LOCALHOST");
