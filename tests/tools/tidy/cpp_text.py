@@ -77,7 +77,7 @@ def _kind(head):
 
 def _name(head):
     """The name of the function whose declaration is `head`; for a TEST, its arguments."""
-    test = re.search(r"\b(TEST(?:_[FP])?|BENCHMARK_F)\s*\(([^)]*)\)", head)
+    test = re.search(r"\b(TEST(?:_[FP])?)\s*\(([^)]*)\)", head)
     if test:
         return re.sub(r"\s*,\s*", ".", test.group(2).strip())
     name = re.search(r"([\w:~]+|operator\s*[^\s(]+)\s*\(", head)

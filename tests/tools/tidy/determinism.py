@@ -47,8 +47,7 @@ _MAY_USE = {
 
 
 def _is_pure(source):
-    return (source.language == "c++" and source.path.startswith(_PURE_FOLDERS)
-            and not source.is_test and not source.name.endswith("_benchmark.cc"))
+    return source.language == "c++" and source.path.startswith(_PURE_FOLDERS) and not source.is_test
 
 
 def check_purity(source):

@@ -47,7 +47,7 @@ _HEADERS_ABOVE = {
 
 _TABLE = "ORDER in tests/tools/tidy/folders.py"
 _INCLUDE = re.compile(r'#include "(.*)"')
-_TEST_CODE = re.compile(r"/testing/|^consensus/proof/|/fake_|_(test|benchmark)\.cc$")
+_TEST_CODE = re.compile(r"/testing/|^consensus/proof/|/fake_|_test\.cc$")
 
 
 def is_product(path: str) -> bool:

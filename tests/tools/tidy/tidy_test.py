@@ -252,7 +252,7 @@ class DeterminismTest(unittest.TestCase):
                 source = SourceFile(folder + "/a.cc", "\n" + text + "\n")
                 self.assertEqual(lines_of(determinism.check_purity(source)), [(2, "determinism")],
                                  text)
-            for path in ("server/a.cc", "kv/a_test.cc", "kv/a_benchmark.cc", "consensus/log/a.cc"):
+            for path in ("server/a.cc", "kv/a_test.cc", "consensus/log/a.cc"):
                 self.assertEqual(determinism.check_purity(SourceFile(path, text)), [], path)
 
     def test_allows_pure_code_that_looks_similar(self):
