@@ -114,6 +114,24 @@ TEST_F(RangeMergerTest, AStoreThatHasNotAppliedTheSplitDoesNotEndTheMerge) {
   EXPECT_GE(freezes, 2);
 }
 
+TEST_F(RangeMergerTest, AFormerLeaderThatNoLongerHoldsTheRangeIsAskedOnlyOnce) {
+  cluster_.SetLeader(kLeft, 1);
+  ASSERT_TRUE(Set(3, "a"));
+  cluster_.SetLeader(kLeft, 2);
+  int refusals = 0;
+  cluster_.intercept = [&](StoreId store,
+                           const range::Request& request) -> std::optional<range::Response> {
+    if (store != StoreId(1) || request.operation != Operation::kMergeBegin) return std::nullopt;
+    ++refusals;
+    range::Response absent;
+    absent.outcome = Outcome::kRangeMismatch;
+    return absent;
+  };
+  const FakeCall call = Merge(3);
+  EXPECT_TRUE(call.ok()) << call.result->message;
+  EXPECT_EQ(refusals, 1);
+}
+
 TEST_F(RangeMergerTest, ARightRangeThatChangedMeanwhileIsNotFrozen) {
   bool changed = false;
   cluster_.intercept = [&](StoreId,

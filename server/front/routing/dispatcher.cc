@@ -373,7 +373,11 @@ void Dispatcher::OnNotLeader(const ClockReading& now, PendingCall* pending, Stor
 void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Response response) {
   ++counters_->stale_routes;
   if (pending->call.pinned.has_value()) {
-    if (!LagsBehind(pending->call, response)) return Finish(pending, std::move(response));
+    if (!LagsBehind(pending->call, response)) {
+      // The store may no longer hold the range, so the caller's next attempt must not go there.
+      router_->LearnLeader(pending->call.range.value(), 0);
+      return Finish(pending, std::move(response));
+    }
     response.outcome = Outcome::kNotLeader;
     response.message = "a store has not yet applied the last change of the range";
     return OnNotLeader(now, pending, pending->next_hop, std::move(response));
