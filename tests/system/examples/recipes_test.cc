@@ -217,6 +217,23 @@ TEST_F(Recipes, AFormerHolderIsToldAndCanNeitherWriteNorReleaseTheLock) {
   EXPECT_EQ(Get("writes").value(), "1");
 }
 
+TEST_F(Recipes, AReleaseFreesTheLockAndKeepsTheLease) {
+  lock::v1::AcquireRequest first;
+  first.set_key("plain-lock");
+  first.set_no_wait(true);
+  lock::v1::AcquireRequest second = first;
+  first.set_lease_id(client_.GrantLease(kLong).value());
+  second.set_lease_id(client_.GrantLease(kLong).value());
+  ASSERT_TRUE(client_.AcquireLock(first).value().acquired());
+  EXPECT_FALSE(client_.AcquireLock(second).value().acquired());
+  lock::v1::ReleaseRequest release;
+  release.set_key(first.key());
+  release.set_lease_id(first.lease_id());
+  EXPECT_EQ(client_.ReleaseLock(release), absl::OkStatus());
+  EXPECT_TRUE(client_.AcquireLock(second).value().acquired());
+  EXPECT_EQ(client_.KeepLeaseAlive(first.lease_id()).status(), absl::OkStatus());
+}
+
 TEST_F(Recipes, AnObserverSeesTheSuccessorOfALeaderWhoResigns) {
   const Election first(&client_, {"leader", "first", kLong});
   const Election second(&client_, {"leader", "second", kLong});
