@@ -307,7 +307,7 @@ type Problem struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// A fixed name for programs, such as `store-silent`. deploy/PROBLEMS.md lists all of them.
+	// A fixed name for programs, such as `store-silent`. See docs/operate/troubleshooting.md.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// How soon an operator must act.
 	Severity Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=rasputin.admin.v1.Severity" json:"severity,omitempty"`
