@@ -11,6 +11,7 @@
 #include "range/replica/read_jobs.h"
 #include "range/replica/row_loader.h"
 #include "range/testing/cold_cluster.h"
+#include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/changes.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
