@@ -52,7 +52,14 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
     if (code == Code.UNIMPLEMENTED) {
       message = "the node does not know this call, so upgrade the cluster: " + message;
     }
-    return new Failure(code, message, detailIn(trailers), status.getCause());
+    ErrorDetail detail = detailIn(trailers);
+    // A port with TLS refuses the first call in plaintext, and ends the others with this GOAWAY.
+    if (code == Code.PERMISSION_DENIED
+        && detail == null
+        && message.contains("INADEQUATE_SECURITY")) {
+      code = Code.UNAUTHENTICATED;
+    }
+    return new Failure(code, message, detail, status.getCause());
   }
 
   /** Returns null if there is no reason, or if this library does not know it. */
