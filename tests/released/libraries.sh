@@ -36,6 +36,9 @@ if [[ "$libraries" == today ]]; then
   git ls-files -z --cached --others --exclude-standard api client VERSION |
     tar -c --null --files-from=- --ignore-failed-read | tar -x -C "$tree"
   git archive "$commit" client/test.sh | tar -x -C "$tree"
+  # A library that learned the leader's address would call past the proxy that injects the faults.
+  echo 'del _METHODS["/rasputin.admin.v1.DirectoryService/LookupRange"]' \
+    >>"$tree/tests/clients/proxy.py"
 fi
 
 # Both kinds of libraries then get the same flags of Go, and share a cache that is not today's.

@@ -8,10 +8,11 @@ from tests.clients.driver import error_of, result_of
 from tests.clients.scene import same, scenario, until
 
 
-def connect(s, host="127.0.0.1", **files):
+def connect(s, host="127.0.0.1", routing=False, **files):
     """Returns the first answer that has an error, or else that of a write."""
     answer = s.driver.ask("connect", endpoints=[s.servers.secure.replace("127.0.0.1", host)],
-                          timeout_ms=25000, **{name: str(path) for name, path in files.items()})
+                          timeout_ms=25000, routing=routing,
+                          **{name: str(path) for name, path in files.items()})
     return answer if answer.error else s.driver.ask("set", key=b"web/" + s.key, value=b"v")
 
 
@@ -137,7 +138,9 @@ def a_foreign_node_is_not_trusted(s):
 
 @scenario
 def plaintext_to_a_secure_node_says_why(s):
-    assert "TLS" in s.check_refused("UNAUTHENTICATED", connect(s)).message
+    # With routing, a lookup runs beside the call and may be the one that meets the refusal.
+    for routing in (False, True):
+        assert "TLS" in s.check_refused("UNAUTHENTICATED", connect(s, routing=routing)).message
 
 
 @scenario
