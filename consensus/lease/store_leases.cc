@@ -526,7 +526,10 @@ void StoreLeases::Impl::PublishPair(const ClockReading& now, StoreId peer, Pair*
   update.lowest_accepted = std::max(Epoch(1), pair->durable.lowest_accepted);
   update.suspended = pair->holder.suspended();
   const bool holds = !update.support.until.EndedForHolder(now);
-  if (pair->holds && !holds) Report(EventType::kSupportLost, peer, update.support.epoch);
+  // The support of a store that is no longer asked runs out although nothing is wrong.
+  if (pair->holds && !holds && pair->is_peer) {
+    Report(EventType::kSupportLost, peer, update.support.epoch);
+  }
   pair->holds = holds;
   PublishUpdate(now, update, &pair->published);
 }

@@ -123,6 +123,17 @@ TEST(Use, LastsOneLeaseFromTheSendingOfTheRound) {
   EXPECT_EQ(rig.Count(EventType::kSupportLost), 1);
 }
 
+TEST(Use, EndsWithoutAnEventForAStoreThatIsNoLongerAsked) {
+  LeaseRig rig;
+  rig.SetPeers({kPeer, kOther});
+  rig.Support(kPeer);
+  ASSERT_TRUE(rig.Holds(kPeer));
+  rig.SetPeers({kOther});
+  rig.Pass(2 * rig.D());
+  EXPECT_FALSE(rig.Holds(kPeer));
+  EXPECT_EQ(rig.Count(EventType::kSupportLost), 0);
+}
+
 TEST(Use, LastsOneLeaseFromTheStartOfTheLastCompletedLogWrite) {
   LeaseRig rig;
   rig.SetPeers({kPeer});

@@ -29,7 +29,8 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr auto kPatience = std::chrono::minutes(2);
+// A merge may wait a minute for a learner that a split has copied, and one after each refusal.
+constexpr auto kPatience = std::chrono::minutes(4);
 constexpr auto kLook = milliseconds(100);
 
 class MergesTest : public testing::Test {
