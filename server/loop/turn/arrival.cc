@@ -58,11 +58,12 @@ std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<Pee
 }
 
 std::string Arrival::WaitsForRanges(const View& view) {
+  const size_t asked_max = std::clamp(caught_up_.size(), kRangesPerLookMin, kRangesPerLookMax);
   size_t asked = 0;
   size_t behind = 0;
   for (const type::v1::RangeDescriptor& range : view.ranges) {
     if (caught_up_.count(range.range_id()) > 0 || HasNoMajority(range)) continue;
-    if (asked == kRangesPerLook) {
+    if (asked == asked_max) {
       ++behind;
       continue;
     }
@@ -70,7 +71,7 @@ std::string Arrival::WaitsForRanges(const View& view) {
     const std::optional<admin::v1::DescribeRangeResponse> report =
         ports_.describe(range.range_id());
     // Each of the others may take as long to say nothing.
-    if (!report.has_value()) asked = kRangesPerLook;
+    if (!report.has_value()) asked = asked_max;
     if (!report.has_value() || !HasCaughtUp(range.range_id(), view, *report)) ++behind;
   }
   if (behind == 0) return "";

@@ -38,8 +38,10 @@ class Arrival {
   // A silent store is waited for so long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
-  // Ranges asked for in one look: others want the thread, too.
-  static constexpr size_t kRangesPerLook = 64;
+  // A look asks for as many ranges as have caught up so far, within these bounds. So a store that
+  // lags asks little, one with many ranges needs few looks, and other tasks still get the thread.
+  static constexpr size_t kRangesPerLookMin = 64;
+  static constexpr size_t kRangesPerLookMax = 1024;
 
   struct View {
     std::vector<PeerContact> peers;

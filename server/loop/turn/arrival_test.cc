@@ -118,6 +118,19 @@ TEST_F(ArrivalTest, WaitsForALeaderAndForTheLeaderToCountOnIt) {
   EXPECT_TRUE(Look(seconds(3)));
 }
 
+TEST_F(ArrivalTest, EachLookAsksForMoreRangesWhileTheyHaveCaughtUp) {
+  for (uint64_t id = kRange; id < kRange + 4096; ++id) {
+    view_.ranges.push_back(RangeOn({1, 2, 3}));
+    view_.ranges.back().set_range_id(id);
+    view_.applied[id] = 100;
+  }
+  for (const char* left : {"4032", "3968", "3840", "3584", "3072", "2048", "1024"}) {
+    EXPECT_FALSE(Look(seconds(1)));
+    EXPECT_THAT(arrival_.Text(), HasSubstr(left));
+  }
+  EXPECT_TRUE(Look(seconds(1)));
+}
+
 TEST_F(ArrivalTest, WaitsForAsLongAsACopyAdvances) {
   view_.peers[1].reaches_us = false;
   for (const int second : {500, 1000, 1500}) {
