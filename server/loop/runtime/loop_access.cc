@@ -81,6 +81,7 @@ Arrival::Ports LoopAccess::ArrivalPorts() {
   Arrival::Ports ports;
   ports.view = [this] { return ArrivalView(); };
   ports.describe = [this](uint64_t range_id) { return DescribeRange(range_id); };
+  ports.now = Now;
   return ports;
 }
 

@@ -58,21 +58,20 @@ std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<Pee
 }
 
 std::string Arrival::WaitsForRanges(const View& view) {
-  const size_t asked_max = std::clamp(caught_up_.size(), kRangesPerLookMin, kRangesPerLookMax);
-  size_t asked = 0;
+  const consensus::Instant ends = ports_.now() + kLookMax;
+  bool asks = true;
   size_t behind = 0;
   for (const type::v1::RangeDescriptor& range : view.ranges) {
     if (caught_up_.count(range.range_id()) > 0 || HasNoMajority(range)) continue;
-    if (asked == asked_max) {
+    if (!asks) {
       ++behind;
       continue;
     }
-    ++asked;
     const std::optional<admin::v1::DescribeRangeResponse> report =
         ports_.describe(range.range_id());
-    // Each of the others may take as long to say nothing.
-    if (!report.has_value()) asked = asked_max;
     if (!report.has_value() || !HasCaughtUp(range.range_id(), view, *report)) ++behind;
+    // After no answer, each of the others may take as long to say nothing.
+    asks = report.has_value() && behind < kLaggingPerLookMax && ports_.now() < ends;
   }
   if (behind == 0) return "";
   return absl::StrCat("catching up with the others: ", behind,

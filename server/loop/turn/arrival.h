@@ -38,10 +38,10 @@ class Arrival {
   // A silent store is waited for so long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
-  // A look asks for as many ranges as have caught up so far, within these bounds. So a store that
-  // lags asks little, one with many ranges needs few looks, and other tasks still get the thread.
-  static constexpr size_t kRangesPerLookMin = 64;
-  static constexpr size_t kRangesPerLookMax = 1024;
+  // A look stops asking after this time, so that other tasks get the thread, and after so many
+  // ranges that lag, so that their leaders are not asked in vain.
+  static constexpr consensus::Duration kLookMax = std::chrono::seconds(1);
+  static constexpr size_t kLaggingPerLookMax = 64;
 
   struct View {
     std::vector<PeerContact> peers;
@@ -56,6 +56,7 @@ class Arrival {
     std::function<std::optional<View>()> view;
     // What the leader of the range says of it; nullopt: nobody answers for it. May block.
     std::function<std::optional<admin::v1::DescribeRangeResponse>(uint64_t range_id)> describe;
+    std::function<consensus::Instant()> now;  // It times the asking.
   };
 
   // `self`: this store; it was opened at `opened`.

@@ -36,16 +36,27 @@ class ArrivalTest : public ::testing::Test {
     member->set_supported(true);
   }
   bool Look(consensus::Duration after) { return arrival_.Look(kOpened + after); }
+  void AddRanges(uint64_t count) {
+    for (uint64_t id = kRange; id < kRange + count; ++id) {
+      view_.ranges.push_back(RangeOn({1, 2, 3}));
+      view_.ranges.back().set_range_id(id);
+      view_.applied[id] = 100;
+    }
+  }
 
+  int asked_ = 0;
+  consensus::Duration answer_time_{};
   Arrival::View view_;
   admin::v1::DescribeRangeResponse report_;
   Arrival arrival_{StoreId(3),
                    kOpened,
                    {[this] { return view_; },
                     [this](uint64_t) -> std::optional<admin::v1::DescribeRangeResponse> {
+                      ++asked_;
                       if (!report_.serving()) return std::nullopt;
                       return report_;
-                    }}};
+                    },
+                    [this] { return kOpened + asked_ * answer_time_; }}};
 };
 
 TEST_F(ArrivalTest, AClusterOfOneHasArrivedAtOnce) {
@@ -118,17 +129,22 @@ TEST_F(ArrivalTest, WaitsForALeaderAndForTheLeaderToCountOnIt) {
   EXPECT_TRUE(Look(seconds(3)));
 }
 
-TEST_F(ArrivalTest, EachLookAsksForMoreRangesWhileTheyHaveCaughtUp) {
-  for (uint64_t id = kRange; id < kRange + 4096; ++id) {
-    view_.ranges.push_back(RangeOn({1, 2, 3}));
-    view_.ranges.back().set_range_id(id);
-    view_.applied[id] = 100;
-  }
-  for (const char* left : {"4032", "3968", "3840", "3584", "3072", "2048", "1024"}) {
+TEST_F(ArrivalTest, ALookAsksForAsManyRangesAsItsTimeAllows) {
+  AddRanges(2500);
+  answer_time_ = std::chrono::milliseconds(1);
+  for (const char* left : {": 1500 ranges", ": 500 ranges"}) {
     EXPECT_FALSE(Look(seconds(1)));
     EXPECT_THAT(arrival_.Text(), HasSubstr(left));
   }
   EXPECT_TRUE(Look(seconds(1)));
+}
+
+TEST_F(ArrivalTest, ALookAsksForFewRangesThatLag) {
+  AddRanges(2500);
+  report_.mutable_members(0)->set_match_index(99);
+  EXPECT_FALSE(Look(seconds(1)));
+  EXPECT_THAT(arrival_.Text(), HasSubstr(": 2500 ranges"));
+  EXPECT_EQ(asked_, 64);
 }
 
 TEST_F(ArrivalTest, WaitsForAsLongAsACopyAdvances) {

@@ -23,6 +23,7 @@ class ReadinessTest : public ::testing::Test {
     ports.retired = [this] { return retired_; };
     ports.fault = [this] { return fault_; };
     ports.arrival.view = [this] { return view_; };
+    ports.arrival.now = [] { return consensus::Instant{}; };
     ports.isolation.view = [] { return Isolation::View(); };
     return ports;
   }
