@@ -488,6 +488,17 @@ TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim)
   EXPECT_EQ(node_.Requests("Watch").at(0), "key: \"k\" after: 5");
 }
 
+TEST_F(Scripted, AContenderWithRightsToTheKeyAloneDoesWithoutTheQueue) {
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Acquire", {Fail(Refusal(grpc::PERMISSION_DENIED, "PERMISSION_DENIED"))});
+  node_.On("Get", {Say(""), Say("found: true version: 7 lease_id: 4")});
+  node_.On("Watch", {Fail(Silence())});
+  node_.On("Commit", {Say("success: true version: 7")});
+  const LockOptions fair{"k", "", kLong, "", /*must_be_fair=*/true};
+  EXPECT_TRUE(absl::IsPermissionDenied(Lock::Acquire(&client_, fair).status()));
+  EXPECT_EQ(Lock::Acquire(&client_, {"k", "", kLong}).value()->token(), 7u);
+}
+
 TEST_F(Scripted, ACacheLoadsAnewWhenTheHistoryIsGoneAndHidesWhatHasExpired) {
   node_.On("Scan", {Say("rows {key: 'old'} read_version: 5"),
                     Say("rows {key: 'new'} rows {key: 'short' expires: 99} read_version: 8")});

@@ -60,6 +60,12 @@ class Contender {
     return absl::CancelledError("the caller has cancelled the wait");
   }
 
+  // Whether Queue failed for a reason that does not hinder Race: the cluster is too old, or the
+  // user may write the lock's key but not the keys of waiters.
+  bool QueueIsClosed(const absl::Status& status) const {
+    return absl::IsUnimplemented(status) || (absl::IsPermissionDenied(status) && lease_ != nullptr);
+  }
+
   // Does without LockService: all waiters watch the key, and the fastest takes it.
   absl::StatusOr<uint64_t> Race() {
     absl::StatusOr<uint64_t> token;
@@ -153,7 +159,7 @@ absl::StatusOr<std::unique_ptr<Lock>> Lock::Acquire(Client* client, const LockOp
                                                     const WaitOptions& wait) {
   Contender contender(client, options, wait);
   absl::StatusOr<uint64_t> token = contender.Queue();
-  if (absl::IsUnimplemented(token.status()) && !options.must_be_fair) token = contender.Race();
+  if (contender.QueueIsClosed(token.status()) && !options.must_be_fair) token = contender.Race();
   if (!token.ok()) return token.status();
   return std::unique_ptr<Lock>(new Lock(client, options, contender.TakeLease(), *token));
 }

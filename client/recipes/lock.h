@@ -32,7 +32,8 @@ struct LockOptions {
   // The lock of a dead holder is free after this time. LeaseKeeper::Grant advises on it.
   std::chrono::milliseconds ttl = std::chrono::seconds(10);
   std::string collection{};
-  // A cluster that is too old to keep waiters in order makes Acquire fail with UNIMPLEMENTED.
+  // Acquire fails if waiters cannot be kept in order: with UNIMPLEMENTED if the cluster is too old,
+  // and with PERMISSION_DENIED if the user's rights cover `key` but not the keys that begin so.
   bool must_be_fair = false;
 };
 
