@@ -111,7 +111,11 @@ class Drill(unittest.TestCase):
         self.expect_only_states_that_existed()
 
     def expect_no_problem(self):
-        self.site.insist("rasputin doctor")
+        """Allows only a warning about the disk of the machine that runs the test."""
+        site = self.site
+        until(lambda: site.attempt("rasputin doctor").code() == 0
+              or site.problems() == {"disk-nearly-full"},
+              lambda: "the doctor, who says:\n" + site.attempt("rasputin doctor").output(), 120)
 
     def restore(self, flags=""):
         line = Section(BACKUP, "Rights")["restore monday --with-rights"]

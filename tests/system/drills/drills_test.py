@@ -20,6 +20,10 @@ class DrillsTest(Drill):
         return [{replica["store_id"] for replica in one["replicas"]}
                 for one in self.site.ask("rasputin range ls") or [dict(replicas=[])]]
 
+    def await_placement(self, is_right):
+        until(lambda: all(map(is_right, self.stores_of_ranges())),
+              lambda: "replicas; the plan says:\n" + self.site.attempt("rasputin plan").output())
+
     def test_lost_disk(self):
         site, manual = self.site, Section(OPERATIONS, "Replacing a dead node")
         self.start_cluster()
@@ -58,8 +62,7 @@ class DrillsTest(Drill):
         self.expect_all_to_say_why_they_end("recover")
         for host in FIRST_NODES[1:]:
             self.start_node(host, "--join-as-new-store")
-        until(lambda: all(len(stores - {2, 3}) == 3 for stores in self.stores_of_ranges()),
-              "three replicas of each range")
+        self.await_placement(lambda stores: len(stores - {2, 3}) == 3)
         site.insist(manual["store forget 2"])
         site.insist(manual["store forget 3"])
         self.expect_no_problem()
@@ -102,7 +105,7 @@ class DrillsTest(Drill):
         self.sell(2)
         self.expect_all_to_say_why_they_end("recover|anew", self.subscriber, self.reader)
         site.insist("rasputin plan resume")
-        until(lambda: all(stores == {1, 5, 6} for stores in self.stores_of_ranges()), "replicas")
+        self.await_placement(lambda stores: stores == {1, 5, 6})
         for store in "234":
             site.insist(manual["store forget"].replace("STORE", store))
         self.expect_no_problem()
