@@ -22,7 +22,7 @@ constexpr double kLeadersWeight = 0.5;
 // Below this the cluster has nothing to do that would be worth a move.
 constexpr double kRequestsMin = 200;
 constexpr double kCoresMin = 0.1;
-constexpr double kFullShare = 0.05;
+constexpr double kTightShare = 0.05;
 
 void Erase(StoreSet* set, uint32_t store) {
   const auto at = std::lower_bound(set->begin(), set->end(), store);
@@ -73,9 +73,9 @@ void PlacementModel::AddStores(const PlacementSnapshot& snapshot) {
     store.draining = store.leaving || view.state == type::v1::STORE_STATE_DRAINING;
     store.active = store.answers && !store.draining;
     store.steady = store.active && view.back_for >= rules_.store_suspect_after;
-    store.full =
+    store.tight =
         view.capacity_bytes > 0 && static_cast<double>(view.available_bytes) <
-                                       kFullShare * static_cast<double>(view.capacity_bytes);
+                                       kTightShare * static_cast<double>(view.capacity_bytes);
     store.domains = domain_table_.Number(view.labels);
   }
 }
@@ -207,6 +207,14 @@ bool PlacementModel::Allows(const Range& range, uint32_t store) const {
                      });
 }
 
+bool PlacementModel::Takes(const Range& range, uint32_t store, MoveCause cause) const {
+  const Store& state = stores_[store];
+  if (!state.active || !Allows(range, store)) return false;
+  if (!state.tight) return true;
+  return cause <= MoveCause::kFactor &&
+         state.view->available_bytes >= kRepairLeavesFreeBytes + range.view->size_bytes;
+}
+
 Collisions PlacementModel::Spread(const Range& range, uint32_t from, uint32_t to) const {
   std::vector<Domains> domains;
   domains.reserve(range.voters.size() + 1);
@@ -249,7 +257,7 @@ uint32_t PlacementModel::CountAllowed(const Range& range) const {
   uint32_t count = 0;
   for (uint32_t i = 0; i < stores_.size(); ++i) {
     const bool stays = stores_[i].alive && !stores_[i].leaving && Holds(range.voters, i);
-    if ((stays || stores_[i].TakesReplicas()) && Allows(range, i)) ++count;
+    if (stays ? Allows(range, i) : Takes(range, i, MoveCause::kFactor)) ++count;
   }
   return count;
 }

@@ -21,6 +21,8 @@ namespace rasputin::range {
 
 inline constexpr uint32_t kNoStore = UINT32_MAX;
 inline constexpr size_t kNoRange = SIZE_MAX;
+// A repair leaves this much free on a tight disk, for the store's writes and compactions.
+inline constexpr uint64_t kRepairLeavesFreeBytes = uint64_t{4} << 30;
 
 class PlacementModel {
  public:
@@ -30,7 +32,7 @@ class PlacementModel {
     bool alive = false;                    // Heard lately.
     bool answers = false;                  // Alive, and answered when it was asked last.
     bool dead = false;                     // Given up.
-    bool full = false;                     // Less than a twentieth of its disk is free.
+    bool tight = false;                    // Less than a twentieth of its disk is free.
     bool active = false;                   // Answers, and nothing else is wanted of it.
     bool steady = false;                   // Active, and not just back: it takes part in balance.
     bool leaving = false;                  // Decommissioned.
@@ -45,8 +47,6 @@ class PlacementModel {
     double leaders = 0;
     double led_demand = 0;
     Domains domains{};
-
-    bool TakesReplicas() const { return active && !full; }
   };
 
   struct Range {
@@ -80,6 +80,9 @@ class PlacementModel {
 
   // Whether the store has the labels that the range's collection requires.
   bool Allows(const Range& range, uint32_t store) const;
+  // Whether the store may get a replica of the range for this cause. A twentieth of a large disk is
+  // much room, so a tight store still gets what must be placed somewhere, if that fits.
+  bool Takes(const Range& range, uint32_t store, MoveCause cause) const;
   // Spread of the range's voters with `from` (if any) replaced by `to` (if any).
   Collisions Spread(const Range& range, uint32_t from, uint32_t to) const;
   // How unwelcome the set of stores is; the less the better. See copysets.h.

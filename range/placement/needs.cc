@@ -131,8 +131,8 @@ uint32_t FindBadlySpread(const PlacementModel& model, const Range& range) {
     if (from == range.leader && range.voters.size() > 1) continue;
     for (uint32_t to = 0; to < model.stores().size(); ++to) {
       const bool member = std::binary_search(range.voters.begin(), range.voters.end(), to);
-      if (member || !model.stores()[to].steady || model.stores()[to].full) continue;
-      if (!model.Allows(range, to)) continue;
+      if (member || !model.stores()[to].steady) continue;
+      if (!model.Takes(range, to, MoveCause::kSpread)) continue;
       const Collisions after = model.Spread(range, from, to);
       if (after < best) {
         best = after;
@@ -154,7 +154,7 @@ std::optional<PlacementNeed> NeedOfPair(const PlacementModel& model, size_t inde
   if (!settled || left.voters.size() != range.voters.size()) return std::nullopt;
   const bool able = std::all_of(left.voters.begin(), left.voters.end(), [&](uint32_t store) {
     return std::binary_search(range.voters.begin(), range.voters.end(), store) ||
-           (model.stores()[store].TakesReplicas() && model.Allows(range, store));
+           model.Takes(range, store, MoveCause::kAlign);
   });
   if (!able) return std::nullopt;
   uint32_t from = kNoStore;

@@ -52,7 +52,7 @@ class Planner {
   bool PlanNeed(const PlacementNeed& need);
   uint32_t PickTarget(const PlacementNeed& need);
   uint32_t PickLeader(const Range& range) const;
-  bool MayHold(const Range& range, uint32_t from, uint32_t to) const;
+  bool MayHold(const Range& range, MoveCause cause, uint32_t from, uint32_t to) const;
   void Emit(MoveKind kind, MoveCause cause, size_t range, uint32_t from, uint32_t to);
 
   void RelieveStores();
@@ -133,10 +133,9 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   return false;
 }
 
-bool Planner::MayHold(const Range& range, uint32_t from, uint32_t to) const {
+bool Planner::MayHold(const Range& range, MoveCause cause, uint32_t from, uint32_t to) const {
   return !std::binary_search(range.voters.begin(), range.voters.end(), to) &&
-         model_.stores()[to].TakesReplicas() && model_.Allows(range, to) &&
-         KeepsMajority(model_, range, from, to);
+         model_.Takes(range, to, cause) && KeepsMajority(model_, range, from, to);
 }
 
 uint32_t Planner::PickTarget(const PlacementNeed& need) {
@@ -146,14 +145,14 @@ uint32_t Planner::PickTarget(const PlacementNeed& need) {
   auto key_of = [&](uint32_t to) {
     const bool begun = std::binary_search(range.learners.begin(), range.learners.end(), to);
     const bool apart = range.align_with != kNoRange && !HoldsLeft(model_, range, to);
-    return std::make_tuple(!begun, apart, model_.Spread(range, need.from, to),
-                           static_cast<int64_t>(model_.HoldRise(range, to) / kRiseStep),
-                           !model_.HasSlot(need.kind, need.from, to),
-                           model_.CopysetCost(range, need.from, to),
-                           model_.Fill(model_.stores()[to]));
+    return std::make_tuple(
+        model_.stores()[to].tight, !begun, apart, model_.Spread(range, need.from, to),
+        static_cast<int64_t>(model_.HoldRise(range, to) / kRiseStep),
+        !model_.HasSlot(need.kind, need.from, to), model_.CopysetCost(range, need.from, to),
+        model_.Fill(model_.stores()[to]));
   };
   for (uint32_t to = 0; to < model_.stores().size(); ++to) {
-    if (!MayHold(range, need.from, to)) continue;
+    if (!MayHold(range, need.cause, need.from, to)) continue;
     if (need.cause == MoveCause::kAlign && !HoldsLeft(model_, range, to)) continue;
     if (need.cause == MoveCause::kSpread &&
         (!model_.stores()[to].steady || !(model_.Spread(range, need.from, to) < now))) {
@@ -259,7 +258,7 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
   auto consider = [&](size_t index, uint32_t from, uint32_t to) {
     const Range& range = model_.ranges()[index];
     if (from == range.leader && range.voters.size() > 1) return;
-    if (!model_.stores()[from].active || !MayHold(range, from, to)) return;
+    if (!model_.stores()[from].active || !MayHold(range, MoveCause::kBalance, from, to)) return;
     if (!model_.stores()[to].steady || model_.stores()[to].id == range.view->replica_left) return;
     const double gain = model_.HoldGain(range, from, to);
     if (gain <= kGainMin || !MayBalanceReplica(model_, range, from, to)) return;

@@ -58,6 +58,29 @@ constexpr Case kRepairs[] = {
      "store 1\nstore 2\nstore 3 silent=300\nstore 4 silent=20\nrange 7 1* 2 3", ""},
     {"AFullStoreIsNoTarget", "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=4\nrange 7 1* 2 3",
      ""},
+    {"ALargeTightDiskIsRepairedTo",
+     "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\nrange 7 1* 2 3 mib=1024\n",
+     "replace 7 3->4 dead-store\n"},
+    {"ARepairLeavesRoomOnATightDisk",
+     "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\nrange 7 1* 2 3 mib=1025\n", ""},
+    {"ATightDiskIsTheLastResort",
+     "store 1 zone=a\nstore 2 zone=b\nstore 3 zone=c silent=300\nstore 4 zone=c free=4 gib=500\n"
+     "store 5 zone=a\nrange 7 1* 2 3\n",
+     "replace 7 3->5 dead-store\n"},
+    {"TightDisksCountForTheFactor",
+     "store 1\nstore 2 free=4 gib=500\nstore 3 free=4 gib=500\nrange 7 1*\n", "add 7 ->2 factor\n"},
+    {"ATightDiskGetsNothingForSpread",
+     "store 1 zone=a\nstore 2 zone=b\nstore 3 zone=b\nstore 4 zone=c free=4 gib=500\n"
+     "range 7 1* 2 3\n",
+     ""},
+    {"ATightDiskGetsNothingForBalance",
+     "store 1\nstore 2\nstore 3\nstore 4 free=4 gib=500\nrange 7 1* 2 3\nrange 8 1 2* 3\n"
+     "range 9 1 2 3*\n",
+     ""},
+    {"ATightDiskGetsNothingForAMerge",
+     "store 1\nstore 2\nstore 3 free=4 gib=500\nstore 4\nrange 7 1* 2 3\nrange 8 1 2* 4\n"
+     "pair 7 8\n",
+     ""},
     {"JointOrMergingIsLeftAlone",
      "store 1\nstore 2\nstore 3 silent=300\nstore 4\nrange 7 1* 2 3 blocked\n", ""},
     {"ACopyBegunIsFinished",
@@ -345,6 +368,14 @@ TEST(PlacementPlanner, SaysWhatStandsInTheWay) {
   EXPECT_NE(plan.obstacles[1].find("1 range (one is 7) should leave a store"), std::string::npos);
   EXPECT_NE(plan.obstacles[2].find("store 9 gets no replicas"), std::string::npos);
   EXPECT_NE(plan.obstacles[3].find("1 store does not answer"), std::string::npos);
+}
+
+TEST(PlacementPlanner, SaysWhatATightDiskStillGets) {
+  const PlacementPlan plan = PlanPlacement(
+      ParseSnapshot("store 1\nstore 2\nstore 3 free=4 gib=500\nrange 7 1* 2 3\n"), {});
+  ASSERT_EQ(plan.obstacles.size(), 1u);
+  EXPECT_NE(plan.obstacles[0].find("store 3 gets replicas only for repairs that leave 4 GiB free"),
+            std::string::npos);
 }
 
 TEST(PlacementPlanner, GivesReasonsWithFigures) {

@@ -152,10 +152,14 @@ std::vector<std::string> ExplainObstacles(const PlacementModel& model,
                                  "stores, or lower the replication factor"));
   }
   for (const Store& store : model.stores()) {
-    if (store.active && store.full) {
-      texts.push_back(absl::StrCat("store ", store.id.value(),
-                                   " gets no replicas, less than a twentieth of its disk is free"));
-    }
+    if (!store.active || !store.tight) continue;
+    const std::string gets = store.view->available_bytes < kRepairLeavesFreeBytes
+                                 ? "no replicas"
+                                 : absl::StrCat("replicas only for repairs that leave ",
+                                                kRepairLeavesFreeBytes >> 30, " GiB free");
+    texts.push_back(absl::StrCat("store ", store.id.value(), " gets ", gets,
+                                 ", less than a twentieth of its disk is free: free space or "
+                                 "enlarge the disk"));
   }
   if (const uint64_t silent = CountSilent(model); silent > 0) {
     texts.push_back(absl::StrCat(silent, silent == 1 ? " store does" : " stores do",

@@ -56,6 +56,9 @@ PlacementStore ReadStore(const std::vector<Word>& words) {
     } else if (key == "free") {
       store.capacity_bytes = 100;
       store.available_bytes = std::stoull(value);
+    } else if (key == "gib") {
+      store.capacity_bytes = std::stoull(value) << 30;
+      store.available_bytes = store.available_bytes * store.capacity_bytes / 100;
     } else {
       store.labels[key] = value;
     }

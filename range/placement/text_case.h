@@ -1,7 +1,7 @@
 // Snapshots and plans of placement as short texts, so that a test case reads as a picture.
 //
-//   store 4 zone=b silent=400 state=draining free=3       (silent: seconds; free: % of the disk)
-//   store 5 deaf back=3                                   (did not answer; back for 3 seconds)
+//   store 4 zone=b silent=400 state=draining              (silent: seconds)
+//   store 5 deaf back=3 free=3 gib=500        (no answer; back for 3 s; 3% free of so many GiB)
 //   store 6 used=0.3 spare=0.1 machine=1 rps=900          (cores, `used` first; peak of requests)
 //   range 7 1* 2 3 learner=4 mib=64 rps=500 cores=0.2 lagging=2 blocked moved=5   (*: leads)
 //   range 8 1* 2 3 leadership_left=2 replica_left=4       (where balance took them away from)
