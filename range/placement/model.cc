@@ -38,6 +38,12 @@ bool Holds(const StoreSet& set, uint32_t store) {
   return std::binary_search(set.begin(), set.end(), store);
 }
 
+// A learner that has its snapshot takes no further room.
+uint64_t BytesToCopy(const PlacementModel::Range& range, uint32_t store) {
+  const bool copied = Holds(range.learners, store) && !Holds(range.lagging, store);
+  return copied ? 0 : range.view->size_bytes;
+}
+
 }  // namespace
 
 PlacementModel::PlacementModel(const PlacementSnapshot& snapshot, const PlacementRules& rules)
@@ -138,6 +144,7 @@ void PlacementModel::AddUnderWay(const PlacementSnapshot& snapshot,
       Erase(&range.learners, from);
     }
     if (to != kNoStore) {
+      stores_[to].bytes_in += range.view->size_bytes;
       Insert(&range.voters, to);
       Erase(&range.learners, to);
     }
@@ -211,8 +218,8 @@ bool PlacementModel::Takes(const Range& range, uint32_t store, MoveCause cause) 
   const Store& state = stores_[store];
   if (!state.active || !Allows(range, store)) return false;
   if (!state.tight) return true;
-  return cause <= MoveCause::kFactor &&
-         state.view->available_bytes >= kRepairLeavesFreeBytes + range.view->size_bytes;
+  const uint64_t needed = kRepairLeavesFreeBytes + state.bytes_in + BytesToCopy(range, store);
+  return cause <= MoveCause::kFactor && state.view->available_bytes >= needed;
 }
 
 Collisions PlacementModel::Spread(const Range& range, uint32_t from, uint32_t to) const {
@@ -334,6 +341,7 @@ void PlacementModel::Apply(MoveKind kind, size_t range_index, uint32_t from, uin
     Erase(&range.learners, from);
   }
   if (to == kNoStore) return;
+  stores_[to].bytes_in += BytesToCopy(range, to);
   if (!Holds(range.learners, to)) Hold(range, to, 1);
   Erase(&range.learners, to);
   Insert(&range.voters, to);

@@ -39,6 +39,7 @@ class PlacementModel {
     bool draining = false;                 // Decommissioned or drained.
     uint32_t moves_in = 0;
     uint32_t moves_out = 0;
+    uint64_t bytes_in = 0;  // Of the copies that are under way or planned.
     double replicas = 0;
     double bytes = 0;
     // Its part of what the ranges have to do: of those it holds divided by their voters, and of

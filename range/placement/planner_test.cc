@@ -63,6 +63,21 @@ constexpr Case kRepairs[] = {
      "replace 7 3->4 dead-store\n"},
     {"ARepairLeavesRoomOnATightDisk",
      "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\nrange 7 1* 2 3 mib=1025\n", ""},
+    {"PlannedCopiesTakeRoom",
+     "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\nrange 7 1* 2 3 mib=1024\n"
+     "range 8 1 2* 3 mib=1024\n",
+     "replace 7 3->4 dead-store\n"},
+    {"CopiesUnderWayTakeRoom",
+     "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\nrange 7 1* 2 3 mib=1024\n"
+     "range 8 1 2* 3 mib=1024\nmoving replace 7 3 4\n",
+     ""},
+    {"AFinishedCopyTakesNoMoreRoom",
+     "store 1\nstore 2\nstore 3 silent=300\nstore 4 free=1 gib=500\n"
+     "range 7 1* 2 3 learner=4 mib=2048\n",
+     "replace 7 3->4 dead-store\n"},
+    {"DecommissionUsesATightDisk",
+     "store 1\nstore 2\nstore 3 state=decommissioning\nstore 4 free=4 gib=500\nrange 7 1* 2 3\n",
+     "replace 7 3->4 decommission\n"},
     {"ATightDiskIsTheLastResort",
      "store 1 zone=a\nstore 2 zone=b\nstore 3 zone=c silent=300\nstore 4 zone=c free=4 gib=500\n"
      "store 5 zone=a\nrange 7 1* 2 3\n",

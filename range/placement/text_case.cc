@@ -57,6 +57,7 @@ PlacementStore ReadStore(const std::vector<Word>& words) {
       store.capacity_bytes = 100;
       store.available_bytes = std::stoull(value);
     } else if (key == "gib") {
+      CHECK_EQ(store.capacity_bytes, 100u) << "give `free` before `gib`";
       store.capacity_bytes = std::stoull(value) << 30;
       store.available_bytes = store.available_bytes * store.capacity_bytes / 100;
     } else {
