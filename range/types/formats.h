@@ -22,7 +22,10 @@ inline constexpr uint32_t kRecoveryClusterVersion = 5;
 inline constexpr uint32_t kKeyspacesClusterVersion = 6;  // It allows keyspaces of etcd.
 // It allows cells with relative buckets, cumulative points and samples, and the deletion of series.
 inline constexpr uint32_t kSeriesClusterVersion = 7;
-inline constexpr uint32_t kNewestClusterVersion = kSeriesClusterVersion;
+// It allows checksums in entries, comparisons of replicas, sessions that forget what was
+// acknowledged, and collections that begin on replicas of their own.
+inline constexpr uint32_t kIntegrityClusterVersion = 8;
+inline constexpr uint32_t kNewestClusterVersion = kIntegrityClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {
