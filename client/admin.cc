@@ -328,6 +328,11 @@ absl::StatusOr<admin::v1::ListAuditResponse> Admin::ListAudit() {
                                      admin::v1::ListAuditRequest());
 }
 
+absl::StatusOr<admin::v1::VerifyRangeResponse> Admin::VerifyRange(
+    const admin::v1::VerifyRangeRequest& request) {
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::VerifyRange, request);
+}
+
 absl::StatusOr<admin::v1::TransferLeaseResponse> Admin::TransferLease(uint64_t range_id,
                                                                       uint64_t target_store_id) {
   admin::v1::TransferLeaseRequest request;

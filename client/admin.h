@@ -68,6 +68,9 @@ class Admin {
   // one: then it is not repeated once it may have been executed.
   absl::StatusOr<admin::v1::MergeRangesResponse> MergeRanges(uint64_t left_range_id,
                                                              uint64_t right_range_id = 0);
+  // Asks once. Repeat it with the same request until the response has a comparison.
+  absl::StatusOr<admin::v1::VerifyRangeResponse> VerifyRange(
+      const admin::v1::VerifyRangeRequest& request);
   absl::StatusOr<admin::v1::TransferLeaseResponse> TransferLease(uint64_t range_id,
                                                                  uint64_t target_store_id);
   // Asks again and again until the range is as asked for or the deadline has passed. `progress`,

@@ -12,6 +12,10 @@
 #include "range/changes/change_server.h"
 #include "range/garbage/rewinder.h"
 #include "range/garbage/sweeper.h"
+#include "range/integrity/comparer.h"
+#include "range/integrity/comparison_schedule.h"
+#include "range/integrity/halt_healer.h"
+#include "range/integrity/slice_hasher.h"
 #include "range/leases/lease_driver.h"
 #include "range/leases/lease_handover.h"
 #include "range/leases/lease_peers.h"
@@ -156,8 +160,6 @@ class Store::Impl {
                               &outbox, &peers,    &starter,       &removals};
   IncomingSnapshots incoming{&options,   ports.engine, &replicas, &outbox,
                              &admission, &installer,   &pace};
-  ValueRepairer repairer{&options,  ports.engine, &replicas, &outbox,
-                         &absorbed, &incoming,    &outgoing};
 
   MessageRouter router{log.get(), &replicas, &outbox,  &tombstones, &absorbed,
                        &removals, &checks,   &unknown, &incoming,   &outgoing};
@@ -186,6 +188,23 @@ class Store::Impl {
       options.rewinds_versions && manifest.cluster_version() >= kRecoveryClusterVersion, &replicas,
       &intake};
 
+  ComparisonSchedule comparisons{&options, &replicas, opened_at};
+  Comparer comparer{&options, &replicas, &outbox, &intake, &comparisons};
+  SliceHasher hasher{&replicas, &outbox, [this](const storage::v1::SliceDigest& digest) {
+                       comparer.OnDigest(replicas.store(), digest);
+                     }};
+  HaltHealer healer{&replicas, &outbox, &incoming, &outgoing};
+  ValueRepairer repairer{&options,
+                         ports.engine,
+                         &replicas,
+                         &outbox,
+                         &absorbed,
+                         &incoming,
+                         &outgoing,
+                         [this](StoreId from, const storage::v1::SliceDigest& digest) {
+                           comparer.OnDigest(from, digest);
+                         }};
+
   LoadReviewer reviewer{&options, ports.engine, log.get(), &loads, &replicas};
 };
 
@@ -193,6 +212,7 @@ ReplicaContext Store::Impl::MakeContext() {
   ReplicaContext context;
   context.store = StoreId(manifest.store_id());
   context.cluster_id = manifest.cluster_id();
+  context.cluster_version = VersionOrFirst(manifest.cluster_version());
   context.ports = &ports;
   context.log = log.get();
   context.leases = &leases;
@@ -285,6 +305,10 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, 
 absl::Status Store::RunTurn(const ClockReading& now) {
   Impl& parts = *impl_;
   parts.replicas.context().turn_began = now.boot;
+  uint32_t& version = parts.replicas.context().cluster_version;
+  if (version < kNewestClusterVersion && parts.options.cluster_version != nullptr) {
+    version = std::max(version, parts.options.cluster_version());
+  }
   parts.versions.SetMembers(parts.peers.stores());
   parts.intake.ObserveClock(now);
   parts.watcher.WatchWallClock(now);
@@ -297,13 +321,17 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
   if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
+  parts.healer.Run(now);
+  parts.comparer.Run(now);
   if (!parts.applier.stalled()) {
     parts.sweeper.Run(now);
     parts.rewinder.Run(now);
   }
   for (int round = 0; round < kRoundsMax; ++round) {
     if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
-    if (absl::Status status = parts.applier.ApplyAll(now); !status.ok()) return status;
+    absl::Status applied = parts.applier.ApplyAll(now);
+    if (parts.ports.crashes != nullptr) parts.ports.crashes->Leave();
+    if (!applied.ok()) return applied;
     parts.gate.Run(now);
     if (!parts.replicas.HasAwake()) break;
   }
@@ -311,7 +339,10 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   absl::Status served = parts.changes.Run(now, parts.versions.Now(), parts.applier.stalled());
   if (!served.ok()) return served;
   parts.TendPace(now);
-  if (!parts.applier.stalled()) parts.outgoing.BeginTransfers(now);
+  if (!parts.applier.stalled()) {
+    parts.hasher.Run();
+    parts.outgoing.BeginTransfers(now);
+  }
   if (absl::Status status = parts.outgoing.PumpTransfers(now); !status.ok()) return status;
   parts.outbox.SendMessages();
   parts.groups.ReportEvents();
@@ -333,7 +364,8 @@ Instant Store::NextDeadline() const {
       {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),
        parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
        parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline(),
-       bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline()});
+       bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline(),
+       parts.healer.NextDeadline(), parts.comparer.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(), parts.rewinder.NextDeadline(),
@@ -428,6 +460,8 @@ void Store::Step(const ClockReading& now, std::vector<consensus::Message> messag
   impl_->router.Step(now, std::move(messages));
 }
 void Store::Submit(const ClockReading& now, Request request) {
+  if (request.operation == kv::Operation::kComparisonRead)
+    return impl_->comparer.Submit(now, std::move(request));
   if (!impl_->handover.closed()) return impl_->gate.Submit(now, std::move(request));
   Response response;
   response.outcome = Outcome::kNotLeader;
@@ -499,7 +533,11 @@ std::vector<StoreId> Store::ListSupporting(const ClockReading& now) const {
 ReplicaCounts Store::CountReplicas(const ClockReading& now) const {
   return CountsOf(impl_->replicas, now);
 }
-Census Store::TakeCensus(const ClockReading& now) const { return CensusOf(impl_->replicas, now); }
+Census Store::TakeCensus(const ClockReading& now) const {
+  Census census = CensusOf(impl_->replicas, now);
+  impl_->comparisons.AddTo(&census);
+  return census;
+}
 const StoreManifest& Store::manifest() const { return impl_->manifest; }
 void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
   impl_->lease_driver.SetPeers(peers);

@@ -26,6 +26,7 @@
 #include "client/cli/cluster/member_commands.h"
 #include "client/cli/cluster/placement_commands.h"
 #include "client/cli/cluster/value_lookup.h"
+#include "client/cli/cluster/verify_command.h"
 #include "client/cli/cluster/withdraw_commands.h"
 #include "client/cli/collections/collection_commands.h"
 #include "client/cli/collections/log_commands.h"
@@ -126,6 +127,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"range describe", RangeDescribe},
     {"range ls", RangeLs},
     {"range merge", RangeMerge},
+    {"range verify", RangeVerify},
     {"range replicas", RangeReplicas},
     {"range split", RangeSplit},
     {"store audit", StoreAudit},

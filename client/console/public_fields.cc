@@ -56,6 +56,8 @@ void AllowSharedTypes(FieldSet* fields) {
 void AllowAnswers(FieldSet* fields) {
   using namespace admin::v1;
   Allow<ListProblemsResponse>("problems store_id stores ranges", fields);
+  Allow<ListProblemsResponse>("comparisons", fields);
+  Allow<ComparisonSummary>("compared_ranges uncompared_ranges age_seconds", fields);
   Allow<Problem>("id severity store_id range_ids text advice command", fields);
 
   Allow<GetOverviewResponse>("cluster_id store_id now_ms ranges stores collections decisions",

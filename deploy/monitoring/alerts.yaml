@@ -61,6 +61,28 @@ groups:
             that it can copy their data, and check its disk. Write lost values anew.
           runbook: docs/operate/troubleshooting.md#replica-damaged
 
+      - alert: RasputinReplicaHalted
+        expr: max by (job) (rasputin_problem{id="replica-halted"}) > 0
+        for: 1m
+        labels: {id: replica-halted, severity: critical}
+        annotations:
+          summary: A replica of {{ $labels.job }} has halted and is not replaced yet.
+          description: >-
+            Run `rasputin doctor` to see the range and the reason. If all its replicas have halted,
+            its keys are unavailable until you act.
+          runbook: docs/operate/troubleshooting.md#replica-halted
+
+      - alert: RasputinReplicasDiffer
+        expr: max by (job) (rasputin_problem{id="replicas-differ"}) > 0
+        for: 1m
+        labels: {id: replicas-differ, severity: critical}
+        annotations:
+          summary: The replicas of a range of {{ $labels.job }} differ without a majority.
+          description: >-
+            Run `rasputin doctor` to see the range. Start the nodes that are down, or choose the
+            right replica.
+          runbook: docs/operate/troubleshooting.md#replicas-differ
+
       # The wait covers the reboot of a machine.
       - alert: RasputinStoreSilent
         expr: max by (job) (rasputin_problem{id="store-silent"}) > 0
@@ -106,6 +128,28 @@ groups:
             Run `rasputin doctor` to see the node and its folder `quarantined-*`. Check that disk,
             and delete the folder when the cluster is healthy.
           runbook: docs/operate/troubleshooting.md#store-quarantined
+
+      - alert: RasputinReplicaReplaced
+        expr: max by (job) (rasputin_problem{id="replica-replaced"}) > 0
+        for: 15m
+        labels: {id: replica-replaced, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} had to halt a replica.
+          description: >-
+            Run `rasputin doctor` to see the node and its files in `evidence`. Check the memory and
+            the disk of that machine, and then move or delete the files.
+          runbook: docs/operate/troubleshooting.md#replica-replaced
+
+      - alert: RasputinMessagesDamaged
+        expr: max by (job) (rasputin_problem{id="messages-damaged"}) > 0
+        for: 5m
+        labels: {id: messages-damaged, severity: warning}
+        annotations:
+          summary: Messages between the nodes of {{ $labels.job }} arrive damaged.
+          description: >-
+            Run `rasputin doctor` to see the two nodes. Check the network between them, and their
+            memory.
+          runbook: docs/operate/troubleshooting.md#messages-damaged
 
       # Flags differ while a rolling restart changes them.
       - alert: RasputinFlagsDiffer

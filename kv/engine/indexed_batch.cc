@@ -87,7 +87,9 @@ absl::StatusOr<std::optional<std::string>> IndexedBatch::Get(absl::string_view k
     if (edit->kind != Edit::Kind::kPut) return std::optional<std::string>();
     return std::optional<std::string>(edit->value);
   }
-  return engine_->Get(key);
+  absl::StatusOr<std::optional<std::string>> row = engine_->Get(key);
+  if (!row.ok()) ++failed_reads_;
+  return row;
 }
 
 absl::StatusOr<std::optional<ValueHead>> IndexedBatch::GetHead(absl::string_view key) const {
@@ -96,6 +98,7 @@ absl::StatusOr<std::optional<ValueHead>> IndexedBatch::GetHead(absl::string_view
     return std::optional<ValueHead>(HeadOf(edit->value));
   }
   absl::StatusOr<std::optional<ValueHead>> head = engine_->GetHead(key);
+  if (!head.ok()) ++failed_reads_;
   if (head.ok() && head->has_value()) (*head)->checksum.reset();
   return head;
 }
@@ -214,7 +217,10 @@ absl::Status IndexedBatch::Walk(absl::string_view begin, absl::string_view end, 
     }
     if (!go_on) return absl::OkStatus();
   }
-  if (!rows->status().ok()) return rows->status();
+  if (!rows->status().ok()) {
+    ++failed_reads_;
+    return rows->status();
+  }
   while (!pending.AtEnd()) {
     if (!visit_pending()) return absl::OkStatus();
   }

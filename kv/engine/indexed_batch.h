@@ -60,6 +60,8 @@ class IndexedBatch {
   absl::Status ForEachHeadWhile(absl::string_view begin, absl::string_view end,
                                 HeadVisitor visit) const;
 
+  // Counts the reads that the engine has failed. Other errors of a command are its own.
+  uint64_t failed_reads() const { return failed_reads_; }
   size_t edit_count() const { return batch_.edits().size(); }
   // Takes back the edits that were made since edit_count() returned `count`.
   void RollBack(size_t count);
@@ -128,6 +130,7 @@ class IndexedBatch {
   // would take quadratic time without this index.
   mutable std::set<uint32_t, EditLess> ordered_;
   mutable int walks_ = 0;
+  mutable uint64_t failed_reads_ = 0;
   mutable EmptySpans empty_spans_;  // Like the indexes, it changes no result.
 };
 

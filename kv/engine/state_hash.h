@@ -1,4 +1,4 @@
-// A fingerprint of rows, for checkers that compare replicas and runs.
+// A fingerprint of rows, for comparing replicas and runs.
 //
 // The hash depends only on the rows. It is the same on every platform and in every run.
 
@@ -12,6 +12,11 @@
 #include "kv/engine/engine.h"
 
 namespace rasputin::kv {
+
+// These return `hash` with a number or with bytes added. Replicas of different versions compare
+// such hashes, so the functions must never change.
+uint64_t MixHash(uint64_t hash, uint64_t word);
+uint64_t MixHash(uint64_t hash, absl::string_view bytes);
 
 // Hashes the rows in [begin, end) in order. An empty `end` is unbounded. The hash has 64 bits and
 // is not cryptographic.

@@ -1,4 +1,4 @@
-// See command.h. The header is {format, operation, flags, generation, version, origin,
+// See command.h. The header is {format, operation, flags, [checksum], generation, version, origin,
 // origin sequence, [session], [early writes]}; see kv/README.md for the bytes.
 
 #include "kv/format/command.h"
@@ -8,6 +8,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
+#include "api/wire/big_endian.h"
 #include "api/wire/field_head.h"
 #include "kv/format/wire.h"
 
@@ -18,8 +20,12 @@ constexpr uint8_t kFormat = 1;
 constexpr uint8_t kHasSession = 1;
 constexpr uint8_t kHasEarlyWrites = 2;
 constexpr uint8_t kIsEarly = 4;
-// A header has three single bytes (format, operation, flags) and at most ten varints.
-constexpr size_t kHeaderBytesMax = 3 + 10 * 10;
+// It takes two bits, so that no single flipped bit switches the check off.
+constexpr uint8_t kHasChecksum = 0xc0;
+constexpr size_t kChecksumBegin = 3;
+constexpr size_t kChecksumEnd = 7;
+// A header has three single bytes (format, operation, flags), a checksum and at most ten varints.
+constexpr size_t kHeaderBytesMax = kChecksumEnd + 10 * 10;
 
 bool IsMutation(uint8_t operation) {
   switch (static_cast<Operation>(operation)) {
@@ -65,6 +71,8 @@ bool IsMutation(uint8_t operation) {
     case Operation::kThaw:
     case Operation::kMergeEnd:
     case Operation::kDropRange:
+    case Operation::kHash:
+    case Operation::kVerdict:
       return true;
     default:
       return false;
@@ -77,6 +85,18 @@ bool TakeVarint(absl::string_view* in, uint64_t* value) {
   return next != nullptr;
 }
 
+// Returns the CRC-32C of what follows the checksum. It begins with the three bytes before that, as
+// a number. `head` has the first bytes of the command, and `rest` the others from `skip` on.
+uint32_t ChecksumOfCommand(absl::string_view head, const absl::Cord& rest, size_t skip) {
+  auto crc = static_cast<uint32_t>(api::ReadBigEndian(head.substr(0, kChecksumBegin)));
+  crc = api::Crc32c(head.substr(kChecksumEnd), crc);
+  for (const absl::string_view chunk : rest.Chunks()) {
+    crc = api::Crc32c(absl::ClippedSubstr(chunk, skip), crc);
+    skip -= std::min(skip, chunk.size());
+  }
+  return crc;
+}
+
 }  // namespace
 
 absl::Cord EncodeCommand(const Command& command) {
@@ -86,9 +106,10 @@ absl::Cord EncodeCommand(const Command& command) {
   header.reserve(kHeaderBytesMax);
   header.push_back(static_cast<char>(kFormat));
   header.push_back(static_cast<char>(command.operation));
-  header.push_back(static_cast<char>((command.session ? kHasSession : 0) |
-                                     (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
-                                     (command.early ? kIsEarly : 0)));
+  header.push_back(static_cast<char>(
+      (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
+      (command.early ? kIsEarly : 0) | (command.has_checksum ? kHasChecksum : 0)));
+  if (command.has_checksum) header.resize(kChecksumEnd);
   AppendVarint(command.generation, &header);
   AppendVarint(command.version, &header);
   AppendVarint(command.origin, &header);
@@ -103,6 +124,10 @@ absl::Cord EncodeCommand(const Command& command) {
     AppendVarint(command.early_writes, &header);
     AppendVarint(command.early_writes_open, &header);
   }
+  if (command.has_checksum) {
+    const uint32_t crc = ChecksumOfCommand(header, command.body, 0);
+    header.replace(kChecksumBegin, sizeof crc, api::BigEndian(crc, sizeof crc));
+  }
   absl::Cord encoded(std::move(header));
   encoded.Append(command.body);
   return encoded;
@@ -112,7 +137,20 @@ Operation PeekOperation(const absl::Cord& encoded) {
   return encoded.size() < 2 ? Operation::kNone : static_cast<Operation>(encoded[1]);
 }
 
+bool IsDamagedCommand(const absl::Cord& encoded) {
+  std::string scratch;
+  const absl::string_view head =
+      CordBytes(encoded).View({0, std::min(encoded.size(), kChecksumEnd)}, &scratch);
+  if (head.size() < kChecksumBegin || (head[2] & kHasChecksum) == 0) return false;
+  return head.size() < kChecksumEnd || api::ReadBigEndian(head.substr(kChecksumBegin)) !=
+                                           ChecksumOfCommand(head, encoded, kChecksumEnd);
+}
+
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
+  if (IsDamagedCommand(encoded)) {
+    return absl::DataLossError(
+        "a command does not match its checksum: check the memory of this machine");
+  }
   std::string scratch;
   absl::string_view in =
       CordBytes(encoded).View({0, std::min(encoded.size(), kHeaderBytesMax)}, &scratch);
@@ -126,13 +164,15 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
                                                    "; this program knows format ", kFormat,
                                                    ": is it older?"));
   }
-  if (!IsMutation(operation) || (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly)) != 0) {
+  if (!IsMutation(operation) ||
+      (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly | kHasChecksum)) != 0) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
                                                    " and flags ", flags,
                                                    ", which this program does not know"));
   }
-  in.remove_prefix(3);
   Command command;
+  command.has_checksum = (flags & kHasChecksum) != 0;
+  in.remove_prefix(command.has_checksum ? kChecksumEnd : kChecksumBegin);
   command.operation = static_cast<Operation>(operation);
   bool ok = TakeVarint(&in, &command.generation) && TakeVarint(&in, &command.version) &&
             TakeVarint(&in, &command.origin) && TakeVarint(&in, &command.origin_sequence);

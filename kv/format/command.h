@@ -83,10 +83,17 @@ enum class Operation : uint8_t {
   kThaw = 38,
   kMergeEnd = 39,
   kDropRange = 40,
+  // These compare the replicas of a range, and need cluster version 8.
+  kComparisonRead = 15,  // The body is a ComparisonRead.
+  kHash = 44,            // The body is a HashCommand.
+  kVerdict = 45,         // The body is a RangeComparison.
 };
 
 // Returns whether the operation goes through the log.
 constexpr bool IsWrite(Operation operation) { return operation >= Operation::kSet; }
+constexpr bool IsOfComparisons(Operation operation) {
+  return operation == Operation::kHash || operation == Operation::kVerdict;
+}
 constexpr bool IsOfKeyspaces(Operation operation) {
   return (operation >= Operation::kKeyspaceRead && operation <= Operation::kKeyspaceLeaseRead) ||
          (operation >= Operation::kKeyspaceWrite && operation <= Operation::kKeyspaceLoad);
@@ -159,10 +166,14 @@ struct Command {
   // that it had not applied yet. Both are 0 if the second is.
   uint64_t early_writes = 0;
   uint64_t early_writes_open = 0;
+  bool has_checksum = false;  // It needs cluster version 8 [H-25].
 };
 
 absl::Cord EncodeCommand(const Command& command);
-// Returns INVALID_ARGUMENT if the bytes are malformed or have a newer format.
+// Returns whether the command has a checksum that it does not match.
+bool IsDamagedCommand(const absl::Cord& encoded);
+// Returns DATA_LOSS for such a command, and INVALID_ARGUMENT if the bytes are malformed or have a
+// newer format.
 absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded);
 // Returns the operation that DecodeCommand finds if it succeeds, and checks nothing.
 Operation PeekOperation(const absl::Cord& encoded);

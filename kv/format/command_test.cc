@@ -40,6 +40,20 @@ void ExpectEqual(const Command& a, const Command& b) {
   EXPECT_EQ(a.session->issued_at_ms, b.session->issued_at_ms);
 }
 
+TEST(CommandChecksum, RevealsEveryFlippedBit) {
+  Command command;
+  command.operation = Operation::kSet;
+  command.body = "balance=100";
+  command.has_checksum = true;
+  const std::string sound(EncodeCommand(command));
+  EXPECT_EQ(DecodeCommand(absl::Cord(sound)).value().body, command.body);
+  for (size_t bit = 0; bit < 8 * sound.size(); ++bit) {
+    std::string changed = sound;
+    changed[bit / 8] = static_cast<char>(changed[bit / 8] ^ 1 << bit % 8);
+    EXPECT_TRUE(absl::IsDataLoss(DecodeCommand(absl::Cord(changed)).status())) << bit;
+  }
+}
+
 TEST(Command, HasTheDocumentedBytes) {
   EXPECT_EQ(absl::BytesToHexString(std::string(EncodeCommand(Sample()))),
             "01"

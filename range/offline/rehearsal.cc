@@ -60,7 +60,7 @@ absl::Status Rehearsal::Apply(const consensus::Entry& entry) {
   }
   if (stopped_) return absl::OkStatus();
   absl::Status status;
-  if (command->generation == generation_) {
+  if (command->generation == generation_ && !kv::IsOfComparisons(command->operation)) {
     if (command->operation == kv::Operation::kMeta) {
       status = ApplyMetaCommand(command->body, &rows_).status();
     } else if (command->operation == kv::Operation::kSplit || IsMergeStep(command->operation)) {

@@ -10,6 +10,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "kv/engine/value_watch.h"
+#include "kv/format/command.h"
 #include "kv/format/key.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/types/descriptor.h"
@@ -39,11 +40,22 @@ void AddMembers(const Replica& replica, std::set<StoreId>* stores) {
   }
 }
 
+// [H-25] If the sender's own copy of a refused entry is damaged, it would offer that for ever.
+absl::Status CheckOwnEntry(const consensus::log::SharedLog& log, RangeId range,
+                           consensus::Index index) {
+  if (index <= log.Start(range).index || index > log.Last(range).index) return absl::OkStatus();
+  const auto entries = log.ReadEntries(range, index, index, 1);
+  if (!entries.ok() || entries->front().type != consensus::EntryType::kCommand)
+    return entries.status();
+  return kv::DecodeCommand(entries->front().payload).status();
+}
+
 }  // namespace
 
 ValueRepairer::ValueRepairer(const StoreOptions* options, kv::Engine* engine,
                              ReplicaTable* replicas, Outbox* outbox, const AbsorbedRanges* absorbed,
-                             const IncomingSnapshots* incoming, OutgoingSnapshots* outgoing)
+                             const IncomingSnapshots* incoming, OutgoingSnapshots* outgoing,
+                             OnDigest on_digest)
     : options_(options),
       engine_(engine),
       bulk_(engine->bulk()),
@@ -52,7 +64,8 @@ ValueRepairer::ValueRepairer(const StoreOptions* options, kv::Engine* engine,
       outbox_(outbox),
       absorbed_(absorbed),
       incoming_(incoming),
-      outgoing_(outgoing) {
+      outgoing_(outgoing),
+      on_digest_(std::move(on_digest)) {
   replicas_->OnDrop([this](Replica* replica) { damaged_->blocked().erase(replica->range()); });
 }
 
@@ -102,6 +115,13 @@ absl::Status ValueRepairer::OnMessage(const ClockReading& now, const Message& me
     case Content::KIND_DAMAGED:
     case Content::KIND_ABSENT:
       return OnAnswer(now, message.from_store, content);
+    case Content::KIND_DAMAGED_ENTRY:
+      return replica == nullptr ? absl::OkStatus()
+                                : CheckOwnEntry(*replicas_->context().log, message.range,
+                                                consensus::Index(content.entry_index()));
+    case Content::KIND_DIGEST:
+      on_digest_(message.from_store, content.digest());
+      return absl::OkStatus();
     default:
       return absl::OkStatus();
   }
@@ -207,13 +227,13 @@ absl::StatusOr<bool> ValueRepairer::Ask(const ClockReading& now, const std::stri
   }
   if (!replica->started()) return true;
   damage->hoped_for.clear();
-  for (const Replica* one : HeldUpBy(replica)) AddMembers(*one, &damage->hoped_for);
+  for (const Replica* one : replicas_->HeldUpBy(replica)) AddMembers(*one, &damage->hoped_for);
   damage->hoped_for.erase(replicas_->store());
   Content question;
   question.set_kind(Content::KIND_FETCH_VALUE);
   question.set_key(key);
   question.set_name(kv::EncodeValueName(damage->name));
-  for (const StoreId store : damage->hoped_for) Send(*replica, store, question);
+  for (const StoreId store : damage->hoped_for) outbox_->PostRepair(*replica, store, question);
   DeclareLostIfHopeless(*replica, damage);
   return true;
 }
@@ -284,7 +304,7 @@ absl::Status ValueRepairer::AskForSnapshots(const ClockReading& now, StoreId sto
   Instant& next = damaged_->blocked().at(replica->range()).next_snapshot_request;
   const bool is_due = now.boot >= next;
   if (is_due) next = now.boot + options_->lease_duration / 4;
-  for (Replica* one : HeldUpBy(replica)) {
+  for (Replica* one : replicas_->HeldUpBy(replica)) {
     if (one->IsReplaying() && damage.overdue && MayGiveUp(now)) {
       return absl::DataLossError(absl::StrCat("range ", one->range().value(),
                                               " must replay a split, but a value that it needs "
@@ -295,21 +315,9 @@ absl::Status ValueRepairer::AskForSnapshots(const ClockReading& now, StoreId sto
     if (!is_due || incoming_->IsReceiving(now, one->range())) continue;
     Content request;
     request.set_kind(Content::KIND_FETCH_SNAPSHOT);
-    Send(*one, store, std::move(request));
+    outbox_->PostRepair(*one, store, std::move(request));
   }
   return absl::OkStatus();
-}
-
-std::vector<Replica*> ValueRepairer::HeldUpBy(Replica* replica) const {
-  std::vector<Replica*> chain = {replica};
-  for (size_t i = 0; replica->blocked && i < chain.size(); ++i) {
-    for (const auto& [range, left] : replicas_->all()) {
-      if (left->awaited().has_value() && left->awaited()->right == chain[i]->range()) {
-        chain.push_back(left.get());
-      }
-    }
-  }
-  return chain;
 }
 
 Replica* ValueRepairer::OwnerOf(const std::string& key) const {
@@ -321,17 +329,6 @@ Replica* ValueRepairer::OwnerOf(const std::string& key) const {
     full_key = full_key.substr(0, CollectionPrefix(0).size()) + user_key;
   }
   return replicas_->FindByKey(full_key);
-}
-
-void ValueRepairer::Send(const Replica& replica, StoreId to, Content content) {
-  content.set_applied_index(replica.applied().value());
-  Message message;
-  message.range = replica.range();
-  message.from = replica.self();
-  message.from_store = replicas_->store();
-  message.to_store = to;
-  message.body = consensus::Repair{absl::Cord(content.SerializeAsString())};
-  outbox_->Post(std::move(message));
 }
 
 void ValueRepairer::Report(EventType type, const Replica& replica, uint64_t bytes, StoreId peer) {

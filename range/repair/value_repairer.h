@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -28,19 +29,19 @@
 #include "range/state/replica_table.h"
 #include "range/state/store_options.h"
 #include "range/types/ports.h"
-
-namespace rasputin::storage::v1 {
-class RepairMessage;
-}  // namespace rasputin::storage::v1
+#include "rasputin/storage/v1/repair.pb.h"
 
 namespace rasputin::range {
 
 class ValueRepairer {
  public:
+  // The answers in a comparison travel as repairs too.
+  using OnDigest = std::function<void(StoreId from, const storage::v1::SliceDigest& digest)>;
+
   // Arguments passed by pointer must outlive the object.
   ValueRepairer(const StoreOptions* options, kv::Engine* engine, ReplicaTable* replicas,
                 Outbox* outbox, const AbsorbedRanges* absorbed, const IncomingSnapshots* incoming,
-                OutgoingSnapshots* outgoing);
+                OutgoingSnapshots* outgoing, OnDigest on_digest);
 
   // Takes the messages with a consensus::Repair out of the list, for the next Run.
   void TakeMessages(std::vector<consensus::Message>* messages);
@@ -71,11 +72,8 @@ class ValueRepairer {
   void ReleaseReplicas();
   absl::Status AskForSnapshots(const ClockReading& now, StoreId store, Replica* replica,
                                const Damage& damage);
-  // Returns `replica` and those whose merges wait for it, directly or through each other.
-  std::vector<Replica*> HeldUpBy(Replica* replica) const;
   Replica* OwnerOf(const std::string& key) const;
 
-  void Send(const Replica& replica, StoreId to, Content content);
   void Report(consensus::EventType type, const Replica& replica, uint64_t bytes, StoreId peer = {});
 
   const StoreOptions* const options_;
@@ -87,6 +85,7 @@ class ValueRepairer {
   const AbsorbedRanges* const absorbed_;
   const IncomingSnapshots* const incoming_;
   OutgoingSnapshots* const outgoing_;
+  const OnDigest on_digest_;
 
   std::vector<consensus::Message> inbox_;
   uint64_t damaged_total_ = 0;  // The engine's count, when its list was last read.

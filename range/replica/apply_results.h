@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -83,6 +84,7 @@ struct HeldReports {
   std::vector<Applied> applied;
   std::vector<Answered> answered;
   std::vector<Unread> unread;
+  std::vector<std::pair<Replica*, std::string>> failed;  // These halt, for the given reason.
 };
 
 // Holds the answers and effects that wait until the turn's batch is written.

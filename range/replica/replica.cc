@@ -21,9 +21,11 @@
 #include "range/load/split_rules.h"
 #include "range/replica/damaged_values.h"
 #include "range/replica/future_versions.h"
+#include "range/replica/integrity_book.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "range/types/merge.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -99,6 +101,7 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
       applied_(applied),
       highest_version_(applied.version_floor),
       log_failure_(data_.Load(context->ports->engine)) {
+  log_failure_.Update(context->integrity->Load(range(), *context->ports->engine));
   data_.SetTerm(applied_.term);
   data_.sessions().verifies = context->verifies_sessions;
   TellChangeServer();
@@ -113,6 +116,8 @@ void Replica::TellChangeServer() {
 void Replica::Start(const consensus::CoreOptions& options, const consensus::HardState& hard_state,
                     bool leads_first_term, const ClockReading& now, Index committed) {
   CHECK(group_ == nullptr) << "range " << range() << " was started";
+  logged_at_start_ = context_->log->Last(range()).index;
+  suspected_ = JournalOfNext() != nullptr && JournalOfNext()->Suspects(range(), applied());
   consensus::CoreOptions own = options;
   own.range = range();
   own.self = self_;
@@ -139,13 +144,11 @@ absl::StatusOr<Index> Replica::LastSplitInto(const std::function<bool(RangeId)>&
     for (const consensus::Entry& entry : *entries) {
       next = entry.index.Next();
       if (entry.type != consensus::EntryType::kCommand) continue;
+      if (kv::PeekOperation(entry.payload) != kv::Operation::kSplit) continue;
       const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
       if (!command.ok()) return command.status();
       storage::v1::SplitCommand split;
-      if (command->operation != kv::Operation::kSplit ||
-          !split.ParseFromString(std::string(command->body))) {
-        continue;
-      }
+      if (!split.ParseFromString(std::string(command->body))) continue;
       // If several splits name the same child, the first one created it.
       const RangeId child(split.child_range_id());
       if (is_wanted(child) && seen.insert(child).second) found = entry.index;
@@ -181,6 +184,8 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
   CHECK(request.completion != nullptr);
   if (group_ == nullptr) {
     answers->push_back({request.completion, NotLeader()});
+  } else if (halted_) {
+    answers->push_back({request.completion, RefuseHalted()});
   } else if (blocked) {
     const std::string& key = context_->damaged->blocked().at(range()).key;
     answers->push_back({request.completion, RefuseForValue(key)});
@@ -235,6 +240,7 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   command.session = request.id;
   command.operation = request.operation;
   command.body = request.body;
+  command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;
   if (request.operation == kv::Operation::kSplit) {
     storage::v1::SplitCommand split;
     if (!split.ParseFromString(std::string(request.body))) {

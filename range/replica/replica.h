@@ -44,6 +44,7 @@ class ChangeServer;
 class DamagedValues;
 class EarlyLedger;
 class EarlyWindow;
+class IntegrityBook;
 class LockQueue;
 class StaleLocks;
 
@@ -56,6 +57,7 @@ inline constexpr uint64_t kFirstTerm = 1;
 struct ReplicaContext {
   StoreId store;
   uint64_t cluster_id = 0;
+  uint32_t cluster_version = 0;  // This one is in force.
   const Ports* ports = nullptr;
   consensus::log::SharedLog* log = nullptr;
   const consensus::LeaseView* leases = nullptr;
@@ -72,6 +74,7 @@ struct ReplicaContext {
   ChangeServer* changes = nullptr;
   StaleLocks* stale_locks = nullptr;
   DamagedValues* damaged = nullptr;
+  IntegrityBook* integrity = nullptr;
   consensus::Instant keys_applied_at = consensus::Instant::min();  // See BulkGate.
   uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
   EarlyLedger* early = nullptr;     // It may be null if no request is early.
@@ -152,6 +155,7 @@ class Replica final : public ChangeSource {
   // Tells all waiting callers that `left` absorbed the range and their requests were not executed.
   void StopAbsorbed(const RangeDescriptor& left, std::vector<Answer>* answers);
 
+  const Halt* halt() const;  // Returns null unless the replica has halted.
   // An error means that the log or the rows could not be read, and the store must stop [H-18].
   const absl::Status& log_failure() const { return log_failure_; }
 
@@ -164,7 +168,9 @@ class Replica final : public ChangeSource {
   uint64_t PrepareTask();
   // Delivers and clears what a task has held back. `batch` is the task's.
   static void DeliverReports(HeldReports* held, kv::IndexedBatch* batch);
-  bool HasApplicable() const { return !blocked && (!deferred_.empty() || group_->HasApplicable()); }
+  bool HasApplicable() const {
+    return MayApply() && (!deferred_.empty() || group_->HasApplicable());
+  }
   // Starts to load the rows of applicable entries. Returns false if the next one waits for that,
   // and the replica is then woken later. Only the turn's own thread may call it.
   bool LoadAhead();
@@ -283,6 +289,10 @@ class Replica final : public ChangeSource {
   // Returns false if the entry cannot be applied yet; see awaited() and `blocked`.
   absl::StatusOr<bool> ApplyEntry(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
+  // Returns false if the command was taken back, because the replica is blocked or has halted.
+  absl::StatusOr<bool> TryApply(const kv::Command& command, const consensus::Entry& entry,
+                                kv::IndexedBatch* batch, ApplyResults* results,
+                                kv::Outcome* outcome);
   absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
   absl::Status SkipLostIds(kv::IndexedBatch* batch);
@@ -332,6 +342,17 @@ class Replica final : public ChangeSource {
   void Block(const kv::ValueWatch& watch, size_t edits, kv::IndexedBatch* batch);
   // Undoes what that command did to locks and window. The engine must have all earlier commands.
   void ReloadData();
+  bool MayApply() const { return !blocked && !halted_ && !awaits_view_; }
+
+  // These are in replica_integrity.cc. Those with a bool return false if the replica halts.
+  void HaltBeforeNext(std::string reason, std::vector<StoreId> sound_stores);
+  bool FailEntry(const absl::Status& failure, ApplyResults* results);
+  Response RefuseHalted() const;
+  CrashJournal* JournalOfNext() const;
+  CrashJournal::Advice EnterNext();
+  bool ApplyComparison(const kv::Command& command, kv::IndexedBatch* batch);
+  void TakeViewForHash();
+
   // These are in replica_early.cc. The first appends the command, as an early one if it may be.
   consensus::ProposeResult ProposeInWindow(const ClockReading& now, bool wants_early,
                                            kv::Command* command);
@@ -357,6 +378,7 @@ class Replica final : public ChangeSource {
   RangeData data_;
   kv::AppliedState applied_;
   consensus::Index replays_to_;
+  consensus::Index logged_at_start_;
   std::unique_ptr<consensus::Group> group_;
   uint64_t highest_version_ = 0;  // Includes the versions of uncommitted entries.
   absl::Status log_failure_;
@@ -377,7 +399,10 @@ class Replica final : public ChangeSource {
   std::vector<consensus::Entry> deferred_;
   LoadProgress loading_;
   std::optional<AwaitedRange> awaited_;
-  bool absorbed_ = false;  // The current batch absorbs this range, so it applies nothing more.
+  bool absorbed_ = false;   // The current batch absorbs this range, so it applies nothing more.
+  bool suspected_ = false;  // An earlier process has ended in the entries that it replays.
+  bool halted_ = false;
+  bool awaits_view_ = false;  // The batch must end with the kHash that was just applied.
   uint64_t next_read_context_ = 1;
   consensus::Instant next_query_;
 };

@@ -15,6 +15,7 @@
 #include "range/async/early_window.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/future_versions.h"
+#include "range/replica/integrity_book.h"
 #include "range/replica/lock_queue.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
@@ -50,7 +51,8 @@ bool MayChangeLocks(kv::Operation operation) {
 // Changes go to the change server, and a command that meets a lock goes to the lock queue. Both are
 // shared, and so is the question whether the bulk files are behind.
 uint64_t Replica::PrepareTask() {
-  if (absorbed_ || blocked || scope().locks != nullptr || IsWatched()) return 0;
+  if (absorbed_ || !MayApply() || scope().locks != nullptr || IsWatched()) return 0;
+  if (JournalOfNext() != nullptr) return 0;
   if (deferred_.empty()) deferred_ = group_->TakeApplicable(context_->apply_entries_max);
   const kv::BulkValues* bulk = context_->ports->engine->bulk();
   uint64_t cost = 0;
@@ -79,6 +81,8 @@ void Replica::DeliverReports(HeldReports* held, kv::IndexedBatch* batch) {
     kv::ValueWatch::Report(failure, key, name);
     replica->Block(watch, batch->edit_count(), batch);
   }
+  for (const auto& [replica, reason] : held->failed) replica->HaltBeforeNext(reason, {});
+  held->failed.clear();
   held->answered.clear();
   held->applied.clear();
   held->unread.clear();
@@ -86,7 +90,7 @@ void Replica::DeliverReports(HeldReports* held, kv::IndexedBatch* batch) {
 
 absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results,
                                              uint64_t bytes_max) {
-  if (absorbed_ || blocked) return false;
+  if (absorbed_ || !MayApply()) return false;
   std::vector<consensus::Entry> entries = std::move(deferred_);
   deferred_.clear();
   if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
@@ -97,7 +101,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   // A merge may now wait for the bulk files instead of its right range, which wakes nobody again.
   awaited_.reset();
   size_t next = 0;
-  for (; next < entries.size(); ++next) {
+  for (; next < entries.size() && !awaits_view_; ++next) {
     if (next > 0 && batch->SizeBytes() >= bytes_max) break;
     const consensus::Entry& entry = entries[next];
     if (!loading_.Allows(entry.index)) break;
@@ -113,7 +117,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   kv::WriteAppliedState(range().value(), applied_, batch);
   if (results->held != nullptr) {
     CHECK(scope().locks == nullptr && !IsWatched()) << "range " << range() << " in a task";
-  } else if (!blocked) {
+  } else if (!blocked && !halted_) {
     TellChangeServer();
   }
   return true;
@@ -127,7 +131,10 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   } else {
     AnswerChange(entry, std::nullopt, &results->answers);
   }
-  if (entry.type != consensus::EntryType::kCommand) {
+  const CrashJournal::Advice advice =
+      entry.type == consensus::EntryType::kCommand ? EnterNext() : CrashJournal::Advice::kSkip;
+  if (advice == CrashJournal::Advice::kHalt) return false;
+  if (advice == CrashJournal::Advice::kSkip) {
     applied_.index = entry.index.value();
     applied_.term = entry.term.value();
     data_.SetTerm(applied_.term);
@@ -135,27 +142,17 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     return true;
   }
   absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
-  if (!command.ok()) return command.status();
+  if (!command.ok()) return FailEntry(command.status(), results);
+  const bool compares = kv::IsOfComparisons(command->operation);
+  if (compares && !ApplyComparison(*command, batch)) return false;
   data_.BeforeCommand(command->version, batch);
   const bool mismatch = command->generation != descriptor_.generation();
   kv::Outcome outcome;
-  if (!mismatch) {
+  if (!mismatch && !compares) {
     awaited_ = Awaits(*command);
     if (awaited_.has_value()) return false;
-    kv::ValueWatch watch;
-    const size_t edits = batch->edit_count();
-    absl::StatusOr<kv::Outcome> applied = ApplyCommand(*command, entry, batch, results);
-    if (!watch.failure().ok()) {
-      if (results->held == nullptr) {
-        Block(watch, edits, batch);
-      } else {
-        batch->RollBack(edits);
-        results->held->unread.push_back({this, watch.failure(), watch.key(), watch.name()});
-      }
-      return false;
-    }
-    if (!applied.ok()) return applied.status();
-    outcome = *std::move(applied);
+    absl::StatusOr<bool> applied = TryApply(*command, entry, batch, results, &outcome);
+    if (!applied.value_or(false)) return applied;
     if (command->early) RecordEarlyWrites(range(), entry.term, *command, batch);
   }
   applied_.index = entry.index.value();
@@ -173,6 +170,35 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     results->held->applied.push_back({this, entry, command->operation});
   }
   return true;
+}
+
+absl::StatusOr<bool> Replica::TryApply(const kv::Command& command, const consensus::Entry& entry,
+                                       kv::IndexedBatch* batch, ApplyResults* results,
+                                       kv::Outcome* outcome) {
+  kv::ValueWatch watch;
+  const size_t edits = batch->edit_count();
+  const uint64_t failed_reads = batch->failed_reads();
+  absl::StatusOr<kv::Outcome> applied = ApplyCommand(command, entry, batch, results);
+  if (!watch.failure().ok()) {
+    if (results->held == nullptr) {
+      Block(watch, edits, batch);
+    } else {
+      batch->RollBack(edits);
+      results->held->unread.push_back({this, watch.failure(), watch.key(), watch.name()});
+    }
+    return false;
+  }
+  if (applied.ok()) {
+    *outcome = *std::move(applied);
+    return true;
+  }
+  // A failing disk stops the store [H-18]. So does a merge, which has changed a second replica.
+  if (batch->failed_reads() != failed_reads || command.operation == kv::Operation::kMerge) {
+    return applied.status();
+  }
+  // Any other error may come at every member, and must not cost all their stores.
+  batch->RollBack(edits);
+  return FailEntry(applied.status(), results);
 }
 
 void Replica::ReportApplied(const consensus::Entry& entry, kv::Operation operation) {
@@ -198,6 +224,7 @@ bool Replica::ProposedHere(const consensus::Entry& entry, const kv::Command& com
 void Replica::OnCommitted() {
   group_->core().OnApplied(applied());
   if (blocked) ReloadData();
+  if (awaits_view_) TakeViewForHash();
   if (early_ != nullptr) early_->OnApplied(applied());
 }
 
@@ -280,7 +307,9 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   absl::StatusOr<kv::SessionRows> sessions = TakeSessions(std::move(loaded), *batch);
   if (!sessions.ok()) return sessions.status();
   kv::WriteSessions(child, *std::move(sessions), batch);
-  if (absl::Status status = data_.Split(halves.right, batch); !status.ok()) return status;
+  absl::Status status = data_.Split(halves.right, batch);
+  if (!begins_collection) status.Update(context_->integrity->Split(range(), RangeId(child), batch));
+  if (!status.ok()) return status;
   storage::v1::SplitResult result;
   *result.mutable_left() = halves.left;
   *result.mutable_right() = halves.right;

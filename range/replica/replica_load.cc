@@ -27,7 +27,12 @@ bool Replica::LoadAhead() {
       std::none_of(deferred_.begin(), deferred_.end(), RowLoader::ReadsSessionTables)) {
     return true;
   }
+  // A probe tries commands out. After a crash only applying may do that, to tell which one it was.
+  CrashJournal* const journal = JournalOfNext();
+  if (journal != nullptr && suspected_) return true;
+  if (journal != nullptr) journal->Enter(range(), applied().Next());
   loader.Probe(now, *context_->ports, data_, IsWritten(), deferred_, &loading_);
+  if (journal != nullptr) journal->Leave();
   return loading_.Allows(applied().Next());
 }
 

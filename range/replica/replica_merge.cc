@@ -14,6 +14,7 @@
 #include "kv/range_state/session_table.h"
 #include "range/async/early_ledger.h"
 #include "range/replica/future_versions.h"
+#include "range/replica/integrity_book.h"
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -242,6 +243,9 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
   kv::WriteHighestAbsorbed(range().value(), highest, batch);
   data_.Absorb(&right->data_, merge.frozen().version_floor(), batch);
   if (context_->early != nullptr) status = context_->early->Settle(RangeId(right_id));
+  if (!status.ok()) return status;
+  if (!right->descriptor_.dropped())
+    status = context_->integrity->Merge(range(), right->range(), batch);
   if (!status.ok()) return status;
   MergeEffect effect{after, AbsorbedBy(merge, after)};
   kv::DeleteRangeRows(right_id, batch);

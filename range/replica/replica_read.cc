@@ -86,7 +86,8 @@ void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
 }
 
 bool Replica::Servable(const ClockReading& now, const PendingRequest& read) const {
-  if (!IsWritten() || applied() < read.needed || scope().floor < read.closed_at) return false;
+  if (halted_ || !IsWritten() || applied() < read.needed || scope().floor < read.closed_at)
+    return false;
   if (read.confirmed || read.any_replica) return true;
   return !read.request.read_index && group_->core().MayServeRead(now);
 }
@@ -316,6 +317,7 @@ void Replica::RecordRead(const ClockReading& now, const ClockReading& after,
 
 std::optional<Response> Replica::RefuseChanges(const ClockReading& now, const Request& request,
                                                bool leader_only) {
+  if (halted_) return RefuseHalted();
   if (request.generation.value() != descriptor_.generation()) return Mismatch();
   const consensus::Core& core = group_->core();
   if (core.MayServeRead(now)) return std::nullopt;

@@ -120,7 +120,7 @@ Instant OutgoingSnapshots::NextDeadline() const {
 
 void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& transfer) {
   Replica* replica = replicas_->Find(transfer.first);
-  if (replica == nullptr || !replica->started()) return;
+  if (replica == nullptr || !replica->started() || replica->halt() != nullptr) return;
   const consensus::Member* member = replica->group().core().configuration().Find(transfer.second);
   if (member == nullptr) return;
   // Everything applied is written, so the engine's rows match the applied position exactly.

@@ -42,6 +42,8 @@ class OutgoingSnapshots {
 
   // Queues a snapshot of `range` for `member`.
   void Enqueue(RangeId range, ReplicaId member) { queued_.insert({range, member}); }
+  // Ends all transfers of the range, without telling its group.
+  void Cancel(RangeId range);
   // Begins queued transfers as far as the limit allows. The batch must be empty (CHECK).
   void BeginTransfers(const ClockReading& now);
   // Sends the chunks that are due, and reports finished transfers to their groups.
@@ -69,7 +71,6 @@ class OutgoingSnapshots {
   absl::Status PumpTransfer(const ClockReading& now, const Transfer& transfer);
   // Returns the limit for SnapshotSender::LimitWindow of a transfer to this store.
   uint64_t WindowBytes(const ClockReading& now, StoreId to) const;
-  void Cancel(RangeId range);
 
   const StoreOptions* const options_;
   const kv::Engine* const engine_;

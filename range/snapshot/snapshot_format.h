@@ -19,6 +19,8 @@ inline constexpr int kSnapshotTimeoutLeases = 15;
 // The jobs of snapshots use these queues of Readers, which no collection has as its id.
 inline constexpr uint64_t kSnapshotReadQueue = ~uint64_t{0} - 16;
 inline constexpr uint64_t kSnapshotStageQueue = kSnapshotReadQueue + 1;
+// So do the jobs that hash or list all rows of a replica.
+inline constexpr uint64_t kSliceQueue = kSnapshotReadQueue + 2;
 
 inline kv::RangeBounds BoundsOf(const RangeDescriptor& descriptor) {
   return {descriptor.range_id(), descriptor.start_key(), descriptor.end_key()};

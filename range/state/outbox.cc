@@ -28,6 +28,17 @@ Message Outbox::MakeReply(const Message& to, consensus::MessageBody body) const 
   return message;
 }
 
+void Outbox::PostRepair(const Replica& replica, StoreId to, storage::v1::RepairMessage content) {
+  content.set_applied_index(replica.applied().value());
+  consensus::Message message;
+  message.range = replica.range();
+  message.from = replica.self();
+  message.from_store = replicas_->store();
+  message.to_store = to;
+  message.body = consensus::Repair{absl::Cord(content.SerializeAsString())};
+  Post(std::move(message));
+}
+
 void Outbox::SendMessages() {
   for (consensus::Message& message : effects_.messages) {
     if (IsForgotten(message.to_store)) continue;

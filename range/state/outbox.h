@@ -17,6 +17,7 @@
 #include "range/state/replica_table.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
+#include "rasputin/storage/v1/repair.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -36,6 +37,8 @@ class Outbox {
   bool HasAnswers() const { return !answers_.empty(); }
 
   void Post(consensus::Message message) { effects_.messages.push_back(std::move(message)); }
+  // Sends `content` in the name of `replica`, with its applied index.
+  void PostRepair(const Replica& replica, StoreId to, storage::v1::RepairMessage content);
   // Addresses `body` to the sender of `to`, in that message's term.
   consensus::Message MakeReply(const consensus::Message& to, consensus::MessageBody body) const;
 

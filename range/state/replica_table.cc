@@ -20,6 +20,7 @@ bool IsLeader(const Replica& replica) {
 ReplicaTable::ReplicaTable(ReplicaContext context) : context_(std::move(context)) {
   context_.find = [this](RangeId range) { return Find(range); };
   context_.damaged = &damaged_;
+  context_.integrity = &integrity_;
 }
 
 Replica* ReplicaTable::FindByKey(const std::string& key) const {
@@ -27,6 +28,19 @@ Replica* ReplicaTable::FindByKey(const std::string& key) const {
   if (it == by_start_.begin()) return nullptr;
   Replica* replica = Find((--it)->second);
   return Contains(replica->descriptor(), key) ? replica : nullptr;
+}
+
+std::vector<Replica*> ReplicaTable::HeldUpBy(Replica* replica) const {
+  std::vector<Replica*> chain = {replica};
+  const bool stands = replica->blocked || replica->halt() != nullptr;
+  for (size_t i = 0; stands && i < chain.size(); ++i) {
+    for (const auto& [range, left] : replicas_) {
+      if (left->awaited().has_value() && left->awaited()->right == chain[i]->range()) {
+        chain.push_back(left.get());
+      }
+    }
+  }
+  return chain;
 }
 
 bool ReplicaTable::Leads(RangeId range) const {
@@ -77,6 +91,7 @@ void ReplicaTable::Drop(RangeId range, std::vector<Answer>* answers) {
   EraseReplica(replica, &awake_);
   const auto start = by_start_.find(replica->descriptor().start_key());
   if (start != by_start_.end() && start->second == range) by_start_.erase(start);
+  integrity_.Forget(range);
   by_id_.erase(range);
   replicas_.erase(range);
 }

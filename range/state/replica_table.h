@@ -16,6 +16,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "kv/range_state/range_rows.h"
 #include "range/replica/damaged_values.h"
+#include "range/replica/integrity_book.h"
 #include "range/replica/replica.h"
 #include "range/types/request.h"
 
@@ -25,7 +26,7 @@ class ReplicaTable {
  public:
   using Map = std::map<RangeId, std::unique_ptr<Replica>>;
 
-  // The table fills in `context.find` and `context.damaged`.
+  // The table fills in `context.find`, `context.damaged` and `context.integrity`.
   explicit ReplicaTable(ReplicaContext context);
   ReplicaTable(const ReplicaTable&) = delete;
   ReplicaTable& operator=(const ReplicaTable&) = delete;
@@ -42,6 +43,8 @@ class ReplicaTable {
   }
   // Returns the replica that holds the full key, or null.
   Replica* FindByKey(const std::string& key) const;
+  // Returns `replica` and those whose merges wait for it, directly or through each other.
+  std::vector<Replica*> HeldUpBy(Replica* replica) const;
   bool Leads(RangeId range) const;
   bool LeadsAny() const;
   // Returns the answer to a request with a stale route. It carries the local descriptors for the
@@ -68,6 +71,7 @@ class ReplicaTable {
 
  private:
   DamagedValues damaged_;
+  IntegrityBook integrity_;
   ReplicaContext context_;
   Map replicas_;
   absl::flat_hash_map<RangeId, Replica*> by_id_;  // Serves Find, and is never iterated.

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
@@ -19,6 +20,8 @@ struct StoreOptions {
   consensus::Duration lease_duration = std::chrono::seconds(2);  // D.
   double clock_rate_error_max = 0.01;                            // r.
   uint64_t seed = 1;
+  // Returns the cluster version in force. Without it, that of the manifest holds.
+  std::function<uint32_t()> cluster_version;
   // The store's time begins here, in microseconds since 1970. With 0 it begins at the wall clock.
   int64_t clock_start_us = 0;
   // An operator wants the ranges that this store leads taken back from the future [T-60].
@@ -45,6 +48,11 @@ struct StoreOptions {
   // Leaders look for garbage this often, and read at least this many rows in one slice [T-7].
   consensus::Duration sweep_interval = std::chrono::seconds(5);
   uint64_t sweep_rows = 1000;
+  // A leader compares its replicas this often, or only on command if it is 0. In the background,
+  // all its ranges together hash at this rate.
+  consensus::Duration compare_interval = std::chrono::hours(6);
+  uint64_t compare_bytes_per_second = 2 << 20;
+  uint64_t compare_slice_bytes = 4 << 20;
   // After more repairs of values within a day, the store gives itself up [C-6].
   size_t repairs_per_day_max = 64;
   // Limits the large writes of logs and objects that are under way beside writes of keys.

@@ -99,6 +99,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
     Ports ports{&directory, outer_engine(), this, this, this, &readers, &workers};
     if (cluster->options_.readers) ports.readers = cluster->options_.readers(id);
+    if (cluster->options_.add_ports) cluster->options_.add_ports(id, &ports);
     absl::StatusOr<std::unique_ptr<Store>> opened = Store::Open(options, ports, Now());
     if (!opened.ok()) return opened.status();
     store = *std::move(opened);

@@ -31,6 +31,8 @@ struct TestClusterOptions {
   std::function<std::unique_ptr<kv::Engine>(int id, kv::Engine* rows)> wrap_engine;
   // If set, it returns the port for the jobs of a store, which must outlive the cluster.
   std::function<Readers*(int id)> readers;
+  // If set, it may add to the ports of a store that starts.
+  std::function<void(int id, Ports* ports)> add_ports;
   uint64_t seed = 1;  // It decides the delays of jobs and the order of tasks.
 };
 

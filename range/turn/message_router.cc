@@ -6,9 +6,12 @@
 #include <array>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "consensus/core/prefetch.h"
+#include "kv/format/command.h"
 #include "range/replica/replica.h"
+#include "rasputin/storage/v1/repair.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -30,13 +33,32 @@ void LeaveOutCommands(Message* message) {
   append->entries.erase(command, append->entries.end());
 }
 
+// Returns an entry of the message that does not match its checksum, or null.
+const consensus::Entry* FindDamagedEntry(const Message& message) {
+  const auto* append = std::get_if<consensus::AppendRequest>(&message.body);
+  const auto* pull = std::get_if<consensus::PullReply>(&message.body);
+  if (append == nullptr && pull == nullptr) return nullptr;
+  for (const consensus::Entry& entry : append != nullptr ? append->entries : pull->entries) {
+    if (entry.type == consensus::EntryType::kCommand && kv::IsDamagedCommand(entry.payload)) {
+      return &entry;
+    }
+  }
+  return nullptr;
+}
+
+consensus::Repair ComplaintAbout(const consensus::Entry& damaged) {
+  storage::v1::RepairMessage complaint;
+  complaint.set_kind(storage::v1::RepairMessage::KIND_DAMAGED_ENTRY);
+  complaint.set_entry_index(damaged.index.value());
+  return {absl::Cord(complaint.SerializeAsString())};
+}
+
 }  // namespace
 
 MessageRouter::MessageRouter(const consensus::log::SharedLog* log, ReplicaTable* replicas,
-                             const Outbox* outbox, const Tombstones* tombstones,
-                             AbsorbedRanges* absorbed, Removals* removals, MembershipChecks* checks,
-                             UnknownRanges* unknown, IncomingSnapshots* incoming,
-                             OutgoingSnapshots* outgoing)
+                             Outbox* outbox, const Tombstones* tombstones, AbsorbedRanges* absorbed,
+                             Removals* removals, MembershipChecks* checks, UnknownRanges* unknown,
+                             IncomingSnapshots* incoming, OutgoingSnapshots* outgoing)
     : log_(log),
       replicas_(replicas),
       outbox_(outbox),
@@ -83,6 +105,11 @@ void MessageRouter::Step(const ClockReading& now, std::vector<Message> messages)
     }
     const consensus::Member* sender = replica->group().core().configuration().Find(message.from);
     if (sender != nullptr && sender->store != message.from_store) continue;
+    // [H-25] If such an entry were committed, it would halt every replica.
+    if (const consensus::Entry* damaged = FindDamagedEntry(message)) {
+      outbox_->Post(outbox_->MakeReply(message, ComplaintAbout(*damaged)));
+      continue;
+    }
     if (log_->OutOfSpace()) LeaveOutCommands(&message);
     replica->group().core().Step(now, message);
     replicas_->Wake(replica);

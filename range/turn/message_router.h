@@ -29,7 +29,7 @@ namespace rasputin::range {
 class MessageRouter {
  public:
   // Arguments passed by pointer must outlive the object.
-  MessageRouter(const consensus::log::SharedLog* log, ReplicaTable* replicas, const Outbox* outbox,
+  MessageRouter(const consensus::log::SharedLog* log, ReplicaTable* replicas, Outbox* outbox,
                 const Tombstones* tombstones, AbsorbedRanges* absorbed, Removals* removals,
                 MembershipChecks* checks, UnknownRanges* unknown, IncomingSnapshots* incoming,
                 OutgoingSnapshots* outgoing);
@@ -48,7 +48,7 @@ class MessageRouter {
 
   const consensus::log::SharedLog* const log_;
   ReplicaTable* const replicas_;
-  const Outbox* const outbox_;
+  Outbox* const outbox_;
   const Tombstones* const tombstones_;
   AbsorbedRanges* const absorbed_;
   Removals* const removals_;

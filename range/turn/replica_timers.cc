@@ -49,7 +49,9 @@ void ReplicaTimers::WakeDue(const ClockReading& now) {
 // ever.
 void ReplicaTimers::LimitCampaign(const ClockReading& now, Replica* replica) {
   consensus::Core& core = replica->group().core();
+  if (replica->halt() != nullptr) core.Abdicate(now);  // A handover elects even a halted replica.
   if (!core.IsDueToCampaign(now)) return;
+  if (replica->halt() != nullptr) return core.PostponeCampaign(now);
   const RangeId range = replica->range();
   if (range.value() == kMetaRangeId || HasFreePlace() || campaigners_.count(range) != 0) {
     campaigners_.insert(range);

@@ -10,6 +10,8 @@
 #include <map>
 #include <vector>
 
+#include "range/types/halt.h"
+
 namespace rasputin::range {
 
 struct Census {
@@ -38,6 +40,12 @@ struct Census {
   // These count the large values that wait for a repair, and those that no member has [C-6].
   uint64_t damaged_values = 0;
   uint64_t lost_values = 0;
+  std::vector<Halt> halts;
+  // These cover the led ranges that have several voters; see admin.v1.ComparisonSummary.
+  std::vector<uint64_t> disputed_range_ids;
+  uint64_t compared_ranges = 0;
+  uint64_t uncompared_ranges = 0;
+  uint64_t comparison_age_ms = 0;
   // The floors of these replicas are too far ahead [T-2], and by up to so much.
   std::vector<uint64_t> ahead_range_ids;
   uint64_t ahead_ms = 0;

@@ -17,9 +17,14 @@
 #include "consensus/log/segment_file.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/workers.h"
+#include "range/types/halt.h"
 #include "range/types/read_permit.h"
 #include "range/types/readers.h"
 #include "range/types/request.h"
+
+namespace rasputin::type::v1 {
+class RangeComparison;
+}  // namespace rasputin::type::v1
 
 namespace rasputin::range {
 
@@ -62,6 +67,9 @@ class Observer {
   // its keys. It must not be used after the store is closed.
   virtual void OnReadPermit(const std::shared_ptr<const ReadPermit>& /*permit*/) {}
   virtual void OnEarlyLoss(const EarlyLoss& /*loss*/) {}
+  virtual void OnHalt(const Halt& /*halt*/) {}
+  // This store has compared the replicas of a range that it leads, and proposes this verdict.
+  virtual void OnCompared(RangeId /*range*/, const type::v1::RangeComparison& /*verdict*/) {}
   // A command was applied. The simulator's checkers use this.
   virtual void OnApplied(RangeId /*range*/, consensus::Index /*index*/, consensus::Term /*term*/,
                          const absl::Cord& /*command*/) {}
@@ -83,6 +91,9 @@ struct Ports {
   // Without these two, the store does their work in its own thread.
   Readers* readers = nullptr;
   kv::Workers* workers = nullptr;
+  // Without these two, the store keeps no such records.
+  CrashJournal* crashes = nullptr;
+  Evidence* evidence = nullptr;
 };
 
 }  // namespace rasputin::range

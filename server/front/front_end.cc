@@ -32,6 +32,7 @@
 #include "server/front/calls/cluster_replica_calls.h"
 #include "server/front/calls/cluster_status_calls.h"
 #include "server/front/calls/cluster_upgrade_calls.h"
+#include "server/front/calls/cluster_verify_calls.h"
 #include "server/front/calls/collection_calls.h"
 #include "server/front/calls/directory_calls.h"
 #include "server/front/calls/directory_follow_calls.h"
@@ -262,6 +263,7 @@ class FrontEnd::Impl {
   ChangeCalls change_calls;
   ClusterRangeCalls range_calls;
   ClusterLeaseCalls lease_calls;
+  ClusterVerifyCalls verify_calls{&calls, &meta, &cluster_version, &dispatcher, &router};
   ClusterReplicaCalls replica_calls;
   ClusterStatusCalls status_calls;
   ClusterUpgradeCalls upgrade_calls;
@@ -362,6 +364,8 @@ void FrontEnd::Impl::StartAdministration(const ClockReading& now, CallId id, con
       return range_calls.Split(now, id, call.request, deadline);
     case Method::kMergeRanges:
       return range_calls.Merge(now, id, call.request, deadline);
+    case Method::kVerifyRange:
+      return verify_calls.VerifyRange(now, id, call.request, deadline);
     case Method::kTransferLease:
       return lease_calls.TransferLease(now, id, call.request, deadline);
     case Method::kChangeReplicas:

@@ -34,6 +34,7 @@
 #include "server/net/peer/peer_listener.h"
 #include "server/node/bootstrap/init_permit.h"
 #include "server/node/bootstrap/random_id.h"
+#include "server/node/recovery/skipped_entries.h"
 #include "server/os/clock/clock.h"
 #include "server/status/health/security_report.h"
 #include "server/status/health/status_page.h"
@@ -205,10 +206,13 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   bulk.may_separate = [this] {
     return versions_.recorded().in_force >= range::kCollectionsClusterVersion;
   };
-  const range::StoreOptions options = clock_record_.Open(
+  range::StoreOptions options = clock_record_.Open(
       StoreOptionsOf(flags_, RandomId()), ReadClocks().wall_us, manifest.cluster_version(), log);
+  options.cluster_version = [this] { return versions_.recorded().in_force; };
+  crashes_ = OpenCrashJournal(flags_, log, store_.storage_dir()->log_path());
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log);
+      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log,
+                    crashes_.get());
   if (!opened.ok()) return opened.status();
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());

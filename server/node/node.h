@@ -11,12 +11,14 @@
 #define RASPUTIN_SERVER_NODE_NODE_H_
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/console/console.h"
 #include "consensus/log/segment_file.h"
+#include "range/types/halt.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/access/rights_holder.h"
 #include "server/loop/intake/call_dispatch.h"
@@ -117,6 +119,7 @@ class Node {
   NodeTls tls_;
   NodeAudit audit_;
   LocalStore store_;
+  std::unique_ptr<range::CrashJournal> crashes_;
   StoreRuntime runtime_;
   Listeners listeners_;
   PeerLinks links_;

@@ -304,6 +304,10 @@ constexpr MutantInfo kMutants[] = {
     {331, "a new stream drops the mark of another", {kTypes, "senders", 300, false}},
     {332, "a deletion forgets a stream's mark", {kTypes, "senders", 300, false}},
     {333, "a repeated sample counts again", {kTypes, "senders", 300, false}},
+    {410, "a frame's checksum is not checked", {kSim, "", 600, false}},
+    {411, "an entry's checksum is not checked", {kSim, "", 600, false}},
+    {412, "a slice is hashed at a later index", {kSim, "", 600, false}},
+    {413, "an outvoted replica goes on", {kSim, "", 600, false}},
 };
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
+#include "rasputin/type/v1/comparison.pb.h"
 
 namespace rasputin::sim {
 namespace {
@@ -232,8 +233,12 @@ void Cluster::SendGroupMessages(int from, int to, std::vector<consensus::Message
 
 void Cluster::SendFrame(int from, int to, std::vector<consensus::Message> messages) {
   if (options_.encode) {
+    if (flips_.HitEntries(&messages)) coverage_.Hit(Situation::kEntryDamaged);
     network_.Send(from, to, "group", true, [this, to, bytes = wire::EncodeFrame(messages)] {
-      absl::StatusOr<wire::Frame> frame = wire::DecodeFrame(bytes);
+      const std::optional<absl::Cord> taken = flips_.Carry(bytes);
+      if (!taken.has_value()) return coverage_.Hit(Situation::kFrameDamaged);
+      absl::StatusOr<wire::Frame> frame = wire::DecodeFrame(*taken);
+      if (!frame.ok() && *taken != bytes) return;  // Only a mutant gets here.
       CHECK(frame.ok()) << frame.status().ToString();
       node(to).DeliverGroupMessages(std::move(frame->messages));
     });
@@ -248,7 +253,10 @@ void Cluster::SendLeaseMessage(int from, int to, const consensus::lease::LeaseMe
   if (interceptor_ != nullptr && interceptor_->Loses(from, to, message)) return;
   if (options_.encode) {
     network_.Send(from, to, "support", true, [this, to, bytes = wire::EncodeLeaseFrame({message})] {
-      absl::StatusOr<wire::LeaseFrame> frame = wire::DecodeLeaseFrame(bytes);
+      const std::optional<absl::Cord> taken = flips_.Carry(bytes);
+      if (!taken.has_value()) return coverage_.Hit(Situation::kFrameDamaged);
+      absl::StatusOr<wire::LeaseFrame> frame = wire::DecodeLeaseFrame(*taken);
+      if (!frame.ok() && *taken != bytes) return;
       CHECK(frame.ok()) << frame.status().ToString();
       for (const auto& decoded : frame->messages) node(to).DeliverLeaseMessage(decoded);
     });
@@ -282,6 +290,25 @@ void Cluster::OnApplied(int node, RangeId range, consensus::Index index, consens
 
 void Cluster::OnInstalled(int node, RangeId range, consensus::LogPosition position) {
   coverage_.OnInstalled(node, range, position);
+}
+
+void Cluster::OnHalt(int node, const range::Halt& halt) {
+  const std::string text = absl::StrCat("store ", node + 1, " halts range ", halt.range.value(),
+                                        " before entry ", halt.index.value(), ": ", halt.reason);
+  scheduler_.Note(text);
+  if (!halt.outvoted || !options_.wrong_rows) return checkers_.Report("No False Alarm", text);
+  coverage_.Hit(Situation::kReplicaOutvoted);
+}
+
+void Cluster::OnCompared(int node, RangeId range, const type::v1::RangeComparison& verdict) {
+  coverage_.Hit(Situation::kReplicasCompared);
+  if (verdict.outcome() == type::v1::COMPARISON_OUTCOME_EQUAL ||
+      verdict.outcome() == type::v1::COMPARISON_OUTCOME_INCOMPLETE || options_.wrong_rows) {
+    return;
+  }
+  checkers_.Report("Equal Replicas",
+                   absl::StrCat("store ", node + 1, " finds that those of range ", range.value(),
+                                " differ: ", verdict.ShortDebugString()));
 }
 
 void Cluster::OnDecision(int node, const type::v1::Decision& decision) {

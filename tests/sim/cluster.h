@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/bit_flips.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/network.h"
@@ -39,6 +40,8 @@ struct ClusterOptions {
   std::optional<uint64_t> task_order;  // See NodeOptions.
   LinkBehaviour link;
   bool encode = false;                 // Messages travel encoded, as between real stores.
+  double flip_chance = 0;              // See BitFlips. It needs `encode`.
+  bool wrong_rows = false;             // See WrongRows.
   bool split_frames = false;           // Each message of a turn travels by itself.
   bool front_ends = false;             // Each process has one.
   bool rights = false;                 // Rights are changed and used; see rights_load.h.
@@ -143,6 +146,9 @@ class Cluster : private NodeListener, private StoreView {
                  const absl::Cord& command) override;
   void OnInstalled(int node, range::RangeId range, consensus::LogPosition position) override;
   void OnRemoved(int node, range::RangeId range) override;
+  void OnHalt(int node, const range::Halt& halt) override;
+  void OnCompared(int node, range::RangeId range,
+                  const type::v1::RangeComparison& verdict) override;
   void OnDecision(int node, const type::v1::Decision& decision) override;
   void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) override;
   void OnDirectGets(uint64_t gets) override { coverage_.Hit(Situation::kDirectGet, gets); }
@@ -167,6 +173,7 @@ class Cluster : private NodeListener, private StoreView {
   Network network_;
   Checkers checkers_;
   Coverage coverage_;
+  BitFlips flips_{options_.flip_chance, Random(options_.seed).Fork(41)};
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<range::RangeDescriptor> first_ranges_;
   std::vector<DescriptorListener> descriptor_listeners_;

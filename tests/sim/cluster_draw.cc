@@ -156,6 +156,16 @@ void DrawFront(server::FrontOptions* front, Random* random) {
   }
 }
 
+// Only a cluster of the newest version compares its replicas.
+void DrawIntegrity(uint64_t seed, ClusterOptions* cluster) {
+  Random random = Random(seed).Fork(40);
+  if (random.Chance(0.3)) cluster->flip_chance = 0.005;
+  if (random.Chance(0.3)) return;
+  cluster->store.compare_interval = milliseconds(random.Between(1000, 5000));
+  cluster->store.compare_slice_bytes = uint64_t{4 << 10} << random.Below(8);
+  cluster->store.compare_bytes_per_second = 4 * cluster->store.compare_slice_bytes;
+}
+
 }  // namespace
 
 ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
@@ -197,6 +207,7 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   DrawAutopilot(&cluster, random->Fork(4));
   DrawPlacement(options, &cluster);
   DrawTurns(options.seed, &cluster);
+  DrawIntegrity(options.seed, &cluster);
   // A hunt has rights only if its profile asks for them.
   cluster.rights = options.adjust == nullptr && Random(options.seed).Fork(19).Chance(0.4);
   cluster.link.in_order = random->Chance(0.7);
@@ -228,6 +239,7 @@ void DrawShortRun(const SimulationOptions& options, Random* random, ClusterOptio
   cluster->link.loss /= 4;
   for (ClockErrors& clock : cluster->clocks) clock.wall_offset_us = 0;
   DrawStore(&cluster->store, random);
+  cluster->store.compare_interval /= 4;
   DrawFront(&cluster->front, random);
   plan->interval_mean = random->Between(150, 1000) * kMillisecond;
   plan->length_mean = random->Between(20, 500) * kMillisecond;

@@ -80,6 +80,9 @@ class NodeListener {
                          consensus::Term term, const absl::Cord& command) = 0;
   virtual void OnInstalled(int node, range::RangeId range, consensus::LogPosition position) = 0;
   virtual void OnRemoved(int node, range::RangeId range) = 0;
+  virtual void OnHalt(int node, const range::Halt& halt) = 0;
+  virtual void OnCompared(int node, range::RangeId range,
+                          const type::v1::RangeComparison& verdict) = 0;
   // The front end decided something by itself.
   virtual void OnDecision(int node, const type::v1::Decision& decision) = 0;
   // After a turn in which the front end refused that many requests; `held_back`: it left some for
@@ -253,6 +256,10 @@ class Node : private range::Transport, private range::Observer, private range::C
   void OnEvent(const consensus::Event& event) override;
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) override;
   void OnLeader(range::RangeId range, range::StoreId leader) override;
+  void OnHalt(const range::Halt& halt) override { listener_->OnHalt(options_.number, halt); }
+  void OnCompared(range::RangeId range, const type::v1::RangeComparison& verdict) override {
+    listener_->OnCompared(options_.number, range, verdict);
+  }
   void OnInstalled(range::RangeId range, consensus::LogPosition position) override {
     listener_->OnInstalled(options_.number, range, position);
   }

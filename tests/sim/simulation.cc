@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
+#include "range/types/formats.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/harness/linearizability/instants.h"
 #include "tests/sim/cluster.h"
@@ -25,6 +26,7 @@
 #include "tests/sim/store_fates.h"
 #include "tests/sim/transactions/transaction_run.h"
 #include "tests/sim/workload.h"
+#include "tests/sim/wrong_rows.h"
 
 namespace rasputin::sim {
 namespace {
@@ -112,6 +114,7 @@ class SafetyRun {
   void PlanDamage(ClusterOptions* cluster);
   void JudgeRepair();
   void PlanPlacement(ClusterOptions* cluster);
+  void PlanWrongRows(ClusterOptions* cluster) const;
   void JudgePlacement();
   void Settle();
   void JudgeHistory();
@@ -138,7 +141,8 @@ class SafetyRun {
   std::unique_ptr<StoreFates> fates_;       // Not in every run.
   std::unique_ptr<Quarantine> quarantine_;  // Not in every run.
   std::unique_ptr<Damage> damage_;
-  std::unique_ptr<RightsLoad> rights_;  // Not in every run.
+  std::unique_ptr<RightsLoad> rights_;     // Not in every run.
+  std::unique_ptr<WrongRows> wrong_rows_;  // Not in every run.
   Report report_;
   std::string listed_;  // By the meta range, when it was last asked.
 };
@@ -156,6 +160,7 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
   PlanPlacement(&cluster);
   cluster.rights = cluster.rights && cluster.front_ends && options.without.count("rights") == 0;
   if (cluster.rights) ++cluster.clients;
+  PlanWrongRows(&cluster);
   cluster_ = std::make_unique<Cluster>(cluster);
   workload_ = std::make_unique<Workload>(cluster_.get(), workload, random_.Fork(1));
   nemesis_ = std::make_unique<Nemesis>(cluster_.get(), plan_, workload_->keys(),
@@ -201,6 +206,17 @@ void SafetyRun::PlanPlacement(ClusterOptions* cluster) {
   if (plan_.store_losses || !plan_.changes) plan_.voters_min = SIZE_MAX;
 }
 
+// If the only sound replica were lost for good, the range would need a recovery.
+void SafetyRun::PlanWrongRows(ClusterOptions* cluster) const {
+  Random random = Random(options_.seed).Fork(42);
+  if (!cluster->rights && random.Chance(0.7))
+    cluster->cluster_version = range::kNewestClusterVersion;
+  cluster->wrong_rows = cluster->cluster_version >= range::kIntegrityClusterVersion &&
+                        cluster->store.compare_interval < std::chrono::minutes(1) &&
+                        cluster->replacements == 0 && !plan_.store_losses &&
+                        options_.without.count("wrong-rows") == 0 && random.Chance(0.5);
+}
+
 bool SafetyRun::WaitUntil(const std::function<bool()>& done, RealTime most) {
   const RealTime end = cluster_->scheduler().now() + most;
   while (!Failed() && !done() && cluster_->scheduler().now() < end) {
@@ -221,6 +237,10 @@ void SafetyRun::Fault() {
     Violate("Liveness", "nothing was acknowledged after the first start");
   }
   if (Failed()) return;
+  if (cluster_->options().wrong_rows) {
+    wrong_rows_ = std::make_unique<WrongRows>(cluster_.get(), Random(options_.seed).Fork(43));
+    wrong_rows_->Run(cluster_->scheduler().now() + options_.length);
+  }
   nemesis_->Start();
   if (fates_ != nullptr) fates_->Start();
   if (damage_ != nullptr) {

@@ -14,10 +14,12 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/load_text.h"
 #include "client/cli/monitoring/endpoint_check.h"
 #include "client/cli/monitoring/endpoint_race.h"
 #include "client/cli/monitoring/lost_keys.h"
 #include "client/cli/monitoring/problem_text.h"
+#include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {
@@ -37,6 +39,21 @@ std::string FlagsToCopy(const CommandLine& line) {
   return flags;
 }
 
+std::string ComparisonsText(const admin::v1::ComparisonSummary& summary) {
+  const std::string age = TimeText(std::max<uint64_t>(summary.age_seconds(), 1));
+  if (summary.uncompared_ranges() == 0) {
+    if (summary.compared_ranges() == 0) return "";
+    return absl::StrCat(
+        "The replicas of every range with a leader were found equal within the last ", age, ".\n");
+  }
+  return absl::StrCat("The replicas of ", Counted(summary.uncompared_ranges(), "range"),
+                      " await their first full comparison.",
+                      summary.compared_ranges() == 0
+                          ? ""
+                          : " The others were found equal within the last " + age + ".",
+                      "\n");
+}
+
 int ReportProblems(const Context& context, const std::string& endpoint,
                    const ListProblemsResponse& list) {
   const std::string checked =
@@ -44,16 +61,20 @@ int ReportProblems(const Context& context, const std::string& endpoint,
                    list.ranges(), list.ranges() == 1 ? " range" : " ranges");
   Json json = ProblemsJson(list);
   json["endpoint"] = endpoint;
+  json["comparisons"] = {{"compared_ranges", list.comparisons().compared_ranges()},
+                         {"uncompared_ranges", list.comparisons().uncompared_ranges()},
+                         {"age_seconds", list.comparisons().age_seconds()}};
+  const std::string compared = ComparisonsText(list.comparisons());
   if (list.problems().empty()) {
     context.Write(json, absl::StrCat("No problems: the leaders, replicas, disks, settings and "
                                      "versions of ",
-                                     checked, " are in order.\n"));
+                                     checked, " are in order.\n", compared));
     return kDone;
   }
   const std::string keys = DescribeLostKeys(context, endpoint, list, &json);
-  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, "Store ",
-                                   list.store_id(), " at ", endpoint, " has checked ", checked,
-                                   ", and sees ", ProblemCountText(list), ".\n"));
+  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, compared,
+                                   "Store ", list.store_id(), " at ", endpoint, " has checked ",
+                                   checked, ", and sees ", ProblemCountText(list), ".\n"));
   return kNo;
 }
 

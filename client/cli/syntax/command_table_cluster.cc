@@ -11,7 +11,7 @@ const FlagRow kWait = {"wait", "", "", "Waits until it is done; on a terminal th
 
 }  // namespace
 
-std::vector<CommandRow> AdminCommands() {
+std::vector<CommandRow> RangeCommands() {
   return {
       {"range ls",
        "",
@@ -33,6 +33,13 @@ std::vector<CommandRow> AdminCommands() {
        "With "
        "the neighbour's id, RIGHT, it may be repeated; without, a repetition absorbs the next one.",
        {}},
+      {"range verify",
+       "[RANGE]",
+       "Compares the replicas of a range, or of all ranges, and has those replaced that differ "
+       "from a majority. The exit code is 0 if all are equal in the end.",
+       {{"collection", "NAME", "", "Compares only the ranges of this collection."},
+        {"trust-store", "STORE", "",
+         "Replaces all replicas of RANGE that differ from this store's, even a majority."}}},
       {"range replicas",
        "RANGE [CHANGE] [STORE] [NEW]",
        "Shows the replicas of a range, or changes them: add STORE, remove STORE, or replace STORE "
@@ -46,6 +53,11 @@ std::vector<CommandRow> AdminCommands() {
        "as "
        "in `range ls` and `store ls`.",
        {}},
+  };
+}
+
+std::vector<CommandRow> AdminCommands() {
+  return {
       {"cluster init",
        "",
        "Creates the cluster out of the nodes in the seed list. Repeating it is safe; waits a "

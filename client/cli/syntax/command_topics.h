@@ -42,6 +42,7 @@ std::vector<CommandRow> MetricsCommands();
 std::vector<CommandRow> CollectionCommands();
 
 // These are in command_table_cluster.cc.
+std::vector<CommandRow> RangeCommands();
 std::vector<CommandRow> AdminCommands();
 std::vector<CommandRow> LoadCommands();
 std::vector<CommandRow> StoreCommands();

@@ -80,6 +80,7 @@ constexpr std::pair<Rpc, Rule> kRules[] = {
     {Rpc::kClusterFinishUpgrade, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterSplitRange, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterMergeRanges, {Demand::kOperate, Effect::kCluster}},
+    {Rpc::kClusterVerifyRange, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterTransferLease, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterChangeReplicas, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterDrainStore, {Demand::kOperate, Effect::kCluster}},

@@ -149,6 +149,7 @@ const Fields kJudged = {
     {"ListRangesRequest", "collection from_key limit"},
     {"DescribeRangeRequest", "range_id"},
     {"SplitRangeRequest", "collection split_key"},
+    {"VerifyRangeRequest", "range_id run_id trusted_store_id"},
     {"TransferLeaseRequest", "range_id target_store_id"},
     {"ChangeReplicasRequest", "range_id add_store_id remove_store_id"},
     {"DecommissionStoreRequest", "store_id"},

@@ -73,6 +73,7 @@ enum class Method : uint8_t {
   kMergeRanges = 43,
   kListLoads = 44,
   kHoldUpgrade = 45,
+  kVerifyRange = 46,
   kListClientLeases = 50,
   kLockAcquire = 51,
   kLockRelease = 52,

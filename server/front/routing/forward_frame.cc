@@ -21,6 +21,7 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kScan:
     case kv::Operation::kMetaRead:
     case kv::Operation::kSurvey:
+    case kv::Operation::kComparisonRead:
     case kv::Operation::kSet:
     case kv::Operation::kCas:
     case kv::Operation::kDelete:
@@ -74,6 +75,9 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kMergeEnd:
     case kv::Operation::kDropRange:
       return number <= 255;
+    case kv::Operation::kHash:
+    case kv::Operation::kVerdict:
+      break;  // Only the leader's own store proposes these.
   }
   return false;
 }

@@ -102,6 +102,7 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.admin.v1.ClusterService/ListLoads", Method::kListLoads},
     {"/rasputin.admin.v1.ClusterService/FinishUpgrade", Method::kFinishUpgrade},
     {"/rasputin.admin.v1.ClusterService/HoldUpgrade", Method::kHoldUpgrade},
+    {"/rasputin.admin.v1.ClusterService/VerifyRange", Method::kVerifyRange},
     {"/rasputin.admin.v1.ClusterService/TransferLease", Method::kTransferLease},
     {"/rasputin.admin.v1.ClusterService/ChangeReplicas", Method::kChangeReplicas},
     {"/rasputin.admin.v1.ClusterService/DecommissionStore", Method::kDecommissionStore},

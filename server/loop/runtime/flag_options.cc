@@ -158,6 +158,8 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
   options.snapshot_bytes_per_second_max = flags.copy_bytes_per_second_max;
+  options.compare_interval = std::chrono::seconds(flags.compare_interval_seconds);
+  options.compare_bytes_per_second = flags.compare_bytes_per_second;
   options.split = SplitRulesOf(flags);
   FitToMemory(flags.memory_bytes, &options);
   return options;

@@ -93,7 +93,7 @@ std::optional<Arrival::View> LoopAccess::ArrivalView() {
     view.emplace().peers = loop_->Contacts();
     view->snapshot_bytes_staged = loop_->store()->counters().snapshot_bytes_staged;
     for (const range::ReplicaStatus& replica : loop_->store()->ListReplicas(ReadClocks())) {
-      if (replica.serving || replica.descriptor.replicas_size() < 2) continue;
+      if (replica.serving || replica.stuck || replica.descriptor.replicas_size() < 2) continue;
       view->ranges.push_back(replica.descriptor);
       view->applied[replica.descriptor.range_id()] = replica.applied.value();
     }

@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/loop/runtime/executor_count.h"
 #include "server/loop/runtime/flag_options.h"
+#include "server/net/peer/damaged_messages.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -32,6 +33,9 @@ StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, EventL
       access_(&loop_),
       lease_thread_(LeasePorts(), LeaseRulesOf(flags)) {
   AddPoolMetrics(registry);
+  registry->AddCounterSource("rasputin_peer_messages_damaged_total",
+                             "Messages of other nodes that did not match their checksums.",
+                             [] { return CountedDamagedMessages().count; });
 }
 
 void StoreRuntime::AddPoolMetrics(MetricsRegistry* registry) const {
@@ -79,7 +83,7 @@ void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
 
 absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
     const kv::RocksOptions& rocks, const kv::BulkOptions& bulk, const range::StoreOptions& options,
-    consensus::log::SegmentDirectory* log) {
+    consensus::log::SegmentDirectory* log, range::CrashJournal* crashes) {
   absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
   if (!disk.ok()) return disk.status();
   disk_ = *std::move(disk);
@@ -92,6 +96,8 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
   ports.clock = &loop_;
   ports.readers = &readers_;
   ports.workers = &workers_;
+  ports.crashes = crashes;
+  ports.evidence = &evidence_;
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;
@@ -100,7 +106,7 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
     spent.reserve_spent_bytes = disk_->files->ReserveBytes();
     disk_->files->SetReserve(0, 0);
     disk_.reset();
-    if (bulk.reserve_spent_bytes == 0) return Open(rocks, spent, options, log);
+    if (bulk.reserve_spent_bytes == 0) return Open(rocks, spent, options, log, crashes);
   }
   // The engine holds the lock of its folder, which the next attempt needs.
   disk_.reset();

@@ -21,6 +21,7 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
+#include "range/types/halt.h"
 #include "server/front/routing/front_options.h"
 #include "server/loop/runtime/loop_access.h"
 #include "server/loop/runtime/peer_links.h"
@@ -33,6 +34,7 @@
 #include "server/os/background/reader_pool.h"
 #include "server/os/background/worker_pool.h"
 #include "server/os/disk/disk_engine.h"
+#include "server/os/disk/evidence_folder.h"
 #include "server/os/flags/flags.h"
 #include "server/telemetry/logging/event_recorder.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -53,7 +55,9 @@ class StoreRuntime {
   absl::StatusOr<std::unique_ptr<range::Store>> Open(const kv::RocksOptions& rocks,
                                                      const kv::BulkOptions& bulk,
                                                      const range::StoreOptions& options,
-                                                     consensus::log::SegmentDirectory* log);
+                                                     consensus::log::SegmentDirectory* log,
+                                                     range::CrashJournal* crashes = nullptr);
+  const EvidenceFolder& evidence() const { return evidence_; }
   // Starts to drive the store that Open returned. The caller sets `hooks.stores` and
   // `hooks.greeted`. `attached` runs inside the event loop before the store's first turn.
   void Attach(std::unique_ptr<range::Store> store, const FrontOptions& front,
@@ -96,6 +100,7 @@ class StoreRuntime {
   DiskWatch disk_watch_;
   TurnWatch turn_watch_;
   std::unique_ptr<DiskEngine> disk_;
+  EvidenceFolder evidence_{storage_dir_};
   ReaderPool readers_;
   WorkerPool workers_;
   EventLoop loop_;

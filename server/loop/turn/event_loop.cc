@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/engine/table_waits.h"
+#include "rasputin/type/v1/comparison.pb.h"
 #include "server/front/routing/forward_frame.h"
 #include "server/os/clock/clock.h"
 
@@ -70,6 +71,11 @@ EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal f
                                        "Reads of tables for which a turn waited for the disk.")),
       snapshots_(registry->AddCounter("rasputin_snapshots_installed_total",
                                       "Snapshots that replicas of this store have installed.")),
+      comparisons_(
+          registry->AddCounter("rasputin_comparisons_total",
+                               "Comparisons of replicas that this store has led to their end.")),
+      halts_(registry->AddCounter("rasputin_replica_halts_total",
+                                  "Replicas of this store that have halted.")),
       registry_(registry),
       front_metrics_(registry) {}
 
@@ -404,6 +410,29 @@ void EventLoop::OnEarlyLoss(const range::EarlyLoss& loss) {
                                 << " event=async-lost";
   LOG_IF(WARNING, !loss.certain) << "Writes that were answered early may be lost. async-unknown"
                                  << fields << " event=async-unknown";
+}
+
+void EventLoop::OnHalt(const range::Halt& halt) {
+  halts_->Increment();
+  LOG(ERROR) << "The replica of range " << halt.range << " has halted before entry " << halt.index
+             << ", because " << halt.reason
+             << ". `rasputin doctor` says what to do. event=replica-halted";
+}
+
+void EventLoop::OnCompared(RangeId range, const type::v1::RangeComparison& verdict) {
+  comparisons_->Increment();
+  const bool outvotes = verdict.outcome() == type::v1::COMPARISON_OUTCOME_OUTVOTED;
+  if (!outvotes && verdict.outcome() != type::v1::COMPARISON_OUTCOME_DISPUTED) return;
+  std::string digests;
+  for (const type::v1::ReplicaDigest& one : verdict.replicas()) {
+    if (one.absent()) continue;
+    absl::StrAppend(&digests, " Store ", one.store_id(), " has ", one.rows(),
+                    " rows with the hash ", absl::Hex(one.hash(), absl::kZeroPad16),
+                    one.outvoted() ? ", and gets a new copy." : ".");
+  }
+  LOG(ERROR) << "The replicas of range " << range << " differ." << digests
+             << (verdict.trusted_store_id() != 0 ? " An operator has chosen the right one." : "")
+             << " `rasputin doctor` says what to do. event=replicas-differ";
 }
 
 void EventLoop::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {

@@ -136,6 +136,8 @@ class EventLoop final : public range::Transport,
   void OnRemoved(RangeId range) override;
   void OnInstalled(RangeId range, consensus::LogPosition position) override;
   void OnEarlyLoss(const range::EarlyLoss& loss) override;
+  void OnHalt(const range::Halt& halt) override;
+  void OnCompared(RangeId range, const type::v1::RangeComparison& verdict) override;
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
   ClockReading Now() override;
   bool Forward(StoreId to, ForwardRequest request) override;
@@ -166,6 +168,8 @@ class EventLoop final : public range::Transport,
   Counter* const turns_;
   Counter* const disk_waits_;
   Counter* const snapshots_;
+  Counter* const comparisons_;
+  Counter* const halts_;
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;
 

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/wire/checksum.h"
 #include "server/net/peer/connect.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/client_connection.h"
@@ -211,6 +212,7 @@ void Stream::Wake() {
   while (writable_ && !stopping_) {
     absl::Cord frame = source_->NextFrame(std::exchange(first_frame_, false));
     if (frame.empty()) return;
+    frame = consensus::wire::AddChecksum(std::move(frame));
     bytes_since_pause_ += frame.size();
     writable_ = bytes_since_pause_ < kBytesPerPause;
     queue_->Post([attempt = attempt_, frame = std::move(frame), report = !writable_]() mutable {

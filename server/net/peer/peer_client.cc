@@ -12,7 +12,9 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/wire/checksum.h"
 #include "server/net/peer/connect.h"
+#include "server/net/peer/damaged_messages.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/name_lookup.h"
 #include "server/net/transport/socket.h"
@@ -98,8 +100,13 @@ absl::Status PeerClient::Call(const std::string& address, const std::string& pat
     thread_.Run([exchange] { exchange->Cancel(); });
     return absl::DeadlineExceededError("Deadline Exceeded");
   }
-  const absl::StatusOr<absl::Cord> answer = result.get();
-  if (!answer.ok()) return answer.status();
+  const absl::StatusOr<absl::Cord> received = result.get();
+  if (!received.ok()) return received.status();
+  const absl::StatusOr<absl::Cord> answer = consensus::wire::ChecksumReader().Read(*received);
+  if (!answer.ok()) {
+    CountDamagedMessage(address);
+    return answer.status();
+  }
   if (!response->ParseFromString(std::string(*answer))) {
     return absl::InternalError("an answer that cannot be parsed");
   }

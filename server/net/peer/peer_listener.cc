@@ -9,6 +9,9 @@
 #include <optional>
 #include <utility>
 
+#include "api/checksum/crc32c.h"
+#include "consensus/wire/checksum.h"
+#include "server/net/peer/damaged_messages.h"
 #include "server/net/rpc/port_options.h"
 #include "server/net/rpc/server_port.h"
 #include "server/net/transport/event_queue.h"
@@ -111,8 +114,14 @@ class InboundStream final : public StreamHandler {
       reported_at_ = std::time(nullptr);
       plaintext_->OnPlaintext(stream_->remote().address, /*peer_port=*/true);
     }
-    const size_t bytes = frame->size();
-    sink_queue_->Deliver([feed = feed_, taken = *std::move(frame)] { feed->OnFrame(taken); },
+    absl::StatusOr<absl::Cord> checked = checksums_.Read(*std::move(frame));
+    if (!checked.ok()) {
+      CountDamagedMessage(stream_->remote().address);
+      End(checked.status());
+      return false;
+    }
+    const size_t bytes = checked->size();
+    sink_queue_->Deliver([feed = feed_, taken = *std::move(checked)] { feed->OnFrame(taken); },
                          bytes);
     bytes_since_pause_ += bytes + kFrameOverheadBytes;
     if (bytes_since_pause_ >= kBytesPerPause) Pause();
@@ -146,6 +155,7 @@ class InboundStream final : public StreamHandler {
   std::time_t reported_at_ = 0;
   StreamHandle handle_;
   const std::shared_ptr<FrameFeed> feed_;
+  consensus::wire::ChecksumReader checksums_;
   size_t bytes_since_pause_ = 0;
   bool paused_ = false;
 };
@@ -165,11 +175,19 @@ class InboundCall final : public StreamHandler {
     const std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (!request.has_value()) return false;
     started_ = true;
+    // The checksum of a request is a header, because some methods refuse unknown fields.
+    const std::optional<uint32_t> checksum = stream_->headers().checksum;
+    if (checksum.has_value() && *checksum != api::Crc32c(*request)) {
+      CountDamagedMessage(stream_->remote().address);
+      stream_->Finish(consensus::wire::DamagedOnItsWay());
+      return false;
+    }
     if (absl::Status status = check_(*request); !status.ok()) {
       stream_->Finish(std::move(status));
       return false;
     }
-    const auto done = [handle = handle_](const CallResult& result) {
+    const auto done = [handle = handle_, checksum](CallResult result) {
+      if (checksum.has_value()) result.body = consensus::wire::AddChecksum(std::move(result.body));
       handle.Post([result](ServerStream* stream) {
         if (result.code == absl::StatusCode::kOk) return stream->Answer(result.body);
         stream->Finish(absl::Status(result.code, result.message), result.details);

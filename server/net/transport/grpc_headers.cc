@@ -132,6 +132,8 @@ bool RequestHeaders::AddRegularHeader(absl::string_view name, absl::string_view 
   } else if (name == "grpc-encoding") {
     if (value == "identity") return true;
     encoding = value == "gzip" || value == "deflate" ? Encoding::kZlib : Encoding::kUnknown;
+  } else if (name == "rasputin-checksum") {
+    return absl::SimpleAtoi(value, &checksum.emplace());
   } else if (name == "content-length") {
     return !content_length.has_value() && IsDecimal(value) &&
            absl::SimpleAtoi(value, &content_length.emplace());

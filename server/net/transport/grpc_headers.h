@@ -51,6 +51,7 @@ struct RequestHeaders {
   uint64_t cluster_id = 0;
   std::optional<consensus::Duration> timeout;
   std::optional<uint64_t> content_length;
+  std::optional<uint32_t> checksum;  // Other nodes send the CRC-32C of a unary request [H-25].
   Encoding encoding = Encoding::kIdentity;
   bool is_get = false;
   bool is_post = false;

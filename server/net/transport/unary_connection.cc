@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "api/checksum/crc32c.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/os/clock/clock.h"
 
@@ -30,6 +31,7 @@ UnaryConnection::UnaryConnection(Socket socket, const Call& call, Done done)
       stream_(kResponseBytesMax) {
   const int64_t left_ms = (call.deadline - Now()) / std::chrono::milliseconds(1);
   const std::string timeout = absl::StrCat(std::max<int64_t>(left_ms, 1), "m");
+  const std::string checksum = absl::StrCat(api::Crc32c(call.request));
   const nghttp2_nv headers[] = {
       Header(":method", "POST"),
       Header(":scheme", this->socket().remote().encrypted ? "https" : "http"),
@@ -37,6 +39,7 @@ UnaryConnection::UnaryConnection(Socket socket, const Call& call, Done done)
       Header(":authority", call.authority),
       Header("te", "trailers"),
       Header("content-type", "application/grpc"),
+      Header("rasputin-checksum", checksum),
       Header("grpc-timeout", timeout)};
   stream_.writer.Add(call.request);
   const nghttp2_data_provider provider = ProviderOf(&stream_);

@@ -121,6 +121,26 @@ bool IsHostPort(absl::string_view text) {
   return parts.has_value() && WrongInHost(parts->host).empty();
 }
 
+Flag SkipEntries() {
+  return {"skip-entries", "RANGE:INDEX,...",
+          "Skips log entries before which replicas have halted. Their commands are lost; follow "
+          "docs/operate/integrity.md.",
+          [](const Flags& flags) {
+            return absl::StrJoin(flags.skip_entries, ",", absl::PairFormatter(":"));
+          },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->skip_entries.clear();
+            for (const absl::string_view one : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+              const std::pair<std::string, std::string> parts =
+                  absl::StrSplit(one, absl::MaxSplits(':', 1));
+              auto& [range, index] = flags->skip_entries.emplace_back();
+              if (!absl::SimpleAtoi(parts.first, &range) || !absl::SimpleAtoi(parts.second, &index))
+                return "must be a range and an index like 7:1204, as `rasputin doctor` names them";
+            }
+            return "";
+          }};
+}
+
 Flag SeedPeers() {
   return {"seed-peers", "HOST:PORT,...",
           "Peer addresses of the first nodes, the same list on each of them; a node that is not "
@@ -334,6 +354,13 @@ std::vector<Flag> SizeFlags() {
       Number("scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0,
              uint64_t{1} << 36,
              "How fast tables and bulk files are read to find damage before it matters; 0: never."),
+      Number("compare-interval-seconds", "S", &Flags::compare_interval_seconds, 0, 86400 * 365ull,
+             "How often the replicas of each range that this node leads are compared; 0: only on "
+             "command."),
+      Number("compare-bytes-per-second", "BYTES", &Flags::compare_bytes_per_second, 1024,
+             uint64_t{1} << 36,
+             "How fast the ranges that this node leads are compared in the background."),
+      SkipEntries(),
       Number("block-cache-bytes", "BYTES", &Flags::block_cache_bytes, 1 << 20, uint64_t{1} << 42,
              "Memory for cached blocks and rows of the state engine."),
       Number("table-bytes", "BYTES", &Flags::table_bytes, 1 << 20, uint64_t{1} << 30,

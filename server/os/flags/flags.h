@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -86,6 +87,9 @@ struct Flags {
   uint64_t bulk_free_bytes_min = 1 << 30;
   uint64_t bulk_reserve_bytes = 256 << 20;
   uint64_t scrub_bytes_per_second = 8 << 20;
+  uint64_t compare_interval_seconds = 21600;
+  uint64_t compare_bytes_per_second = 2 << 20;
+  std::vector<std::pair<uint64_t, uint64_t>> skip_entries;  // Each has a range and an index.
   uint64_t block_cache_bytes = 128 << 20;
   uint64_t table_bytes = 64 << 20;
   uint64_t message_bytes_max = 20 << 20;

@@ -19,9 +19,11 @@
 #include "server/front/ports/wait_tally.h"
 #include "server/loop/runtime/flag_options.h"
 #include "server/net/accept/descriptor_limit.h"
+#include "server/net/peer/damaged_messages.h"
 #include "server/os/clock/clock.h"
 #include "server/os/flags/plaintext_warning.h"
 #include "server/os/flags/text.h"
+#include "server/status/inspection/integrity_problems.h"
 #include "server/status/inspection/overview.h"
 #include "server/telemetry/metrics/keyspace_uses.h"
 
@@ -237,6 +239,13 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
     for (const std::string& folder : ports_.quarantined_folders()) {
       health.add_quarantined_folders(ToUtf8(folder));
     }
+    for (const std::string& file : runtime_->evidence().List())
+      health.add_evidence_files(ToUtf8(file));
+  }
+  const DamagedMessages damaged = CountedDamagedMessages();
+  if (Now() < damaged.last_at + std::chrono::minutes(10)) {
+    health.set_damaged_messages(damaged.count);
+    health.set_damaged_messages_sender(ToUtf8(damaged.last_sender));
   }
   const admin::v1::StoreSecurity security = ports_.security();
   if (!PlaintextWarning(flags_).empty()) health.set_open_address(security.open_address());
@@ -272,6 +281,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   }
   health.set_damaged_values(census.damaged_values);
   health.set_lost_values(census.lost_values);
+  ReportIntegrity(census, &health);
   health.mutable_ahead_range_ids()->Add(census.ahead_range_ids.begin(),
                                         census.ahead_range_ids.end());
   health.set_ahead_ms(census.ahead_ms);

@@ -49,6 +49,7 @@ struct Evidence {
     if (health.has_store()) reporting.insert(store.id());
     led.insert(own.led_range_ids().begin(), own.led_range_ids().end());
     followed.push_back(&own.other_range_ids());
+    for (const auto& halt : own.halted()) ++halted[halt.range_id()];
     for (int i = 0; i < std::min(own.lagging_range_ids_size(), own.lagging_store_ids_size()); ++i) {
       lagging.insert({own.lagging_range_ids(i), own.lagging_store_ids(i)});
     }
@@ -62,6 +63,8 @@ struct Evidence {
 
   bool IsUnled(const SurveyedRange& range) const {
     if (led.contains(range.id)) return false;
+    // If all have halted, the problem replica-halted has the right advice.
+    if (halted.count(range.id) > 0 && halted.at(range.id) >= range.voters.size()) return false;
     const auto count = [&range](const std::set<uint64_t>& stores) {
       return static_cast<size_t>(std::count_if(range.voters.begin(), range.voters.end(),
                                                [&](uint64_t id) { return stores.count(id) > 0; }));
@@ -82,6 +85,7 @@ struct Evidence {
   std::set<uint64_t> opaque;     // These work, but have not said which ranges they lead.
   std::set<uint64_t> reporting;  // These have listed their replicas.
   absl::flat_hash_set<uint64_t> led;
+  std::map<uint64_t, size_t> halted;  // Counts the halted replicas of each range.
   std::vector<const google::protobuf::RepeatedField<uint64_t>*> followed;
   std::set<std::pair<uint64_t, uint64_t>> lagging;  // Each pair is a range and a store.
 };

@@ -10,6 +10,7 @@
 #include "server/status/inspection/clock_problems.h"
 #include "server/status/inspection/cluster_problems.h"
 #include "server/status/inspection/collection_problems.h"
+#include "server/status/inspection/integrity_problems.h"
 #include "server/status/inspection/log_problems.h"
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/refusal_problems.h"
@@ -51,6 +52,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   for (const SurveyedStore& store : survey.stores) {
     FindStoreProblems(store, survey.now_ms, &problems);
   }
+  FindIntegrityProblems(survey, &problems);
   FindClockProblems(survey, &problems);
   FindClusterProblems(survey, &problems);
   FindCollectionProblems(survey, &problems);
@@ -65,6 +67,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   response.set_store_id(survey.own_store_id);
   response.set_stores(survey.stores.size());
   response.set_ranges(survey.range_count);
+  *response.mutable_comparisons() = SumUpComparisons(survey);
   uint64_t present = 0;
   for (admin::v1::Problem& problem : problems) {
     present |= uint64_t{1} << IndexOfProblem(problem.id());

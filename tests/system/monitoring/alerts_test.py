@@ -28,6 +28,7 @@ WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 
          "flags-differ": 60, "clock-differs": 10, "open-to-network": 15, "too-few-files": 15,
          "certificate-expires": 15, "placement-paused": 4 * 60, "versions-differ": 12 * 60,
          "upgrade-not-finished": 26 * 60, "store-quarantined": 15, "collection-over-quota": 15,
+         "replica-replaced": 15, "messages-damaged": 5,
          "metric-at-series-limit": 5, "metric-many-series": 15,
          "log-group-stuck": 5, "log-group-behind": 5, "metrics-refused": 15,
          "collection-near-quota": 15, "etcd-not-compacted": 15, "etcd-port-closed": 5}

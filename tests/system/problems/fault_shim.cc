@@ -1,19 +1,23 @@
-// A library to be preloaded: sets a process's wall clock wrong, and makes its disk hang.
+// A library to be preloaded: gives a process a wrong clock, a hanging disk, flipped bits or
+// crashes.
 //
-// The file named by RASPUTIN_TEST_FAULTS holds three native int64, which are read at every call:
-// the seconds by which the wall clock is ahead, whether syncs hang, and whether reads of files
-// hang. A hanging call goes on when its number is 0 again. The functions are thread-safe.
+// The file named by RASPUTIN_TEST_FAULTS holds the struct Faults, which is read at every call.
+// Missing numbers are 0. A hanging call goes on when its number is 0 again. The functions are
+// thread-safe.
 
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <csignal>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 
 namespace {
 
@@ -21,6 +25,11 @@ struct Faults {
   std::atomic<int64_t> clock_ahead_seconds;
   std::atomic<int64_t> syncs_hang;
   std::atomic<int64_t> reads_hang;
+  // So many times, the process receives "balance=100" as "balance=900".
+  std::atomic<int64_t> flips;
+  // The process is killed when it notes in log/APPLYING that it applies this entry.
+  std::atomic<int64_t> fatal_range;
+  std::atomic<int64_t> fatal_index;
 };
 
 const Faults& MapFaults() {
@@ -71,6 +80,25 @@ ssize_t pread64(int file, void* data, size_t size, off64_t offset) {
 ssize_t preadv2(int file, const iovec* parts, int count, off_t offset, int flags) {
   HangWhile(faults().reads_hang);
   return syscall(SYS_preadv2, file, parts, count, offset, 0L, flags);
+}
+
+ssize_t recv(int socket, void* data, size_t size, int flags) {
+  static std::atomic<int64_t> flipped{0};
+  const ssize_t count = syscall(SYS_recvfrom, socket, data, size, flags, nullptr, nullptr);
+  if (count <= 0 || flipped.load() >= faults().flips.load()) return count;
+  if (auto* found = static_cast<char*>(memmem(data, count, "balance=100", 11))) {
+    found[8] = '9';
+    ++flipped;
+  }
+  return count;
+}
+
+ssize_t pwrite(int file, const void* data, size_t size, off_t offset) {
+  const ssize_t count = syscall(SYS_pwrite64, file, data, size, offset);
+  const int64_t fatal[] = {faults().fatal_range.load(), faults().fatal_index.load()};
+  if (fatal[0] != 0 && size == sizeof fatal && std::memcmp(data, fatal, size) == 0)
+    std::raise(SIGKILL);
+  return count;
 }
 
 }  // extern "C"

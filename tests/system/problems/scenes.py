@@ -172,6 +172,42 @@ def _store_quarantined(stage: Stage, watch: Watch) -> None:
     watch.see_end("store-quarantined")
 
 
+@scene("messages-damaged")
+def _messages_damaged(stage: Stage, watch: Watch) -> None:
+    _lead(stage, "default", 1)
+    stage.set_faults(1, flips=1)
+    stage.do("kv set account balance=100")
+    watch.see("messages-damaged", "Store 2 has dropped messages", store=2)
+    stage.set_faults(1)
+    stage.restart(1)
+    watch.see_end("messages-damaged")
+
+
+@scene("replicas-differ")
+def _replicas_differ(stage: Stage, watch: Watch) -> None:
+    stage.falsify(1, "change")
+    until(lambda: b"no majority" in stage.attempt("range verify").stdout, "a dispute")
+    watch.see("replicas-differ", "range 2 differ")
+    stage.do("range verify 2 --trust-store 1")
+    watch.see_end("replicas-differ", remaining=["replica-replaced"])
+
+
+@scene("replica-replaced")
+def _replica_replaced(stage: Stage, watch: Watch) -> None:
+    """This scene goes on where that of replicas-differ ends."""
+    watch.see("replica-replaced", "evidence/range-2-", store=2)
+    shutil.rmtree(stage.storage(1) / "evidence")
+    watch.see_end("replica-replaced")
+
+
+@scene("replica-halted")
+def _replica_halted(stage: Stage, watch: Watch) -> None:
+    entry = stage.poison("account")
+    watch.see("replica-halted", "Range 2 has halted .* stores 1 and 2")
+    stage.restart(1, "--skip-entries=" + entry)
+    watch.see_end("replica-halted", remaining=["replica-replaced"])
+
+
 @scene("flags-differ")
 def _flags_differ(stage: Stage, watch: Watch) -> None:
     stage.restart(2, "--store-dead-after-seconds=77")
@@ -488,6 +524,9 @@ PLAYS = {
     "series": Play(26850, _plain("--metric-series-max=5"),
                    ["metric-many-series", "metric-at-series-limit"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
+    "integrity": Play(27500, _plain("--placement=false"),
+                      ["messages-damaged", "replicas-differ", "replica-replaced", "replica-halted"],
+                      node_count=2),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
     "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),
 }

@@ -19,7 +19,7 @@ DISK_MIB = 2048
 YEAR_SECONDS = 365 * 86400
 
 _FLAGS = (*nodes.FLAGS, "--bulk-reserve-bytes=4194304", "--connections-max=512")
-_FAULTS = struct.Struct("3q")
+_FAULTS = struct.Struct("6q")
 
 
 def confirm_date(clock_ahead_seconds: int = 0) -> str:
@@ -33,6 +33,7 @@ class Stage(nodes.Nodes):
     def __init__(self, bin_folder: pathlib.Path, folder: pathlib.Path, base: int, count: int):
         super().__init__(folder, base, count, _FLAGS, nodes.Programs.of(bin_folder))
         self._shim = (bin_folder / "tests/system/problems/fault_shim.so").resolve()
+        self._edit_rows = bin_folder / "tests/system/problems/edit_rows"
         self._mounts = contextlib.ExitStack()
         for node in range(count):
             self.storage(node).mkdir()
@@ -50,10 +51,12 @@ class Stage(nodes.Nodes):
         return pathlib.Path(self.folder, f"faults{node}")
 
     def set_faults(self, node: int, clock_ahead_seconds: int = 0, syncs_hang: bool = False,
-                   reads_hang: bool = False) -> None:
+                   reads_hang: bool = False, flips: int = 0,
+                   fatal_entry: Sequence[int] = (0, 0)) -> None:
         """Replaces the faults of a node, which may be running."""
         with open(self._faults(node), "r+b") as faults:
-            faults.write(_FAULTS.pack(clock_ahead_seconds, syncs_hang, reads_hang))
+            faults.write(
+                _FAULTS.pack(clock_ahead_seconds, syncs_hang, reads_hang, flips, *fatal_entry))
 
     def resize_disk(self, node: int, mib: int) -> None:
         """Changes the size of the disk under the running node."""
@@ -66,6 +69,36 @@ class Stage(nodes.Nodes):
             self.stop(node)
         shim = ["env", f"LD_PRELOAD={self._shim}", f"RASPUTIN_TEST_FAULTS={self._faults(node)}"]
         self.start(node, programs, flags, [*prefix, *shim])
+
+    def falsify(self, node: int, edit: str, collection_id: int = 2) -> None:
+        """Restarts the node with a wrong row; see edit_rows.cc."""
+        self.attempt("range verify")  # Afterwards, the node has applied all earlier writes.
+        self.stop(node)
+        subprocess.run([self._edit_rows, self.storage(node), edit, str(collection_id)], check=True)
+        self.restart(node)
+
+    def poison(self, key: str) -> str:
+        """Sets a key with an entry that kills each node, and restarts them until all have halted.
+
+        Returns the entry as RANGE:INDEX.
+        """
+        range_id = self.ranges()[0]["range_id"]
+        self.do(f"kv set {key} poison")
+        index = self.do(f"range describe {range_id}")["committed_index"]
+        self.do(f"range verify {range_id}")
+        for node in range(self.count):
+            self.kill(node)
+            self.set_faults(node, fatal_entry=(range_id, index))
+
+        def all_have_halted() -> bool:
+            for node in range(self.count):
+                if self.ended(node) is not None or node not in self.running():
+                    self.kill(node)
+                    self.restart(node)
+            return all(f"has halted before entry {index}," in pathlib.Path(self.log(n)).read_text()
+                       for n in range(self.count))
+        until(all_have_halted, self.log_tails, 300)
+        return f"{range_id}:{index}"
 
     def start_all(self, *flags: str) -> None:
         """Starts all nodes with flags that they keep, and makes a cluster of them."""

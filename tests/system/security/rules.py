@@ -322,6 +322,7 @@ def _cluster_cases():
     for name, fields in dict(
             SplitRange=dict(collection="orders", split_key=b"k3"),
             MergeRanges=dict(range_id=ABSENT_ID, right_range_id=ABSENT_ID + 1),
+            VerifyRange=dict(range_id=ABSENT_ID, run_id=1, trusted_store_id=ABSENT_ID),
             TransferLease=dict(range_id=1, target_store_id=ABSENT_ID),
             ChangeReplicas=dict(range_id=1, add_store_id=ABSENT_ID, remove_store_id=1),
             DrainStore=dict(store_id=3, state="STORE_STATE_DRAINING"),

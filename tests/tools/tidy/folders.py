@@ -18,7 +18,7 @@ ORDER = {
     "kv": "format|engine bulk|range_state|locks history|. "
           "pairs|txn|changes|client_leases|log|object|timeseries|etcd types",
     "range": "types|client_leases placement|load|meta|changes|async replica state review|leases "
-             "lifecycle startup|snapshot repair|turn garbage . offline",
+             "lifecycle startup|snapshot repair|turn garbage|integrity . offline",
     "server": "front|os telemetry net loop status node",
     "server/front": "ports admission|heat routing directory history|transactions|client_leases "
                     "changes|range_changes calls etcd access|autopilot",
