@@ -8,9 +8,11 @@
 #include "consensus/lease/lease_table.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/range_state/session_transfer.h"
 #include "range/async/early_ledger.h"
 #include "range/changes/change_server.h"
 #include "range/garbage/rewinder.h"
+#include "range/garbage/session_sweeper.h"
 #include "range/garbage/sweeper.h"
 #include "range/integrity/comparer.h"
 #include "range/integrity/comparison_schedule.h"
@@ -128,6 +130,7 @@ class Store::Impl {
                     &ports,
                     log.get(),
                     &batch};
+  kv::SessionBudget session_budget{options.session_cache_bytes};
   ReplicaTable replicas{MakeContext()};
   Outbox outbox{ports.transport, &replicas, manifest};
 
@@ -184,6 +187,7 @@ class Store::Impl {
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
   BulkGate gate{&options, &replicas, &intake};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
+  SessionSweeper session_sweeper{options.session_sweep_interval, &replicas, &intake, opened_at};
   Rewinder rewinder{
       options.rewinds_versions && manifest.cluster_version() >= kRecoveryClusterVersion, &replicas,
       &intake};
@@ -232,6 +236,8 @@ ReplicaContext Store::Impl::MakeContext() {
     if (Replica* replica = replicas.Find(range)) replicas.Wake(replica);
   });
   context.early = &early;
+  context.slice_rows = options.slice_rows;
+  context.session_budget = &session_budget;
   context.verifies_sessions = options.verifies_sessions;
   context.lock_wait_max = options.lock_wait_max;
   context.clock_rate_error_max = options.clock_rate_error_max;
@@ -241,6 +247,8 @@ ReplicaContext Store::Impl::MakeContext() {
 absl::Status Store::Impl::Recover(const Recovered& recovered) {
   absl::Status status =
       RecordLongestPromise(ports.directory, lease_driver.promise_duration(), &manifest);
+  if (status.ok()) status = kv::DeleteUnownedSessions(*ports.engine, &batch);
+  if (status.ok()) status = batch.Commit();
   if (!status.ok()) return status;
   StoreRecovery recovery{ports.engine, &batch,    log.get(), ports.observer, &replicas,
                          &tombstones,  &absorbed, &starter,  &removals};
@@ -325,6 +333,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.comparer.Run(now);
   if (!parts.applier.stalled()) {
     parts.sweeper.Run(now);
+    parts.session_sweeper.Run(now);
     parts.rewinder.Run(now);
   }
   for (int round = 0; round < kRoundsMax; ++round) {
@@ -369,7 +378,7 @@ Instant Store::NextDeadline() const {
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(), parts.rewinder.NextDeadline(),
-                   parts.applier.NextDeadline(),
+                   parts.session_sweeper.NextDeadline(), parts.applier.NextDeadline(),
                    parts.incoming.NextDeadline(parts.groups.durable())});
 }
 

@@ -39,6 +39,8 @@ enum class Operation : uint8_t {
   kClose = 25,
   kClientLeaseGrant = 26,
   kClientLeaseEnd = 27,
+  // It needs cluster version 8, and has no body. Its response is empty unless more clients are due.
+  kSessionSweep = 28,
   // These belong to kv/log, and need cluster version 4.
   kLogRead = 8,
   kLogAppend = 48,
@@ -162,6 +164,9 @@ struct Command {
   absl::Cord body;
   // The leader may have answered already, so no limit may refuse the command any more [C-16].
   bool early = false;
+  // The leader knew cluster version 8 to be in force. The command then forgets acknowledged
+  // outcomes [H-21], and keeps to the bounds on what it stores [H-22] [H-23].
+  bool bounded = false;
   // These count the early writes of the leader's term, including this command's, and those of them
   // that it had not applied yet. Both are 0 if the second is.
   uint64_t early_writes = 0;

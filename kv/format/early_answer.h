@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "kv/format/command.h"
+
 namespace rasputin::kv {
 
 // A type gives one only for a command that it is certain to execute in full, whichever of its own
@@ -20,6 +22,8 @@ struct EarlyAnswer {
   uint64_t writes = 1;
   // The command uses the sequence of its RequestId plus each of these.
   std::vector<uint32_t> positions = {0};
+  // A combined batch uses these instead [H-24].
+  std::vector<RequestId> own_ids{};
 };
 
 }  // namespace rasputin::kv

@@ -19,6 +19,7 @@ inline constexpr uint8_t kHighestAbsorbedRow = 0x03;
 inline constexpr uint8_t kWindowRow = 0x04;
 inline constexpr uint8_t kHistoryStartRow = 0x05;
 inline constexpr uint8_t kComparisonRow = 0x06;
+inline constexpr uint8_t kSliceProgressRow = 0x07;
 inline constexpr uint8_t kEarlyWritesRow = 0x08;
 inline constexpr uint8_t kSeriesCountRow = 0x09;
 inline constexpr uint8_t kMetricCountsRow = 0x0a;

@@ -25,9 +25,9 @@ RowHeader RewoundHeader(RowHeader header, const Rewind& rewind) {
   return header;
 }
 
-absl::Status RewindRow(std::string key, const Rewind& rewind, PayloadRewinder rewind_payload,
-                       IndexedBatch* batch) {
-  const absl::StatusOr<std::optional<std::string>> stored = batch->Get(key);
+absl::Status RewindRow(std::string key, const Rewind& rewind, const PayloadRewinder& rewind_payload,
+                       const IndexedBatch& rows, EngineBatch* edits) {
+  const absl::StatusOr<std::optional<std::string>> stored = rows.Get(key);
   if (!stored.ok()) return stored.status();
   CHECK(stored->has_value());
   RowView row;
@@ -36,12 +36,15 @@ absl::Status RewindRow(std::string key, const Rewind& rewind, PayloadRewinder re
   if (row.version > rewind.to) {
     if (absl::Status status = rewind_payload(UserKeyOf(key), &payload); !status.ok()) return status;
   }
-  batch->Put(std::move(key), EncodeRowHeader(RewoundHeader(row, rewind), payload.size()) + payload);
+  edits->Put(std::move(key), EncodeRowHeader(RewoundHeader(row, rewind), payload.size()) + payload);
   return absl::OkStatus();
 }
 
+}  // namespace
+
 void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
                   IndexedBatch* batch) {
+  batch->ForgetRows();  // The cache relies on a floor that only rises.
   batch->DeleteRange(HistoryKey(scope.collection_id, scope.start, 0),
                      HistoryEnd(scope.collection_id, scope.end));
   WindowState& state = scope.window->Edit();
@@ -54,36 +57,32 @@ void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
   scope.window->Save(scope.range_id, batch);
 }
 
-}  // namespace
-
-absl::Status RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter stays,
-                        PayloadRewinder rewind_payload, IndexedBatch* batch) {
+void RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter stays,
+                PayloadRewinder rewind_payload, SlicedWork* work) {
   CHECK(scope.locks == nullptr && scope.window != nullptr);
   CHECK_LT(rewind.to, rewind.from);
-  batch->ForgetRows();  // The cache relies on a floor that only rises.
-  std::vector<std::string> keys;
-  uint64_t expiring_until = 0;
-  absl::Status status;
-  const auto note = [&](absl::string_view key, absl::string_view head, uint64_t /*size*/) {
-    RowView row;
-    status = DecodeRow(head, &row);
-    if (!status.ok()) return false;
-    const RowHeader after = RewoundHeader(row, rewind);
-    expiring_until = std::max(expiring_until, after.expires);
-    if ((after.version != row.version || after.expires != row.expires) && !stays(UserKeyOf(key)))
-      keys.emplace_back(key);
-    return true;
-  };
-  const absl::Status walked = batch->ForEachHeadWhile(
+  const KeySpan span{
       DataKey(scope.collection_id, scope.start),
-      scope.end.empty() ? DataEnd(scope.collection_id) : DataKey(scope.collection_id, scope.end),
-      note);
-  status.Update(walked);
-  for (std::string& key : keys) {
-    if (status.ok()) status = RewindRow(std::move(key), rewind, rewind_payload, batch);
-  }
-  if (status.ok()) RewindWindow(scope, rewind.to, expiring_until, batch);
-  return status;
+      scope.end.empty() ? DataEnd(scope.collection_id) : DataKey(scope.collection_id, scope.end)};
+  work->spans.push_back(span);
+  work->is_idempotent = false;  // A second pass would take a moved expiry for one that has passed.
+  work->phases.emplace_back([span, rewind, stays = std::move(stays),
+                             change = std::move(rewind_payload)](const IndexedBatch& rows,
+                                                                 Slice* slice) {
+    absl::StatusOr<Slice::Rows> heads = slice->TakeHeads(rows, span);
+    if (!heads.ok()) return heads.status();
+    for (auto& [key, head] : *heads) {
+      RowView row;
+      absl::Status status = DecodeRow(head, &row);
+      if (!status.ok()) return status;
+      const RowHeader after = RewoundHeader(row, rewind);
+      slice->cursor.carried = std::max(slice->cursor.carried, after.expires);
+      if ((after.version != row.version || after.expires != row.expires) && !stays(UserKeyOf(key)))
+        status = RewindRow(std::move(key), rewind, change, rows, &slice->edits);
+      if (!status.ok()) return status;
+    }
+    return absl::OkStatus();
+  });
 }
 
 }  // namespace rasputin::kv

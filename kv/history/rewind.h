@@ -8,13 +8,14 @@
 #define RASPUTIN_KV_HISTORY_REWIND_H_
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/slice.h"
 
 namespace rasputin::kv {
 
@@ -28,16 +29,19 @@ struct Rewind {
 };
 
 // Returns whether a row with a version from the future must stay as it is.
-using RowFilter = absl::FunctionRef<bool(absl::string_view user_key)>;
+using RowFilter = std::function<bool(absl::string_view user_key)>;
 // Changes the payload of any other such row.
 using PayloadRewinder =
-    absl::FunctionRef<absl::Status(absl::string_view user_key, std::string* payload)>;
+    std::function<absl::Status(absl::string_view user_key, std::string* payload)>;
 
-// Gives the version `rewind.to` to all rows above it, and deletes the history and the holds. A row
-// that has expired stays so. It reads the heads of all rows, and copies the changed ones into
-// `batch`. The range must have no locks.
-absl::Status RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter stays,
-                        PayloadRewinder rewind_payload, IndexedBatch* batch);
+// Adds a phase that gives the version `rewind.to` to all rows above it. A row that has expired
+// stays so. The phase reads the heads of all rows, and carries their last expiry. The range must
+// have no locks.
+void RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter stays,
+                PayloadRewinder rewind_payload, SlicedWork* work);
+// Follows that work, and deletes the history and the holds.
+void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
+                  IndexedBatch* batch);
 
 }  // namespace rasputin::kv
 

@@ -278,6 +278,41 @@ absl::Status ForEachRow(const RangeScope& scope, absl::string_view start, absl::
   return walked.ok() ? decoded : walked;
 }
 
+absl::Status ForEachRowHead(const RangeScope& scope, absl::string_view start, absl::string_view end,
+                            const IndexedBatch& batch, RowVisitor visit) {
+  if (!end.empty() && start >= end) return absl::OkStatus();
+  absl::Status decoded;
+  const absl::Status walked =
+      batch.ForEachHeadWhile(DataKey(scope.collection_id, start), DataEndOf(scope, end),
+                             [&](absl::string_view key, absl::string_view head, uint64_t /*size*/) {
+                               RowView row;
+                               decoded = DecodeRow(head, &row);
+                               return decoded.ok() && visit(UserKeyOf(key), row);
+                             });
+  return walked.ok() ? decoded : walked;
+}
+
+absl::StatusOr<std::optional<OwnedRow>> SparingReader::Read(absl::string_view key, uint64_t version,
+                                                            uint64_t needed_bytes) {
+  // Up to here, a second lookup for each row would cost more than it saves.
+  constexpr uint64_t kUnsparedBytes = 8 << 20;
+  if (read_bytes_ >= kUnsparedBytes) {
+    auto head = batch_->GetHead(DataKey(scope_.collection_id, key));
+    if (!head.ok()) return head.status();
+    if (!head->has_value()) return std::optional<OwnedRow>();
+    absl::StatusOr<std::optional<OwnedRow>> row = TakeRow(std::move((*head)->bytes));
+    if (!row.ok()) return row;
+    if ((*row)->ExpiredAt(version)) return std::optional<OwnedRow>();
+    (*row)->unread_bytes = (*head)->size - (*row)->bytes.size();
+    if ((*row)->unread_bytes == 0 || (*row)->payload_size() > needed_bytes) return row;
+  }
+  absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, /*version=*/0, *batch_);
+  if (!row.ok() || !row->has_value()) return row;
+  read_bytes_ += (*row)->bytes.size();
+  if ((*row)->ExpiredAt(version)) row->reset();
+  return row;
+}
+
 Outcome RefuseLocked() {
   return {OutcomeCode::kLocked,
           {},

@@ -28,7 +28,9 @@ namespace rasputin::kv {
 struct OwnedRow : RowHeader {
   std::string bytes;  // The whole row.
   size_t payload_offset = 0;
+  uint64_t unread_bytes = 0;  // A SparingReader has left out so much of the row's end.
 
+  uint64_t payload_size() const { return payload().size() + unread_bytes; }
   absl::string_view payload() const { return absl::string_view(bytes).substr(payload_offset); }
 };
 // Decodes a data row and takes over its bytes. Passes nullopt through, and fails as DecodeRow does.
@@ -43,6 +45,27 @@ absl::StatusOr<std::optional<OwnedRow>> ReadRow(const RangeScope& scope, absl::s
 // Does the same for the keys in [start, end). An empty `end` is the end of the collection.
 absl::Status ForEachRow(const RangeScope& scope, absl::string_view start, absl::string_view end,
                         uint64_t version, const IndexedBatch& batch, RowVisitor visit);
+// Also visits the expired rows, and cuts all payloads short, so that it reads no bulk file.
+absl::Status ForEachRowHead(const RangeScope& scope, absl::string_view start, absl::string_view end,
+                            const IndexedBatch& batch, RowVisitor visit);
+
+// Reads the rows of one command. Once they have been large, it skips the values that the command
+// does not need, so that its time follows its request and answer [H-23].
+class SparingReader {
+ public:
+  // Both must outlive the reader.
+  SparingReader(const RangeScope& scope, const IndexedBatch* batch)
+      : scope_(scope), batch_(batch) {}
+
+  // Works like ReadRow. A payload of more than `needed_bytes` may have `unread_bytes`.
+  absl::StatusOr<std::optional<OwnedRow>> Read(absl::string_view key, uint64_t version,
+                                               uint64_t needed_bytes);
+
+ private:
+  const RangeScope& scope_;
+  const IndexedBatch* const batch_;
+  uint64_t read_bytes_ = 0;
+};
 
 // These return the refusals kLocked, kHistoryGone and kNotClosed with their messages.
 Outcome RefuseLocked();

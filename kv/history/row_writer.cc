@@ -46,6 +46,12 @@ RowHeader WithLife(RowHeader header) {
 
 }  // namespace
 
+bool MayKeepTooMuch(const RangeScope& scope, uint64_t command_version, uint64_t keys) {
+  constexpr uint64_t kLargeValueBytes = 4 << 20;
+  return keys > kKeptBytesMax / kLargeValueBytes && scope.window != nullptr &&
+         scope.window->IsOpen(command_version);
+}
+
 RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch)
     : scope_(scope),
       command_version_(command_version),
@@ -88,8 +94,9 @@ absl::Status RowWriter::PutRow(absl::string_view key, const RowHeader& header, s
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::optional<OwnedRow>> RowWriter::Delete(absl::string_view key, uint64_t version) {
-  absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, version, *batch_);
+absl::StatusOr<std::optional<OwnedRow>> RowWriter::Delete(absl::string_view key, uint64_t version,
+                                                          uint64_t needed_bytes) {
+  absl::StatusOr<std::optional<OwnedRow>> row = reader_.Read(key, version, needed_bytes);
   if (!row.ok() || !row->has_value()) return row;
   if (absl::Status status = Remove(key, version); !status.ok()) return status;
   return row;
@@ -117,6 +124,7 @@ absl::Status RowWriter::Record(absl::string_view key, uint64_t version, absl::st
       return before.status();
     }
     change.before = *std::move(before);
+    if (change.before.has_value()) kept_bytes_ += change.before->bytes.size();
   }
   change.deletes = after.empty();
   if (scope_.changes != nullptr) change.after = std::string(after);

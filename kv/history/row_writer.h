@@ -24,6 +24,11 @@
 
 namespace rasputin::kv {
 
+// [H-23] A `bounded` command moves at most about this many bytes of old values to the history.
+inline constexpr uint64_t kKeptBytesMax = 64 << 20;
+// Returns false if a command that writes so many keys need not be checked against that limit.
+bool MayKeepTooMuch(const RangeScope& scope, uint64_t command_version, uint64_t keys);
+
 class RowWriter {
  public:
   // `scope` and `batch` must outlive the writer.
@@ -40,9 +45,13 @@ class RowWriter {
   absl::Status Put(absl::string_view key, RowHeader header, const CordBytes& bytes,
                    ByteSpan payload);
   // Deletes the row at `version` and returns it. If it is absent or expired then, nothing changes.
-  absl::StatusOr<std::optional<OwnedRow>> Delete(absl::string_view key, uint64_t version);
+  // See SparingReader for `needed_bytes`.
+  absl::StatusOr<std::optional<OwnedRow>> Delete(absl::string_view key, uint64_t version,
+                                                 uint64_t needed_bytes = ~uint64_t{0});
   // Deletes a row that the caller knows to exist. While the window is closed, it reads nothing.
   absl::Status Remove(absl::string_view key, uint64_t version);
+  // Returns the size of the old values that have been read for the history.
+  uint64_t kept_bytes() const { return kept_bytes_; }
 
  private:
   struct NetChange {
@@ -64,6 +73,8 @@ class RowWriter {
   const bool keeps_history_;
   const uint64_t horizon_;                                         // The horizon after the command.
   std::map<std::pair<uint64_t, std::string>, NetChange> changes_;  // By version and key.
+  SparingReader reader_{scope_, batch_};
+  uint64_t kept_bytes_ = 0;
 };
 
 }  // namespace rasputin::kv

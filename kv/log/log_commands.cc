@@ -63,6 +63,7 @@ bool ParseAppend(WireReader fields, Append* append) {
       return false;
     if (field == LogAppend::kClientIdFieldNumber) append->id.client_id = fields.number();
     if (field == LogAppend::kSequenceFieldNumber) append->id.sequence = fields.number();
+    if (field == LogAppend::kAckedBelowFieldNumber) append->id.acked_below = fields.number();
     if (field == LogAppend::kIssuedAtMsFieldNumber) append->id.issued_at_ms = fields.number();
     if (field == LogAppend::kExpectedSuccessorFieldNumber)
       append->expected_successor = fields.number();
@@ -100,7 +101,8 @@ class Appender {
         body_(command.body),
         appends_(appends),
         head_(head),
-        edits_(edits) {
+        edits_(edits),
+        sessions_(scope, command.version, edits) {
     summary_.first_offset = head->end().offset();
     summary_.bytes_before = head->end().size_bytes();
     row_.reserve(kLogBatchesAt + command.body.size() + appends.list.size() * kBatchHeadBytesMax);
@@ -135,6 +137,7 @@ class Appender {
 
   // Adds each append unless it is a repeat, and returns a LogAppendResults.
   absl::StatusOr<Outcome> AddAll() {
+    sessions_.DeferSaving();
     std::string results;
     const auto answer = [&results](absl::string_view response) {
       AppendBytesHeader(storage::v1::LogAppendResults::kResponsesFieldNumber, response.size(),
@@ -152,9 +155,10 @@ class Appender {
         answer((*known)->response.Flatten());
       } else {
         answer(Add(append));
-        sessions_->Remember(append.id.sequence, Operation::kLogAppend, response_);
+        sessions_.Remember(append.id.sequence, Operation::kLogAppend, response_);
       }
     }
+    sessions_.Save();
     return Outcome{OutcomeCode::kOk, absl::Cord(std::move(results)), ""};
   }
 
@@ -182,15 +186,10 @@ class Appender {
   }
 
  private:
-  // Neighbours with the same client and time share their admission.
   absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id) {
-    if (id.client_id != admitted_.client_id || id.issued_at_ms != admitted_.issued_at_ms) {
-      admitted_ = {};
-      auto refusal = AdmitSession(id, version_, &sessions_.emplace(scope_, version_, edits_));
-      if (!refusal.ok() || refusal->has_value()) return refusal;
-      admitted_ = id;
-    }
-    return AnswerRepeat(id.sequence, Operation::kLogAppend, &*sessions_);
+    auto refusal = AdmitSession(id, version_, &sessions_);
+    if (!refusal.ok() || refusal->has_value()) return refusal;
+    return AnswerRepeat(id.sequence, Operation::kLogAppend, &sessions_);
   }
 
   // [C-11] Deletes the small rows, and returns them joined with the new one, or "" if there are
@@ -234,8 +233,7 @@ class Appender {
   const Appends& appends_;
   LogHead* const head_;
   IndexedBatch* const edits_;
-  std::optional<SessionTable> sessions_;
-  RequestId admitted_;  // `sessions_` has admitted this request.
+  SessionTable sessions_;
   LogRowSummary summary_;
   std::string row_;
   std::string response_;

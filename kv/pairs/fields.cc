@@ -73,6 +73,12 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
   ParsedRequest parsed;
   absl::Status status = ParseRequest(operation, request, &parsed);
   if (!status.ok()) return status;
+  // Such an id would escape the mask that keeps the ids of users apart.
+  if (!parsed.own_ids.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("field ", kOwnIdField,
+                     " of BatchOperation is not for clients: give the batch one request_id"));
+  }
   const CordBytes bytes(request);
   RequestFields fields;
   fields.collection = Copy(bytes, parsed.collection);

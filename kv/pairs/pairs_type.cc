@@ -5,7 +5,9 @@
 #include <optional>
 #include <string>
 
+#include "kv/format/key.h"
 #include "kv/format/wire.h"
+#include "kv/history/row_writer.h"
 #include "kv/pairs/fields.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/pairs/response.h"
@@ -13,6 +15,23 @@
 
 namespace rasputin::kv {
 namespace {
+
+// No limit may refuse an early command when it is applied [C-16].
+bool KeepsTooMuch(const RangeScope& scope, const Command& command, const ParsedRequest& parsed,
+                  const Engine& engine) {
+  if (!command.bounded || !MayKeepTooMuch(scope, command.version, parsed.operations.size()))
+    return false;
+  const CordBytes bytes(command.body);
+  std::string scratch;
+  uint64_t kept = 0;
+  for (const ParsedOperation& operation : parsed.operations) {
+    const auto head =
+        engine.GetHead(DataKey(scope.collection_id, bytes.View(operation.key, &scratch)));
+    if (!head.ok()) return true;
+    if (head->has_value()) kept += (*head)->size;
+  }
+  return kept > kKeptBytesMax;
+}
 
 class Pairs final : public CollectionType {
  public:
@@ -36,10 +55,11 @@ class Pairs final : public CollectionType {
   }
 
   // Only a set has an answer that does not depend on the rows.
-  std::optional<EarlyAnswer> AnswerEarly(const RangeScope&, const Command& command,
-                                         const Engine&) const override {
+  std::optional<EarlyAnswer> AnswerEarly(const RangeScope& scope, const Command& command,
+                                         const Engine& engine) const override {
     ParsedRequest parsed;
     if (!ParseRequest(command.operation, command.body, &parsed).ok()) return std::nullopt;
+    if (KeepsTooMuch(scope, command, parsed, engine)) return std::nullopt;
     std::string one = EncodeSetResponse(command.version);
     AppendNumberField(2, 1, &one);  // SetResponse.early.
     if (command.operation == Operation::kBatch) {
@@ -48,7 +68,7 @@ class Pairs final : public CollectionType {
       one.clear();
       AppendBytesField(1, result, &one);  // BatchResponse.results.
     }
-    EarlyAnswer answer{"", parsed.operations.size(), {}};
+    EarlyAnswer answer{"", parsed.operations.size(), {}, ListOwnIds(parsed)};
     for (const ParsedOperation& operation : parsed.operations) {
       if (operation.kind != Operation::kSet || operation.lease_id != 0) return std::nullopt;
       answer.response += one;

@@ -223,7 +223,8 @@ absl::Status ParseInner(WireReader reader, ParsedOperation* operation) {
   return CheckOperation(*operation, expectations);
 }
 
-absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation) {
+absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation,
+                                 std::vector<RequestId>* own_ids) {
   static constexpr Operation kKinds[] = {Operation::kNone, Operation::kGet, Operation::kSet,
                                          Operation::kCas, Operation::kDelete};
   FieldSet seen;
@@ -240,6 +241,9 @@ absl::Status ParseBatchOperation(WireReader reader, ParsedOperation* operation) 
         return absl::InvalidArgumentError("position of a BatchOperation is above 2^32 - 1");
       }
       operation->position = static_cast<uint32_t>(reader.number());
+    } else if (field == kOwnIdField && IsBytes(reader) && seen.Add(field)) {
+      absl::Status status = ParseRequestId(reader.Message(), &own_ids->emplace_back());
+      if (!status.ok()) return status;
     } else {
       return UnknownField("BatchOperation", field);
     }
@@ -268,8 +272,9 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
     } else if (field == 4 && IsBytes(reader)) {
       ParsedOperation& operation = parsed->operations.emplace_back();
       operation.message = reader.span();
-      status = ParseBatchOperation(reader.Message(), &operation);
-      if (operation.position == 0) {
+      status = ParseBatchOperation(reader.Message(), &operation, &parsed->own_ids);
+      operation.own_ids = static_cast<uint32_t>(parsed->own_ids.size());
+      if (operation.position == 0 && operation.own_ids == 0) {
         operation.position = static_cast<uint32_t>(parsed->operations.size() - 1);
       }
     } else if (field == 5 && IsNumber(reader)) {
@@ -280,6 +285,9 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
     if (!status.ok()) return status;
   }
   if (!reader.ok()) return Malformed("BatchRequest");
+  if (!parsed->own_ids.empty() && parsed->operations[0].own_ids == 0) {
+    return UnknownField("BatchOperation", kOwnIdField);
+  }
   if (parsed->operations.empty()) {
     return absl::InvalidArgumentError("the batch has no operations: it needs at least 1");
   }
@@ -346,6 +354,16 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
 absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
                             ParsedRequest* parsed) {
   return ParseSingle(kind, WireReader(bytes).At(span), parsed);
+}
+
+std::vector<RequestId> ListOwnIds(const ParsedRequest& parsed) {
+  std::vector<RequestId> ids;
+  if (parsed.own_ids.empty()) return ids;
+  ids.reserve(parsed.operations.size());
+  for (const ParsedOperation& operation : parsed.operations) {
+    ids.emplace_back(parsed.own_ids[operation.own_ids - 1]).sequence += operation.position;
+  }
+  return ids;
 }
 
 absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {

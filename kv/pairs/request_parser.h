@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
@@ -21,6 +22,10 @@ namespace rasputin::kv {
 
 // A value may expire after at most 100 years.
 inline constexpr uint64_t kExpiresAfterMsMax = uint64_t{36'525} * 24 * 60 * 60 * 1000;
+
+// [H-24] In a batch that a node has combined, this field of a BatchOperation holds its RequestId.
+// The following operations without one add their positions to that id. No client may send it.
+inline constexpr uint32_t kOwnIdField = 85;
 
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
 
@@ -37,7 +42,8 @@ struct ParsedOperation {
   bool needs_version_3 = false;   // See RequestFields.
   // The operation's position in the client's batch, which is added to RequestId.sequence.
   uint32_t position = 0;
-  ByteSpan message;  // In a batch, this spans the whole BatchOperation.
+  uint32_t own_ids = 0;  // So many of ParsedRequest::own_ids have begun. The last one applies.
+  ByteSpan message;      // In a batch, this spans the whole BatchOperation.
 };
 
 struct ParsedRequest {
@@ -50,6 +56,7 @@ struct ParsedRequest {
   bool wants_quorum = false;     // The request asks for DURABILITY_QUORUM.
   bool needs_version_4 = false;  // See RequestFields.
   absl::InlinedVector<ParsedOperation, 1> operations;
+  std::vector<RequestId> own_ids;
 };
 
 struct ParsedScan {
@@ -75,6 +82,8 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
 // `kind` must be kGet, kSet, kCas or kDelete.
 absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
                             ParsedRequest* parsed);
+// Returns the id of each operation of a combined batch [H-24], and nothing for other requests.
+std::vector<RequestId> ListOwnIds(const ParsedRequest& parsed);
 // Parses a rasputin.type.v1.RequestId.
 absl::Status ParseRequestId(WireReader reader, RequestId* id);
 // Makes the same checks on an id that was parsed elsewhere.

@@ -49,6 +49,7 @@ void AppendValue(uint32_t field, const ResponseValue& value, absl::Cord* out) {
 }  // namespace
 
 ResponseValue ValueOf(OwnedRow row) {
+  if (row.unread_bytes != 0) return {absl::Cord(), true};
   ResponseValue value;
   value.bytes = absl::Cord(std::move(row.bytes));
   value.bytes.RemovePrefix(row.payload_offset);
@@ -97,6 +98,15 @@ absl::Cord EncodeCasResponse(bool success, bool found, uint64_t version,
   absl::Cord response(std::move(head));
   if (!value.omitted) AppendValue(4, value, &response);
   return response;
+}
+
+void CompleteCasResponse(absl::Cord value, absl::Cord* response) {
+  bool success = false;
+  for (WireReader fields(*response); fields.Next();) {
+    if (fields.field() == 4 || fields.field() == 5) return;
+    success |= fields.field() == 1;
+  }
+  if (success) AppendValue(4, {std::move(value)}, response);
 }
 
 absl::Cord EncodeDeleteResponse(uint64_t previous_version, const ResponseValue& previous,

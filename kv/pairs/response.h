@@ -23,7 +23,7 @@ struct ResponseValue {
   absl::Cord bytes;
   bool omitted = false;
 };
-// Returns the row's payload. A large payload is not copied.
+// Returns the row's payload. A large payload is not copied, and an unread one is omitted.
 ResponseValue ValueOf(OwnedRow row);
 
 absl::Cord EncodeGetResponse(std::optional<OwnedRow> row, uint64_t read_version = 0);
@@ -31,6 +31,8 @@ std::string EncodeSetResponse(uint64_t version);
 // `found` and `version` describe the key after the operation.
 absl::Cord EncodeCasResponse(bool success, bool found, uint64_t version,
                              const ResponseValue& value);
+// Adds `value` to the response of a successful compare-and-set that neither has nor omits one.
+void CompleteCasResponse(absl::Cord value, absl::Cord* response);
 // `version` is the version of the deletion itself.
 absl::Cord EncodeDeleteResponse(uint64_t previous_version, const ResponseValue& previous,
                                 uint64_t version);

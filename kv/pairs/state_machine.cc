@@ -28,6 +28,13 @@ Outcome Refuse(OutcomeCode code, absl::string_view message) {
   return outcome;
 }
 
+Outcome RefuseRest() {
+  return Refuse(
+      OutcomeCode::kResourceExhausted,
+      absl::StrCat("the batch has moved ", kKeptBytesMax >> 20,
+                   " MiB of old values to the history: send this operation again; not executed"));
+}
+
 Outcome Answer(absl::Cord response) {
   Outcome outcome;
   outcome.response = std::move(response);
@@ -48,7 +55,7 @@ uint32_t ResultField(Operation kind) {
 }
 
 Outcome AnswerGetOfBatch(std::optional<OwnedRow> row, uint64_t budget) {
-  if (row.has_value() && row->payload().size() > budget) {
+  if (row.has_value() && row->payload_size() > budget) {
     return Refuse(OutcomeCode::kResourceExhausted,
                   absl::StrCat("the answers of the batch would have over ", kBatchResponseBytesMax,
                                " bytes: get this key by itself"));
@@ -95,9 +102,9 @@ class CommandApplier {
   CommandApplier(const RangeScope& scope, const Command& command, IndexedBatch* edits)
       : scope_(scope),
         command_(command),
-        edits_(edits),
         bytes_(command.body),
         sessions_(scope, command.version, edits),
+        reader_(scope, edits),
         rows_(scope, command.version, edits) {}
 
   absl::StatusOr<Outcome> Run() {
@@ -110,24 +117,44 @@ class CommandApplier {
                     "a set with a lease_id must reach its range as a transaction: use Commit");
     }
     if (scope_.locks != nullptr && MeetsLock()) return RefuseLocked();
-    if (command_.session) {
-      auto refusal = AdmitSession(*command_.session, command_.version, &sessions_);
-      if (!refusal.ok()) return refusal.status();
-      if (refusal->has_value()) return **std::move(refusal);
+    sessions_.DeferSaving();
+    if (command_.session && parsed_.own_ids.empty()) {
+      if (absl::Status admitted = Admit(&*command_.session); !admitted.ok()) return admitted;
+      if (refusal_.has_value()) return *std::move(refusal_);
     }
-    if (command_.operation != Operation::kBatch) {
-      return RunOne(parsed_.operations[0], kBatchResponseBytesMax);
-    }
+    absl::StatusOr<Outcome> outcome = command_.operation == Operation::kBatch
+                                          ? RunAll()
+                                          : RunOne(parsed_.operations[0], kBatchResponseBytesMax);
+    sessions_.Save();
+    return outcome;
+  }
+
+ private:
+  absl::Status Admit(const RequestId* id) {
+    if (std::exchange(id_, id) == id) return absl::OkStatus();
+    absl::StatusOr<std::optional<Outcome>> refusal =
+        AdmitSession(*id, command_.version, &sessions_);
+    if (!refusal.ok()) return refusal.status();
+    refusal_ = *std::move(refusal);
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<Outcome> RunAll() {
     BatchAnswer answer;
     for (const ParsedOperation& operation : parsed_.operations) {
-      absl::StatusOr<Outcome> outcome = RunOne(operation, answer.budget());
+      if (operation.own_ids != 0) {
+        const absl::Status status = Admit(&parsed_.own_ids[operation.own_ids - 1]);
+        if (!status.ok()) return status;
+      }
+      // [H-24] The refusal of an id concerns only its own operations.
+      const absl::StatusOr<Outcome> outcome =
+          refusal_.has_value() ? *refusal_ : RunOne(operation, answer.budget());
       if (!outcome.ok()) return outcome.status();
       answer.Add(operation.kind, *outcome);
     }
     return answer.Take();
   }
 
- private:
   bool MeetsLock() const {
     std::string scratch;
     for (const ParsedOperation& operation : parsed_.operations) {
@@ -139,28 +166,35 @@ class CommandApplier {
     return false;
   }
 
+  // [H-23] A client repeats the operations that a full batch has left out.
+  bool IsFull() const {
+    return scope_.bounded && !command_.early && rows_.kept_bytes() >= kKeptBytesMax;
+  }
+
   uint64_t SequenceOf(const ParsedOperation& operation) const {
-    return command_.session->sequence + operation.position;
+    return id_->sequence + operation.position;
   }
 
   void Remember(const ParsedOperation& operation, absl::string_view response) {
-    if (command_.session) sessions_.Remember(SequenceOf(operation), operation.kind, response);
+    if (id_ != nullptr) sessions_.Remember(SequenceOf(operation), operation.kind, response);
   }
 
   absl::StatusOr<Outcome> RunOne(const ParsedOperation& operation, uint64_t budget) {
     std::string scratch;
     const absl::string_view key = bytes_.View(operation.key, &scratch);
     if (operation.kind == Operation::kGet) {
-      absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, command_.version, *edits_);
+      if (IsFull()) return RefuseRest();  // It must not overtake the writes before it.
+      absl::StatusOr<std::optional<OwnedRow>> row = reader_.Read(key, command_.version, budget);
       if (!row.ok()) return row.status();
       return AnswerGetOfBatch(*std::move(row), budget);
     }
-    if (command_.session) {
+    if (id_ != nullptr) {
       absl::StatusOr<std::optional<Outcome>> repeat =
           AnswerRepeat(SequenceOf(operation), operation.kind, &sessions_);
       if (!repeat.ok()) return repeat.status();
-      if (repeat->has_value()) return **std::move(repeat);
+      if (repeat->has_value()) return WithOwnValue(operation, **std::move(repeat));
     }
+    if (IsFull()) return RefuseRest();
     switch (operation.kind) {
       case Operation::kSet:
         return Set(operation, key);
@@ -169,6 +203,14 @@ class CommandApplier {
       default:
         return Delete(operation, key, budget);
     }
+  }
+
+  // [H-22] A successful compare-and-set is remembered without its value, which a repeat brings.
+  Outcome WithOwnValue(const ParsedOperation& operation, Outcome repeat) const {
+    if (operation.kind == Operation::kCas && repeat.code == OutcomeCode::kOk) {
+      CompleteCasResponse(bytes_.Sub(operation.value), &repeat.response);
+    }
+    return repeat;
   }
 
   absl::Status Put(const ParsedOperation& operation, absl::string_view key) {
@@ -190,7 +232,8 @@ class CommandApplier {
       case Expectation::kVersion:
         return row.has_value() && row->version == operation.expected_version;
       case Expectation::kValue:
-        return row.has_value() && bytes_.Equals(operation.expected_value, row->payload());
+        return row.has_value() && row->unread_bytes == 0 &&
+               bytes_.Equals(operation.expected_value, row->payload());
       case Expectation::kNone:
         break;
     }
@@ -199,9 +242,14 @@ class CommandApplier {
 
   absl::StatusOr<Outcome> Cas(const ParsedOperation& operation, absl::string_view key,
                               uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, command_.version, *edits_);
+    absl::StatusOr<std::optional<OwnedRow>> row =
+        reader_.Read(key, command_.version, operation.expected_value.size);
     if (!row.ok()) return row.status();
     const bool success = ConditionHolds(operation, *row);
+    if (!success && row->has_value() && (*row)->unread_bytes != 0) {
+      row = reader_.Read(key, command_.version, std::max(budget, kRememberedValueBytesMax));
+      if (!row.ok()) return row.status();
+    }
     bool found = true;
     uint64_t version = command_.version;
     ResponseValue value;
@@ -213,21 +261,22 @@ class CommandApplier {
       version = found ? (*row)->version : 0;
       if (found) value = ValueOf(**std::move(row));
     }
-    return AnswerAndRemember(operation, std::move(value), budget, [&](const ResponseValue& v) {
-      return EncodeCasResponse(success, found, version, v);
-    });
+    return AnswerAndRemember(
+        operation, std::move(value), /*is_own=*/success, budget,
+        [&](const ResponseValue& v) { return EncodeCasResponse(success, found, version, v); });
   }
 
   absl::StatusOr<Outcome> Delete(const ParsedOperation& operation, absl::string_view key,
                                  uint64_t budget) {
-    absl::StatusOr<std::optional<OwnedRow>> row = rows_.Delete(key, command_.version);
+    absl::StatusOr<std::optional<OwnedRow>> row =
+        rows_.Delete(key, command_.version, std::max(budget, kRememberedValueBytesMax));
     if (!row.ok()) return row.status();
     if (!row->has_value()) {
       Remember(operation, "");
       return Answer(absl::Cord());
     }
     const uint64_t previous_version = (*row)->version;
-    return AnswerAndRemember(operation, ValueOf(**std::move(row)), budget,
+    return AnswerAndRemember(operation, ValueOf(**std::move(row)), /*is_own=*/false, budget,
                              [&](const ResponseValue& v) {
                                return EncodeDeleteResponse(previous_version, v, command_.version);
                              });
@@ -235,24 +284,28 @@ class CommandApplier {
 
   // The response omits the value only if the batch has no room for it. The copy in the session
   // table omits any value above kRememberedValueBytesMax.
-  Outcome AnswerAndRemember(const ParsedOperation& operation, ResponseValue value, uint64_t budget,
+  Outcome AnswerAndRemember(const ParsedOperation& operation, ResponseValue value, bool is_own,
+                            uint64_t budget,
                             absl::FunctionRef<absl::Cord(const ResponseValue&)> encode) {
     const ResponseValue omitted{absl::Cord(), true};
-    if (command_.session) {
+    if (id_ != nullptr) {
+      const ResponseValue kept = is_own && scope_.bounded ? ResponseValue() : value;
       const bool is_long = value.bytes.size() > kRememberedValueBytesMax;
-      Remember(operation, std::string(encode(is_long ? omitted : value)));
+      Remember(operation, std::string(encode(is_long ? omitted : kept)));
     }
     return Answer(encode(value.bytes.size() > budget ? omitted : value));
   }
 
   const RangeScope& scope_;
   const Command& command_;
-  IndexedBatch* const edits_;
   const CordBytes bytes_;
   const std::string set_response_ = EncodeSetResponse(command_.version);
   SessionTable sessions_;
+  SparingReader reader_;
   RowWriter rows_;
   ParsedRequest parsed_;
+  const RequestId* id_ = nullptr;   // The id of the present operation, if it has one.
+  std::optional<Outcome> refusal_;  // The session table has not admitted that id.
 };
 
 }  // namespace

@@ -19,7 +19,8 @@ std::optional<Outcome> SessionExpired() {
   return Refuse(OutcomeCode::kSessionExpired,
                 absl::StrCat("the request_id is older than what is remembered (",
                              kIssuedAgeMaxMs / 60000, " minutes, ", kSessionSlots,
-                             " sequences per client): whether it was executed is unknown"));
+                             " sequences per client, none below its acked_below): whether it was "
+                             "executed is unknown"));
 }
 
 }  // namespace

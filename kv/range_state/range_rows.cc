@@ -16,7 +16,6 @@ namespace {
 constexpr char kFormat = 1;
 constexpr size_t kAppliedBytes = 1 + 3 * 8;
 constexpr size_t kTombstoneBytes = 1 + 8;
-constexpr size_t kRangePrefixBytes = 1 + 8;
 
 absl::StatusOr<std::optional<AppliedState>> Decode(absl::StatusOr<std::optional<std::string>> row) {
   if (!row.ok()) return row.status();
@@ -186,28 +185,6 @@ void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std:
   for (KeySpan& span : spans) batch->DeleteRange(std::move(span.begin), std::move(span.end));
   batch->DeleteRange(RangeRowKey(range_id, kSessionRowsBegin),
                      RangeRowKey(range_id, kSessionRowsEnd));
-}
-
-absl::StatusOr<SessionRows> ReadSessions(uint64_t range_id, const IndexedBatch& batch) {
-  SessionRows rows;
-  const absl::Status status = batch.ForEach(
-      RangeRowKey(range_id, kSessionRowsBegin), RangeRowKey(range_id, kSessionRowsEnd),
-      [&](absl::string_view key, absl::string_view value) {
-        rows.emplace_back(key.substr(kRangePrefixBytes), value);
-      });
-  if (!status.ok()) return status;
-  return rows;
-}
-
-void WriteSessions(uint64_t range_id, SessionRows rows, IndexedBatch* batch) {
-  const std::string prefix = RangeRowKey(range_id, 0).substr(0, kRangePrefixBytes);
-  for (auto& [key, value] : rows) batch->Put(absl::StrCat(prefix, key), std::move(value));
-}
-
-absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* batch) {
-  absl::StatusOr<SessionRows> rows = ReadSessions(from_range_id, *batch);
-  if (rows.ok()) WriteSessions(to_range_id, *std::move(rows), batch);
-  return rows.ok() ? absl::OkStatus() : rows.status();
 }
 
 }  // namespace rasputin::kv

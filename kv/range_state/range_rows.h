@@ -73,15 +73,6 @@ void DeleteRangeRows(uint64_t range_id, IndexedBatch* batch);
 void DeleteRangeData(uint64_t range_id, const std::string& start_key, const std::string& end_key,
                      IndexedBatch* batch);
 
-// The rows of a session table. Their keys lack the range's id.
-using SessionRows = std::vector<std::pair<std::string, std::string>>;
-// Includes pending edits. It steps over every version of a row that the engine still has.
-absl::StatusOr<SessionRows> ReadSessions(uint64_t range_id, const IndexedBatch& batch);
-// Gives the child of a split its parent's session table. The child must have none.
-void WriteSessions(uint64_t range_id, SessionRows rows, IndexedBatch* batch);
-// Does both.
-absl::Status CopySessions(uint64_t from_range_id, uint64_t to_range_id, IndexedBatch* batch);
-
 }  // namespace rasputin::kv
 
 #endif  // RASPUTIN_KV_RANGE_STATE_RANGE_ROWS_H_

@@ -46,6 +46,7 @@ struct RangeScope {
   SessionCache* sessions = nullptr;
   // For a command, this is the term of its entry. For a read, it is that of the last applied one.
   uint64_t term = 0;
+  bool bounded = false;  // For a command, this is Command::bounded.
 };
 
 }  // namespace rasputin::kv

@@ -10,6 +10,7 @@
 
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/range_state/session_table.h"
+#include "kv/range_state/session_transfer.h"
 
 namespace rasputin::kv {
 namespace {
@@ -18,7 +19,10 @@ constexpr uint64_t kCachedStartMs = 1'700'000'000'000;
 
 // One replica of a session table.
 struct CachedTable {
-  explicit CachedTable(bool has_cache = true) { scope.sessions = has_cache ? &cache : nullptr; }
+  explicit CachedTable(bool has_cache = true) {
+    cache.budget = &budget;
+    scope.sessions = has_cache ? &cache : nullptr;
+  }
 
   // Returns a text that differs for different results.
   std::string Execute(const RequestId& id, uint64_t now_ms) {
@@ -49,6 +53,7 @@ struct CachedTable {
 
   MemoryEngine engine;
   IndexedBatch batch{&engine};
+  SessionBudget budget{5000};
   SessionCache cache;
   RangeScope scope{5};
 };
@@ -90,16 +95,24 @@ TEST(SessionCache, LearnsTheSlotsOfAClientThatKeepsComing) {
   for (const uint64_t used : {1, 49, 100}) EXPECT_NE(table.Execute(1, used), "new");
 }
 
-TEST(SessionCache, IsBoundedAndGivesAwayOnlyThePlacesOfQuietClients) {
+TEST(SessionCache, SharesABudgetAndGivesAwayOnlyThePlacesOfQuietClients) {
   CachedTable table;
   for (uint64_t client = 1; client <= 100; ++client) table.Execute(client, 1);
-  EXPECT_EQ(table.cache.Find(100), nullptr);
-  const uint64_t later_ms = kCachedStartMs + SessionCache::kKeptMs;
-  table.Execute(1, 2, later_ms);
-  table.Execute(100, 2, later_ms);
-  EXPECT_NE(table.cache.Find(1), nullptr);
-  EXPECT_NE(table.cache.Find(100), nullptr);
-  EXPECT_EQ(table.cache.size(), SessionCache::kClientsMax);
+  EXPECT_LE(table.budget.bytes, table.budget.bytes_max);
+  SessionCache other;
+  other.budget = &table.budget;
+  const std::string row(100, 'r');
+  other.Put(1, row, false);
+  EXPECT_EQ(other.size(), 0u);
+  table.cache.Age();
+  table.Execute(1, 2);
+  table.cache.Age();
+  EXPECT_EQ(table.cache.size(), 1u);
+  other.Put(1, row, false);
+  EXPECT_EQ(other.size(), 1u);
+  table.cache.Clear();
+  other.Erase(1);
+  EXPECT_EQ(table.budget.bytes, 0u);
 }
 
 TEST(SessionCacheDeathTest, AVerifyingTableNoticesRowsThatChangedBehindItsBack) {
@@ -120,7 +133,7 @@ TEST(SessionCache, ChangesNoResultAndNoRow) {
     CachedTable cached;
     CachedTable plain(/*has_cache=*/false);
     cached.cache.verifies = seed % 4 == 0;
-    const uint64_t clients = seed % 3 == 0 ? 2 * SessionCache::kClientsMax : 3;
+    const uint64_t clients = seed % 3 == 0 ? 64 : 3;
     uint64_t now_ms = kCachedStartMs;
     for (uint64_t step = 0; step < 4000; ++step) {
       now_ms += random() % 300 == 0 ? random() % (2 * kIdleDropMs) : random() % 200;
@@ -135,7 +148,8 @@ TEST(SessionCache, ChangesNoResultAndNoRow) {
       if (random() % 2000 != 0) continue;
       now_ms -= kIdleDropMs;
       for (CachedTable* table : {&cached, &plain}) {
-        ASSERT_TRUE(SessionTable(table->scope, now_ms << 16, &table->batch).Rewind().ok());
+        ASSERT_TRUE(RunAtOnce(RewindSessions(5, now_ms << 16), &table->batch).ok());
+        table->cache.Clear();
       }
     }
     EXPECT_EQ(cached.Rows(), plain.Rows()) << "seed " << seed;

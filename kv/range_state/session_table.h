@@ -3,19 +3,19 @@
 // The table is replicated state in range-local rows. Only commands change it, and it takes the time
 // from their versions instead of a clock, so all replicas remember and forget the same requests.
 //
-// Each client has 1,024 slots, and sequence s uses slot s mod 1,024. An outcome stays until its
-// slot is reused, so nothing is deleted while a client is active. A higher sequence in the slot
-// proves that s was forgotten. Clients that were idle for 12 minutes are dropped, at most two at a
-// time, whenever another client's row is created or refreshed. Not thread-safe.
+// A client's row has the outcomes that it has not acknowledged [H-21]. For those that do not fit,
+// and for clients that acknowledge nothing, there are 1,024 slots. Sequence s uses slot s mod
+// 1,024, and a higher sequence in the slot proves that s was forgotten. Clients that were idle for
+// 12 minutes are dropped. Not thread-safe.
 
 #ifndef RASPUTIN_KV_RANGE_STATE_SESSION_TABLE_H_
 #define RASPUTIN_KV_RANGE_STATE_SESSION_TABLE_H_
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -24,10 +24,10 @@
 #include "kv/format/command.h"
 #include "kv/range_state/range_scope.h"
 #include "kv/range_state/session_cache.h"
+#include "kv/range_state/session_client.h"
 
 namespace rasputin::kv {
 
-inline constexpr uint64_t kSessionSlots = 1024;
 // A repeat is answered for at least this long after the client's last request.
 inline constexpr uint64_t kIssuedAgeMaxMs = 10 * 60 * 1000;
 // A client's clock may be this far ahead of the version of its command.
@@ -42,6 +42,11 @@ inline constexpr uint64_t kLastUsedGrainMs = 60 * 1000;
 inline constexpr uint64_t kIdleDropMs = kIssuedAgeMaxMs + kClockAheadMaxMs + kLastUsedGrainMs;
 // Larger values are not stored in the table. The answer to a repeat then sets `value_omitted`.
 inline constexpr uint64_t kRememberedValueBytesMax = 4 << 10;
+// [H-22] A larger outcome that its client's row cannot list keeps its values only for a while.
+inline constexpr uint64_t kUnlistedOutcomeBytesMax = 256;
+
+struct SessionQueue;  // See session_rows.h.
+struct SessionSlot;
 
 class SessionTable {
  public:
@@ -63,7 +68,7 @@ class SessionTable {
     kExpired = 2,     // The request was issued before the time that the table covers.
     kClockAhead = 3,  // The request was issued too far in the future to expire safely.
   };
-  // Finds or creates the client's row and drops idle clients. Call it first. Lookup and Remember
+  // Finds or creates the client's row and takes its bound. Call it first. Lookup and Remember
   // may only be called if it returns kAdmitted. Attempts of transactions are dated back, and do not
   // outlast the restart that a Rewind needs, so they pass `is_attempt`.
   absl::StatusOr<Admission> Admit(const RequestId& id, bool is_attempt = false);
@@ -79,46 +84,53 @@ class SessionTable {
   // Stores the outcome of an operation for which Lookup returned kNew.
   void Remember(uint64_t sequence, Operation kind, absl::string_view outcome);
 
-  // Adds the table of range `from` to the table of range `into`, which absorbs it. `version`
-  // belongs to the merge command and exceeds all versions of both ranges. No request that either
-  // range has executed can run again; the proof is at the definition. The rows of `from` are kept,
-  // and pending edits are included. The cost is one pass over the session rows of `from`, the
-  // client rows of `into` and the pending edits. The caller must clear the cache of `into`.
-  static absl::Status Merge(uint64_t from, uint64_t into, uint64_t version, IndexedBatch* batch);
+  // From now on, a client's row is only written when another client is admitted, and by Save. A
+  // command with many operations so writes it once.
+  void DeferSaving() { defers_ = true; }
+  void Save();
 
-  // Takes the table's times back to the version, which lies below earlier ones [T-60]. The wrong
-  // time may have dropped clients early, so unknown ones must have issued their requests later.
-  absl::Status Rewind();
+  // Checks some of the clients that are due. It drops the idle ones, and frees the acknowledged
+  // slots of the others. Returns whether more are due.
+  absl::StatusOr<bool> Sweep();
 
  private:
-  using Client = SessionClient;
-  struct Queue;
-  using Clients = std::map<uint64_t, Client>;
+  using SlotVisitor = absl::FunctionRef<void(absl::string_view key, uint64_t sequence)>;
 
-  // Returns all clients of a range, including pending edits.
-  static absl::StatusOr<Clients> ListClients(uint64_t range_id, const IndexedBatch& batch);
-  static absl::Status MergeOutcomes(uint64_t from, uint64_t into, IndexedBatch* batch);
-  absl::Status Enqueue(bool is_new);
-  absl::Status DropIdleClients(Queue* queue);
-  absl::StatusOr<bool> ReadClient(uint64_t client_id, Client* client) const;
-  void WriteClient(uint64_t client_id, const Client& client);
   // Fills in `client_` from the cache or the row. Returns false if the client has no row.
   absl::StatusOr<bool> FindClient();
+  // Sets `has_client_` unless the request is too old for a new client.
+  absl::Status CreateClient(bool is_attempt);
+  absl::Status RefreshClient();
+  void WriteClient(uint64_t client_id, const SessionClient& client);
+
+  // Returns false if the slot must be read.
+  bool IsInNoSlot(uint64_t unlisted_sequence);
   // Returns kNew unless the slot holds the sequence or a higher one.
-  absl::StatusOr<LookupResult> ReadSlot(uint64_t sequence, Operation kind,
+  absl::StatusOr<LookupResult> ReadSlot(const std::string& key, uint64_t sequence, Operation kind,
                                         std::string* remembered) const;
-  // Completes the entry from all slots of its client, unless that would wait for the disk.
-  void ScanSlots(SessionCache::Entry* entry) const;
-  SessionCache::Entry* Cached(uint64_t client_id) const {
-    return cache_ == nullptr ? nullptr : cache_->Find(client_id);
+  void WriteSlot(const SessionSlot& slot);
+  absl::Status FreeSlot(uint64_t sequence);
+  absl::Status ForEachSlot(uint64_t client_id, SlotVisitor visit) const;
+  // Learns all slots of the admitted client, unless that would wait for the disk.
+  void ScanSlots(SessionCache::Slots* slots) const;
+  SessionCache::Slots* CachedSlots(uint64_t client_id) const {
+    return cache_ == nullptr ? nullptr : cache_->FindSlots(client_id);
   }
+
+  absl::StatusOr<bool> CheckQueue(int clients_max);
+  absl::Status CheckDueClients(int clients_max, SessionQueue* queue);
+  absl::Status FreeUnlistedSlots(uint64_t client_id, SessionClient client, uint64_t* slots_seen);
 
   const uint64_t range_id_;
   const uint64_t now_ms_;  // The time in the command's version.
+  const bool bounded_;     // See Command::bounded.
   IndexedBatch* const batch_;
   SessionCache* const cache_;  // It may be null.
   RequestId id_;
-  Client client_;
+  SessionClient client_;
+  bool has_client_ = false;  // `client_` is the admitted client of `id_`.
+  bool is_dirty_ = false;    // Its row must be written. A higher bound alone is not worth that.
+  bool defers_ = false;
 };
 
 }  // namespace rasputin::kv

@@ -17,7 +17,7 @@
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/range_rows.h"
-#include "kv/range_state/session_reader.h"
+#include "kv/range_state/session_transfer.h"
 
 namespace rasputin::kv {
 namespace {
@@ -198,7 +198,7 @@ TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   Execute(Id(1, 2));  // This is not committed, so the copy must include pending edits.
   Execute(Id(2, 5));
   const uint64_t child = 77;
-  ASSERT_TRUE(CopySessions(kRange, child, &batch_).ok());
+  ASSERT_TRUE(RunAtOnce(CopySessions(kRange, child), &batch_).ok());
   for (bool committed : {false, true}) {
     EXPECT_EQ(Execute(Id(1, 1), child), LookupResult::kRepeat) << committed;
     EXPECT_EQ(Execute(Id(1, 2), child), LookupResult::kRepeat) << committed;
@@ -207,22 +207,6 @@ TEST_F(Sessions, ACopyForASplitChildAnswersWhatTheParentAnswered) {
   }
   EXPECT_EQ(Execute(Id(2, 6), child), LookupResult::kNew);
   EXPECT_EQ(Execute(Id(2, 6)), LookupResult::kNew);
-}
-
-TEST_F(Sessions, GetsAndAScanFindTheSameRows) {
-  for (uint64_t sequence = 1; sequence < 3000; ++sequence) {
-    Execute(Id(1, sequence));
-    if (sequence % 7 == 0) Execute(Id(~uint64_t{0}, sequence));
-    if (sequence < 16) Execute(Id(2, sequence));
-  }
-  Execute(Id(1, 1), kRange + 1);
-  ASSERT_TRUE(batch_.Commit().ok());
-  const SessionRows rows = ReadSessions(kRange, batch_).value();
-  const int gets = engine_.gets();
-  EXPECT_EQ(ReadBusySessions(kRange, engine_).value(), rows);
-  EXPECT_EQ(engine_.gets(), gets);
-  EXPECT_EQ(ReadBusySessions(kRange, engine_, /*steps_per_get=*/0).value(), rows);
-  EXPECT_GT(engine_.gets(), gets + 1000);
 }
 
 TEST_F(Sessions, ACopyDoesNotDependOnWhenTheBatchWasCommitted) {
@@ -238,7 +222,7 @@ TEST_F(Sessions, ACopyDoesNotDependOnWhenTheBatchWasCommitted) {
         ASSERT_TRUE(batch.Commit().ok());
       }
     }
-    ASSERT_TRUE(CopySessions(kRange, 6, &batch).ok());
+    ASSERT_TRUE(RunAtOnce(CopySessions(kRange, 6), &batch).ok());
     ASSERT_TRUE(batch.Commit().ok());
     hashes[commit_between] = StateHash(engine, "", "").value();
   }
@@ -279,7 +263,7 @@ class MergedSessions : public Sessions {
 
   void MergeRight() {
     const uint64_t version = ++version_ + (now_ms_ << 16);
-    ASSERT_TRUE(SessionTable::Merge(kRight, kLeft, version, &batch_).ok());
+    ASSERT_TRUE(RunAtOnce(MergeSessions(kRight, kLeft, version), &batch_).ok());
     DeleteRangeRows(kRight, &batch_);
   }
 };
@@ -324,7 +308,7 @@ TEST_F(MergedSessions, AMergeDoesNotGetEachOutcome) {
   }
 }
 
-// This is the last case of the proof at SessionTable::Merge.
+// This is the last case of the proof in session_transfer.cc.
 TEST_F(MergedSessions, WhatTheOtherRangeHasForgottenIsNotExecutedAgain) {
   for (const bool in_right : {true, false}) {
     const uint64_t idle = in_right ? kRight : kLeft;
@@ -382,7 +366,7 @@ TEST_F(MergedSessions, NoRequestIsExecutedTwiceThroughSplitsAndMerges) {
       if (divided) {
         MergeRight();
       } else {
-        ASSERT_TRUE(CopySessions(kLeft, kRight, &batch_).ok());
+        ASSERT_TRUE(RunAtOnce(CopySessions(kLeft, kRight), &batch_).ok());
       }
       divided = !divided;
       ASSERT_TRUE(batch_.Commit().ok());

@@ -20,6 +20,7 @@
 #include "kv/format/key.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/session_table.h"
+#include "kv/range_state/session_transfer.h"
 #include "kv/timeseries/receipt.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
@@ -178,14 +179,14 @@ TEST_F(TimeseriesTest, AListPassesRemovedCellsOnlyOnce) {
 
 TEST_F(TimeseriesTest, ARepeatAfterASplitAndAMergeAddsOnlyWhatWasMissing) {
   id_ = RequestId{7, 1, 0, kNoon};
-  ASSERT_TRUE(CopySessions(5, 6, &batch_).ok());
+  ASSERT_TRUE(RunAtOnce(CopySessions(5, 6), &batch_).ok());
   Record("a");
   scope_.range_id = 6;
   Record("c");
-  ASSERT_TRUE(SessionTable::Merge(6, 5, now_ms_ << 16, &batch_).ok());
+  ASSERT_TRUE(RunAtOnce(MergeSessions(6, 5, now_ms_ << 16), &batch_).ok());
   scope_.range_id = 5;
   Record("abc");
-  ASSERT_TRUE(CopySessions(5, 7, &batch_).ok());
+  ASSERT_TRUE(RunAtOnce(CopySessions(5, 7), &batch_).ok());
   scope_.range_id = 7;
   Record("bc");
   EXPECT_EQ(Cells(), "a0=1 b0=1 c0=1");

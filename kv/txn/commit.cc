@@ -27,18 +27,19 @@ Outcome OutcomeOf(std::string answer) {
 bool GuardsHold(const Branch& branch, Judge* judge) {
   for (const TxnOperation& operation : branch) {
     if (operation.kind() != TxnOperation::KIND_GUARD) continue;
-    const std::optional<OwnedRow> row = judge->Read(operation.key());
+    const std::optional<OwnedRow> row = judge->Read(operation.key(), /*needed_bytes=*/0);
     if ((row.has_value() ? row->version : 0) != operation.version()) return false;
   }
   return true;
 }
 
 // Lists the results, each as a participant of its own, and reads the rows that they show. Returns
-// false if the gets would return too much.
+// false if the gets would return too much, or the history would have to take too much.
 bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVotes* seen) {
   uint64_t gets = 0;
   uint64_t deletes = 0;
   for (const TxnOperation& operation : branch) {
+    if (Writes(operation) && !judge->MayReplace(operation.key(), branch.size())) return false;
     gets += HasResult(operation) && operation.kind() == TxnOperation::KIND_GET;
     deletes += HasResult(operation) && operation.kind() == TxnOperation::KIND_DELETE;
   }
@@ -50,14 +51,15 @@ bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVot
     outline->add_result_kinds(operation.kind());
     outline->add_result_participants(number);
     if (operation.kind() == TxnOperation::KIND_SET) continue;
-    const std::optional<OwnedRow> row = judge->Read(operation.key());
-    if (!row.has_value()) continue;
     const bool is_get = operation.kind() == TxnOperation::KIND_GET;
-    if (is_get) get_bytes += row->payload().size();
+    const uint64_t shown_max = is_get ? limits.get_bytes_max : limits.deleted_bytes_max;
+    const std::optional<OwnedRow> row = judge->Read(operation.key(), shown_max);
+    if (!row.has_value()) continue;
+    if (is_get) get_bytes += row->payload_size();
     if (get_bytes > kTxnGetBytesMax) return false;
     storage::v1::TxnRow* shown = seen->add_rows();
     shown->set_participant(number);
-    ShowRow(*row, is_get ? limits.get_bytes_max : limits.deleted_bytes_max, shown);
+    ShowRow(*row, shown_max, shown);
   }
   return true;
 }
@@ -90,12 +92,14 @@ absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTa
                  {},
                  absl::StrCat("the request_id is older than what is remembered (",
                               kIssuedAgeMaxMs / 60000, " minutes, ", kSessionSlots,
-                              " sequences per client): read to find out whether it was executed")};
+                              " sequences per client, none below its acked_below): read to find "
+                              "out whether it was executed")};
 }
 
 absl::Status WriteRow(absl::string_view key, const TxnOperation& operation, uint64_t version,
                       RowWriter* writer) {
-  if (operation.kind() == TxnOperation::KIND_DELETE) return writer->Delete(key, version).status();
+  if (operation.kind() == TxnOperation::KIND_DELETE)
+    return writer->Delete(key, version, /*needed_bytes=*/0).status();
   if (operation.kind() != TxnOperation::KIND_SET) return absl::OkStatus();
   const RowHeader header{version, ExpiresAt(version, operation.expires_after_ms()),
                          operation.lease_id()};

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/engine/empty_spans.h"
+#include "kv/history/row_writer.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::kv {
@@ -61,7 +62,7 @@ class DeadSpans {
 bool Matches(const TxnComparison& comparison, const std::optional<OwnedRow>& row) {
   switch (comparison.expected_case()) {
     case TxnComparison::kValue:
-      return row.has_value() && row->payload() == comparison.value();
+      return row.has_value() && row->unread_bytes == 0 && row->payload() == comparison.value();
     case TxnComparison::kVersion:
       return row.has_value() && row->version == comparison.version();
     default:
@@ -75,13 +76,21 @@ bool NeedsRow(const TxnParticipant& participant) {
   return IsShown(participant) || !participant.guards().empty();
 }
 
+uint64_t ComparedBytes(const TxnParticipant& participant) {
+  uint64_t bytes = 0;
+  for (const TxnComparison& comparison : participant.comparisons()) {
+    bytes = std::max<uint64_t>(bytes, comparison.value().size());
+  }
+  return bytes;
+}
+
 }  // namespace
 
 void ShowRow(const OwnedRow& row, uint64_t value_bytes_max, TxnRow* out) {
   out->set_version(row.version);
   out->set_expires(row.expires);
   out->set_lease_id(row.lease_id);
-  out->set_value_omitted(row.payload().size() > value_bytes_max);
+  out->set_value_omitted(row.payload_size() > value_bytes_max);
   if (!out->value_omitted()) out->set_value(row.payload().data(), row.payload().size());
 }
 
@@ -89,9 +98,19 @@ bool IsShown(const TxnParticipant& participant) {
   return participant.gets() > 0 || participant.write().kind() == TxnOperation::KIND_DELETE;
 }
 
-std::optional<OwnedRow> Judge::Read(absl::string_view key) {
+bool Judge::MayReplace(absl::string_view key, uint64_t writes) {
+  if (batch_ == nullptr || !scope_.bounded || !MayKeepTooMuch(scope_, version_, writes))
+    return true;
+  const absl::StatusOr<std::optional<ValueHead>> head = batch_->GetHead(DataKeyOfFull(key));
+  status_.Update(head.status());
+  if (head.ok() && head->has_value()) replaced_bytes_ += (*head)->size;
+  return replaced_bytes_ <= kKeptBytesMax;
+}
+
+std::optional<OwnedRow> Judge::Read(absl::string_view key, uint64_t needed_bytes) {
   if (batch_ != nullptr) {
-    absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, UserPart(key), version_, *batch_);
+    absl::StatusOr<std::optional<OwnedRow>> row =
+        reader_.Read(UserPart(key), version_, needed_bytes);
     status_.Update(row.status());
     return row.ok() ? *std::move(row) : std::nullopt;
   }
@@ -140,7 +159,7 @@ void Judge::ReadRowsOfCommand(const std::string& start, const std::string& end, 
     // A write leaves a hole of one key in a span, even if that key is deleted again.
     const std::string to = dead.Covers(from + '\0') ? from + '\0' : end;
     next = to;
-    status_.Update(ForEachRow(scope_, UserPart(from), UserPart(to), /*version=*/0, *batch_, step));
+    status_.Update(ForEachRowHead(scope_, UserPart(from), UserPart(to), *batch_, step));
     goes_on &= status_.ok();
   }
 }
@@ -191,7 +210,8 @@ bool Judge::HasContent(const std::string& start, const storage::v1::TxnInterval&
 }
 
 bool Judge::Holds(const TxnComparison& comparison) {
-  if (!comparison.has_interval()) return Matches(comparison, Read(comparison.key()));
+  if (!comparison.has_interval())
+    return Matches(comparison, Read(comparison.key(), comparison.value().size()));
   TxnRow seen;
   return HasContent(comparison.key(), comparison.interval(), &seen);
 }
@@ -201,19 +221,22 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
   votes.set_version(version_);
   bool comparisons_hold = true;
   bool guards_hold = true;
+  bool fits = true;
   uint64_t get_bytes = 0;
   for (const TxnParticipant& participant : part.participants()) {
     TxnRow* seen = votes.add_rows();
     seen->set_participant(participant.number());
+    const bool may_show = IsShown(participant) && get_bytes <= part.get_bytes_max();
+    const uint64_t shown_max = participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
+    const uint64_t needed = std::max(ComparedBytes(participant), may_show ? shown_max : 0);
     const std::optional<OwnedRow> row =
-        NeedsRow(participant) ? Read(participant.key()) : std::nullopt;
+        NeedsRow(participant) ? Read(participant.key(), needed) : std::nullopt;
     if (row.has_value()) {
-      get_bytes += participant.gets() * row->payload().size();
-      const bool shows = IsShown(participant) && get_bytes <= part.get_bytes_max();
-      const uint64_t bytes_max =
-          participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
-      ShowRow(*row, shows ? bytes_max : 0, seen);
+      get_bytes += participant.gets() * row->payload_size();
+      ShowRow(*row, may_show && get_bytes <= part.get_bytes_max() ? shown_max : 0, seen);
     }
+    if (Writes(participant.write()))
+      fits &= MayReplace(participant.key(), part.participants_size());
     for (const TxnComparison& comparison : participant.comparisons()) {
       const bool matches = comparison.has_interval()
                                ? HasContent(participant.key(), comparison.interval(), seen)
@@ -228,7 +251,7 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
     votes.set_expires(EarlierExpiry(votes.expires(), seen->expires()));
   }
   votes.set_verdict(TxnVotes::VERDICT_YES);
-  if (get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
+  if (!fits || get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
   if (!guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
   if (!comparisons_hold) votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);
   if (votes.verdict() != TxnVotes::VERDICT_YES) votes.clear_rows();

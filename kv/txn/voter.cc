@@ -145,6 +145,13 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
   return AnswerWith(votes);
 }
 
+std::optional<OwnedRow> Voter::ReadAgain(absl::string_view key, uint64_t version,
+                                         uint64_t needed_bytes) {
+  absl::StatusOr<std::optional<OwnedRow>> row = reader_.Read(UserPart(key), version, needed_bytes);
+  status_.Update(row.status());
+  return row.ok() ? *std::move(row) : std::nullopt;
+}
+
 TxnVotes Voter::RepeatVotes(const TxnPart& part) {
   TxnVotes all = VoteOf(TxnVotes::VERDICT_YES);
   for (const TxnParticipant& participant : part.participants()) {
@@ -155,12 +162,11 @@ TxnVotes Voter::RepeatVotes(const TxnPart& part) {
     if (vote.verdict() != TxnVotes::VERDICT_YES) return vote;
     // The first answer may have been lost, and the vote has no long value.
     if (!vote.rows().empty() && vote.rows(0).value_omitted()) {
-      Judge judge(scope_, vote.version(), *edits_);
-      const std::optional<OwnedRow> row = judge.Read(participant.key());
-      status_.Update(judge.status());
+      const uint64_t shown_max =
+          participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
+      const std::optional<OwnedRow> row = ReadAgain(participant.key(), vote.version(), shown_max);
       if (row.has_value() && row->version == vote.rows(0).version()) {
-        ShowRow(*row, participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max(),
-                vote.mutable_rows(0));
+        ShowRow(*row, shown_max, vote.mutable_rows(0));
       }
     }
     JoinVotes(std::move(vote), &all);
@@ -250,6 +256,7 @@ std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& res
     *home.mutable_vote()->mutable_outcome() = wanted;
     Remember(kHome, commits ? home.vote() : VoteOf(TxnVotes::VERDICT_NO));
   }
+  // [H-21] The client may have acknowledged the answer by now. The attempt commits all the same.
   if (commits && home.outline().has_request_id()) {
     const RequestId request = RequestOf(home.outline());
     SessionTable requests(scope_, version_, edits_);

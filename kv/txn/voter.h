@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/outcome.h"
+#include "kv/history/row_reader.h"
 #include "kv/locks/lock_table.h"
 #include "kv/range_state/range_scope.h"
 #include "kv/range_state/session_table.h"
@@ -39,6 +40,8 @@ class Voter {
  private:
   using TxnVotes = storage::v1::TxnVotes;
 
+  // Reads the row at a full key as a vote of this version did.
+  std::optional<OwnedRow> ReadAgain(absl::string_view key, uint64_t version, uint64_t needed_bytes);
   // Opens the session that has the participant's slot.
   SessionTable::Admission Admit(uint32_t participant);
   // Returns the remembered vote. Its verdict is unspecified if the participant has never voted.
@@ -62,6 +65,7 @@ class Voter {
   const AttemptId id_;
   IndexedBatch* const edits_;
   SessionTable sessions_;
+  SparingReader reader_{scope_, edits_};
   std::optional<uint64_t> admitted_client_;
   SessionTable::Admission admission_ = SessionTable::Admission::kExpired;
   absl::Status status_;

@@ -19,7 +19,7 @@
 #include "kv/log/log_type.h"
 #include "kv/object/object_rows.h"
 #include "kv/object/object_type.h"
-#include "kv/range_state/session_table.h"
+#include "kv/range_state/session_transfer.h"
 
 namespace rasputin::kv {
 namespace {
@@ -96,19 +96,21 @@ absl::Status RewindObjectRow(absl::string_view user_key, const Rewind& rewind,
 
 }  // namespace
 
-absl::Status RewindRange(const RangeScope& scope, uint64_t version, IndexedBatch* batch) {
+SlicedWork RewindRange(const RangeScope& scope, uint64_t version) {
   const Rewind rewind{scope.floor, version};
   const bool has_objects = scope.item_type == &ObjectType();
-  const auto is_piece = [&](absl::string_view user_key) {
+  const bool has_logs = scope.item_type == &LogType();
+  const auto is_piece = [has_objects](absl::string_view user_key) {
     return has_objects && IsObjectRow(user_key, ObjectRow::kPiece);
   };
-  const auto rewind_payload = [&](absl::string_view user_key, std::string* payload) {
+  const auto rewind_payload = [=](absl::string_view user_key, std::string* payload) {
     if (has_objects) return RewindObjectRow(user_key, rewind, payload);
-    if (scope.item_type == &LogType()) return RewindLogRow(user_key, rewind, payload);
+    if (has_logs) return RewindLogRow(user_key, rewind, payload);
     return absl::OkStatus();
   };
-  absl::Status status = RewindRows(scope, rewind, is_piece, rewind_payload, batch);
-  return status.ok() ? SessionTable(scope, version, batch).Rewind() : status;
+  SlicedWork work = RewindSessions(scope.range_id, version);
+  RewindRows(scope, rewind, is_piece, rewind_payload, &work);
+  return work;
 }
 
 }  // namespace rasputin::kv

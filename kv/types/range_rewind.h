@@ -8,15 +8,14 @@
 
 #include <cstdint>
 
-#include "absl/status/status.h"
-#include "kv/engine/indexed_batch.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/slice.h"
 
 namespace rasputin::kv {
 
-// Changes rows, window and sessions as if the floor had been `version` when they were written. That
-// must lie below the floor, and the range must have no locks. An error stops the store [H-18].
-absl::Status RewindRange(const RangeScope& scope, uint64_t version, IndexedBatch* batch);
+// Changes rows and sessions as if the floor had been `version` when they were written. That must
+// lie below the floor, and the range must have no locks. RewindWindow must follow.
+SlicedWork RewindRange(const RangeScope& scope, uint64_t version);
 
 }  // namespace rasputin::kv
 

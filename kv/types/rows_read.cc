@@ -55,6 +55,7 @@ class RowLister {
         break;
       case Operation::kClientLeaseGrant:
       case Operation::kClientLeaseEnd:
+      case Operation::kSessionSweep:
         read_.finds_more = true;
         break;
       default:
@@ -74,11 +75,7 @@ class RowLister {
 
   void AddFull(const std::string& full_key) { read_.rows.push_back({kDataSpace + full_key}); }
 
-  void AddRequestId(uint64_t client_id, uint64_t sequence,
-                    absl::Span<const uint32_t> positions = {0}) {
-    RequestId id;
-    id.client_id = client_id;
-    id.sequence = sequence;
+  void AddRequestId(const RequestId& id, absl::Span<const uint32_t> positions = {0}) {
     std::vector<std::string> keys;
     SessionTable(scope_, command_.version, nullptr).ListReads(id, positions, &keys);
     for (std::string& key : keys) read_.rows.push_back({std::move(key)});
@@ -96,13 +93,14 @@ class RowLister {
       }
       if (operation.kind != Operation::kGet) positions.push_back(operation.position);
     }
-    if (command_.session) {
-      AddRequestId(command_.session->client_id, command_.session->sequence, positions);
+    for (const RequestId& id : parsed.own_ids) AddRequestId(id);
+    if (command_.session && parsed.own_ids.empty()) {
+      AddRequestId(*command_.session, positions);
     }
   }
 
   void AddKeyspace() {
-    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    if (command_.session) AddRequestId(*command_.session);
     std::vector<std::string> keys;
     read_.finds_more = ListKeyspaceRowsRead(scope_, command_, &keys);
     for (std::string& key : keys) read_.rows.push_back({std::move(key)});
@@ -110,7 +108,7 @@ class RowLister {
 
   // Most cells read only the head of their series, and most commands are too large for a trial.
   void AddRecord() {
-    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    if (command_.session) AddRequestId(*command_.session);
     const auto record = Parse<storage::v1::RecordCommand>();
     absl::string_view last;
     for (const storage::v1::RecordedCell& cell : record.cells()) {
@@ -122,7 +120,7 @@ class RowLister {
 
   void AddCommit() {
     const auto transaction = Parse<storage::v1::Transaction>();
-    if (command_.session) AddRequestId(command_.session->client_id, command_.session->sequence);
+    if (command_.session) AddRequestId(*command_.session);
     for (const auto& comparison : transaction.comparisons()) {
       read_.finds_more |= comparison.has_interval();
       if (!comparison.has_interval()) AddFull(comparison.key());
@@ -138,11 +136,12 @@ class RowLister {
   void AddPrepare() {
     const auto part = Parse<storage::v1::TxnPart>();
     if (part.outline().has_request_id()) {
-      AddRequestId(part.outline().request_id().client_id(), part.outline().request_id().sequence());
+      const auto& id = part.outline().request_id();
+      AddRequestId({id.client_id(), id.sequence(), id.acked_below()});
     }
     for (const auto& participant : part.participants()) {
-      AddRequestId(part.attempt().client_id() + participant.number() / kSessionSlots,
-                   part.attempt().first_sequence() + participant.number());
+      AddRequestId({part.attempt().client_id() + participant.number() / kSessionSlots,
+                    part.attempt().first_sequence() + participant.number()});
       if (!participant.comparisons().empty() && participant.comparisons(0).has_interval()) {
         read_.finds_more = true;
       } else if (!participant.comparisons().empty() || !participant.guards().empty() ||

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <bitset>
 
+#include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
 #include "range/types/merge.h"
 
@@ -18,6 +19,8 @@ using kv::Operation;
 
 // A command whose sequences are not known uses this slot, which stands for all of its client.
 constexpr uint64_t kAnySlot = kSessionSlots;
+// This slot has the highest `acked_below` of its client.
+constexpr uint64_t kBoundSlot = kSessionSlots + 1;
 
 // Returns whether the operation may change the generation or lock keys.
 bool MayRefuseLaterCommands(Operation operation) {
@@ -32,22 +35,39 @@ bool HasOneSequence(Operation operation) {
 
 }  // namespace
 
+std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::EarlyAnswer& answer) {
+  if (!answer.own_ids.empty() || !command.session.has_value()) return answer.own_ids;
+  std::vector<kv::RequestId> ids(answer.positions.size(), *command.session);
+  for (size_t i = 0; i < ids.size(); ++i) ids[i].sequence += answer.positions[i];
+  return ids;
+}
+
 bool EarlyWindow::Admits(Instant now, Index last, const kv::Command& command,
                          const kv::EarlyAnswer& answer) const {
   // An entry that the window has not seen is a change of members, or is older than the window.
   if (applied_ < (last == last_ ? barrier_ : last)) return false;
   if (IsTooOld(now) || !ledger_->Admits(range_, command.body.size())) return false;
-  return !command.session.has_value() || SlotsAreFree(*command.session, answer);
+  return SlotsAreFree(IdsUsedBy(command, answer));
 }
 
-bool EarlyWindow::SlotsAreFree(const kv::RequestId& id, const kv::EarlyAnswer& answer) const {
-  if (slots_.contains(Slot(id.client_id, kAnySlot))) return false;
+bool EarlyWindow::SlotsAreFree(const std::vector<kv::RequestId>& ids) const {
   std::bitset<kSessionSlots> own;
-  for (const uint32_t position : answer.positions) {
-    const uint64_t sequence = id.sequence + position;
-    const uint64_t slot = sequence % kSessionSlots;
+  std::optional<uint64_t> client;
+  uint64_t bound = 0;
+  for (const kv::RequestId& id : ids) {
+    if (client != id.client_id) {
+      // A combined batch is sorted by client, so `own` has seen all of a client's sequences.
+      if (client > id.client_id || slots_.contains(Slot(id.client_id, kAnySlot))) return false;
+      client = id.client_id;
+      own.reset();
+      const auto raised = slots_.find(Slot(id.client_id, kBoundSlot));
+      bound = raised == slots_.end() ? 0 : raised->second.sequence;
+    }
+    bound = std::max(bound, id.acked_below);
+    const uint64_t slot = id.sequence % kSessionSlots;
     const auto use = slots_.find(Slot(id.client_id, slot));
-    if (own[slot] || (use != slots_.end() && use->second.sequence >= sequence)) return false;
+    if (own[slot] || (use != slots_.end() && use->second.sequence >= id.sequence)) return false;
+    if (id.sequence < bound) return false;
     own[slot] = true;
   }
   return true;
@@ -70,19 +90,8 @@ void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& comman
     barrier_ = index;
   }
   last_ = index;
-  const std::optional<kv::RequestId>& id = command.session;
-  if (!answer.has_value()) {
-    if (!id.has_value()) return;
-    const bool known = HasOneSequence(command.operation);
-    return UseSlot({id->client_id, known ? id->sequence % kSessionSlots : kAnySlot}, id->sequence,
-                   index);
-  }
-  if (id.has_value()) {
-    for (const uint32_t position : answer->positions) {
-      const uint64_t sequence = id->sequence + position;
-      UseSlot({id->client_id, sequence % kSessionSlots}, sequence, index);
-    }
-  }
+  UseSlotsOf(command, answer, index);
+  if (!answer.has_value()) return;
   if (!command.early) {
     ++ledger_->counters().waited;
     return;
@@ -93,6 +102,30 @@ void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& comman
   ledger_->counters().window_bytes += command.body.size();
   open_.push_back({index, now, command.version, command.body.size(), answer->writes, marked_,
                    std::move(answer->response)});
+}
+
+void EarlyWindow::UseSlotsOf(const kv::Command& command,
+                             const std::optional<kv::EarlyAnswer>& answer, Index index) {
+  if (!command.session.has_value()) return;
+  std::vector<kv::RequestId> ids;
+  if (answer.has_value()) {
+    ids = IdsUsedBy(command, *answer);
+  } else if (HasOneSequence(command.operation)) {
+    ids = {*command.session};
+  } else if (kv::ParsedRequest batch;
+             command.operation == Operation::kBatch &&
+             kv::ParseRequest(command.operation, command.body, &batch).ok()) {
+    ids = kv::ListOwnIds(batch);
+  }
+  if (ids.empty()) UseSlot({command.session->client_id, kAnySlot}, 0, index);
+  kv::RequestId last;
+  for (const kv::RequestId& id : ids) {
+    UseSlot({id.client_id, id.sequence % kSessionSlots}, id.sequence, index);
+    if (id.client_id != last.client_id || id.acked_below > last.acked_below) {
+      UseSlot({id.client_id, kBoundSlot}, id.acked_below, index);
+    }
+    last = id;
+  }
 }
 
 void EarlyWindow::UseSlot(Slot slot, uint64_t sequence, Index index) {

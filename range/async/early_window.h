@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
@@ -22,6 +23,9 @@
 #include "range/async/early_ledger.h"
 
 namespace rasputin::range {
+
+// Returns an id for each sequence that the command uses.
+std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::EarlyAnswer& answer);
 
 class EarlyWindow {
  public:
@@ -68,7 +72,9 @@ class EarlyWindow {
   };
 
   bool IsTooOld(Instant now) const { return since() <= now - ledger_->limits().age; }
-  bool SlotsAreFree(const kv::RequestId& id, const kv::EarlyAnswer& answer) const;
+  bool SlotsAreFree(const std::vector<kv::RequestId>& ids) const;
+  void UseSlotsOf(const kv::Command& command, const std::optional<kv::EarlyAnswer>& answer,
+                  Index index);
   void UseSlot(Slot slot, uint64_t sequence, Index index);
 
   const RangeId range_;

@@ -64,6 +64,8 @@ struct RangeLoadState {
   uint64_t identity = 0;
   consensus::Instant since;  // When this identity was seen first.
   uint64_t size_bytes = 0;   // As the engine said last; 0: it was not asked.
+  uint64_t data_bytes =
+      0;  // The part that a split divides. The rest are sessions, which it copies.
 };
 
 }  // namespace rasputin::range

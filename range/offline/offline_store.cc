@@ -91,8 +91,11 @@ absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
 // the store and runs it until it can do nothing more without peers.
 absl::Status OfflineStore::Settle(const StoreOptions& options, const ClockReading& now) {
   IsolatedPorts isolated(now);
+  // Time stands still here, so a replay must not pause between slices for an engine that stalls.
+  StoreOptions unsliced = options;
+  unsliced.slice_rows = uint64_t{1} << 40;
   absl::StatusOr<std::unique_ptr<Store>> opened =
-      Store::Open(options, Ports{directory_, engine_, &isolated, &isolated, &isolated}, now);
+      Store::Open(unsliced, Ports{directory_, engine_, &isolated, &isolated, &isolated}, now);
   if (!opened.ok()) return opened.status();
   Store* store = opened->get();
   for (int turn = 0; turn < kTurnsMax; ++turn) {

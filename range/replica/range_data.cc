@@ -11,9 +11,11 @@
 #include "absl/strings/match.h"
 #include "kv/etcd/keyspace_type.h"
 #include "kv/history/close.h"
+#include "kv/history/rewind.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
 #include "kv/range_state/session_table.h"
+#include "kv/range_state/session_transfer.h"
 #include "kv/timeseries/series_counts.h"
 #include "kv/txn/txn_commands.h"
 #include "kv/types/range_rewind.h"
@@ -85,6 +87,7 @@ void RangeData::OnDescriptor() {
 absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::Term term,
                                              const kv::Command& command, kv::IndexedBatch* batch) {
   scope_.term = term.value();
+  scope_.bounded = command.bounded;
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
@@ -109,6 +112,11 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
     case kv::Operation::kClientLeaseGrant:
     case kv::Operation::kClientLeaseEnd:
       return client_leases_.Apply(now, term, scope_, command, batch);
+    case kv::Operation::kSessionSweep: {
+      const absl::StatusOr<bool> more = kv::SessionTable(scope_, command.version, batch).Sweep();
+      if (!more.ok()) return more.status();
+      return kv::Outcome{kv::OutcomeCode::kOk, absl::Cord(*more ? "more" : ""), ""};
+    }
     default:
       return kv::TypeOf(scope_).Apply(scope_, command, batch);
   }
@@ -149,13 +157,20 @@ absl::Status RangeData::SkipLostRevisions(kv::IndexedBatch* batch) {
   return kv::SkipKeyspaceRevisions(scope_, scope_.floor, kv::kSkippedRevisions, batch);
 }
 
-absl::Status RangeData::Rewind(uint64_t version, kv::IndexedBatch* batch) {
-  // The rows of the meta range have no versions, and a dropped range has none at all.
-  absl::Status status = scope_.range_id == kMetaRangeId || descriptor_->dropped()
-                            ? kv::SessionTable(scope_, version, batch).Rewind()
-                            : kv::RewindRange(scope_, version, batch);
-  if (status.ok()) removal_version_ = version;
-  return status;
+// The rows of the meta range have no versions, and a dropped range has none at all.
+bool RangeData::HasVersionedRows() const {
+  return scope_.range_id != kMetaRangeId && !descriptor_->dropped();
+}
+
+kv::SlicedWork RangeData::PlanRewind(uint64_t version) const {
+  return HasVersionedRows() ? kv::RewindRange(scope_, version)
+                            : kv::RewindSessions(scope_.range_id, version);
+}
+
+void RangeData::EndRewind(uint64_t version, uint64_t carried, kv::IndexedBatch* batch) {
+  sessions_.Clear();  // Its times lie in the future.
+  if (HasVersionedRows()) kv::RewindWindow(scope_, version, carried, batch);
+  removal_version_ = version;
 }
 
 VersionSummary RangeData::Summarize() const {

@@ -20,6 +20,7 @@
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
 #include "kv/range_state/session_cache.h"
+#include "kv/range_state/slice.h"
 #include "range/client_leases/client_lease_keeper.h"
 #include "range/types/request.h"
 #include "range/types/store_summary.h"
@@ -69,8 +70,10 @@ class RangeData {
                                     const kv::Command& command, kv::IndexedBatch* batch);
   // [E-16] Takes a keyspace past the revisions that lost members may have made.
   absl::Status SkipLostRevisions(kv::IndexedBatch* batch);
-  // Prepares rows, window and sessions for a floor that falls to `version` [T-60].
-  absl::Status Rewind(uint64_t version, kv::IndexedBatch* batch);
+  // These prepare rows, sessions and window for a floor that falls to `version` [T-60]. The second
+  // takes what the work of the first has carried.
+  kv::SlicedWork PlanRewind(uint64_t version) const;
+  void EndRewind(uint64_t version, uint64_t carried, kv::IndexedBatch* batch);
   // These three come before the descriptor changes. The child of a split loads its own state.
   absl::Status Split(const RangeDescriptor& child, kv::IndexedBatch* batch);
   void Absorb(RangeData* right, uint64_t right_floor, kv::IndexedBatch* batch);
@@ -79,6 +82,7 @@ class RangeData {
  private:
   void SetLocks(std::unique_ptr<kv::LockTable> locks);
   void FreeLocksIfEmpty();
+  bool HasVersionedRows() const;
 
   const RangeDescriptor* const descriptor_;
   kv::RangeScope scope_;

@@ -104,6 +104,10 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
   log_failure_.Update(context->integrity->Load(range(), *context->ports->engine));
   data_.SetTerm(applied_.term);
   data_.sessions().verifies = context->verifies_sessions;
+  data_.sessions().budget = context->session_budget;
+  const auto progress = kv::ReadSliceProgress(range().value(), *context->ports->engine);
+  log_failure_.Update(progress.status());
+  if (progress.ok()) half_applied_ = Index(progress->index);
   TellChangeServer();
 }
 
@@ -238,6 +242,7 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   command.origin = context_->store.value();
   command.origin_sequence = context_->next_origin_sequence++;
   command.session = request.id;
+  command.bounded = context_->cluster_version >= kIntegrityClusterVersion;
   command.operation = request.operation;
   command.body = request.body;
   command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "consensus/driver/group.h"
@@ -33,6 +34,7 @@
 #include "range/replica/range_data.h"
 #include "range/replica/read_jobs.h"
 #include "range/replica/row_loader.h"
+#include "range/replica/sliced_entry.h"
 #include "range/replica/version_clock.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
@@ -79,6 +81,8 @@ struct ReplicaContext {
   uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
   EarlyLedger* early = nullptr;     // It may be null if no request is early.
   consensus::Duration lock_wait_max{};
+  uint64_t slice_rows = kv::kSliceRows;
+  kv::SessionBudget* session_budget = nullptr;
   bool verifies_sessions = false;  // See kv::SessionCache::verifies.
   double clock_rate_error_max = 0;
   // The replicas raise these; see StoreCounters.
@@ -140,6 +144,7 @@ class Replica final : public ChangeSource {
   Response RefuseUnreadable(const kv::ValueWatch& watch) override;
   VersionSummary SummarizeVersions() const;
   uint64_t RequestsAwaitingLocks() const;
+  void AgeSessionCache() { data_.sessions().Age(); }
   // Works like kv::NearestSplitKey for a full key. Returns "" if the rows cannot be read.
   std::string RoundSplitKey(const std::string& key) const;
 
@@ -267,7 +272,7 @@ class Replica final : public ChangeSource {
   // Refuses a write that adds data to an oversized range.
   std::optional<Response> RefuseBySize(const ClockReading& now, const Request& request);
   absl::Status RaiseVersionFloor();
-  absl::StatusOr<kv::Outcome> ApplyRewind(uint64_t version, kv::IndexedBatch* batch);
+  absl::StatusOr<kv::Outcome> ApplyRewind(const kv::Command& command, kv::IndexedBatch* batch);
   // Refuses requests that a frozen or dropped range does not serve.
   std::optional<Response> RefuseClosed(const Request& request) const;
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
@@ -301,9 +306,11 @@ class Replica final : public ChangeSource {
                                            ApplyResults* results);
   absl::StatusOr<kv::Outcome> ApplySplit(const kv::Command& command, bool proposed_here,
                                          kv::IndexedBatch* batch, ApplyResults* results);
-  // Returns the session table for the split that is being applied, from `loaded` if that fits.
-  absl::StatusOr<kv::SessionRows> TakeSessions(std::shared_ptr<SplitSessions> loaded,
-                                               const kv::IndexedBatch& batch) const;
+  // Goes on with the long work of the next entry, which also reads `other`. Returns what the work
+  // carried, or nullopt if the entry must be tried again. Then it must have changed nothing else.
+  absl::StatusOr<std::optional<uint64_t>> RunInSlices(absl::FunctionRef<kv::SlicedWork()> plan,
+                                                      kv::IndexedBatch* batch,
+                                                      const Replica* other = nullptr);
   // `joint` says whether the applied configuration is joint. It is nullopt for other entries.
   void AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,
                     std::vector<Answer>* answers);
@@ -398,6 +405,8 @@ class Replica final : public ChangeSource {
   // These committed entries wait for the next batch, their rows, or the range in `awaited_`.
   std::vector<consensus::Entry> deferred_;
   LoadProgress loading_;
+  std::unique_ptr<SlicedEntry> sliced_;
+  consensus::Index half_applied_;  // No row may be read until this entry is applied [H-23].
   std::optional<AwaitedRange> awaited_;
   bool absorbed_ = false;   // The current batch absorbs this range, so it applies nothing more.
   bool suspected_ = false;  // An earlier process has ended in the entries that it replays.

@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/format/separation.h"
+#include "kv/range_state/session_transfer.h"
+#include "kv/txn/dead_runs.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
 #include "range/async/early_ledger.h"
@@ -113,7 +115,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   }
   deferred_.assign(std::make_move_iterator(entries.begin() + static_cast<ptrdiff_t>(next)),
                    std::make_move_iterator(entries.end()));
-  if (next == 0) return false;
+  if (next == 0) return sliced_ != nullptr && sliced_->is_unwritten;
   kv::WriteAppliedState(range().value(), applied_, batch);
   if (results->held != nullptr) {
     CHECK(scope().locks == nullptr && !IsWatched()) << "range " << range() << " in a task";
@@ -153,6 +155,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     if (awaited_.has_value()) return false;
     absl::StatusOr<bool> applied = TryApply(*command, entry, batch, results, &outcome);
     if (!applied.value_or(false)) return applied;
+    if (sliced_ != nullptr) return false;
     if (command->early) RecordEarlyWrites(range(), entry.term, *command, batch);
   }
   applied_.index = entry.index.value();
@@ -225,13 +228,14 @@ void Replica::OnCommitted() {
   group_->core().OnApplied(applied());
   if (blocked) ReloadData();
   if (awaits_view_) TakeViewForHash();
+  if (sliced_ != nullptr) sliced_->is_unwritten = false;
   if (early_ != nullptr) early_->OnApplied(applied());
 }
 
 absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   const consensus::Entry& entry,
                                                   kv::IndexedBatch* batch, ApplyResults* results) {
-  if (IsRewind(command.operation, command.body)) return ApplyRewind(command.version, batch);
+  if (IsRewind(command.operation, command.body)) return ApplyRewind(command, batch);
   switch (command.operation) {
     case kv::Operation::kSplit:
       return ApplySplit(command, ProposedHere(entry, command), batch, results);
@@ -246,6 +250,17 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
     case kv::Operation::kMergeEnd:
     case kv::Operation::kDropRange:
       return ApplyMergeStep(command, batch, results);
+    case kv::Operation::kCommit:
+    case kv::Operation::kPrepare: {
+      const auto plan = [&] {
+        return kv::CrossDeadRuns(scope(), command, *context_->ports->engine, *batch->empty_spans(),
+                                 2 * context_->slice_rows);
+      };
+      const auto crossed = RunInSlices(plan, batch);
+      if (!crossed.ok()) return crossed.status();
+      if (!crossed->has_value()) return kv::Outcome();
+      [[fallthrough]];
+    }
     default:
       return data_.Apply(context_->turn_began, entry.term, command, batch);
   }
@@ -259,7 +274,6 @@ std::string Replica::RoundSplitKey(const std::string& key) const {
 
 absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool proposed_here,
                                                 kv::IndexedBatch* batch, ApplyResults* results) {
-  std::shared_ptr<SplitSessions> loaded = std::move(loading_.split);  // A refusal frees it too.
   storage::v1::SplitCommand split;
   if (!split.ParseFromString(std::string(command.body))) {
     return absl::DataLossError("a committed split does not parse");
@@ -294,6 +308,15 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
                        "the id of the new range is older than a merge of this one: the split was "
                        "carried out before, or came too late; ask for it again"};
   }
+  // [H-22] No request has been executed in a collection that begins here.
+  if (!begins_collection || !command.bounded) {
+    // If the replica went now, nobody would delete the part that is copied.
+    replays_to_ = std::max(replays_to_, applied().Next());
+    const auto copied =
+        RunInSlices([&] { return kv::CopySessions(range().value(), child); }, batch);
+    if (!copied.ok()) return copied.status();
+    if (!copied->has_value()) return kv::Outcome();
+  }
   if (*absorbed != 0) kv::WriteHighestAbsorbed(child, *absorbed, batch);
   SplitDescriptors halves = Split(descriptor_, split_key, child, split.child_collection_id());
   if (begins_collection) halves.right.set_collection_type(split.child_collection_type());
@@ -304,9 +327,6 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   first.term = kFirstTerm;
   first.version_floor = std::max(applied_.version_floor, command.version);
   kv::WriteAppliedState(child, first, batch);
-  absl::StatusOr<kv::SessionRows> sessions = TakeSessions(std::move(loaded), *batch);
-  if (!sessions.ok()) return sessions.status();
-  kv::WriteSessions(child, *std::move(sessions), batch);
   absl::Status status = data_.Split(halves.right, batch);
   if (!begins_collection) status.Update(context_->integrity->Split(range(), RangeId(child), batch));
   if (!status.ok()) return status;

@@ -29,16 +29,16 @@ Answered answered;
 bool IsNew(RangeId range, const kv::Command& command, const kv::EarlyAnswer& answer,
            kv::Engine* engine) {
   if (!command.session.has_value()) return true;
-  const kv::RequestId& id = *command.session;
-  // An older request needs its client's row, which an earlier command may still drop.
-  if (id.issued_at_ms + kv::kIssuedAgeMaxMs <= command.version >> 16) return false;
   kv::IndexedBatch scratch(engine);
   auto sessions = kv::SessionTable::ForTrial(range.value(), command.version, &scratch);
-  const auto admission = sessions.Admit(id);
-  if (!admission.ok() || *admission != kv::SessionTable::Admission::kAdmitted) return false;
   std::string remembered;
-  return std::all_of(answer.positions.begin(), answer.positions.end(), [&](uint32_t position) {
-    const auto lookup = sessions.Lookup(id.sequence + position, command.operation, &remembered);
+  const std::vector<kv::RequestId> ids = IdsUsedBy(command, answer);
+  return std::all_of(ids.begin(), ids.end(), [&](const kv::RequestId& id) {
+    // An older request needs its client's row, which an earlier command may still drop.
+    if (id.issued_at_ms + kv::kIssuedAgeMaxMs <= command.version >> 16) return false;
+    const auto admission = sessions.Admit(id);
+    if (!admission.ok() || *admission != kv::SessionTable::Admission::kAdmitted) return false;
+    const auto lookup = sessions.Lookup(id.sequence, command.operation, &remembered);
     return lookup.ok() && *lookup == kv::SessionTable::LookupResult::kNew;
   });
 }

@@ -1,8 +1,5 @@
-// See replica.h: loading the rows of committed entries before they are applied.
+// See replica.h: loading the rows of committed entries before they are applied, and slices.
 
-#include <glog/logging.h>
-
-#include <algorithm>
 #include <iterator>
 #include <memory>
 #include <utility>
@@ -23,8 +20,7 @@ bool Replica::LoadAhead() {
     deferred_.insert(deferred_.end(), std::make_move_iterator(more.begin()),
                      std::make_move_iterator(more.end()));
   }
-  if (!loading_.waits_at.IsSet() && !loader.IsProbing(now, scope().collection_id) &&
-      std::none_of(deferred_.begin(), deferred_.end(), RowLoader::ReadsSessionTables)) {
+  if (!loading_.waits_at.IsSet() && !loader.IsProbing(now, scope().collection_id)) {
     return true;
   }
   // A probe tries commands out. After a crash only applying may do that, to tell which one it was.
@@ -36,17 +32,40 @@ bool Replica::LoadAhead() {
   return loading_.Allows(applied().Next());
 }
 
-absl::StatusOr<kv::SessionRows> Replica::TakeSessions(std::shared_ptr<SplitSessions> loaded,
-                                                      const kv::IndexedBatch& batch) const {
-  if (loaded == nullptr || loaded->index != applied().Next() || !loaded->rows.has_value()) {
-    return kv::ReadSessions(range().value(), batch);
+absl::StatusOr<std::optional<uint64_t>> Replica::RunInSlices(
+    absl::FunctionRef<kv::SlicedWork()> plan, kv::IndexedBatch* batch, const Replica* other) {
+  const kv::Engine& engine = *context_->ports->engine;
+  const consensus::Index index = applied().Next();
+  if (sliced_ == nullptr) {
+    kv::SlicedWork work = plan();
+    if (work.phases.empty()) return std::optional<uint64_t>(0);
+    absl::StatusOr<kv::SliceProgress> from = kv::SliceProgress{index.value(), {}};
+    if (half_applied_ == index && !work.is_idempotent) {
+      from = kv::ReadSliceProgress(range().value(), engine);
+      if (!from.ok()) return from.status();
+      if (from->index != index.value()) from = kv::SliceProgress{index.value(), {}};
+    } else if (SlicedEntry::IsShort(work, engine, context_->slice_rows)) {
+      const absl::StatusOr<uint64_t> carried = kv::RunAtOnce(work, batch);
+      if (!carried.ok()) return carried.status();
+      return std::optional(*carried);
+    }
+    if (!work.is_idempotent) half_applied_ = index;
+    sliced_ = std::make_unique<SlicedEntry>(range().value(), std::move(work), *std::move(from),
+                                            context_->slice_rows);
   }
-  if (context_->verifies_sessions) {
-    const absl::StatusOr<kv::SessionRows> rows = kv::ReadSessions(range().value(), batch);
-    CHECK(!rows.ok() || *rows == *loaded->rows)
-        << "[R-3] the sessions of range " << range() << " have changed since its split read them";
+  if (sliced_->has_job()) {
+    absl::StatusOr<std::optional<uint64_t>> carried = sliced_->Write(batch);
+    if (!carried.ok() || carried->has_value()) sliced_.reset();
+    return carried;
   }
-  return *std::move(loaded->rows);
+  // The view must have all that was applied. A replica is woken when its own edits are written.
+  if (other != nullptr && !other->IsWritten()) {
+    context_->loader.Wake(range());
+  } else if (IsWritten() && !sliced_->is_unwritten) {
+    context_->loader.RunBefore(*context_->ports, scope(), index, sliced_->NewJob(engine.NewView()),
+                               &loading_);
+  }
+  return std::optional<uint64_t>();
 }
 
 }  // namespace rasputin::range

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/history/row_reader.h"
 #include "kv/range_state/range_rows.h"
-#include "kv/range_state/session_table.h"
+#include "kv/range_state/session_transfer.h"
 #include "range/async/early_ledger.h"
 #include "range/replica/future_versions.h"
 #include "range/replica/integrity_book.h"
@@ -207,6 +207,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
   if (command.operation == Operation::kMerge) {
     absl::Status status = Absorb(command, *after, batch, results);
     if (!status.ok()) return status;
+    if (sliced_ != nullptr) return outcome;
   } else {
     results->effects.emplace_back(DescriptorEffect{*after});
   }
@@ -230,8 +231,10 @@ absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& 
   Replica* right = context_->find(RangeId(right_id));
   CHECK(right != nullptr && IsFrozenBy(right->descriptor_, range().value()))
       << "range " << right_id << " serves, and range " << range() << " absorbs it";
-  absl::Status status = kv::SessionTable::Merge(right_id, range().value(), command.version, batch);
-  if (!status.ok()) return status;
+  const auto plan = [&] { return kv::MergeSessions(right_id, range().value(), command.version); };
+  const auto joined = RunInSlices(plan, batch, right);
+  absl::Status status = joined.status();
+  if (!status.ok() || !joined->has_value()) return status;
   applied_.version_floor = std::max(applied_.version_floor, merge.frozen().version_floor());
   highest_version_ = std::max(highest_version_, applied_.version_floor);
   uint64_t highest = right_id;

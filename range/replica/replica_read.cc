@@ -86,8 +86,8 @@ void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
 }
 
 bool Replica::Servable(const ClockReading& now, const PendingRequest& read) const {
-  if (halted_ || !IsWritten() || applied() < read.needed || scope().floor < read.closed_at)
-    return false;
+  if (!IsWritten() || applied() < read.needed || scope().floor < read.closed_at) return false;
+  if (halted_ || applied() < half_applied_) return false;
   if (read.confirmed || read.any_replica) return true;
   return !read.request.read_index && group_->core().MayServeRead(now);
 }
@@ -319,6 +319,7 @@ std::optional<Response> Replica::RefuseChanges(const ClockReading& now, const Re
                                                bool leader_only) {
   if (halted_) return RefuseHalted();
   if (request.generation.value() != descriptor_.generation()) return Mismatch();
+  if (applied() < half_applied_) return NotLeader();
   const consensus::Core& core = group_->core();
   if (core.MayServeRead(now)) return std::nullopt;
   // A follower's changes are never wrong, but a subscriber must not wait where none will come.

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
-#include <limits>
 #include <string>
 #include <vector>
 
@@ -15,12 +14,8 @@
 #include "kv/engine/no_wait.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/command.h"
-#include "kv/format/key.h"
-#include "kv/format/range_row_kind.h"
-#include "kv/range_state/session_reader.h"
 #include "kv/types/rows_read.h"
 #include "range/replica/range_copy.h"
-#include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -76,34 +71,6 @@ void LoadRows(const kv::Engine& engine, const std::vector<kv::RowsRead::Row>& ro
   }
 }
 
-// Steps through the session tables that a split or a merge reads. Returns false if they are longer.
-bool ScanSessionTables(const kv::Engine& engine, uint64_t range_id, const kv::Command& command,
-                       uint64_t steps_max) {
-  std::vector<uint64_t> ranges = {range_id};
-  storage::v1::MergeRanges merge;
-  if (command.operation == kv::Operation::kMerge &&
-      merge.ParseFromString(std::string(command.body))) {
-    ranges.push_back(merge.frozen().right().range_id());
-  }
-  for (const uint64_t id : ranges) {
-    const std::string begin = kv::RangeRowKey(id, kv::kSessionRowsBegin);
-    const auto rows = engine.NewIterator(begin, kv::RangeRowKey(id, kv::kSessionRowsEnd));
-    uint64_t count = 0;
-    for (rows->Seek(begin); rows->Valid(); rows->Next()) {
-      if (++count + rows->passed() > steps_max) return false;
-    }
-  }
-  return true;
-}
-
-// After a failure the split reads the rows itself, and so meets it again.
-std::optional<kv::SessionRows> TryReadSessions(const kv::Engine& view, uint64_t range_id) {
-  const kv::ValueWatch watch;
-  absl::StatusOr<kv::SessionRows> rows = kv::ReadBusySessions(range_id, view);
-  if (!rows.ok() || !watch.failure().ok()) return std::nullopt;
-  return *std::move(rows);
-}
-
 }  // namespace
 
 class RowLoader::LoadJob final : public Job {
@@ -122,11 +89,6 @@ class RowLoader::LoadJob final : public Job {
   const Loading::iterator load_;
   const std::function<void()> read_;
 };
-
-bool RowLoader::ReadsSessionTables(const consensus::Entry& entry) {
-  const kv::Operation operation = kv::PeekOperation(entry.payload);
-  return operation == kv::Operation::kSplit || operation == kv::Operation::kMerge;
-}
 
 void RowLoader::OnRefusal(consensus::Instant now, uint64_t collection_id) {
   if (!cold_until_.insert_or_assign(collection_id, now + kColdFor).second) return;
@@ -155,7 +117,6 @@ void RowLoader::Probe(consensus::Instant now, const Ports& ports, const RangeDat
                       LoadProgress* progress) {
   const RangeId range(data.scope().range_id);
   progress->waits_at = consensus::Index();
-  bool has_samples = true;
   for (const consensus::Entry& entry : entries) {
     if (entry.index <= progress->probed || entry.type != consensus::EntryType::kCommand) continue;
     const bool is_cold = IsCold(now, data.scope().collection_id);
@@ -165,17 +126,8 @@ void RowLoader::Probe(consensus::Instant now, const Ports& ports, const RangeDat
       progress->waits_at = entry.index;
       break;
     }
-    has_samples = has_samples && (is_cold || TakeSample(now, entry));
-    if (ReadsSessionTables(entry)) {
-      if (!ProbeSessions(ports, data, is_written && &entry == &entries.front(), entry, progress)) {
-        progress->waits_at = entry.index;
-        break;
-      }
-    } else if (has_samples) {
-      ProbeEntry(now, ports, data, is_written, entry);
-    } else {
-      continue;
-    }
+    if (!is_cold && !TakeSample(now, entry)) break;
+    ProbeEntry(now, ports, data, is_written, entry);
     progress->probed = entry.index;
   }
   const auto first = loading_.lower_bound({range, consensus::Index()});
@@ -214,32 +166,6 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
   start(
       [view = engine->NewView(), tried = *command, term = entry.term,
        fresh = std::make_shared<RangeCopy>(data)] { TryCommand(*view, tried, term, fresh.get()); });
-}
-
-bool RowLoader::ProbeSessions(const Ports& ports, const RangeData& data, bool is_next,
-                              const consensus::Entry& entry, LoadProgress* progress) {
-  const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
-  if (!command.ok()) return true;
-  const uint64_t id = data.scope().range_id;
-  bool is_short = false;
-  const bool needs_disk = NeedsDisk(
-      [&] { is_short = ScanSessionTables(*ports.engine, id, *command, kSessionStepsMax); });
-  if (is_short && !needs_disk) return true;
-  // A merge needs ranges with little load, whose rows have few versions. It only has them loaded.
-  if (command->operation == kv::Operation::kMerge) {
-    Start(ports, data.scope(), entry.index, [view = ports.engine->NewView(), id, merge = *command] {
-      ScanSessionTables(*view, id, merge, std::numeric_limits<uint64_t>::max());
-    });
-    return true;
-  }
-  if (!is_next) return false;
-  if (command->generation != data.descriptor().generation()) return true;
-  progress->split = std::make_shared<SplitSessions>(SplitSessions{entry.index, std::nullopt});
-  Start(ports, data.scope(), entry.index,
-        [view = ports.engine->NewView(), id, split = progress->split] {
-          split->rows = TryReadSessions(*view, id);
-        });
-  return true;
 }
 
 void RowLoader::Start(const Ports& ports, const kv::RangeScope& scope, consensus::Index index,

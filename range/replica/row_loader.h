@@ -2,9 +2,9 @@
 // without waiting for the disk.
 //
 // It probes those rows under kv::NoWait, but only in collections that were refused a read lately.
-// Elsewhere it takes a few samples, and all splits and merges. It decides when entries are applied
-// and never how: applying reads for itself, and waits for a row that was missed or evicted. Only a
-// split takes over what its job has read. The class is not thread-safe.
+// Elsewhere it takes a few samples. It decides when entries are applied
+// and never how: applying reads for itself, and waits for a row that was missed or evicted. The
+// class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_ROW_LOADER_H_
 #define RASPUTIN_RANGE_REPLICA_ROW_LOADER_H_
@@ -15,45 +15,29 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "consensus/core/message.h"
 #include "consensus/core/types.h"
-#include "kv/range_state/range_rows.h"
 #include "range/replica/range_data.h"
 #include "range/types/ports.h"
 
 namespace rasputin::range {
 
-// The session table as it is just before the split at `index`.
-struct SplitSessions {
-  consensus::Index index;
-  std::optional<kv::SessionRows> rows;  // A job sets it, unless it fails to read them.
-};
-
 // Each replica keeps one.
 struct LoadProgress {
   bool Allows(consensus::Index index) const { return !waits_at.IsSet() || index < waits_at; }
 
-  consensus::Index probed;               // No entry up to this index is probed again.
-  consensus::Index waits_at;             // This entry must not be applied yet, unless it is 0.
-  std::shared_ptr<SplitSessions> split;  // Its job shares it, and may outlive the replica.
+  consensus::Index probed;    // No entry up to this index is probed again.
+  consensus::Index waits_at;  // This entry must not be applied yet, unless it is 0.
 };
 
 class RowLoader {
  public:
   // No entry is probed while so many jobs are under way. Each holds a part of one entry.
   static constexpr size_t kJobsMax = 256;
-
-  // A turn steps over at most so many versions of session rows. Under load, every table of level 0
-  // has a version of each row, and a scan takes up to half a second.
-  static constexpr uint64_t kSessionStepsMax = 4096;
-
-  // Returns true for a split or a merge, which is probed even if IsProbing is false.
-  static bool ReadsSessionTables(const consensus::Entry& entry);
 
   // `wake` must lead to another call of Probe for a range, if that still has entries to apply.
   void SetWake(std::function<void(RangeId)> wake) { wake_ = std::move(wake); }
@@ -68,6 +52,13 @@ class RowLoader {
   // says whether the engine has all that `data` has applied.
   void Probe(consensus::Instant now, const Ports& ports, const RangeData& data, bool is_written,
              const std::vector<consensus::Entry>& entries, LoadProgress* progress);
+  // Has `read` run as a job. The entry at `index` waits for it.
+  void RunBefore(const Ports& ports, const kv::RangeScope& scope, consensus::Index index,
+                 std::function<void()> read, LoadProgress* progress) {
+    Start(ports, scope, index, std::move(read));
+    progress->waits_at = index;
+  }
+  void Wake(RangeId range) const { wake_(range); }
 
   uint64_t started_count() const { return started_count_; }
 
@@ -80,10 +71,6 @@ class RowLoader {
   bool TakeSample(consensus::Instant now, const consensus::Entry& entry);
   void ProbeEntry(consensus::Instant now, const Ports& ports, const RangeData& data,
                   bool is_written, const consensus::Entry& entry);
-  // Returns false if the entry must be probed again when it is `is_next`, which means that the
-  // engine has all entries before it.
-  bool ProbeSessions(const Ports& ports, const RangeData& data, bool is_next,
-                     const consensus::Entry& entry, LoadProgress* progress);
   void Start(const Ports& ports, const kv::RangeScope& scope, consensus::Index index,
              std::function<void()> read);
   void OnLoaded(Loading::iterator load);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "kv/range_state/range_snapshot.h"
+#include "kv/range_state/session_rows.h"
 #include "kv/timeseries/series_rows.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
@@ -258,7 +259,7 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   if (std::exchange(load.bounds, bounds) != bounds) load.bounds_since = now.boot;
   if (!replicas_->Leads(replica->range())) {
     load.meter.reset();
-    load.identity = load.size_bytes = 0;
+    load.identity = load.size_bytes = load.data_bytes = 0;
     return false;
   }
   const uint64_t identity = IdentityOf(replica->descriptor(), replica->group().core().term());
@@ -267,7 +268,7 @@ bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
   if (load.identity != 0) load.meter.reset();
   load.identity = identity;
   load.since = now.boot;
-  load.size_bytes = 0;
+  load.size_bytes = load.data_bytes = 0;
   return true;
 }
 
@@ -304,7 +305,10 @@ void LoadReviewer::RefreshSize(const ClockReading& now, Replica* replica) {
   const RangeDescriptor& descriptor = replica->descriptor();
   const std::vector<kv::KeySpan> spans =
       kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()});
-  replica->load.size_bytes = engine_->ApproximateBytes(spans[0].begin, spans[0].end);
+  const kv::KeySpan sessions = kv::SessionSpan(descriptor.range_id());
+  replica->load.data_bytes = engine_->ApproximateBytes(spans[0].begin, spans[0].end);
+  replica->load.size_bytes =
+      replica->load.data_bytes + engine_->ApproximateBytes(sessions.begin, sessions.end);
   RangeMeter* meter = replica->load.meter.get();
   if (meter == nullptr) return;
   meter->bytes_since = 0;
@@ -350,7 +354,7 @@ SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica)
   RangeMeter* meter = replica->load.meter.get();
   SplitInput input;
   input.descriptor = &replica->descriptor();
-  input.size_bytes = replica->load.size_bytes;
+  input.size_bytes = replica->load.data_bytes;
   input.series = SeriesOf(*replica, *engine_);
   if (meter == nullptr) return input;
   if (replica->scope().item_type != nullptr) {
@@ -390,7 +394,7 @@ void LoadReviewer::RefuseGrowth(const ClockReading& now, Replica* replica) {
   RangeMeter* meter = replica->load.meter.get();
   if (meter == nullptr || replica->range().value() == kMetaRangeId) return;
   if (kv::IsNeverSplit(replica->descriptor().collection_type())) return;  // [E-17]
-  const uint64_t size_bytes = replica->load.size_bytes;
+  const uint64_t size_bytes = replica->load.data_bytes;
   meter->cap.Follow(size_bytes, CollectionThresholds(*replica).size_bytes());
   meter->full_until = Instant::min();
   if (size_bytes <= meter->cap.bytes()) return;

@@ -57,6 +57,10 @@ struct StoreOptions {
   size_t repairs_per_day_max = 64;
   // Limits the large writes of logs and objects that are under way beside writes of keys.
   uint64_t bulk_beside_keys_bytes = 1 << 20;
+  // Leaders look for idle clients this often [H-22].
+  consensus::Duration session_sweep_interval = std::chrono::minutes(1);
+  uint64_t session_cache_bytes = 32 << 20;  // The session caches of all replicas share this.
+  uint64_t slice_rows = 1024;               // See kv::kSliceRows.
   // Tests set this to compare each answer of a session cache with the rows.
   bool verifies_sessions = false;
   SplitRules split;

@@ -135,7 +135,9 @@ TestCluster::TestCluster(const TestClusterOptions& options) : options_(options) 
     auto node = std::make_unique<Node>(options.seed * 100 + static_cast<uint64_t>(id));
     node->cluster = this;
     node->id = id;
-    CHECK(Store::Bootstrap(&node->directory, Manifest(id, options.members)).ok());
+    storage::v1::StoreManifest manifest = Manifest(id, options.members);
+    manifest.mutable_bootstrap()->set_cluster_version(options.cluster_version);
+    CHECK(Store::Bootstrap(&node->directory, manifest).ok());
     CHECK(node->Open().ok());
     nodes_[id] = std::move(node);
   }

@@ -13,6 +13,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 ETCD_VERSION = "v3.7.4"
 NATS_VERSION = "v2.11.9"
 SEAWEEDFS_VERSION = "4.18"
+VALKEY_VERSION = "9.1"
 
 _ETCD_PACKAGE = "go.etcd.io/etcd/server/v3/etcdmain"
 _ETCD_MAIN = f"""package main
@@ -71,17 +72,26 @@ def nats_server() -> pathlib.Path:
     return folder / "nats-server"
 
 
-def weed() -> pathlib.Path:
-    """Takes SeaweedFS from the PATH, or else from conda-forge."""
-    folder = _cache(f"seaweedfs-{SEAWEEDFS_VERSION}")
-    program = pathlib.Path(shutil.which("weed") or folder / "bin/weed")
+def _from_conda_forge(package: str, version: str, name: str) -> pathlib.Path:
+    """Takes a program from the PATH, or else from conda-forge."""
+    folder = _cache(f"{package}-{version}")
+    program = pathlib.Path(shutil.which(name) or folder / "bin" / name)
     if not program.exists():
         if not shutil.which("micromamba"):
-            raise Failure("the row objects needs SeaweedFS: put `weed` or `micromamba` on the PATH")
+            raise Failure(f"this needs {package}: put `{name}` or `micromamba` on the PATH")
         shutil.rmtree(folder)
         _build(ROOT, "micromamba", "create", "--yes", "--prefix", str(folder), "--channel",
-               "conda-forge", "--override-channels", f"seaweedfs={SEAWEEDFS_VERSION}")
+               "conda-forge", "--override-channels", f"{package}={version}")
     return program
+
+
+def weed() -> pathlib.Path:
+    return _from_conda_forge("seaweedfs", SEAWEEDFS_VERSION, "weed")
+
+
+def valkey() -> pathlib.Path:
+    """Returns the folder of its programs."""
+    return _from_conda_forge("valkey-server", VALKEY_VERSION, "valkey-server").parent
 
 
 def unpacked(*packages: str) -> pathlib.Path:

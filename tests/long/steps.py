@@ -174,6 +174,8 @@ STEPS = (
     Step("finish-from-0.2.0", "finishes", 1, _PROGRAMS,
          ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", "8a8308a"], alone=True,
          amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600),
+    Step("caught-nodes", "replacements", 1, _PROGRAMS,
+         ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True),
     _released_drivers("released"), _released_drivers("today"),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",

@@ -6,6 +6,7 @@
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/contest_draw.h"
+#include "tests/sim/crowds/crowd_draw.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/workload.h"
 
@@ -162,6 +163,7 @@ constexpr Profile kProfiles[] = {
     {"", nullptr},
     {"wall-steps", WallSteps},
     {"contests", sim::DrawContest},
+    {"crowds", sim::DrawCrowd},
     {"pauses", Pauses},
     {"engine-failures", EngineFailures},
     {"power-losses", PowerLosses},

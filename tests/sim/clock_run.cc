@@ -40,7 +40,9 @@ ClusterOptions ClockRunOptions(uint64_t seed, bool rewinds) {
   options.stores = seed % 3 == 0 ? 5 : 3;
   options.replacements = kReplacementsMax;
   options.clients = kWriters + 3;
-  options.cluster_version = range::kRecoveryClusterVersion;
+  options.cluster_version =
+      seed % 2 == 0 ? range::kNewestClusterVersion : range::kRecoveryClusterVersion;
+  options.store.slice_rows = 1;
   options.store.lease_duration = std::chrono::milliseconds(800);
   options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
   options.store.rewinds_versions = rewinds;

@@ -50,6 +50,7 @@ void DrawTurns(uint64_t seed, ClusterOptions* cluster) {
   if (random.Chance(1.0 / 3)) cluster->store.apply_entries_max = size_t{1} << random.Below(8);
   // The default would never fork at these sizes. With 1, each range is a task of its own.
   cluster->store.task_cost_min = random.Chance(0.75) ? 1 : 2000;
+  if (random.Chance(0.3)) cluster->store.slice_rows = uint64_t{32} << random.Below(3);
 }
 
 // In half of the seeds some keys or all are cold, and in some many turns pass during a job.

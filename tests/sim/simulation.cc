@@ -428,6 +428,7 @@ void SafetyRun::Count() {
   report_.operations = OperationsOf(workload_->options());
   report_.clients = workload_->options().clients;
   report_.acknowledged = workload_->acknowledged();
+  report_.totals.insert(workload_->totals().begin(), workload_->totals().end());
   report_.unknown = workload_->unknown();
   report_.not_executed = workload_->not_executed();
   report_.splits = nemesis_->counters().splits_done;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "kv/pairs/request_parser.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/ports/ports.h"
 
@@ -138,6 +139,7 @@ struct Pipelined {
   Operation operation;
   std::optional<kv::RequestId> id;
   CallOutcome outcome = CallOutcome::kNotExecuted;
+  bool is_expired = false;
 };
 
 // Returns the results of a message whose operations have their indexes as ids.
@@ -172,7 +174,10 @@ class Client {
         random_(random),
         pages_(random.Fork(2)),
         caller_(workload->cluster_, workload->cluster_->ClientEndpoint(static_cast<int>(number)),
-                random.Fork(1)) {}
+                random.Fork(1)),
+        late_caller_(workload->cluster_,
+                     workload->cluster_->ClientEndpoint(static_cast<int>(number)), random.Fork(3)),
+        last_id_{number + 1} {}
 
   void Think();
   bool busy() const { return caller_.busy() || reading_all_; }
@@ -180,6 +185,11 @@ class Client {
 
  private:
   void Begin();
+  // Starts a write, which may become a late duplicate.
+  void StartWrite(Call call, Caller::Done done);
+  void SendLateDuplicate();
+  // Returns whether the request is issued so long ago that every range must refuse it.
+  bool Backdate(kv::RequestId* id);
   void BeginOne(Kind kind);
   void BeginScan();
   void BeginBatch();
@@ -221,7 +231,9 @@ class Client {
   Random random_;
   Random pages_;  // Of its own: what else a seed means did not change when it came to be.
   Caller caller_;
-  uint64_t sequence_ = 0;
+  Caller late_caller_;
+  std::vector<Call> answered_;  // A crowd sends these again.
+  kv::RequestId last_id_;       // Its sequence is the last one that was used.
   uint64_t values_ = 0;
   bool reading_all_ = false;
   std::vector<std::string> to_read_;
@@ -235,7 +247,34 @@ void Client::Think() {
                                          });
 }
 
+void Client::StartWrite(Call call, Caller::Done done) {
+  if (!workload_->options_.crowd || !(call.id.has_value() || call.repeatable)) {
+    return caller_.Start(std::move(call), std::move(done));
+  }
+  caller_.Start(call, [this, call, done = std::move(done)](CallResult result) {
+    if (result.outcome == CallOutcome::kAnswered) answered_.push_back(call);
+    done(std::move(result));
+  });
+}
+
+// A duplicate is not recorded, so the history breaks if it is executed.
+void Client::SendLateDuplicate() {
+  const size_t age = random_.Below(random_.Chance(0.5) ? 4 : answered_.size()) % answered_.size();
+  late_caller_.Start(answered_[answered_.size() - 1 - age], [this](const CallResult& result) {
+    const bool answered = result.outcome == CallOutcome::kAnswered;
+    ++workload_->totals_[answered ? "late duplicates answered" : "late duplicates refused"];
+  });
+}
+
+bool Client::Backdate(kv::RequestId* id) {
+  if (!workload_->options_.crowd || !random_.Chance(0.1)) return false;
+  id->client_id = random_.Next() | 1;
+  id->issued_at_ms = 1;
+  return true;
+}
+
 void Client::Begin() {
+  if (!answered_.empty() && !late_caller_.busy()) SendLateDuplicate();
   const WorkloadOptions& options = workload_->options_;
   const int weights[] = {options.gets,  options.sets,    options.cases,     options.deletes,
                          options.scans, options.batches, options.increments};
@@ -279,12 +318,16 @@ Operation Client::NewOperation(Kind kind, const std::string& key) {
 
 std::optional<kv::RequestId> Client::NewId(uint64_t operations) {
   if (!random_.Chance(workload_->options_.with_id)) return std::nullopt;
-  kv::RequestId id;
-  id.client_id = number_ + 1;
-  id.sequence = sequence_ + 1;
-  id.acked_below = id.sequence;
-  id.issued_at_ms = kWallOriginMs + static_cast<uint64_t>(now() / kMillisecond);
-  sequence_ += operations;
+  const bool crowd = workload_->options_.crowd;
+  if (crowd && random_.Chance(0.05)) last_id_ = {random_.Next() | 1};
+  // Every fourth client of a crowd acknowledges nothing.
+  if (!crowd || (number_ % 4 != 3 && random_.Chance(0.7)))
+    last_id_.acked_below = last_id_.sequence + 1;
+  kv::RequestId id = last_id_;
+  ++id.sequence;
+  id.issued_at_ms =
+      kWallOriginMs + workload_->leapt_ms_ + static_cast<uint64_t>(now() / kMillisecond);
+  last_id_.sequence += operations + (crowd && random_.Chance(0.02) ? 1020 : 0);
   return id;
 }
 
@@ -367,8 +410,8 @@ void Client::Send(Operation operation, std::function<void(const Operation&)> the
       break;
     }
   }
-  caller_.Start(std::move(call), [this, operation = std::move(operation),
-                                  then = std::move(then)](const CallResult& result) mutable {
+  StartWrite(std::move(call), [this, operation = std::move(operation),
+                               then = std::move(then)](const CallResult& result) mutable {
     if (result.outcome == CallOutcome::kAnswered) {
       const absl::Cord& body = result.response.body;
       switch (operation.kind) {
@@ -505,11 +548,11 @@ void Client::BeginBatch() {
   if (operations.empty()) return Think();
   Call call = NewMutation(kv::Operation::kBatch, &request, first, operations.size());
   call.last_key = FullKey(last);
-  caller_.Start(std::move(call),
-                [this, operations = std::move(operations)](const CallResult& result) mutable {
-                  OnBatched(result, std::move(operations));
-                  Think();
-                });
+  StartWrite(std::move(call),
+             [this, operations = std::move(operations)](const CallResult& result) mutable {
+               OnBatched(result, std::move(operations));
+               Think();
+             });
 }
 
 void Client::OnBatched(const CallResult& result, std::vector<Operation> operations) {
@@ -535,6 +578,7 @@ void Client::BeginPipeline() {
     one.operation = NewOperation(kind, SomeKey());
     if (!id.has_value()) continue;
     if (kind != Kind::kGet) one.id = id;
+    if (kind == Kind::kSet) one.is_expired = Backdate(&*one.id);
     ++id->sequence;
     id->issued_at_ms += random_.Below(2);
   }
@@ -564,8 +608,8 @@ void Client::SendPipeline(std::vector<Pipelined> operations, bool first) {
   }
   call.body = Encode(request);
   const uint64_t attempts = caller_.attempts();
-  caller_.Start(std::move(call), [this, operations = std::move(operations), first,
-                                  attempts](const CallResult& result) mutable {
+  StartWrite(std::move(call), [this, operations = std::move(operations), first,
+                               attempts](const CallResult& result) mutable {
     OnPipelined(result, caller_.attempts() > attempts + 1, &operations);
     std::vector<Pipelined> repeats;
     for (Pipelined& one : operations) {
@@ -590,7 +634,13 @@ void Client::OnPipelined(const CallResult& result, bool resent,
     Pipelined& one = (*operations)[i];
     const uint64_t version_before = one.operation.version;
     if (!TakeResult(results[i], &one.operation)) {
-      const bool refused = results[i].has_error() && SaysNotExecuted(results[i].error()) && !resent;
+      CHECK(!workload_->options_.crowd || one.is_expired || workload_->leapt_ms_ != 0 ||
+            results[i].error().detail().reason() != v1::ERROR_REASON_SESSION_EXPIRED)
+          << "[H-24] the id of an open request has expired";
+      // In a crowd, a late duplicate of the message may still execute what was refused.
+      const bool refused =
+          one.is_expired || (results[i].has_error() && SaysNotExecuted(results[i].error()) &&
+                             !resent && !workload_->options_.crowd);
       if (!refused && one.outcome != CallOutcome::kAnswered) one.outcome = CallOutcome::kUnknown;
     } else if (one.outcome == CallOutcome::kAnswered) {
       CHECK_EQ(one.operation.version, version_before) << "[H-17] a repeat has another result";
@@ -600,6 +650,7 @@ void Client::OnPipelined(const CallResult& result, bool resent,
       Record(one.operation, one.outcome);
     }
     if (!results[i].has_set()) continue;
+    CHECK(!one.is_expired) << "[H-24] an expired id has passed with its batch";
     std::set<std::string>& keys = keys_by_version[one.operation.version];
     CHECK(keys.insert(one.operation.key).second) << "two sets of one key share a version";
   }
@@ -642,7 +693,30 @@ Workload::Workload(Cluster* cluster, const WorkloadOptions& options, const Rando
 
 Workload::~Workload() = default;
 
+void Workload::WatchCrowd() {
+  cluster_->set_applied_listener([this](int, range::RangeId, consensus::Index,
+                                        const absl::Cord& entry) {
+    const kv::Command command = kv::DecodeCommand(entry).value();
+    if (command.operation == kv::Operation::kSessionSweep) ++totals_["sweeps of sessions"];
+    kv::ParsedRequest batch;
+    if (kv::ParseRequest(command.operation, command.body, &batch).ok() && !batch.own_ids.empty() &&
+        batch.own_ids.front().client_id != batch.own_ids.back().client_id) {
+      ++totals_["batches of several clients"];
+    }
+  });
+  // After two leaps, the first clients are idle, and those from between the leaps are not.
+  constexpr int64_t kLeapMs = 7 * 60'000;
+  for (int leap = 1; leap <= options_.time_leaps; ++leap) {
+    cluster_->scheduler().After(leap * 5 * kSecond, "leap", 0, [this] {
+      leapt_ms_ += kLeapMs;
+      for (int node = 0; node < cluster_->stores(); ++node)
+        cluster_->node(node).clock()->StepWall(kLeapMs * 1000);
+    });
+  }
+}
+
 void Workload::Start() {
+  if (options_.crowd) WatchCrowd();
   for (auto& client : clients_) client->Think();
 }
 

@@ -31,6 +31,9 @@ struct WorkloadOptions {
   double with_id = 0.5;           // Of mutations: carry a RequestId and are retried.
   double with_read_index = 0.05;  // Of reads.
   double pipelined = 0.5;  // This share of the batches to front ends become messages of a pipeline.
+  // Clients change their ids, acknowledge late or never, and send answered requests again later.
+  bool crowd = false;
+  int time_leaps = 0;  // So often, all wall clocks leap ahead by minutes, as if time had passed.
   // Relative frequencies; 0: never.
   int gets = 4;
   int sets = 3;
@@ -78,10 +81,14 @@ class Workload {
   uint64_t not_executed() const { return not_executed_; }
   // Real time of the last acknowledged mutation.
   RealTime last_mutation() const { return last_mutation_; }
+  // Counts what a crowd has met.
+  const std::map<std::string, uint64_t>& totals() const { return totals_; }
   const WorkloadOptions& options() const { return options_; }
 
  private:
   friend class Client;
+
+  void WatchCrowd();
 
   Cluster* cluster_;
   WorkloadOptions options_;
@@ -91,6 +98,8 @@ class Workload {
   uint64_t instants_ = 0;  // Of answers that read several keys.
   std::map<std::string, CounterTally> tallies_;
   std::map<std::string, std::optional<std::string>> final_values_;
+  std::map<std::string, uint64_t> totals_;
+  uint64_t leapt_ms_ = 0;
   bool stopped_ = false;
   int unread_ = 0;
   uint64_t acknowledged_ = 0;

@@ -10,6 +10,9 @@
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
+#include "kv/format/wire.h"
+#include "kv/pairs/request_parser.h"
+#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/pipeline_message.h"
 #include "server/front/calls/range_hold.h"
@@ -89,7 +92,7 @@ struct Message final : CallCompletion {
 // Store 1 takes the calls and leads the keys below "m". Store 2 leads the others.
 class PipelineTest : public testing::Test {
  protected:
-  PipelineTest() {
+  explicit PipelineTest(uint32_t version = 0) : cluster_(3, {}, 0, version) {
     cluster_.SetVersionTime(kNowMs);
     cluster_.SplitSilently(client::FullKey(2, "m"), kRight);
     cluster_.SetLeader(kLeft, 1);
@@ -319,6 +322,40 @@ TEST_F(CombinedSetsTest, BecomeOneCommandForEachRangeAndClient) {
     EXPECT_EQ(Get(sets[i].key()).value(), sets[i].value());
     EXPECT_EQ(Get(sets[i].key()).version(), message.Version(i));
   }
+}
+
+class OwnIdsTest : public PipelineTest {
+ protected:
+  OwnIdsTest() : PipelineTest(range::kIntegrityClusterVersion) {}
+};
+
+TEST_F(OwnIdsTest, SetsOfManyClientsShareACommandAndEachIdIsJudgedAlone) {
+  std::vector<SetRequest> sets = {Set("a", 1, kNowMs - 700'000),
+                                  Set("b", 1),
+                                  Set("c", 1, kNowMs + 61'000),
+                                  Set("d", 4),
+                                  Set("e", 9),
+                                  Set("f", 10, kNowMs + 1)};
+  for (int i = 0; i < 3; ++i) sets[i].mutable_request_id()->set_client_id(1 + i);
+  const Message message = Send(Message(sets));
+  EXPECT_EQ(Batches(), 1u);
+  EXPECT_EQ(message.Reason(0), v1::ERROR_REASON_SESSION_EXPIRED);
+  EXPECT_EQ(message.Reason(2), v1::ERROR_REASON_FAILED_PRECONDITION);
+  EXPECT_FALSE(Get("a").found() || Get("c").found());
+  for (const int i : {1, 3, 4, 5}) {
+    EXPECT_EQ(message.Version(i), message.Version(1));
+    EXPECT_EQ(VersionOfSingle(sets[i]), message.Version(1));
+  }
+}
+
+TEST_F(OwnIdsTest, AreRefusedInTheBatchOfAClient) {
+  kv::v1::BatchRequest batch;
+  std::string operation;
+  kv::AppendBytesField(2, Set("a").SerializeAsString(), &operation);
+  kv::AppendBytesField(kv::kOwnIdField, Set("a", 1).request_id().SerializeAsString(), &operation);
+  ASSERT_TRUE(batch.add_operations()->ParseFromString(operation));
+  EXPECT_EQ(cluster_.Call(1, Method::kBatch, batch).result->code,
+            absl::StatusCode::kInvalidArgument);
 }
 
 TEST_F(CombinedSetsTest, StayWithinTheSizeOfABatchAndCountSinglyInAdmission) {

@@ -1,4 +1,4 @@
-// Holds small writes back while a batch of their range and client is under way.
+// Holds small writes back while a batch of their range is under way.
 //
 // The writes that start together in a turn may belong to many ranges, so that each log entry gets
 // only one or two. Behind a batch they gather until all batches are answered, until they are many,
@@ -25,8 +25,7 @@ namespace rasputin::server {
 template <typename Write>
 class RangeHold {
  public:
-  // A range id and a client id. Writes of different lanes cannot share a batch.
-  using Lane = std::pair<uint64_t, uint64_t>;
+  using Lane = uint64_t;  // The id of a range.
 
   static constexpr consensus::Duration kHeldMax = std::chrono::milliseconds(5);
   // So many writes are worth a log entry of their own.

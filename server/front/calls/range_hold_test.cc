@@ -14,7 +14,7 @@ class RangeHoldTest : public testing::Test {
  protected:
   using Holder = RangeHold<int>;
   using Writes = std::vector<int>;
-  static constexpr Holder::Lane kBusy{5, 7};
+  static constexpr Holder::Lane kBusy = 5;
 
   RangeHoldTest() { hold_.OnBatchSent(kBusy); }
 
@@ -32,8 +32,7 @@ class RangeHoldTest : public testing::Test {
 };
 
 TEST_F(RangeHoldTest, AWriteThatMeetsNoBatchOfItsLaneNeverWaits) {
-  EXPECT_FALSE(Hold(1, {6, 7}));
-  EXPECT_FALSE(Hold(2, {5, 8}));
+  EXPECT_FALSE(Hold(1, 6));
   hold_.OnBatchAnswered(kBusy);
   EXPECT_FALSE(Hold(3));
   EXPECT_EQ(hold_.due(), consensus::Instant::max());
@@ -51,11 +50,11 @@ TEST_F(RangeHoldTest, WritesWaitForTheLastBatch) {
 }
 
 TEST_F(RangeHoldTest, EachLaneWaitsTheLimitFromItsFirstWrite) {
-  hold_.OnBatchSent({6, 7});
+  hold_.OnBatchSent(6);
   EXPECT_TRUE(Hold(1));
   now_ += Holder::kHeldMax / 2;
   EXPECT_TRUE(Hold(2));
-  EXPECT_TRUE(Hold(3, {6, 7}));
+  EXPECT_TRUE(Hold(3, 6));
   now_ += Holder::kHeldMax / 2;
   EXPECT_EQ(hold_.due(), now_);
   EXPECT_EQ(Release(), (Writes{1, 2}));

@@ -39,9 +39,9 @@ uint64_t BatchLimit(uint64_t own, uint64_t range, uint64_t collection, uint64_t 
   return std::min(own, std::min({range, collection, node}) / kBatchesPerLimit);
 }
 
-// Appends a BatchOperation with a set to a BatchRequest.
+// Appends a BatchOperation with a set to a BatchRequest. `own_id` is an encoded field or empty.
 void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_after_ms,
-               uint64_t position, std::string* batch) {
+               uint64_t position, absl::string_view own_id, std::string* batch) {
   const size_t expiry_bytes = expires_after_ms == 0 ? 0 : api::FieldHeadBytes(expires_after_ms);
   const size_t set_bytes = api::FieldHeadBytes(key.size()) + key.size() +
                            api::FieldHeadBytes(value.size()) + value.size() + expiry_bytes;
@@ -50,8 +50,9 @@ void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_
   const auto append_head = [&](const char* end) {
     batch->append(head, static_cast<size_t>(end - head));
   };
-  char* end = api::PutField(api::BytesTag(4),
-                            api::FieldHeadBytes(set_bytes) + set_bytes + position_bytes, head);
+  char* end = api::PutField(
+      api::BytesTag(4), api::FieldHeadBytes(set_bytes) + set_bytes + position_bytes + own_id.size(),
+      head);
   end = api::PutField(api::BytesTag(2), set_bytes, end);
   append_head(api::PutField(api::BytesTag(2), key.size(), end));
   batch->append(key.data(), key.size());
@@ -60,14 +61,33 @@ void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_
   if (expires_after_ms != 0) append_head(api::PutField(api::NumberTag(5), expires_after_ms, head));
   // The position comes last, because kv::CountOperations takes the first field for the kind.
   if (position != 0) append_head(api::PutField(api::NumberTag(5), position, head));
+  batch->append(own_id.data(), own_id.size());
 }
 
-// A lock holds up only the set of its key, and a session has surely expired only for the oldest
-// set. After an earlier attempt without an answer, the dispatcher reports a lock as an unknown
+constexpr size_t kIdBytesMax = 4 * api::kFieldHeadBytesMax;
+
+void AppendRequestId(uint32_t field, const kv::RequestId& id, std::string* out) {
+  char encoded[kIdBytesMax];
+  char* end = api::PutField(api::NumberTag(1), id.client_id, encoded);
+  end = api::PutField(api::NumberTag(2), id.sequence, end);
+  if (id.acked_below != 0) end = api::PutField(api::NumberTag(3), id.acked_below, end);
+  end = api::PutField(api::NumberTag(4), id.issued_at_ms, end);
+  kv::AppendBytesField(field, {encoded, static_cast<size_t>(end - encoded)}, out);
+}
+
+// Returns whether a position after `base` says all about `id`.
+bool FollowsId(const kv::RequestId& base, const kv::RequestId& id) {
+  return id.client_id == base.client_id && id.acked_below == base.acked_below &&
+         id.issued_at_ms == base.issued_at_ms && id.sequence - base.sequence < kv::kSessionSlots;
+}
+
+// A lock holds up only the set of its key, and the leader judges the clock by one id of the
+// batch. After an earlier attempt without an answer, the dispatcher reports a lock as an unknown
 // outcome.
 bool MayConcernOnlySome(Outcome outcome, bool has_id) {
-  return outcome == Outcome::kLocked ||
-         (has_id && (outcome == Outcome::kSessionExpired || outcome == Outcome::kOutcomeUnknown));
+  return outcome == Outcome::kLocked || (has_id && (outcome == Outcome::kSessionExpired ||
+                                                    outcome == Outcome::kFailedPrecondition ||
+                                                    outcome == Outcome::kOutcomeUnknown));
 }
 
 }  // namespace
@@ -79,12 +99,15 @@ struct SetCombiner::Set {
     return request.TryFlat()->substr(span.offset, span.size);
   }
   bool has_id() const { return id.client_id != 0; }
-  RangeHold<Set>::Lane lane() const { return {range, id.client_id}; }
+  RangeHold<Set>::Lane lane() const { return range; }
   // Only sets of one class may share a batch.
   auto Class() const {
-    return std::tie(range, collection, id.client_id, exact_time_ms, maybe_executed, ordered, early);
+    return std::tie(range, collection, has_own_id, shared_client, exact_time_ms, maybe_executed,
+                    ordered, early);
   }
-  auto Order() const { return std::tuple_cat(Class(), std::tie(id.sequence, deadline, call)); }
+  auto Order() const {
+    return std::tuple_cat(Class(), std::tie(id.client_id, id.sequence, deadline, call));
+  }
   // Returns a call with all that does not depend on the body.
   RangeCall NewCall() const {
     RangeCall result;
@@ -108,7 +131,11 @@ struct SetCombiner::Set {
   // The router gave this when its ranges_changed() was `located_at`.
   const range::RangeDescriptor* route = nullptr;
   uint64_t located_at = 0;
-  uint64_t range = 0;          // This is 0 if the route is not cached.
+  uint64_t range = 0;  // This is 0 if the route is not cached.
+  // [H-24] The set brings its own id into a batch. Before cluster version 8 a batch has only one,
+  // and the next two fields say which sets can share it.
+  bool has_own_id = false;
+  uint64_t shared_client = 0;
   uint64_t exact_time_ms = 0;  // If not 0, the batch must have this `issued_at_ms`.
   uint32_t round = 0;          // Counts the earlier sets of the same class and key.
   bool maybe_executed = false;
@@ -203,10 +230,11 @@ bool SetCombiner::Run(const ClockReading& now) {
   return true;
 }
 
-// [H-17] A batch carries the earliest `issued_at_ms` of its sets. That must not hide a set which
+// [H-17] A shared id has the earliest `issued_at_ms` of its sets. That must not hide a set which
 // the range would refuse as too far ahead of its time. Such a set would still look recent when its
 // outcome is forgotten, and a repeat would run again (see kv::kIdleDropMs).
 void SetCombiner::Classify(std::vector<Set>* sets) const {
+  const bool own_ids = cluster_version_->in_force() >= range::kIntegrityClusterVersion;
   std::string full_key;
   uint64_t collection = 0;
   const range::RangeDescriptor* range = nullptr;
@@ -225,7 +253,10 @@ void SetCombiner::Classify(std::vector<Set>* sets) const {
     set.route = range;
     set.located_at = router_->ranges_changed();
     set.range = range == nullptr ? 0 : range->range_id();
-    const bool may_be_ahead = set.id.issued_at_ms > range_time_ms + kv::kClockAheadMaxMs;
+    set.has_own_id = own_ids && set.has_id();
+    set.shared_client = own_ids ? 0 : set.id.client_id;
+    const bool may_be_ahead =
+        !own_ids && set.id.issued_at_ms > range_time_ms + kv::kClockAheadMaxMs;
     set.exact_time_ms = may_be_ahead ? set.id.issued_at_ms : 0;
   }
 }
@@ -286,7 +317,7 @@ size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const>
     if (latest - earliest > std::min((latest - now.boot) / kTimeLostDivisor, kTimeLostMax)) break;
     // Only the first operation can have position 0, and two must not use one slot of the session.
     const uint64_t position = set.id.sequence - first.id.sequence;
-    if (set.has_id() && (position == 0 || position >= kv::kSessionSlots)) break;
+    if (set.shared_client != 0 && (position == 0 || position >= kv::kSessionSlots)) break;
   }
   return count;
 }
@@ -327,7 +358,8 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
     first_key = std::min(first_key, key);
     last_key = std::max(last_key, key);
     call.deadline = std::min(call.deadline, set.deadline);
-    if (set.has_id()) call.id->issued_at_ms = std::min(call.id->issued_at_ms, set.id.issued_at_ms);
+    if (set.shared_client != 0)
+      call.id->issued_at_ms = std::min(call.id->issued_at_ms, set.id.issued_at_ms);
   }
   call.operation = kv::Operation::kBatch;
   call.waits_once = true;
@@ -348,21 +380,28 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
   constexpr size_t kHeadBytesMax = 64;
   constexpr size_t kOperationHeadBytesMax = 18;
   size_t bytes = kHeadBytesMax;
+  kv::RequestId base;
   for (const Set& set : sets) {
+    if (set.has_own_id && !FollowsId(base, set.id)) {
+      base = set.id;
+      bytes += kIdBytesMax;
+    }
     bytes += kOperationHeadBytesMax + set.key_span.size + set.value_span.size;
     if (set.expires_after_ms != 0) bytes += api::kFieldHeadBytesMax;
   }
   std::string batch(kCombinedSetsMark);
   batch.reserve(bytes);
-  std::string encoded_id;
-  kv::AppendNumberField(1, id.client_id, &encoded_id);
-  kv::AppendNumberField(2, id.sequence, &encoded_id);
-  kv::AppendNumberField(3, id.acked_below, &encoded_id);
-  kv::AppendNumberField(4, id.issued_at_ms, &encoded_id);
-  kv::AppendBytesField(2, encoded_id, &batch);
+  if (sets[0].shared_client != 0) AppendRequestId(2, id, &batch);
+  base = sets[0].has_own_id ? kv::RequestId() : id;
+  std::string own_id;
   for (const Set& set : sets) {
-    const uint64_t position = set.id.sequence - id.sequence;
-    AppendSet(set.key(), set.value(), set.expires_after_ms, position, &batch);
+    own_id.clear();
+    if (set.has_own_id && !FollowsId(base, set.id)) {
+      base = set.id;
+      AppendRequestId(kv::kOwnIdField, base, &own_id);
+    }
+    const uint64_t position = set.id.sequence - base.sequence;
+    AppendSet(set.key(), set.value(), set.expires_after_ms, position, own_id, &batch);
   }
   return absl::Cord(std::move(batch));
 }
@@ -395,8 +434,8 @@ void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>
       CallResult done;
       done.body = response;
       calls_->Finish(set.call, std::move(done));
-    } else if (set.has_id() && !api::FindBytes(result, 5).empty()) {
-      // The session table has refused the set, perhaps only for the age of another one.
+    } else if (!api::FindBytes(result, 5).empty()) {
+      // The range has not executed the set now, perhaps only because of the others.
       SendAlone(now, set);
     } else {
       calls_->Finish(set.call, RefuseCall(absl::StatusCode::kUnknown,
@@ -409,6 +448,7 @@ void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>
 }
 
 void SetCombiner::LearnTime(RangeId range, absl::string_view response) {
+  if (cluster_version_->in_force() >= range::kIntegrityClusterVersion) return;
   api::FlatFields version(response);
   if (!version.Next() || version.tag() != api::NumberTag(1)) return;
   if (range_time_ms_.size() >= kRangeTimesMax) range_time_ms_.clear();

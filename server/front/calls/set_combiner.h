@@ -1,4 +1,4 @@
-// Sends the small sets that start in one turn as one Batch command for each range and client id.
+// Sends the small sets that start in one turn as one Batch command for each range.
 //
 // Such sets share one dispatch, one admission and one log entry, but each keeps the guarantees and
 // errors of a single call. "Combined sets" in server/README.md gives the rules with their reasons.

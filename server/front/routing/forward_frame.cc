@@ -38,6 +38,7 @@ bool IsKnownOperation(uint32_t number) {
     case kv::Operation::kClose:
     case kv::Operation::kClientLeaseGrant:
     case kv::Operation::kClientLeaseEnd:
+    case kv::Operation::kSessionSweep:
     case kv::Operation::kLogRead:
     case kv::Operation::kLogAppend:
     case kv::Operation::kLogTrim:

@@ -208,6 +208,7 @@ void Job::Vote(const ClockReading& now, Plan plan) {
     type::v1::RequestId* id = plan.outline.mutable_request_id();
     id->set_client_id(call_.id->client_id);
     id->set_sequence(call_.id->sequence);
+    id->set_acked_below(call_.id->acked_below);
     id->set_issued_at_ms(call_.id->issued_at_ms);
   }
   CHECK(!undecided_) << "[T-17] the attempt before may still commit";

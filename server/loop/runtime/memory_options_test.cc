@@ -25,7 +25,7 @@ uint64_t BytesUnderWrites(const Flags& flags) {
          flags.log_live_bytes_max / kEntryBytes * 32 + flags.change_ring_bytes +
          flags.client_memory_bytes + flags.peer_memory_bytes + flags.call_bytes_max +
          flags.node_request_bytes_max + 2 * PeerQueueBytes(flags.memory_bytes) +
-         FreePageBytesMax(flags.memory_bytes);
+         StoreOptionsOf(flags, 1).session_cache_bytes + FreePageBytesMax(flags.memory_bytes);
 }
 
 TEST(MemoryOptions, AllThatWritesCanFillFitsTheMemory) {

@@ -15,6 +15,7 @@
 #include "kv/pairs/state_machine.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
+#include "kv/range_state/session_transfer.h"
 #include "range/meta/meta_state.h"
 #include "range/snapshot/snapshot_trailer.h"
 #include "range/store.h"
@@ -116,7 +117,7 @@ TEST(FuzzRows, DamagedOnesInUseAreNoticedOrHarmless) {
     noticed = !kv::Get(kSpace, absl::Cord(get.SerializeAsString()), engine).ok() || noticed;
     noticed = !kv::ScanPage(kSpace, "", "", absl::Cord(), engine).ok() || noticed;
     kv::IndexedBatch turn(&engine);
-    noticed = !kv::CopySessions(7, 8, &turn).ok() || noticed;
+    noticed = !kv::RunAtOnce(kv::CopySessions(7, 8), &turn).ok() || noticed;
     noticed = !kv::ListTombstones(engine).ok() || noticed;
     accepted += noticed ? 0 : 1;
   }

@@ -47,7 +47,7 @@ constexpr uint64_t kCommandsPerLimit = 4;
 // much.
 constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
 // This exceeds what a LogAppend takes besides its records.
-constexpr size_t kAppendHeadBytesMax = 72;
+constexpr size_t kAppendHeadBytesMax = 84;
 
 uint64_t CommandBytesMax(const FairOptions& fair) {
   return std::min(kCommandBytesMax,
@@ -402,6 +402,7 @@ RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
     if (!alone && append.id.has_value()) {
       kv::AppendNumberField(LogAppend::kClientIdFieldNumber, append.id->client_id, &head);
       kv::AppendNumberField(LogAppend::kSequenceFieldNumber, append.id->sequence, &head);
+      kv::AppendNumberField(LogAppend::kAckedBelowFieldNumber, append.id->acked_below, &head);
       kv::AppendNumberField(LogAppend::kIssuedAtMsFieldNumber, append.id->issued_at_ms, &head);
     }
     kv::AppendNumberField(LogAppend::kExpectedSuccessorFieldNumber, append.expected_successor,

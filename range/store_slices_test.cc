@@ -1,0 +1,230 @@
+// What a command costs in a turn does not grow with its range [H-23], and sessions end [H-22].
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "kv/format/key.h"
+#include "kv/range_state/session_rows.h"
+#include "kv/range_state/slice.h"
+#include "range/testing/merge_steps.h"
+#include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
+#include "range/types/formats.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+class SlicedStores {
+ public:
+  static constexpr uint64_t kSlice = 8;
+
+  explicit SlicedStores(uint32_t version = kNewestClusterVersion, int members = 3)
+      : cluster(Options(version, members)), members_(members) {
+    EXPECT_TRUE(steps.Lead(2, 1));
+  }
+
+  // A client's repeat has the same id.
+  Response SetAs(uint64_t client, const std::string& key, uint64_t range = 2) {
+    Request request;
+    request.range = RangeId(range);
+    request.generation = Generation(steps.Of(range).generation());
+    request.operation = kv::Operation::kSet;
+    request.first_key = DefaultKey(key);
+    request.body = SetBody(key, "v");
+    request.id = {client, 1, 1, began_ms_};
+    return cluster.Call(cluster.Leader(range), std::move(request));
+  }
+  void SetAsClients(uint64_t first, uint64_t last, uint64_t range = 2) {
+    for (; first <= last; ++first) EXPECT_EQ(SetAs(first, "z", range).outcome, Outcome::kOk);
+  }
+  kv::v1::BatchResponse Batch(const kv::v1::BatchRequest& batch) {
+    kv::v1::BatchResponse response;
+    EXPECT_TRUE(response.ParseFromString(
+        std::string(steps.Step(2, kv::Operation::kBatch, batch.SerializeAsString()).body)));
+    EXPECT_EQ(response.results_size(), batch.operations_size());
+    return response;
+  }
+  void SetExpiring(int keys, uint64_t expires_after_ms) {
+    kv::v1::BatchRequest batch;
+    for (int i = 0; i < keys; ++i) {
+      auto& set = *batch.add_operations()->mutable_set();
+      set.set_key(absl::StrCat("k", i));
+      set.set_value("v");
+      set.set_expires_after_ms(expires_after_ms);
+    }
+    Batch(batch);
+  }
+  uint64_t SessionRows(int store, uint64_t range) {
+    const kv::KeySpan span = kv::SessionSpan(range);
+    const auto rows = cluster.engine(store).NewIterator(span.begin, span.end);
+    uint64_t count = 0;
+    for (rows->Seek(span.begin); rows->Valid(); rows->Next()) ++count;
+    return count;
+  }
+  // From now on, notes the most session rows that a turn of store 1 adds to the range.
+  void WatchGrowth(uint64_t range) {
+    cluster.before_turn = [this, range, rows = SessionRows(1, range)](int store) mutable {
+      if (store != 1) return;
+      const uint64_t before = std::exchange(rows, SessionRows(1, range));
+      growth_max = std::max(growth_max, rows - before);
+    };
+  }
+  void FlushAndRestart(int store) {
+    EXPECT_TRUE(cluster.engine(store).StartFlush().ok());
+    cluster.engine(store).CompleteFlush();
+    cluster.Crash(store);
+    cluster.Restart(store);
+  }
+  void SetClocks(int64_t error_ms) {
+    for (int store = 1; store <= members_; ++store) cluster.SetWallError(store, error_ms);
+  }
+
+  TestCluster cluster;
+  MergeSteps steps{&cluster};
+  uint64_t growth_max = 0;
+
+ private:
+  static TestClusterOptions Options(uint32_t version, int members) {
+    TestClusterOptions options;
+    options.members = members;
+    options.cluster_version = version;
+    options.store.slice_rows = kSlice;
+    options.store.rewinds_versions = true;
+    options.store.sweep_interval = std::chrono::hours(1);
+    options.store.session_sweep_interval = std::chrono::seconds(1);
+    return options;
+  }
+
+  const int members_;
+  const uint64_t began_ms_ = cluster.Now().wall_us / 1000;
+};
+
+TEST(StoreSlices, SplitsAndMergesMoveOneSliceInATurnAtAnyClusterVersion) {
+  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
+    SlicedStores stores(version);
+    stores.SetAsClients(1, 60);
+    const absl::Cord first = stores.SetAs(61, "z").body;
+    stores.WatchGrowth(10);
+    ASSERT_EQ(stores.steps.Split(2, "m", 10).outcome, Outcome::kOk);
+    EXPECT_EQ(stores.growth_max, SlicedStores::kSlice);
+    EXPECT_EQ(stores.SetAs(61, "z", 10).body, first);
+    stores.SetAsClients(100, 160, 10);
+    const absl::Cord second = stores.SetAs(161, "z", 10).body;
+    stores.WatchGrowth(2);
+    ASSERT_EQ(stores.steps.Merge(2, 10).outcome, Outcome::kOk);
+    EXPECT_LE(stores.growth_max, 2 * SlicedStores::kSlice);
+    EXPECT_EQ(stores.SetAs(161, "z").body, second);
+    EXPECT_TRUE(stores.cluster.Converges(2));
+  }
+}
+
+TEST(StoreSlices, ARestartDeletesHalfACopyAndMakesItAgain) {
+  SlicedStores stores;
+  stores.SetAsClients(1, 60);
+  ASSERT_EQ(stores.steps.Split(2, "m", 10).outcome, Outcome::kOk);
+  ASSERT_TRUE(stores.cluster.RunUntil([&] { return stores.SessionRows(2, 10) > 0; }));
+  ASSERT_TRUE(stores.steps.IsGone(2, 10));
+  stores.FlushAndRestart(2);
+  EXPECT_EQ(stores.SessionRows(2, 10), 0u);
+  EXPECT_TRUE(stores.cluster.Converges(10));
+}
+
+TEST(StoreSlices, ANewCollectionInheritsSessionsOnlyBeforeTheUpgrade) {
+  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
+    SlicedStores stores(version);
+    stores.SetAsClients(1, 3);
+    ASSERT_EQ(
+        stores.steps.Step(2, kv::Operation::kSplit, SplitBody(CollectionPrefix(9), 10, 9)).outcome,
+        Outcome::kOk);
+    EXPECT_EQ(stores.SessionRows(1, 10), version == kSeriesClusterVersion ? 10u : 0u);
+  }
+}
+
+TEST(StoreSlices, IdleClientsCountInTheSizeAndGoWithoutAWriteAfterTheUpgrade) {
+  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
+    SlicedStores stores(version);
+    stores.SetAsClients(1, 200);
+    TestCluster& cluster = stores.cluster;
+    EXPECT_GT(cluster.store(1).DescribeLoad(cluster.Now(), RangeId(2), false)->load.size_bytes(),
+              10'000u);
+    stores.SetClocks(13 * 60'000);
+    cluster.RunFor(10'000);
+    EXPECT_EQ(stores.SessionRows(3, 2), version == kSeriesClusterVersion ? 601u : 1u);
+    const uint64_t messages = cluster.messages_sent();
+    cluster.RunFor(1500);
+    EXPECT_LT(cluster.messages_sent(), messages + 8) << "the range is idle again";
+  }
+}
+
+TEST(StoreSlices, ARewindGoesOnWhereARestartHasInterruptedIt) {
+  SlicedStores stores;
+  TestCluster& cluster = stores.cluster;
+  stores.SetAsClients(1, 20);
+  stores.SetClocks(300'000);
+  cluster.RunFor(8000);
+  stores.SetExpiring(200, 100'000);
+  stores.SetClocks(0);
+  const auto progress = [&] { return kv::ReadSliceProgress(2, cluster.engine(2)).value(); };
+  ASSERT_TRUE(cluster.RunUntil([&] { return progress().cursor.carried != 0; }));
+  stores.FlushAndRestart(2);
+  ASSERT_TRUE(cluster.RunUntil([&] { return progress().index == 0; }));
+  EXPECT_TRUE(cluster.Converges(2));
+  ASSERT_TRUE(stores.steps.Lead(2, 2));
+  for (const char* key : {"k0", "k99"}) EXPECT_EQ(stores.steps.Value(2, key), "v");
+}
+
+TEST(StoreSlices, AJobCrossesTheExpiredRowsOfAnIntervalOnce) {
+  SlicedStores stores;
+  stores.SetExpiring(200, 1);
+  stores.steps.Set(2, "a", "This raises the floor.");
+  storage::v1::Transaction empty;
+  empty.add_comparisons()->set_key(DefaultKey("k"));
+  empty.mutable_comparisons(0)->mutable_interval()->set_end(DefaultKey("l"));
+  const auto holds = [&] {
+    return stores.steps.Step(2, kv::Operation::kCommit, empty.SerializeAsString())
+        .body.StartsWith("\x08\x01");
+  };
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_TRUE(holds());
+    EXPECT_EQ(stores.cluster.store(1).counters().load_jobs, 1u);
+  }
+  stores.steps.Set(2, "k5", "alive");
+  EXPECT_FALSE(holds());
+}
+
+TEST(StoreSlices, ACommandMovesOnlySoMuchToTheHistory) {
+  SlicedStores stores(kNewestClusterVersion, /*members=*/1);
+  kv::v1::BatchRequest batch;
+  storage::v1::Transaction all;
+  for (int i = 0; i < 17; ++i) {
+    const std::string key = absl::StrCat("k", i);
+    kv::EngineBatch row;
+    row.Put(kv::DataKey(kDefaultCollectionId, key),
+            kv::EncodeRowHeader({1}, 0) + std::string(4 << 20, 'v'));
+    ASSERT_TRUE(stores.cluster.engine(1).Write(row).ok());
+    batch.add_operations()->mutable_delete_()->set_key(key);
+    all.add_operations()->set_key(DefaultKey(key));
+    all.mutable_operations(i)->set_kind(storage::v1::TxnOperation::KIND_DELETE);
+  }
+  batch.add_operations()->mutable_get()->set_key("absent");
+  storage::v1::CloseCommand close;
+  close.mutable_retention()->set_duration_ms(60'000);
+  stores.steps.Step(2, kv::Operation::kClose, close.SerializeAsString());
+  EXPECT_EQ(stores.steps.Step(2, kv::Operation::kCommit, all.SerializeAsString()).outcome,
+            Outcome::kInvalidArgument);
+  const kv::v1::BatchResponse first = stores.Batch(batch);
+  EXPECT_EQ(first.results(2).delete_().previous_value().size(), 4u << 20);
+  EXPECT_TRUE(first.results(15).delete_().found() && first.results(15).delete_().value_omitted());
+  EXPECT_TRUE(first.results(16).has_error() && first.results(17).has_error());
+  EXPECT_TRUE(stores.Batch(batch).results(16).delete_().found());
+}
+
+}  // namespace
+}  // namespace rasputin::range
