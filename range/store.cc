@@ -22,6 +22,7 @@
 #include "range/leases/lease_handover.h"
 #include "range/leases/lease_peers.h"
 #include "range/leases/lease_watcher.h"
+#include "range/leases/witness.h"
 #include "range/lifecycle/absorbed_ranges.h"
 #include "range/lifecycle/membership_checks.h"
 #include "range/lifecycle/merge_waits.h"
@@ -83,7 +84,8 @@ class Store::Impl {
         opened_at(now),
         manifest(std::move(manifest)),
         log(std::move(opened_log)),
-        lease_driver(options, this->manifest, recovered, log.get(), now) {
+        witness(options, this->manifest, recovered, log.get(), ports.transport, now),
+        lease_driver(options, this->manifest, recovered, log.get(), &witness, now) {
     replicas.OnDrop([this](Replica* replica) { changes.Forget(replica->range()); });
   }
 
@@ -111,6 +113,7 @@ class Store::Impl {
   const ClockReading opened_at;
   StoreManifest manifest;  // Only Recover changes it.
   const std::unique_ptr<SharedLog> log;
+  Witness witness;
 
   // This is the whole lease side. Everything after it belongs to the event loop side.
   LeaseDriver lease_driver;
@@ -132,7 +135,7 @@ class Store::Impl {
                     &batch};
   kv::SessionBudget session_budget{options.session_cache_bytes};
   ReplicaTable replicas{MakeContext()};
-  Outbox outbox{ports.transport, &replicas, manifest};
+  Outbox outbox{&witness, &replicas, manifest};
 
   LeasePeers peers{&replicas};
   LeaseWatcher watcher{&leases, &replicas, opened_at};
@@ -318,6 +321,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
     version = std::max(version, parts.options.cluster_version());
   }
   parts.versions.SetMembers(parts.peers.stores());
+  if (absl::Status status = parts.witness.Run(now.boot, version); !status.ok()) return status;
   parts.intake.ObserveClock(now);
   parts.watcher.WatchWallClock(now);
   parts.timers.WakeDue(now);
@@ -465,6 +469,7 @@ absl::Status Store::ForgetStores(SegmentDirectory* directory, const std::vector<
   return AddForgottenStores(directory, stores);
 }
 void Store::Step(const ClockReading& now, std::vector<consensus::Message> messages) {
+  impl_->witness.Admit(&messages);
   impl_->repairer.TakeMessages(&messages);
   impl_->router.Step(now, std::move(messages));
 }
@@ -492,7 +497,10 @@ void Store::BeginShutdown(const ClockReading& now) {
   impl_->early.BeginShutdown();
   impl_->handover.BeginShutdown(now);
 }
-void Store::RefuseRequests() { impl_->handover.Close(); }
+void Store::RefuseRequests() {
+  impl_->handover.Close();
+  if (impl_->witness.Save()) impl_->log->AppendDiskProbe();
+}
 bool Store::IsHandingOver() const { return impl_->handover.IsUnderWay(); }
 bool Store::LeadsAny() const { return impl_->replicas.LeadsAny(); }
 absl::Status Store::TransferLease(const ClockReading& now, RangeId range, StoreId target) {
@@ -567,6 +575,7 @@ bool Store::LeaseLogDurable(const ClockReading& now, const consensus::DualInstan
 }
 Store::LeaseOutput Store::TakeLeaseOutput() { return impl_->lease_driver.TakeOutput(); }
 Instant Store::NextLeaseDeadline() const { return impl_->lease_driver.NextDeadline(); }
+std::string Store::DescribeRollback() const { return impl_->witness.DescribeRefusal(); }
 SharedLog* Store::log() { return impl_->log.get(); }
 
 }  // namespace rasputin::range

@@ -3,7 +3,7 @@
 // It is deterministic: events come in with `now`, and effects leave through ports. It has two sets
 // of entry points: the *loop* side (requests, group messages, turns) and the *lease* side (store
 // leases). Two threads may call the two sides at once, if the caller locks each side. The sides
-// share only the thread-safe log and the values that the caller carries between them. Routing by
+// share only the log, the witness and the values that the caller carries between them. Routing by
 // key (server/front/routing), threads and sockets are the caller's job.
 //
 // Work happens in turns. The caller feeds any number of inputs and then calls RunTurn(), which
@@ -204,6 +204,8 @@ class Store {
   LeaseWithdrawal LeaseWithdraw(const ClockReading& now, StoreId peer);
   LeaseOutput TakeLeaseOutput();
   consensus::Instant NextLeaseDeadline() const;
+  // Says why this store refuses a peer [S-10] [S-12], or returns an empty string.
+  std::string DescribeRollback() const;
 
   // ---- The shared log, driven by the log writer (thread-safe).
   consensus::log::SharedLog* log();

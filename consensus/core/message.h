@@ -146,6 +146,16 @@ using MessageBody = std::variant<ProbeRequest, ProbeReply, VoteRequest, VoteRepl
                                  AppendReply, PullRequest, PullReply, Release, ReleaseAck,
                                  ReleaseQuery, SnapshotChunk, SnapshotAck, Removed, Repair>;
 
+// Says which life of its store sent a message [S-10]. The stores fill it in and check it, and no
+// core looks at it. It is empty before cluster version 8.
+struct Stamp {
+  uint64_t incarnation = 0;  // Names the sender's process.
+  uint64_t sequence = 0;     // The sender's log is durable below this record.
+  // This is a hash of the newest incarnations that the sender knows, and 0 on probation [S-11].
+  uint64_t view = 0;
+  absl::Cord lineages{};  // It is opaque here, and empty if the receiver has the same view.
+};
+
 struct Message {
   RangeId range;
   // Of the sender's descriptor when it was sent; for readers of traces. Nobody checks it: what a
@@ -157,6 +167,7 @@ struct Message {
   StoreId to_store;
   Term term;  // The sender's current term (vote request: the term it stands for).
   MessageBody body;
+  Stamp stamp{};
 };
 
 }  // namespace rasputin::consensus

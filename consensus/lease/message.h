@@ -7,6 +7,7 @@
 
 #include <variant>
 
+#include "consensus/core/message.h"
 #include "consensus/core/types.h"
 
 namespace rasputin::consensus::lease {
@@ -29,6 +30,7 @@ struct LeaseMessage {
   StoreId from;
   StoreId to;
   std::variant<SupportRequest, SupportReply> body;
+  Stamp stamp{};
 };
 
 }  // namespace rasputin::consensus::lease

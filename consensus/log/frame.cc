@@ -211,6 +211,13 @@ void AppendDiskProbeRecord(uint64_t sequence, std::string* out) {
   EndRecord(BeginRecord(RecordType::kDiskProbe, 0, sequence, 0, out), out);
 }
 
+void AppendNoteRecord(uint64_t key, uint64_t sequence, absl::string_view note, std::string* out) {
+  const size_t begin =
+      BeginRecord(RecordType::kNote, key, sequence, static_cast<uint32_t>(note.size()), out);
+  out->append(note.data(), note.size());
+  EndRecord(begin, out);
+}
+
 bool DecodeRecord(absl::string_view bytes, RecordView* record) {
   if (bytes.size() < kRecordHeaderBytes) return false;
   const char* in = bytes.data();
@@ -218,7 +225,7 @@ bool DecodeRecord(absl::string_view bytes, RecordView* record) {
   if (payload_bytes > bytes.size() - kRecordHeaderBytes) return false;
   const uint8_t type = static_cast<uint8_t>(in[24]);
   if (type < static_cast<uint8_t>(RecordType::kEntry) ||
-      type > static_cast<uint8_t>(RecordType::kDiskProbe)) {
+      type > static_cast<uint8_t>(RecordType::kNote)) {
     return false;
   }
   record->bytes = kRecordHeaderBytes + payload_bytes;

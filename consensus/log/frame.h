@@ -73,6 +73,7 @@ enum class RecordType : uint8_t {
   kLeasePair = 5,  // `id` is the peer's store id.
   kEpochCounter = 6,
   kDiskProbe = 7,
+  kNote = 8,  // `id` is the note's key.
 };
 
 struct LogStartRecord {
@@ -112,6 +113,7 @@ void AppendRemovedRecord(RangeId range, uint64_t sequence, std::string* out);
 void AppendLeasePairRecord(uint64_t sequence, const lease::PairState& pair, std::string* out);
 void AppendEpochCounterRecord(uint64_t sequence, Epoch counter, std::string* out);
 void AppendDiskProbeRecord(uint64_t sequence, std::string* out);
+void AppendNoteRecord(uint64_t key, uint64_t sequence, absl::string_view note, std::string* out);
 
 // The record at the beginning of `bytes`. False: too short, damaged, or of no known type.
 bool DecodeRecord(absl::string_view bytes, RecordView* record);

@@ -123,6 +123,13 @@ void LogIndex::SetEpochCounter(uint64_t sequence) {
   Replace(&epoch_counter_, sequence, kEpochCounterRecordBytes);
 }
 
+void LogIndex::SetNote(uint64_t key, RecordRef ref, uint32_t bytes) {
+  NoteRef& note = notes_[key];
+  Replace(&note.ref, ref.sequence, note.bytes);
+  note = {ref, bytes};
+  AddLive(ref.place, bytes);
+}
+
 const Place* LogIndex::FindPlace(const RecordKey& key) const {
   auto of = [&key](const RecordRef& ref) {
     return ref.sequence == key.sequence ? &ref.place : nullptr;
@@ -145,6 +152,10 @@ const Place* LogIndex::FindPlace(const RecordKey& key) const {
     }
     case RecordType::kEpochCounter:
       return of(epoch_counter_);
+    case RecordType::kNote: {
+      auto note = notes_.find(key.id);
+      return note == notes_.end() ? nullptr : of(note->second.ref);
+    }
     case RecordType::kRemoved:
     case RecordType::kDiskProbe:
       return nullptr;

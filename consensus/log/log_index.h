@@ -93,6 +93,8 @@ class LogIndex {
   void Remove(RangeId range);
   void SetLeasePair(StoreId peer, uint64_t sequence);
   void SetEpochCounter(uint64_t sequence);
+  // Does the same for a note whose record has `bytes`. Only recovery gives a place.
+  void SetNote(uint64_t key, RecordRef ref, uint32_t bytes);
 
   // The record was written at `place`. False: it is not the current one (any more).
   bool SetPlace(const RecordKey& key, const Place& place);
@@ -117,6 +119,11 @@ class LogIndex {
   size_t ranges() const { return ranges_.size(); }
 
  private:
+  struct NoteRef {
+    RecordRef ref;
+    uint32_t bytes = 0;
+  };
+
   RangeIndex& Ensure(RangeId range);
   const Place* FindPlace(const RecordKey& key) const;
   void AddLive(const Place& place, uint64_t bytes);
@@ -127,6 +134,7 @@ class LogIndex {
   absl::flat_hash_map<RangeId, std::unique_ptr<RangeIndex>> ranges_;  // Never iterated.
   std::map<StoreId, RecordRef> lease_pairs_;
   RecordRef epoch_counter_;
+  std::map<uint64_t, NoteRef> notes_;
   std::deque<uint64_t> live_;  // By segment, from first_segment_ on.
   uint32_t first_segment_ = 1;
   uint64_t live_total_ = 0;

@@ -65,6 +65,7 @@ class Gatherer {
 
   std::map<RangeId, GatheredRange> ranges_;
   std::map<StoreId, std::pair<lease::PairState, RecordRef>> pairs_;
+  std::map<uint64_t, std::pair<std::string, RecordRef>> notes_;
   Epoch counter_;
   RecordRef counter_ref_;
   uint64_t next_sequence_ = 1;
@@ -115,6 +116,11 @@ bool Gatherer::Take(const RecordView& record, const RecordRef& ref) {
       Epoch counter;
       if (!DecodeEpochCounter(record.payload, &counter)) return false;
       TakeLatest(counter, ref, &counter_, &counter_ref_);
+      return true;
+    }
+    case RecordType::kNote: {
+      auto& [note, latest] = notes_[record.id];
+      TakeLatest(std::string(record.payload), ref, &note, &latest);
       return true;
     }
     case RecordType::kDiskProbe:
@@ -195,6 +201,10 @@ absl::Status Gatherer::Finish(LogIndex* index, RecoveryResult* result) {
   for (const auto& [peer, pair] : pairs_) {
     result->leases.pairs.push_back(pair.first);
     index->RestoreLeasePair(peer, pair.second);
+  }
+  for (auto& [key, note] : notes_) {
+    index->SetNote(key, note.second, kRecordHeaderBytes + static_cast<uint32_t>(note.first.size()));
+    result->notes[key] = std::move(note.first);
   }
   if (counter_ref_.sequence != 0) {
     result->leases.epoch_counter = counter_;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -38,6 +39,7 @@ struct RecoveryResult {
   std::map<uint32_t, std::shared_ptr<SegmentFile>> files;
   std::map<RangeId, Range> ranges;
   lease::DurableLeases leases;
+  std::map<uint64_t, std::string> notes;
   uint64_t next_sequence = 1;  // Above the sequence of every record.
   uint64_t torn_tail_bytes = 0;
 };

@@ -87,6 +87,7 @@ class SharedLog::Impl {
   Lsn Append(const std::vector<RangeAppend>& appends);
   Lsn AppendLeases(const std::vector<lease::PairState>& pairs, Epoch counter);
   Lsn AppendDiskProbe();
+  Lsn AppendNote(uint64_t key, const std::string& note);
   void Cut(RangeId range, Index index);
   Index KeepingBytes(RangeId range, Index last, uint64_t bytes) const;
 
@@ -99,6 +100,7 @@ class SharedLog::Impl {
   absl::Status Execute(WriteJob::Body* job);
   Lsn FinishWrite(std::unique_ptr<WriteJob::Body> job);
   Lsn durable() const;
+  uint64_t DurableSequence() const { return durable_sequence_.load(); }
   bool OutOfSpace() const { return segments_->out_of_space(); }
   absl::Status CheckSpace() { return segments_->Maintain(); }
 
@@ -166,7 +168,8 @@ class SharedLog::Impl {
   std::unique_ptr<SegmentSet> segments_;
   Cleaner cleaner_;
 
-  std::atomic<uint64_t> starts_revision_{1};  // Changed with the mutex held, and read without it.
+  std::atomic<uint64_t> starts_revision_{1};   // Changed with the mutex held, and read without it.
+  std::atomic<uint64_t> durable_sequence_{0};  // The same holds here.
 };
 
 absl::Status SharedLog::Impl::Open(Recovered* recovered) {
@@ -178,6 +181,7 @@ absl::Status SharedLog::Impl::Open(Recovered* recovered) {
   recovered->created = found->tail.sequence == 0;
   recovered->torn_tail_bytes = found->torn_tail_bytes;
   recovered->leases = std::move(found->leases);
+  recovered->notes = std::move(found->notes);
   for (const auto& [range, known] : found->ranges) {
     recovered->ranges[range] = {known.hard_state, known.start, known.last};
   }
@@ -318,6 +322,16 @@ Lsn SharedLog::Impl::AppendDiskProbe() {
   AppendDiskProbeRecord(sequence, Room(kDiskProbeRecordBytes));
   Encoded(RecordType::kDiskProbe, 0, sequence, kDiskProbeRecordBytes);
   return Close(/*urgent=*/true);
+}
+
+Lsn SharedLog::Impl::AppendNote(uint64_t key, const std::string& note) {
+  std::lock_guard<std::mutex> lock(mutex_);
+  const uint64_t sequence = NextSequence();
+  const uint32_t bytes = kRecordHeaderBytes + static_cast<uint32_t>(note.size());
+  index_.SetNote(key, {sequence, Place()}, bytes);
+  AppendNoteRecord(key, sequence, note, Room(bytes));
+  Encoded(RecordType::kNote, key, sequence, bytes);
+  return Close(/*urgent=*/false);
 }
 
 void SharedLog::Impl::Cut(RangeId range, Index index) {
@@ -475,6 +489,8 @@ Lsn SharedLog::Impl::FinishWrite(std::unique_ptr<WriteJob::Body> job) {
     return known != nullptr && known->Holds(Index(name.index));
   });
   durable_ = std::max(durable_, job->chunk.last);
+  CHECK_GT(job->chunk.next_sequence, durable_sequence_.load());
+  durable_sequence_.store(job->chunk.next_sequence);
   stats_.syncs = segments_->syncs();
   stats_.bytes_written = segments_->bytes_written();
   if (free_chunks_.size() < 2 && job->chunk.bytes.flat()->capacity() <= kKeptBufferBytes) {
@@ -614,6 +630,9 @@ Lsn SharedLog::AppendLeases(const std::vector<lease::PairState>& pairs, Epoch co
   return impl_->AppendLeases(pairs, counter);
 }
 Lsn SharedLog::AppendDiskProbe() { return impl_->AppendDiskProbe(); }
+Lsn SharedLog::AppendNote(uint64_t key, const std::string& note) {
+  return impl_->AppendNote(key, note);
+}
 bool SharedLog::HasPending() const { return impl_->HasPending(); }
 bool SharedLog::IsWriting() const { return impl_->IsWriting(); }
 
@@ -631,6 +650,7 @@ Lsn SharedLog::FinishWrite(std::unique_ptr<WriteJob> job) {
 }
 
 Lsn SharedLog::durable() const { return impl_->durable(); }
+uint64_t SharedLog::DurableSequence() const { return impl_->DurableSequence(); }
 bool SharedLog::OutOfSpace() const { return impl_->OutOfSpace(); }
 absl::Status SharedLog::CheckSpace() { return impl_->CheckSpace(); }
 

@@ -64,7 +64,8 @@ struct RecoveredRange {
 struct Recovered {
   std::map<RangeId, RecoveredRange> ranges;
   lease::DurableLeases leases;
-  uint64_t torn_tail_bytes = 0;  // Of a frame that was begun and never synced; 0: clean.
+  std::map<uint64_t, std::string> notes;  // Holds the last note of each key.
+  uint64_t torn_tail_bytes = 0;           // Of a frame that was begun and never synced; 0: clean.
   // There was no log, it was created now. For a store that had one before, that is DATA_LOSS.
   bool created = false;
 };
@@ -102,6 +103,9 @@ class SharedLog {
   Lsn AppendLeases(const std::vector<lease::PairState>& pairs, Epoch counter);
   // Queues an empty record so that the disk proves that it works [S-7].
   Lsn AppendDiskProbe();
+  // Queues a few opaque bytes that replace the last note of `key`. They cause no write, and go with
+  // the next one. Programs below cluster version 8 take a note for damage.
+  Lsn AppendNote(uint64_t key, const std::string& note);
 
   // Something is queued that wants to be written (a mere Cut does not).
   bool HasPending() const;
@@ -118,6 +122,9 @@ class SharedLog {
   // Execute must not be reported (CHECK).
   Lsn FinishWrite(std::unique_ptr<WriteJob> job);
   Lsn durable() const;
+  // Returns a number above the sequence of every durable record. It rises with each write, also
+  // with that of Open, and no crash lowers it. It takes no lock.
+  uint64_t DurableSequence() const;
 
   // True while the disk is full and the reserve is not whole: proposals must be refused and entries
   // of other leaders not be accepted; hard state, leases and what was accepted before are still

@@ -399,6 +399,18 @@ Repair ReadRepair(FrameReader& reader) {
   return body;
 }
 
+Stamp ReadStamp(FrameReader& reader) {
+  Stamp stamp;
+  reader.ReadNested([&](Field field) {
+    if (field.type == kWireBytes && field.number == 4) stamp.lineages = reader.ReadBytes();
+    if (field.type != kWireVarint) return;
+    if (field.number == 1) stamp.incarnation = reader.ReadVarint();
+    if (field.number == 2) stamp.sequence = reader.ReadVarint();
+    if (field.number == 3) stamp.view = reader.ReadVarint();
+  });
+  return stamp;
+}
+
 // Returns whether the field was a body.
 bool ReadBody(FrameReader& reader, uint32_t number, Budget& budget, MessageBody* body) {
   switch (number) {
@@ -487,6 +499,7 @@ std::optional<Message> ReadMessage(FrameReader& reader, Budget& budget) {
   bool has_body = false;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireVarint && ReadHeader(reader, field.number, &message)) return;
+    if (field.type == kWireBytes && field.number == 90) message.stamp = ReadStamp(reader);
     if (field.type == kWireBytes && ReadBody(reader, field.number, budget, &message.body)) {
       has_body = true;
     }
@@ -630,6 +643,8 @@ std::optional<lease::LeaseMessage> ReadLeaseMessage(FrameReader& reader) {
     } else if (field.type == kWireBytes && field.number == 4) {
       message.body = ReadSupportReply(reader);
       has_body = true;
+    } else if (field.type == kWireBytes && field.number == 90) {
+      message.stamp = ReadStamp(reader);
     }
   });
   if (!has_body) return std::nullopt;

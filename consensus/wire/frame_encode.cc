@@ -186,6 +186,17 @@ void PutBody(Sink& sink, const Repair& body) {
 }
 
 template <typename Sink>
+void PutStamp(Sink& sink, const Stamp& stamp) {
+  if (stamp.incarnation == 0) return;
+  sink.Nested(90, [&](auto& inner) {
+    inner.Varint(1, stamp.incarnation);
+    inner.Varint(2, stamp.sequence);
+    inner.Varint(3, stamp.view);
+    inner.Bytes(4, stamp.lineages);
+  });
+}
+
+template <typename Sink>
 void PutMessage(Sink& sink, const Message& message) {
   sink.Varint(1, message.range.value());
   sink.Varint(2, message.generation.value());
@@ -199,6 +210,7 @@ void PutMessage(Sink& sink, const Message& message) {
         sink.Nested(BodyField(body), [&](auto& inner) { PutBody(inner, body); });
       },
       message.body);
+  PutStamp(sink, message.stamp);
 }
 
 template <typename Sink>
@@ -258,6 +270,7 @@ void PutLeaseMessage(Sink& sink, const lease::LeaseMessage& message) {
       inner.Varint(5, reply->nonce.value());
     });
   }
+  PutStamp(sink, message.stamp);
 }
 
 }  // namespace

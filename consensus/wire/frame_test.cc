@@ -344,6 +344,22 @@ TEST(Frame, SurvivesEveryTruncation) {
   EXPECT_GT(refused, bytes.size() * 9 / 10);
 }
 
+TEST(Frame, CarriesTheStampOnBothStreams) {
+  Message message;
+  message.stamp = {1, 2, 3, absl::Cord("four")};
+  const absl::Cord group = EncodeFrame({message});
+  const absl::Cord leases = EncodeLeaseFrame({{StoreId(1), StoreId(2), {}, message.stamp}});
+  EXPECT_EQ(EncodeFrame(DecodeFrame(group)->messages), group);
+  EXPECT_EQ(EncodeLeaseFrame(DecodeLeaseFrame(leases)->messages), leases);
+  peer::v1::ReplicateRequest of_group;
+  peer::v1::LeasesRequest of_leases;
+  ASSERT_TRUE(of_group.ParseFromString(std::string(group)));
+  ASSERT_TRUE(of_leases.ParseFromString(std::string(leases)));
+  for (const auto& stamp : {of_group.messages(0).stamp(), of_leases.messages(0).stamp()}) {
+    EXPECT_EQ(stamp.ShortDebugString(), "incarnation: 1 sequence: 2 view: 3 lineages: \"four\"");
+  }
+}
+
 TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   const std::vector<lease::LeaseMessage> messages = {
       {StoreId(1), StoreId(2), lease::SupportRequest{Epoch(5), Round(6), Nonce(kHuge)}},

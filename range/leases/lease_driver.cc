@@ -2,7 +2,9 @@
 
 #include "range/leases/lease_driver.h"
 
+#include <algorithm>
 #include <chrono>
+#include <variant>
 
 namespace rasputin::range {
 namespace {
@@ -20,12 +22,26 @@ consensus::lease::LeaseOptions ToLeaseOptions(const StoreOptions& options, Store
   return lease;
 }
 
+// Such a request is still answered, with a refusal, and that carries the lineages [S-10].
+consensus::lease::LeaseMessage WithoutSupport(consensus::lease::LeaseMessage message) {
+  if (auto* request = std::get_if<consensus::lease::SupportRequest>(&message.body)) {
+    request->echo = consensus::Nonce();
+  } else {
+    auto& reply = std::get<consensus::lease::SupportReply>(message.body);
+    reply.supported = false;
+    reply.lowest_accepted = consensus::Epoch();
+  }
+  return message;
+}
+
 }  // namespace
 
 LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manifest,
                          const Recovered& recovered, consensus::log::SharedLog* log,
-                         const ClockReading& now)
-    : log_(log),
+                         Witness* witness, const ClockReading& now)
+    : self_(manifest.store_id()),
+      log_(log),
+      witness_(witness),
       forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()) {
   const consensus::lease::LeaseOptions lease =
       ToLeaseOptions(options, StoreId(manifest.store_id()));
@@ -39,14 +55,21 @@ LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manif
   promise_duration_ = consensus::lease::PromiseDuration(lease);
 }
 
+void LeaseDriver::SetPeers(const std::vector<StoreId>& peers) {
+  peers_ = peers;
+  witness_->SetPeers(peers);
+  store_leases_->SetPeers(peers);
+}
+
 void LeaseDriver::Tick(const ClockReading& now) {
+  witness_->Tick(now.boot);
   store_leases_->Tick(now);
   CollectEffects();
 }
 
 void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   if (forgotten_.count(message.from.value()) != 0) return;
-  store_leases_->Step(now, message);
+  store_leases_->Step(now, witness_->Admit(message) ? message : WithoutSupport(message));
   CollectEffects();
 }
 
@@ -75,7 +98,9 @@ LeaseWithdrawal LeaseDriver::Withdraw(const ClockReading& now, StoreId peer) {
 
 LeaseOutput LeaseDriver::TakeOutput() { return std::exchange(output_, {}); }
 
-Instant LeaseDriver::NextDeadline() const { return store_leases_->NextDeadline(); }
+Instant LeaseDriver::NextDeadline() const {
+  return std::min(store_leases_->NextDeadline(), witness_->NextDeadline());
+}
 
 void LeaseDriver::CollectEffects() {
   consensus::lease::LeaseEffects effects = store_leases_->TakeEffects();
@@ -83,11 +108,35 @@ void LeaseDriver::CollectEffects() {
     const consensus::log::Lsn lsn = log_->AppendLeases(effects.persist, effects.persist_counter);
     undurable_.emplace_back(lsn, effects.persist_sequence);
   } else if (effects.write_disk_probe) {
+    witness_->Save();
     log_->AppendDiskProbe();
   }
-  for (const auto& message : effects.send) output_.send.push_back(message);
+  ApplyStanding(&effects);
+  for (auto& message : effects.send) {
+    witness_->AddStamp(&message);
+    output_.send.push_back(std::move(message));
+  }
   for (const auto& update : effects.updates) output_.updates.push_back(update);
   for (const auto& event : effects.events) output_.events.push_back(event);
+}
+
+void LeaseDriver::ApplyStanding(consensus::lease::LeaseEffects* effects) {
+  const Witness::Standing standing = witness_->standing();
+  if (std::exchange(last_standing_, standing) != standing) {
+    // An update causes a turn, which acts on a verdict.
+    if (effects->updates.empty() && last_update_) effects->updates.push_back(*last_update_);
+    // The peers hear of it at once. A reply to no round has no other effect.
+    for (const StoreId peer : peers_) {
+      effects->send.push_back({self_, peer, consensus::lease::SupportReply()});
+    }
+  }
+  for (consensus::lease::LeaseUpdate& update : effects->updates) {
+    last_update_ = update;
+    // [S-11] Silence alone would not stop a range with one replica.
+    if (standing != Witness::Standing::kSound) {
+      update.may_vote_from = {Instant::max(), Instant::max()};
+    }
+  }
 }
 
 }  // namespace rasputin::range

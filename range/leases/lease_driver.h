@@ -1,7 +1,7 @@
 // The lease side of a store: it runs StoreLeases and writes what must be durable to the shared log.
 //
-// It shares only the thread-safe log with the rest of the store, so it may run in a thread of its
-// own. It is not thread-safe itself. store.h describes the calls, under "Lease side".
+// It shares only the log and the witness with the rest of the store, so it may run in a thread of
+// its own. It is not thread-safe itself. store.h describes the calls, under "Lease side".
 
 #ifndef RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
 #define RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
@@ -16,6 +16,7 @@
 
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
+#include "range/leases/witness.h"
 #include "range/state/store_options.h"
 #include "range/types/lease_output.h"
 #include "range/types/ports.h"
@@ -26,16 +27,16 @@ namespace rasputin::range {
 
 class LeaseDriver {
  public:
-  // `log` must outlive the object. promise_duration() must be in the manifest before the first
-  // Step.
+  // `log` and `witness` must outlive the object. promise_duration() must be in the manifest before
+  // the first Step.
   LeaseDriver(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
               const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
-              const ClockReading& now);
+              Witness* witness, const ClockReading& now);
 
   // Returns P, the length of the promises that this process gives.
   consensus::Duration promise_duration() const { return promise_duration_; }
 
-  void SetPeers(const std::vector<StoreId>& peers) { store_leases_->SetPeers(peers); }
+  void SetPeers(const std::vector<StoreId>& peers);
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   bool OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
@@ -47,12 +48,19 @@ class LeaseDriver {
 
  private:
   void CollectEffects();
+  void ApplyStanding(consensus::lease::LeaseEffects* effects);
 
+  const StoreId self_;
   consensus::log::SharedLog* const log_;
+  Witness* const witness_;
   const std::set<uint64_t> forgotten_;  // Messages from these stores are dropped.
   consensus::Duration promise_duration_{};
   std::unique_ptr<consensus::lease::StoreLeases> store_leases_;
+  std::vector<StoreId> peers_;
   LeaseOutput output_;
+  // This is the last update as StoreLeases made it, and the standing with which it was passed on.
+  std::optional<consensus::lease::LeaseUpdate> last_update_;
+  Witness::Standing last_standing_ = Witness::Standing::kSound;
   // Holds the appends that are not durable yet, in order, each with its persist sequence.
   std::deque<std::pair<consensus::log::Lsn, uint64_t>> undurable_;
 };

@@ -22,7 +22,8 @@ class LeaseDriverTest : public ReplicaBench {
     return driver.TakeOutput().send;
   }
 
-  LeaseDriver driver{options, manifest, recovered, log.get(), now};
+  Witness witness{options, manifest, recovered, log.get(), ports.transport, now};
+  LeaseDriver driver{options, manifest, recovered, log.get(), &witness, now};
 };
 
 TEST_F(LeaseDriverTest, AsksForSupportOnlyAfterItsEpochIsDurable) {

@@ -15,6 +15,7 @@
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
+#include "range/types/rollback.h"
 
 namespace rasputin::range {
 namespace {
@@ -146,14 +147,20 @@ absl::Status StoreRecovery::RecoverReplica(const RangeDescriptor& descriptor,
     append.hard_state = recovered->ranges[range].hard_state;
     append.log_start = position;
   } else if (found->second.start.index > position.index) {
-    return absl::DataLossError(
-        absl::StrCat("range ", range.value(), ": the log begins after index ",
-                     found->second.start.index.value(), " but the engine holds only index ",
-                     position.index.value(), ": files of state/ are missing"));
+    return absl::DataLossError(absl::StrCat(
+        "range ", range.value(), ": the log begins after index ", found->second.start.index.value(),
+        " but the engine holds only index ", position.index.value(),
+        ": files of state/ are missing, or it is an older copy"));
   } else if (found->second.last.index < position.index ||
              log_->TermAt(range, position.index) != position.term) {
     // The engine is ahead of the log or differs from it. It wins, because its state is committed.
     HardState& hard_state = found->second.hard_state;
+    // No crash breaks [H-19], but programs that wrote no notes may have.
+    if (hard_state.term < position.term && !recovered->notes.empty()) {
+      return absl::DataLossError(absl::StrCat(
+          "log/ ", kWentBack, ": range ", range.value(), " is in term ", hard_state.term.value(),
+          " there, but state/ holds entries of term ", position.term.value()));
+    }
     if (hard_state.term < position.term) {
       hard_state.term = position.term;
       hard_state.vote = ReplicaId();
@@ -183,6 +190,12 @@ absl::Status StoreRecovery::RecoverTombstones(Recovered* recovered) {
 absl::Status StoreRecovery::StartRecovered(const Recovered& recovered, const ClockReading& now) {
   for (const auto& [range, known] : recovered.ranges) {
     if (replicas_->Find(range) == nullptr && !removals_->IsScheduled(range)) {
+      // A log begins later only after a flush or a snapshot, and both leave the range's rows.
+      if (known.start.index.value() > kFirstIndex) {
+        return absl::DataLossError(absl::StrCat("state/ ", kWentBack, ": it lacks range ",
+                                                range.value(), ", whose log begins after index ",
+                                                known.start.index.value()));
+      }
       starter_->OrphanState(range) = known.hard_state;
     }
   }

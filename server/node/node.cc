@@ -428,7 +428,10 @@ NodeReporter::Ports Node::ReporterPorts() {
     return is_member ? store_.manifest() : std::nullopt;
   };
   ports.not_ready = [this] { return readiness_.NotReadyText(); };
-  ports.damage = [this] { return rejoiner_.damage_text(); };
+  ports.damage = [this] {
+    const std::string own = rejoiner_.damage_text();
+    return own.empty() ? runtime_.lease_thread()->DescribeRollback() : own;
+  };
   ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };
   ports.closed_keyspace_ports = [this] { return keyspace_ports_.ListClosed(); };
   ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };

@@ -315,6 +315,9 @@ constexpr MutantInfo kMutants[] = {
     {411, "an entry's checksum is not checked", {kSim, "", 600, false}},
     {412, "a slice is hashed at a later index", {kSim, "", 600, false}},
     {413, "an outvoted replica goes on", {kSim, "", 600, false}},
+    {400, "a store that went back takes part", {kSim, "rollbacks", 100, false}},
+    {401, "an old copy may overtake its lost writes", {kSim, "rollbacks", 600, false}},
+    {402, "a stamp tells of a write under way", {kSim, "rollbacks", 300, false}},
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "tests/sim/contest_draw.h"
 #include "tests/sim/crowds/crowd_draw.h"
 #include "tests/sim/nemesis.h"
+#include "tests/sim/rollbacks.h"
 #include "tests/sim/workload.h"
 
 namespace rasputin::mutants {
@@ -164,6 +165,7 @@ constexpr Profile kProfiles[] = {
     {"wall-steps", WallSteps},
     {"contests", sim::DrawContest},
     {"crowds", sim::DrawCrowd},
+    {"rollbacks", sim::DrawRollbacks},
     {"pauses", Pauses},
     {"engine-failures", EngineFailures},
     {"power-losses", PowerLosses},

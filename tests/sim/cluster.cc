@@ -362,7 +362,8 @@ void Cluster::SendForwardReply(int from, int to, server::ForwardReply reply) {
 void Cluster::OnProcessFailed(int number, const absl::Status& status, bool made) {
   ++process_failures_;
   scheduler_.Note("store " + std::to_string(number + 1) + " failed: " + status.ToString());
-  const bool damaged = made && absl::IsDataLoss(status) && node(number).Damaged();
+  const bool damaged =
+      absl::IsDataLoss(status) && (number == rolled_back_ || (made && node(number).Damaged()));
   if (damaged && data_loss_listener_ != nullptr) return data_loss_listener_(number);
   // This is the one case in which a damaged value costs a store (range/repair/README.md).
   if (node(number).has_flipped_bits() &&

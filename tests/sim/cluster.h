@@ -130,6 +130,8 @@ class Cluster : private NodeListener, private StoreView {
   void set_data_loss_listener(DataLossListener listener) {
     data_loss_listener_ = std::move(listener);
   }
+  // This store was put back to an older copy, which counts as such damage; -1: none.
+  void set_rolled_back(int node) { rolled_back_ = node; }
   // Called before each start of a process.
   void set_start_listener(std::function<void(int node)> listener) {
     start_listener_ = std::move(listener);
@@ -185,6 +187,7 @@ class Cluster : private NodeListener, private StoreView {
   uint64_t process_failures_ = 0;
   uint64_t replays_given_up_ = 0;
   DataLossListener data_loss_listener_;
+  int rolled_back_ = -1;
   std::function<void(int node)> start_listener_;
   uint64_t samples_ = 0;
 };

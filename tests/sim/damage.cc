@@ -307,8 +307,12 @@ void Damage::JudgeLog(int node) {
   Recovered found;
   auto log = consensus::log::SharedLog::Open(options, told.get(), &expected);
   CHECK(log.ok()) << log.status();
+  const uint64_t sequence = (*log)->DurableSequence();
   log = consensus::log::SharedLog::Open(options, held.get(), &found);
-  if (!log.ok() || SameState(expected, found)) return;
+  if (!log.ok()) return;
+  // Peers that remember the sequence miss even a disk probe [S-10].
+  const bool is_missed = !expected.notes.empty() && (*log)->DurableSequence() != sequence;
+  if (SameState(expected, found) && !is_missed) return;
   if (!LooksLikeATear(told.get())) {
     cluster_->checkers().Report(
         "Silent Damage", absl::StrCat("store ", node + 1, " starts with less than it had, after ",

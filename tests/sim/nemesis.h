@@ -59,6 +59,8 @@ struct FaultPlan {
   bool lease_lapses = false;
   bool late_votes = false;
   bool late_appends = false;
+  // Only where it is asked for; see rollbacks.h.
+  bool rollbacks = false;
   // Of stores, where placement is on.
   bool drains = false;
   bool decommissions = false;

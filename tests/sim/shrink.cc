@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "tests/sim/rollbacks.h"
 
 namespace rasputin::sim {
 namespace {
@@ -94,6 +95,7 @@ std::string FlagsOf(const SimulationOptions& options) {
   if (options.keyspaces) flags += " --keyspaces";
   if (options.contest) flags += " --contest";
   if (options.damage) flags += " --damage";
+  if (options.adjust == DrawRollbacks) flags += " --rollbacks";
   if (options.placement) flags += " --placement";
   if (!options.without.empty()) {
     absl::StrAppend(&flags, " --without=", absl::StrJoin(options.without, ","));

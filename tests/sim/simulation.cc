@@ -23,6 +23,7 @@
 #include "tests/sim/nemesis.h"
 #include "tests/sim/quarantine.h"
 #include "tests/sim/rights_load.h"
+#include "tests/sim/rollbacks.h"
 #include "tests/sim/store_fates.h"
 #include "tests/sim/transactions/transaction_run.h"
 #include "tests/sim/workload.h"
@@ -113,6 +114,7 @@ class SafetyRun {
   void Recover();
   void PlanDamage(ClusterOptions* cluster);
   void JudgeRepair();
+  void JudgeRollbacks();
   void PlanPlacement(ClusterOptions* cluster);
   void PlanWrongRows(ClusterOptions* cluster) const;
   void JudgePlacement();
@@ -141,6 +143,7 @@ class SafetyRun {
   std::unique_ptr<StoreFates> fates_;       // Not in every run.
   std::unique_ptr<Quarantine> quarantine_;  // Not in every run.
   std::unique_ptr<Damage> damage_;
+  std::unique_ptr<Rollbacks> rollbacks_;
   std::unique_ptr<RightsLoad> rights_;     // Not in every run.
   std::unique_ptr<WrongRows> wrong_rows_;  // Not in every run.
   Report report_;
@@ -156,7 +159,7 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
   if (options.adjust != nullptr) options.adjust(&cluster, &workload, &plan_);
   SwitchOff(options.without, &plan_);
   cluster.clients = workload.clients + 3;
-  if (options.damage) PlanDamage(&cluster);
+  if (options.damage || plan_.rollbacks) PlanDamage(&cluster);
   PlanPlacement(&cluster);
   cluster.rights = cluster.rights && cluster.front_ends && options.without.count("rights") == 0;
   if (cluster.rights) ++cluster.clients;
@@ -181,9 +184,13 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
         cluster_.get(), cluster_->ClientEndpoint(cluster.clients - 1), random_.Fork(19));
   }
   if (MayEndProcesses(plan_)) cluster_->set_restart_after_failure(kSecond);
-  if (!options.damage) return;
+  if (!options.damage && !plan_.rollbacks) return;
   quarantine_ = std::make_unique<Quarantine>(
       cluster_.get(), cluster_->ClientEndpoint(workload.clients + 3), random_.Fork(4));
+  if (plan_.rollbacks) {
+    rollbacks_ = std::make_unique<Rollbacks>(cluster_.get(), quarantine_.get(), random_.Fork(5));
+    return;
+  }
   damage_ = std::make_unique<Damage>(cluster_.get(), quarantine_.get(), random_.Fork(5));
 }
 
@@ -243,19 +250,20 @@ void SafetyRun::Fault() {
   }
   nemesis_->Start();
   if (fates_ != nullptr) fates_->Start();
-  if (damage_ != nullptr) {
-    quarantine_->Start();
-    damage_->Start();
-  }
+  if (quarantine_ != nullptr) quarantine_->Start();
+  if (damage_ != nullptr) damage_->Start();
+  if (rollbacks_ != nullptr) rollbacks_->Start();
   cluster_->RunFor(options_.length);
 }
 
 void SafetyRun::Recover() {
   nemesis_->StopAndHeal();
+  if (rollbacks_ != nullptr) rollbacks_->Stop();
   const RealTime healed = cluster_->scheduler().now();
   const RealTime lease = cluster_->options().store.lease_duration.count();
   // Of those that are left when a store is lost one may need a snapshot before it makes a majority.
   const bool lost = (fates_ != nullptr && fates_->counters().lost > 0) ||
+                    (rollbacks_ != nullptr && !rollbacks_->Whole()) ||
                     (quarantine_ != nullptr && quarantine_->Busy());
   const bool recovered = WaitUntil([&] { return workload_->last_mutation() > healed; },
                                    kRecoveryLeases * lease + kSecond + (lost ? kRepairMax : 0));
@@ -273,6 +281,13 @@ void SafetyRun::JudgeRepair() {
   // Where an operator moved replicas as well, the two may take one away that the other had counted.
   const std::string problem = damage_->CheckMembers(plan_.changes ? kVotersMin - 1 : kVotersMin);
   if (!problem.empty()) Violate("Repair", problem);
+}
+
+void SafetyRun::JudgeRollbacks() {
+  if (!WaitUntil([&] { return rollbacks_->Whole(); }, kRepairMax) && !Failed()) {
+    Violate("Rollback", "a store that went back in time is not replaced by the end");
+  }
+  report_.totals = rollbacks_->totals();
 }
 
 // What drains leads nothing, what is lost or decommissioned holds nothing where there is room, and
@@ -443,6 +458,7 @@ Report SafetyRun::Go() {
   Fault();
   if (!Failed()) Recover();
   if (!Failed() && damage_ != nullptr) JudgeRepair();
+  if (!Failed() && rollbacks_ != nullptr) JudgeRollbacks();
   if (!Failed()) Settle();
   if (!Failed() && fates_ != nullptr) JudgePlacement();
   // What clients saw is judged whatever else was found: it says more.

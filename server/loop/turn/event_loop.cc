@@ -483,6 +483,11 @@ absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& f
   }
   const StoreId from = inbound_.at(stream);
   if (links_.count(from) == 0) return absl::FailedPreconditionError(kRetired);
+  // A clone's greeting has turned the links to its address. The original must greet again, to get
+  // them back or to hear that it was superseded [S-10].
+  if (newest_inbound_[from] != stream) {
+    return absl::FailedPreconditionError("a newer stream of the same store has replaced this one");
+  }
   if (messages_.empty()) messages_.reserve(decoded->messages.size());
   for (consensus::Message& message : decoded->messages) {
     if (message.from_store == from) messages_.push_back(std::move(message));

@@ -107,6 +107,11 @@ std::optional<range::Store::LeaseWithdrawal> LeaseThread::Withdraw(consensus::St
   return withdrawal;
 }
 
+std::string LeaseThread::DescribeRollback() {
+  std::lock_guard<std::mutex> lock(mutex_);
+  return store_ == nullptr ? "" : store_->DescribeRollback();
+}
+
 void LeaseThread::OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable) {
   std::lock_guard<std::mutex> lock(mutex_);
   if (store_ == nullptr) return;
@@ -200,6 +205,11 @@ void LeaseThread::DriveLeases() {
   TickLinks();
   for (const consensus::Event& event : output.events) ports_.recorder->Record(event);
   LogReturns(output, &silent_);
+  if (std::string text = DescribeRollback(); !text.empty() && text != logged_rollback_) {
+    LOG(ERROR) << "A peer is not trusted: " << text
+               << ". See docs/operate/disasters.md. event=store-went-back";
+    logged_rollback_ = std::move(text);
+  }
   if (!output.updates.empty()) ports_.updates(std::move(output.updates));
 }
 

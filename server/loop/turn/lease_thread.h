@@ -72,6 +72,8 @@ class LeaseThread final : public FrameSink {
   void DropPeer(consensus::StoreId store);
   // See range::Store::LeaseWithdraw. nullopt: there is no store yet. Any thread.
   std::optional<range::Store::LeaseWithdrawal> Withdraw(consensus::StoreId dead);
+  // See range::Store::DescribeRollback. Any thread.
+  std::string DescribeRollback();
   // The log writer's report; see range::Store::LeaseLogDurable. Any thread.
   void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
   // Ends the thread; the store is not touched any more.
@@ -129,6 +131,7 @@ class LeaseThread final : public FrameSink {
   consensus::Instant leases_due_ = consensus::Instant::max();  // At the latest, a promise's end.
   consensus::Instant links_due_{};                             // When a stream is to be opened.
   std::vector<consensus::lease::LeaseMessage> received_;
+  std::string logged_rollback_;
   std::thread thread_;
 };
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/types/rollback.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
@@ -153,8 +154,11 @@ void Rejoiner::Report(const std::string& state) {
     text = absl::StrCat(
         "the store in ", node_.storage_dir, " is damaged and not in service: ", damage_,
         "; as soon as its cluster gives this node another store id, the store is set aside and "
-        "replaced; if its cluster cannot live without it, restore the directory from a copy taken ",
-        "while the node was stopped; now: ", state);
+        "replaced; if its cluster cannot live without it, ",
+        range::TellsOfRollback(damage_)
+            ? "bring its newest directory back, or recover from a survivor"
+            : "restore the directory from a copy taken while the node was stopped",
+        "; now: ", state);
   } else {
     text =
         absl::StrCat("a damaged store was set aside, this node joins as a new one; now: ", state);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "api/text/amounts.h"
+#include "range/types/rollback.h"
 
 namespace rasputin::server {
 namespace {
@@ -64,7 +65,13 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
 }
 
 void FindDamage(uint64_t id, const std::string& name, const Health& health, Problems* problems) {
-  if (!health.damage().empty()) {
+  if (range::TellsOfRollback(health.damage())) {
+    problems->push_back(MakeProblem(
+        "replica-damaged", id, absl::StrCat(name, " reports a rollback: ", health.damage(), "."),
+        "Start no older copy or clone of a directory. Follow \"A store that went back in time\" in "
+        "docs/operate/disasters.md.",
+        "rasputin cluster status"));
+  } else if (!health.damage().empty()) {
     problems->push_back(
         MakeProblem("replica-damaged", id, absl::StrCat(name, " is damaged and does not serve."),
                     absl::StrCat("Check its disk. Its node says: ", health.damage(), "."),

@@ -1,0 +1,20 @@
+// The words by which all layers recognise the verdict that a store was rolled back [S-10].
+//
+// The verdict is text, because it outlives the process in the file DAMAGED.
+
+#ifndef RASPUTIN_RANGE_TYPES_ROLLBACK_H_
+#define RASPUTIN_RANGE_TYPES_ROLLBACK_H_
+
+#include <string>
+
+namespace rasputin::range {
+
+inline constexpr char kWentBack[] = "went back in time";
+
+inline bool TellsOfRollback(const std::string& text) {
+  return text.find(kWentBack) != std::string::npos;
+}
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_TYPES_ROLLBACK_H_
