@@ -18,6 +18,7 @@
 #include "absl/strings/strip.h"
 #include "client/admin.h"
 #include "client/backup/item_copier.h"
+#include "client/backup/placement_wait.h"
 #include "client/backup/record_file.h"
 #include "client/backup/record_lanes.h"
 #include "client/backup/retention_forecast.h"
@@ -305,12 +306,30 @@ class Restorer {
       if (!created.ok()) return created.status();
       target->options = created->collection().options();
     }
+    if (absl::Status status = Place(name, target); !status.ok()) return status;
     target->was_async = target->options->durability() == type::v1::DURABILITY_ASYNC;
     // A quota that an earlier attempt has set would refuse kUnfinishedKey.
     if (target->copier == nullptr && target->unfinished_version == 0) return absl::OkStatus();
     const absl::Status status = SetOptions(name, OptionsWhileLoading(*target), target);
     // The clients of a keyspace must not find it empty while other collections are loaded.
     return status.ok() && target->copier != nullptr ? target->copier->BeginLoad() : status;
+  }
+
+  // A collection that was there, such as `default`, gets its replicas before its data.
+  absl::Status Place(const std::string& name, Target* target) {
+    const CollectionOptions& saved = target->saved->collection.options();
+    const bool demands =
+        saved.replication_factor() > 1 || !saved.placement().required_labels().empty();
+    if (!options_.with_options || !demands) return absl::OkStatus();
+    CollectionOptions options = *target->options;
+    options.set_replication_factor(saved.replication_factor());
+    *options.mutable_placement() = saved.placement();
+    const bool had_them =
+        google::protobuf::util::MessageDifferencer::Equivalent(options, *target->options);
+    absl::Status status = SetOptions(name, options, target);
+    if (status.ok()) status = AwaitPlacement(&admin_, name, options);
+    // Only a restore that moves replicas itself needs the right to look at them.
+    return had_them && absl::IsPermissionDenied(status) ? absl::OkStatus() : status;
   }
 
   absl::Status SetOptions(const std::string& name, const CollectionOptions& options,

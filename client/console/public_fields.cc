@@ -36,7 +36,7 @@ void AllowSharedTypes(FieldSet* fields) {
   Allow<StoreDescriptor>("store_id peer_address client_address locality state etcd_port", fields);
   Allow<RangeDescriptor>(
       "range_id generation collection_id replicas next_replica_id merge frozen_by dropped "
-      "collection_type",
+      "collection_type vacant",
       fields);
   Allow<ReplicaDescriptor>("replica_id store_id role", fields);
   Allow<MergeRecord>("right_range_id right_generation abandoned", fields);
@@ -55,8 +55,8 @@ void AllowSharedTypes(FieldSet* fields) {
 
 void AllowAnswers(FieldSet* fields) {
   using namespace admin::v1;
-  Allow<ListProblemsResponse>("problems store_id stores ranges", fields);
-  Allow<ListProblemsResponse>("comparisons", fields);
+  Allow<ListProblemsResponse>("problems store_id stores ranges tolerance comparisons", fields);
+  Allow<FaultTolerance>("nodes hosts zones", fields);
   Allow<ComparisonSummary>("compared_ranges uncompared_ranges age_seconds", fields);
   Allow<Problem>("id severity store_id range_ids text advice command", fields);
 

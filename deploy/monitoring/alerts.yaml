@@ -107,6 +107,26 @@ groups:
             repaired. Start the nodes that are down, or add one.
           runbook: docs/operate/troubleshooting.md#range-short-of-replicas
 
+      - alert: RasputinRangeBadlySpread
+        expr: max by (job) (rasputin_problem{id="range-badly-spread"}) > 0
+        for: 30m
+        labels: {id: range-badly-spread, severity: warning}
+        annotations:
+          summary: A range of {{ $labels.job }} depends on one failure domain.
+          description: >-
+            Run `rasputin doctor` to see the ranges, and `rasputin plan` to see why they stay.
+          runbook: docs/operate/troubleshooting.md#range-badly-spread
+
+      - alert: RasputinRequirementUnmet
+        expr: max by (job) (rasputin_problem{id="requirement-unmet"}) > 0
+        for: 30m
+        labels: {id: requirement-unmet, severity: warning}
+        annotations:
+          summary: A collection of {{ $labels.job }} lacks stores with the labels that it requires.
+          description: >-
+            Run `rasputin doctor` to see the labels. Add nodes that have them, or change them.
+          runbook: docs/operate/troubleshooting.md#requirement-unmet
+
       - alert: RasputinDiskNearlyFull
         expr: max by (job) (rasputin_problem{id="disk-nearly-full"}) > 0
         for: 15m

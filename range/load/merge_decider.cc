@@ -154,6 +154,7 @@ std::string MergeObstacle(const RangeDescriptor& left, const RangeDescriptor& ri
   if (left.end_key() != right.start_key() || left.end_key().empty()) {
     return absl::StrCat("range ", right.range_id(), " is not the right neighbour");
   }
+  if (IsVacantEnd(right)) return "the right range is kept for the next collection";
   // A dropped range is empty and takes part in the order of the keyspace only.
   if (left.collection_id() != right.collection_id() && !right.dropped()) {
     return "the ranges belong to two collections";

@@ -236,6 +236,8 @@ class LossPlanner {
     ThawNeighbour(range);
     const auto known = collections_.find(range->collection_id());
     range->set_dropped(old.dropped() || known == collections_.end());
+    // Only a vacant range can still become the first one of its collection.
+    if (old.vacant()) SetVacant(known == collections_.end() || !known->second->ready(), range);
     if (range->dropped()) return;
     const Collection& collection = *known->second;
     made->lost.set_collection(collection.name());

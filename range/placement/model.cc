@@ -6,6 +6,9 @@
 
 #include <algorithm>
 
+#include "range/placement/demands.h"
+#include "range/types/descriptor.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -22,7 +25,6 @@ constexpr double kLeadersWeight = 0.5;
 // Below this the cluster has nothing to do that would be worth a move.
 constexpr double kRequestsMin = 200;
 constexpr double kCoresMin = 0.1;
-constexpr double kTightShare = 0.05;
 
 void Erase(StoreSet* set, uint32_t store) {
   const auto at = std::lower_bound(set->begin(), set->end(), store);
@@ -79,10 +81,8 @@ void PlacementModel::AddStores(const PlacementSnapshot& snapshot) {
     store.draining = store.leaving || view.state == type::v1::STORE_STATE_DRAINING;
     store.active = store.answers && !store.draining;
     store.steady = store.active && view.back_for >= rules_.store_suspect_after;
-    store.tight =
-        view.capacity_bytes > 0 && static_cast<double>(view.available_bytes) <
-                                       kTightShare * static_cast<double>(view.capacity_bytes);
-    store.domains = domain_table_.Number(view.labels);
+    store.tight = IsTight(view);
+    store.domains = domain_table_.Number(view.labels, view.address);
   }
 }
 
@@ -98,15 +98,16 @@ void PlacementModel::AddRanges(const PlacementSnapshot& snapshot) {
   const bool counts = requests >= kRequestsMin || cores >= kCoresMin;
   const bool both = requests >= kRequestsMin && cores >= kCoresMin;
   const double size = static_cast<double>(stores_.size()) * (both ? 0.5 : 1.0);
+  const uint32_t usual = rules_.replication_factor;
+  const uint32_t system = SystemFactor(snapshot.collections, snapshot.stores, usual);
   ranges_.reserve(snapshot.ranges.size());
   for (const PlacementRange& view : snapshot.ranges) {
     Range range;
     range.view = &view;
     const auto collection = collections.find(view.collection_id);
     if (collection != collections.end()) range.collection = collection->second;
-    range.factor = range.collection != nullptr && range.collection->replication_factor != 0
-                       ? range.collection->replication_factor
-                       : rules_.replication_factor;
+    range.factor = range.collection != nullptr ? FactorOf(*range.collection, usual, system) : usual;
+    if (view.id.value() == kMetaRangeId && range.collection == nullptr) range.factor = system;
     for (const PlacementMember& member : view.members) {
       Insert(member.voter ? &range.voters : &range.learners, StoreOf(member.store));
     }
@@ -153,6 +154,14 @@ void PlacementModel::AddUnderWay(const PlacementSnapshot& snapshot,
 
 void PlacementModel::AddPairs(const PlacementSnapshot& snapshot,
                               const std::map<consensus::RangeId, size_t>& by_id) {
+  const auto meta = by_id.find(consensus::RangeId(kMetaRangeId));
+  for (Range& range : ranges_) {
+    if (!range.view->follows_meta || meta == by_id.end()) continue;
+    range.paired = true;
+    range.align_with = meta->second;
+    range.collection = nullptr;
+    range.factor = ranges_[meta->second].factor;
+  }
   uint32_t count = 0;
   for (const PlacementPair& pair : snapshot.pairs) {
     if (count == rules_.pairs_max) return;
@@ -198,6 +207,8 @@ void PlacementModel::Sum() {
 }
 
 void PlacementModel::Hold(const Range& range, uint32_t store, double sign) {
+  // If it counted, each move of the meta range would upset the balance that it was made for.
+  if (range.view->follows_meta) return;
   stores_[store].replicas += sign;
   stores_[store].bytes += sign * static_cast<double>(range.view->size_bytes);
   stores_[store].demand += sign * range.demand / std::max<uint32_t>(range.factor, 1);
@@ -206,12 +217,7 @@ void PlacementModel::Hold(const Range& range, uint32_t store, double sign) {
 bool PlacementModel::Allows(const Range& range, uint32_t store) const {
   if (range.collection == nullptr) return true;
   const PlacementStore* view = stores_[store].view;
-  if (view == nullptr) return false;
-  return std::all_of(range.collection->required_labels.begin(),
-                     range.collection->required_labels.end(), [view](const auto& label) {
-                       const auto at = view->labels.find(label.first);
-                       return at != view->labels.end() && at->second == label.second;
-                     });
+  return view != nullptr && HasRequiredLabels(*view, *range.collection);
 }
 
 bool PlacementModel::Takes(const Range& range, uint32_t store, MoveCause cause) const {

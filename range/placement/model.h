@@ -64,7 +64,7 @@ class PlacementModel {
     // The right one of a pair: the position of the left one, whose collection and factor count for
     // it as well.
     size_t align_with = kNoRange;
-    const PlacementPair* pair = nullptr;
+    const PlacementPair* pair = nullptr;  // It is null for the range that follows the meta range.
   };
 
   // Both must outlive the model.

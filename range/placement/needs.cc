@@ -6,6 +6,8 @@
 #include <optional>
 #include <tuple>
 
+#include "range/placement/demands.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -111,9 +113,7 @@ std::optional<PlacementNeed> NeedOfFactor(const PlacementModel& model, size_t in
     return PlacementNeed{MoveKind::kRemove, MoveCause::kFactor, index, spare};
   }
   if (voters >= range.factor) return std::nullopt;
-  // An even number of voters costs a copy and survives no more losses.
-  const uint32_t able = std::min(range.factor, model.CountAllowed(range));
-  const uint32_t reachable = able % 2 == 1 ? able : able - std::min<uint32_t>(able, 1);
+  const uint32_t reachable = RoundDownToOdd(std::min(range.factor, model.CountAllowed(range)));
   if (reachable < range.factor) ++obstacles->below_factor;
   if (voters >= reachable) return std::nullopt;
   return PlacementNeed{MoveKind::kAdd, MoveCause::kFactor, index, kNoStore};

@@ -108,6 +108,7 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   const bool align = need.cause == MoveCause::kAlign;
   // The left range may have been moved since the need was found.
   if (align && (repairs_left_ || model_.ranges()[range.align_with].busy)) return false;
+  const bool others_left = repairs_left_;
   if (need.kind != MoveKind::kTransferLease && !align) repairs_left_ = true;
   if (plan_.moves.size() >= kMovesListedMax) {
     ++plan_.moves_unlisted;
@@ -130,6 +131,8 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
   const bool constrained =
       range.collection != nullptr && !range.collection->required_labels.empty();
   if (constrained) ++obstacles_.constrained;
+  // A requirement that no store meets may stand for ever, and must not hold up other collections.
+  if (need.cause == MoveCause::kConstraint) repairs_left_ = others_left;
   return false;
 }
 

@@ -27,6 +27,27 @@ TEST_P(PlannerTable, PlansExactly) {
   EXPECT_EQ(PrintPlan(PlanPlacement(snapshot, PlacementRules())), GetParam().plan);
 }
 
+// The first range is the meta range, and the range 9 is the vacant one.
+std::string PlanWithSystemRanges(const std::string& cluster) {
+  PlacementSnapshot snapshot = ParseSnapshot("store 1\nstore 2\nstore 3\nstore 4\n" + cluster);
+  snapshot.ranges.front().collection_id = 1;
+  snapshot.ranges.back().follows_meta = snapshot.ranges.back().id.value() == 9;
+  return PrintPlan(PlanPlacement(snapshot, PlacementRules()));
+}
+
+TEST(SystemRanges, FollowTheHighestFactorAsFarAsThereAreStores) {
+  EXPECT_EQ(PlanWithSystemRanges("store 5\ncollection 2 factor=7\nrange 1 1* 2 3 4\n"),
+            "add 1 ->5 factor\n");
+  EXPECT_EQ(PlanWithSystemRanges("collection 2 factor=7\nrange 1 1* 2 3\n"), "");
+  EXPECT_EQ(PlanWithSystemRanges("collection 2 factor=1\nrange 1 1* 2 3\n"), "");
+}
+
+TEST(SystemRanges, TheVacantOneFollowsTheMetaRangeDespiteAnUnmetRequirement) {
+  EXPECT_EQ(PlanWithSystemRanges("collection 2 factor=1 require=disk:ssd\nrange 1 1* 2 3\n"
+                                 "range 7 4*\nrange 9 1 2* 4\n"),
+            "replace 9 4->3 align\n");
+}
+
 constexpr Case kRepairs[] = {
     {"NothingIsWrong", "store 1\nstore 2\nstore 3\nrange 7 1* 2 3\n", ""},
     {"DeadStoreIsReplaced", "store 1\nstore 2\nstore 3 silent=300\nstore 4\nrange 7 1* 2 3\n",

@@ -111,6 +111,7 @@ std::string ExplainMove(const PlacementModel& model, MoveKind kind, MoveCause ca
                           " s ago");
       break;
     case MoveCause::kAlign:
+      if (one.pair == nullptr) return "it is kept for new collections, and follows the meta range";
       text = absl::StrCat("it is to be merged with range ", one.pair->left.value(),
                           ", which other stores hold: ", one.pair->reason);
       break;

@@ -25,6 +25,7 @@ namespace rasputin::range {
 struct PlacementStore {
   consensus::StoreId id;
   std::map<std::string, std::string> labels;
+  std::string address;  // Other stores reach it there.
   type::v1::StoreState state = type::v1::STORE_STATE_ACTIVE;
   // Since it was heard last, by the controller or by a store that it hears; zero: it answers.
   consensus::Duration silent{};
@@ -56,6 +57,8 @@ struct PlacementRange {
   bool spreads_load = false;
   // It may be very large, so balance copies it only if no other range will do [E-17].
   bool is_never_split = false;
+  // It is the vacant end of the key space, which belongs on the stores of the meta range.
+  bool follows_meta = false;
   // Stores whose replica of it lacks what only a snapshot can bring.
   std::vector<consensus::StoreId> lagging;
   // As its leader measured them; 0: nothing, or not known.
@@ -76,6 +79,7 @@ struct PlacementCollection {
   uint64_t id = 0;
   uint32_t replication_factor = 0;  // 0: PlacementRules::replication_factor.
   std::map<std::string, std::string> required_labels;
+  bool is_system = false;  // Its default is the highest factor in use instead.
 };
 
 enum class MoveKind : uint8_t {

@@ -7,13 +7,14 @@
 
 namespace rasputin::range {
 
-Domains DomainTable::Number(const std::map<std::string, std::string>& labels) {
-  static constexpr const char* kLevels[kDomainLevels] = {"region", "zone", "rack", "host"};
+Domains DomainTable::Number(const std::map<std::string, std::string>& labels,
+                            const std::string& address) {
   Domains domains{};
   std::string name;
   for (size_t level = 0; level < kDomainLevels; ++level) {
-    const auto label = labels.find(kLevels[level]);
-    const std::string value = label == labels.end() ? std::string() : label->second;
+    const auto label = labels.find(kDomainLabels[level]);
+    std::string value = label == labels.end() ? std::string() : label->second;
+    if (level == kHostLevel && value.empty()) value = address.substr(0, address.rfind(':'));
     absl::StrAppend(&name, value.size(), ":", value, "/");
     const auto next = static_cast<uint32_t>(numbers_.size());
     domains[level] = numbers_.emplace(name, next).first->second;

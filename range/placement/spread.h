@@ -2,7 +2,8 @@
 //
 // The labels region, zone, rack, host count, in this order; a domain is named by all labels down to
 // its own, so that rack 1 of zone a is not rack 1 of zone b. Stores without a label share the
-// domain of those without it. Pure; thread-safe.
+// domain of those without it, except that the host defaults to the advertised one. Pure;
+// thread-safe.
 
 #ifndef RASPUTIN_RANGE_PLACEMENT_SPREAD_H_
 #define RASPUTIN_RANGE_PLACEMENT_SPREAD_H_
@@ -16,6 +17,9 @@
 namespace rasputin::range {
 
 inline constexpr size_t kDomainLevels = 4;
+inline constexpr const char* kDomainLabels[kDomainLevels] = {"region", "zone", "rack", "host"};
+inline constexpr size_t kZoneLevel = 1;
+inline constexpr size_t kHostLevel = 3;
 
 // A store's domain at each level, as a number that only means something within one DomainTable.
 using Domains = std::array<uint32_t, kDomainLevels>;
@@ -27,7 +31,8 @@ using Collisions = std::array<uint32_t, kDomainLevels>;
 
 class DomainTable {
  public:
-  Domains Number(const std::map<std::string, std::string>& labels);
+  // `address` is the store's HOST:PORT.
+  Domains Number(const std::map<std::string, std::string>& labels, const std::string& address = "");
 
  private:
   std::map<std::string, uint32_t> numbers_;

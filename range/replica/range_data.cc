@@ -34,9 +34,6 @@ RangeData::RangeData(const RangeDescriptor* descriptor, uint64_t floor)
   scope_.window = &window_;
   scope_.sessions = &sessions_;
   scope_.removal_version = &removal_version_;
-  if (const kv::TypeEntry* type = kv::FindType(descriptor->collection_type())) {
-    scope_.item_type = &type->get();
-  }
   OnDescriptor();
 }
 
@@ -76,6 +73,10 @@ void RangeData::FreeLocksIfEmpty() {
 }
 
 void RangeData::OnDescriptor() {
+  // A vacant range gets its type when it is claimed.
+  if (const kv::TypeEntry* type = kv::FindType(descriptor_->collection_type())) {
+    scope_.item_type = &type->get();
+  }
   const std::string prefix = CollectionPrefix(scope_.collection_id);
   const auto user_key = [&prefix](const std::string& bound) {
     return absl::StartsWith(bound, prefix) ? UserKey(bound) : absl::string_view();

@@ -320,6 +320,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   if (*absorbed != 0) kv::WriteHighestAbsorbed(child, *absorbed, batch);
   SplitDescriptors halves = Split(descriptor_, split_key, child, split.child_collection_id());
   if (begins_collection) halves.right.set_collection_type(split.child_collection_type());
+  if (begins_collection && split.child_is_vacant()) SetVacant(true, &halves.right);
   kv::WriteDescriptor(range().value(), halves.left.SerializeAsString(), batch);
   kv::WriteDescriptor(child, halves.right.SerializeAsString(), batch);
   kv::AppliedState first;

@@ -60,8 +60,9 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
                           operation == Operation::kSurvey;
   if (needs_rows && (descriptor_.dropped() || other_collection) &&
       !IsRewind(operation, request.body)) {
-    // A replica that lags may only have missed the split that created the collection.
-    if (other_collection && !group_->core().MayServeRead(context_->ports->clock->Now())) {
+    // A replica that lags may only have missed the split or the claim that created the collection.
+    if ((other_collection || descriptor_.vacant()) &&
+        !group_->core().MayServeRead(context_->ports->clock->Now())) {
       return NotLeader();
     }
     return Refuse(Outcome::kNotFound, "the collection was dropped");

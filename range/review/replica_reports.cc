@@ -69,9 +69,11 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
     }
     census.led_range_ids.push_back(range.value());
     const RangeDescriptor& descriptor = replica->descriptor();
-    Census::Collection& collection = census.collections[descriptor.collection_id()];
-    ++collection.ranges;
-    collection.size_bytes += replica->load.size_bytes;
+    if (!descriptor.vacant()) {
+      Census::Collection& collection = census.collections[descriptor.collection_id()];
+      ++collection.ranges;
+      collection.size_bytes += replica->load.size_bytes;
+    }
     for (const consensus::MemberProgress& member : replica->group().core().ListProgress(now)) {
       const auto* lagging = member.needs_snapshot ? FindReplica(descriptor, member.id) : nullptr;
       if (lagging != nullptr) census.lagging.push_back({range.value(), lagging->store_id()});

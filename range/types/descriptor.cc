@@ -92,7 +92,19 @@ SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_ke
   out.right.clear_merge();
   // A new collection is split off the last range, which may belong to a dropped collection.
   if (child_collection_id != parent.collection_id()) out.right.clear_dropped();
+  out.right.clear_vacant();
   return out;
+}
+
+void SetVacant(bool vacant, RangeDescriptor* descriptor) {
+  CHECK(descriptor->start_key() == CollectionPrefix(descriptor->collection_id()))
+      << "range " << descriptor->range_id() << " does not begin a collection";
+  descriptor->set_vacant(vacant);
+  descriptor->set_dropped(vacant);
+}
+
+bool IsVacantEnd(const RangeDescriptor& descriptor) {
+  return descriptor.vacant() && descriptor.end_key().empty();
 }
 
 consensus::Configuration ToConfiguration(const RangeDescriptor& descriptor) {

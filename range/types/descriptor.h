@@ -49,6 +49,12 @@ struct SplitDescriptors {
 SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_key,
                        uint64_t child_range_id, uint64_t child_collection_id);
 
+// A vacant range counts as dropped, so it serves nothing. It must begin at the prefix of its
+// collection (CHECK).
+void SetVacant(bool vacant, RangeDescriptor* descriptor);
+// Returns whether this is the vacant range from which all later collections are taken.
+bool IsVacantEnd(const RangeDescriptor& descriptor);
+
 consensus::Configuration ToConfiguration(const RangeDescriptor& descriptor);
 // Sets the members and their roles from `configuration`, sorted by replica id, and raises
 // next_replica_id above all of them.

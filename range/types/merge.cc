@@ -152,8 +152,23 @@ bool IsFrozenFrom(const RangeDescriptor& right, uint64_t generation) {
   return right.generation() == generation + 1 || right.generation() > generation + kIdsSkipped;
 }
 
+// A range is vacant only once, so a late claim cannot open one that was dropped since.
+absl::StatusOr<RangeDescriptor> AfterClaim(const RangeDescriptor& before,
+                                           const storage::v1::ClaimRange& claim) {
+  if (!before.vacant() || before.collection_id() != claim.collection_id()) return before;
+  if (IsMerging(before) || IsFrozen(before)) {
+    return absl::FailedPreconditionError(
+        "the range is being merged with a neighbour: retry when that is done");
+  }
+  RangeDescriptor after = Next(before);
+  SetVacant(false, &after);
+  after.set_collection_type(claim.collection_type());
+  return after;
+}
+
 absl::StatusOr<RangeDescriptor> AfterThaw(const RangeDescriptor& before,
                                           const storage::v1::ThawRange& thaw) {
+  if (thaw.has_claim()) return AfterClaim(before, thaw.claim());
   if (IsFrozenBy(before, thaw.left_range_id()) && IsFrozenFrom(before, thaw.right_generation())) {
     RangeDescriptor after = Next(before);
     after.clear_frozen_by();

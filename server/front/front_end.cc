@@ -34,6 +34,7 @@
 #include "server/front/calls/cluster_upgrade_calls.h"
 #include "server/front/calls/cluster_verify_calls.h"
 #include "server/front/calls/collection_calls.h"
+#include "server/front/calls/collection_founder.h"
 #include "server/front/calls/directory_calls.h"
 #include "server/front/calls/directory_follow_calls.h"
 #include "server/front/calls/inner_calls.h"
@@ -138,12 +139,14 @@ class FrontEnd::Impl {
         object_calls(&items, &upkeep, &holds, &cluster_version, &counters.objects),
         roll_up_job(ports.store, &items, &upkeep, &cluster_version, &counters.timeseries),
         etcd_calls(ports.store, &items, &upkeep),
-        client_lease_ids(&meta, &splitter, &lease_ranges),
+        founder({&options, ports.store, &calls, &inner_calls, &meta, &cluster_version, &dispatcher,
+                 &leader_finder, &splitter, &router}),
+        client_lease_ids(&meta, &founder, &lease_ranges),
         client_lease_calls(&options, &calls, &meta, &cluster_version, &dispatcher, &router,
                            &client_lease_ids, &lease_ranges, &lease_sweeper, &counters),
         auth_calls(&options, &calls, &meta, &dispatcher, &router,
                    ports.store->manifest().cluster_id()),
-        collection_calls(&calls, &meta, &dispatcher, &splitter, &dropper, &router, &cluster_version,
+        collection_calls(&calls, &meta, &dispatcher, &founder, &dropper, &router, &cluster_version,
                          &retention, &order),
         directory_calls(options, &calls, &meta, &leader_finder, &router),
         follow_calls(&calls, &follower, &dispatcher, &router),
@@ -165,7 +168,7 @@ class FrontEnd::Impl {
         drop_watch(&meta, &dispatcher, &dropper),
         quota_watch(&items),
         placement(options, ports.decisions, &calls, &meta, &dispatcher, &lease_calls,
-                  &replica_calls, &decisions, &counters) {}
+                  &replica_calls, &splitter, &cluster_version, &decisions, &counters) {}
 
   // These two return functions that use members which are constructed later. No constructor calls
   // those functions.
@@ -253,6 +256,7 @@ class FrontEnd::Impl {
   QueryCalls query_calls{&items, &counters.timeseries};
   RemoteReads remote_reads{&items, &cluster_version, &counters.timeseries};
   EtcdCalls etcd_calls;
+  CollectionFounder founder;
   ClientLeaseIds client_lease_ids;
   ClientLeaseCalls client_lease_calls;
   LockCalls lock_calls{&items, &inner_calls, &lease_ranges};
@@ -562,6 +566,14 @@ Instant FrontEnd::NextDeadline() const {
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }
 
 const client::Router& FrontEnd::router() const { return impl_->router; }
+
+std::vector<type::v1::Collection> FrontEnd::ListCollections() const {
+  std::vector<type::v1::Collection> collections = impl_->router.Collections();
+  for (const auto& [id, collection] : impl_->meta.unfinished()) {
+    if (impl_->router.CollectionName(id) == nullptr) collections.push_back(collection);
+  }
+  return collections;
+}
 
 admin::v1::StoreVersion FrontEnd::DescribeVersion(const ClockReading& now) const {
   admin::v1::StoreVersion version = impl_->cluster_version.Describe(now);

@@ -93,6 +93,8 @@ class FrontEnd {
 
   // The rest serves server/status/inspection.
   const client::Router& router() const;
+  // Unlike the router, this also lists the collections that are being created.
+  std::vector<type::v1::Collection> ListCollections() const;
   admin::v1::StoreVersion DescribeVersion(const ClockReading& now) const;
   // Returns false unless this store leads the meta range.
   bool IsPlacementPaused(const ClockReading& now) const;

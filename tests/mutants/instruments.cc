@@ -19,6 +19,7 @@
 #include "tests/mutants/switch.h"
 #include "tests/sim/clock_run.h"
 #include "tests/sim/compare/scenarios.h"
+#include "tests/sim/founding_run.h"
 #include "tests/sim/recovery_run.h"
 #include "tests/sim/simulation.h"
 #include "tests/sim/upgrade_run.h"
@@ -122,6 +123,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
     case Instrument::kRecoveries:
       return sim::RunRecovery(seed, /*trace=*/false, /*keyspace=*/*hunt.with != '\0').violation;
+    case Instrument::kFoundings:
+      return sim::RunFoundings(seed).violation;
     case Instrument::kClocks:
       return sim::RunWrongClocks(seed).violation;
     case Instrument::kCores:

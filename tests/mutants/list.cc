@@ -318,6 +318,11 @@ constexpr MutantInfo kMutants[] = {
     {400, "a store that went back takes part", {kSim, "rollbacks", 100, false}},
     {401, "an old copy may overtake its lost writes", {kSim, "rollbacks", 600, false}},
     {402, "a stamp tells of a write under way", {kSim, "rollbacks", 300, false}},
+    {360, "a new collection keeps too few replicas", {Instrument::kFoundings, "", 100, true}},
+    {361, "a new collection stays on forbidden stores", {Instrument::kFoundings, "", 100, true}},
+    {362, "a creation needs the newest collection", {Instrument::kFoundings, "", 100, true}},
+    {363, "the meta range keeps three replicas", {Instrument::kFoundings, "", 100, true}},
+    {364, "a drop trusts a route to a vacant range", {Instrument::kFoundings, "", 1000, false}},
 };
 
 }  // namespace
@@ -338,6 +343,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, upgrades";
     case Instrument::kRecoveries:
       return "simulator, recoveries";
+    case Instrument::kFoundings:
+      return "simulator, new collections";
     case Instrument::kClocks:
       return "simulator, clocks";
     case Instrument::kCores:

@@ -65,7 +65,8 @@ int RangeLs(const Context& context) {
     const auto load = loads.find(range.range_id());
     const bool busy = load != loads.end();
     Json one = RangeJson(range);
-    one["collection"] = names[range.collection_id()];
+    const std::string name = range.vacant() ? "(vacant)" : names[range.collection_id()];
+    one["collection"] = name;
     one["leader_store_id"] = route.leader_store_id();
     const auto size = sizes.find(range.range_id());
     one["size_bytes"] = size != sizes.end() ? Json(size->second) : Json();
@@ -74,8 +75,7 @@ int RangeLs(const Context& context) {
     const std::string start = UserKeyIn(range.start_key(), range.collection_id());
     const std::string end = UserKeyIn(range.end_key(), range.collection_id());
     rows.push_back(
-        {absl::StrCat(range.range_id()), names[range.collection_id()],
-         start.empty() ? "-" : Show(start, context.hex()),
+        {absl::StrCat(range.range_id()), name, start.empty() ? "-" : Show(start, context.hex()),
          end.empty() ? "-" : Show(end, context.hex()), absl::StrCat(range.generation()),
          OrDash(route.leader_store_id()), StoresOf(range),
          size != sizes.end() ? api::SizeText(size->second) : "-",

@@ -246,6 +246,9 @@ int CollectionCreate(const Context& context) {
     asked.set_quota_bytes(collection.options().quota_bytes());
     context.Note("a new keyspace always has a quota; `collection update --quota-bytes 0` lifts it");
   }
+  if (context.line.Has("replicas"))
+    asked.set_replication_factor(request.options().replication_factor());
+  if (context.line.Has("require")) *asked.mutable_placement() = request.options().placement();
   if (OptionsJson(asked) != OptionsJson(collection.options()) ||
       collection.options().history_retention_ms() < request.options().history_retention_ms() ||
       (request.options().real_time_order() && !collection.options().real_time_order())) {

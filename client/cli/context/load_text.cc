@@ -219,7 +219,10 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
     absl::StrAppend(&text, "It is frozen while range ", range.frozen_by().left_range_id(),
                     " absorbs it; requests wait.\n");
   }
-  if (range.dropped()) absl::StrAppend(&text, "Its collection was dropped: it is empty.\n");
+  if (range.dropped()) {
+    text += range.vacant() ? "It is kept for the next collection: it is empty.\n"
+                           : "Its collection was dropped: it is empty.\n";
+  }
   absl::StrAppend(&text, "Size: about ", api::SizeText(report.approximate_bytes()), ".\n");
   if (report.locks() > 0) absl::StrAppend(&text, "Locks: ", LocksText(report, now_ms), ".\n");
   if (report.keeps_history()) absl::StrAppend(&text, "History: ", HistoryText(report), ".\n");

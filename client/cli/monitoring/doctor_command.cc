@@ -68,13 +68,14 @@ int ReportProblems(const Context& context, const std::string& endpoint,
   if (list.problems().empty()) {
     context.Write(json, absl::StrCat("No problems: the leaders, replicas, disks, settings and "
                                      "versions of ",
-                                     checked, " are in order.\n", compared));
+                                     checked, " are in order.\n", ToleranceText(list), compared));
     return kDone;
   }
   const std::string keys = DescribeLostKeys(context, endpoint, list, &json);
-  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, compared,
-                                   "Store ", list.store_id(), " at ", endpoint, " has checked ",
-                                   checked, ", and sees ", ProblemCountText(list), ".\n"));
+  context.Write(
+      json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, ToleranceText(list), compared,
+                         "Store ", list.store_id(), " at ", endpoint, " has checked ", checked,
+                         ", and sees ", ProblemCountText(list), ".\n"));
   return kNo;
 }
 

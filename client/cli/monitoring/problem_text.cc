@@ -10,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 
 namespace rasputin::client {
@@ -27,6 +28,22 @@ bool TakesFlags(const std::string& command) {
   return absl::StartsWith(command, "rasputin ") &&
          command.find_first_of(";|&#") == std::string::npos &&
          !absl::StrContains(command, "--endpoints");
+}
+
+std::string LossesText(const admin::v1::FaultTolerance& tolerance) {
+  const auto counted = [](uint32_t count, const char* noun) {
+    return absl::StrCat(count, " ", noun, count == 1 ? "" : "s");
+  };
+  return absl::StrCat(counted(tolerance.nodes(), "node"), ", ", counted(tolerance.hosts(), "host"),
+                      " or ", counted(tolerance.zones(), "zone"));
+}
+
+Json LossesJson(const admin::v1::FaultTolerance& tolerance) {
+  Json json;
+  json["nodes"] = tolerance.nodes();
+  json["hosts"] = tolerance.hosts();
+  json["zones"] = tolerance.zones();
+  return json;
 }
 
 }  // namespace
@@ -69,6 +86,22 @@ std::string ProblemsText(const admin::v1::ListProblemsResponse& list, const std:
   return text;
 }
 
+std::string ToleranceText(const admin::v1::ListProblemsResponse& list) {
+  if (!list.has_tolerance()) return "";
+  std::string text = absl::StrCat("The cluster can lose ", LossesText(list.tolerance()), " now.");
+  if (list.tolerance_groups_size() < 2) return text + "\n";
+  text += " Its collections differ in that:\n";
+  for (const admin::v1::ToleranceGroup& group : list.tolerance_groups()) {
+    absl::StrAppend(&text, "  ", LossesText(group.tolerance()), ": ",
+                    Printable(absl::StrJoin(group.collections(), ", ")));
+    if (group.collections_omitted() > 0) {
+      absl::StrAppend(&text, " and ", group.collections_omitted(), " more");
+    }
+    text += "\n";
+  }
+  return text;
+}
+
 Json ProblemsJson(const admin::v1::ListProblemsResponse& list) {
   Json json;
   json["problems"] = Json::array();
@@ -88,6 +121,14 @@ Json ProblemsJson(const admin::v1::ListProblemsResponse& list) {
   json["store_id"] = list.store_id();
   json["stores"] = list.stores();
   json["ranges"] = list.ranges();
+  if (list.has_tolerance()) json["can_lose"] = LossesJson(list.tolerance());
+  for (const admin::v1::ToleranceGroup& group : list.tolerance_groups()) {
+    Json one = LossesJson(group.tolerance());
+    one["collections"] =
+        std::vector<std::string>(group.collections().begin(), group.collections().end());
+    one["collections_omitted"] = group.collections_omitted();
+    json["can_lose"]["groups"].push_back(std::move(one));
+  }
   return json;
 }
 

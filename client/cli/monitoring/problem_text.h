@@ -23,6 +23,8 @@ std::string ProblemCountText(const admin::v1::ListProblemsResponse& list);
 std::string ProblemsText(const admin::v1::ListProblemsResponse& list, const std::string& flags);
 
 Json ProblemsJson(const admin::v1::ListProblemsResponse& list);
+// Says in whole lines what the cluster can lose now. It is empty if the server does not tell.
+std::string ToleranceText(const admin::v1::ListProblemsResponse& list);
 
 // Returns the text as one word for a shell.
 std::string ShellWord(const std::string& text);

@@ -36,7 +36,8 @@ function leader(report) {
           'which does not.';
 }
 
-function change({merge, frozen_by: frozen, dropped}) {
+function change({merge, frozen_by: frozen, dropped, vacant}) {
+  if (vacant) return 'It is kept for the next collection, so it is empty.';
   if (dropped) return 'Its collection was dropped, so it is empty.';
   if (frozen) return ['Requests wait while ', rangeLink(frozen.left_range_id), ' absorbs it.'];
   return merge && [merge.abandoned ? 'It gives up a merge with ' : 'It is about to absorb ',

@@ -226,6 +226,7 @@ range::MergeVerdict Autopilot::BestCaseVerdict(const RangeReview& review) const 
   best.set_range_id(UINT64_MAX);
   best.set_start_key(review.descriptor.end_key());
   best.clear_end_key();
+  best.clear_vacant();
   const RangeDescriptor* right = router_->Locate(review.descriptor.end_key());
   range::MergeContext context;
   context.split_for_relief = right != nullptr && headroom_->WasSplitForRelief(right->range_id());

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "range/placement/reasons.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 
@@ -66,7 +67,9 @@ struct PlacementController::RunningMove final : CallCompletion {
 PlacementController::PlacementController(const FrontOptions& options, DecisionsPort* port,
                                          CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
                                          ClusterLeaseCalls* lease_calls,
-                                         ClusterReplicaCalls* replica_calls, DecisionLog* log,
+                                         ClusterReplicaCalls* replica_calls,
+                                         RangeSplitter* splitter,
+                                         const ClusterVersion* cluster_version, DecisionLog* log,
                                          FrontCounters* counters)
     : options_(options),
       port_(port),
@@ -75,6 +78,8 @@ PlacementController::PlacementController(const FrontOptions& options, DecisionsP
       dispatcher_(dispatcher),
       lease_calls_(lease_calls),
       replica_calls_(replica_calls),
+      splitter_(splitter),
+      cluster_version_(cluster_version),
       log_(log),
       counters_(counters) {}
 
@@ -310,6 +315,7 @@ bool PlacementController::Plan(const ClockReading& now) {
   planned_at_ = now.boot;
   GiveUpOnSilentStores(now);
   range::PlacementSnapshot snapshot = view_.Snapshot(now);
+  KeepEndVacant(now, &snapshot);
   for (const auto& [id, running] : running_) snapshot.under_way.push_back(running->move);
   plan_ = PlanPlacement(snapshot, options_.placement_rules);
   if (paused_) {
@@ -329,6 +335,24 @@ bool PlacementController::Plan(const ClockReading& now) {
   retiring_ = std::move(retiring);
   for (const StoreId store : plan_.retire) Retire(now, store);
   return true;
+}
+
+void PlacementController::KeepEndVacant(const ClockReading& now,
+                                        range::PlacementSnapshot* snapshot) {
+  if (paused_ || now.boot < splits_end_again_) return;
+  if (cluster_version_->in_force() < range::kIntegrityClusterVersion) return;
+  const auto* last = view_.FindExposedEnd(options_.placement_rules.replication_factor);
+  if (last == nullptr) return;
+  for (range::PlacementRange& one : snapshot->ranges)
+    one.blocked |= one.id.value() == last->range_id();
+  if (std::exchange(splits_end_, true)) return;
+  const auto on_split = [this](const ClockReading& when, const RangeAnswer& answer,
+                               const SplitRanges&) {
+    splits_end_ = false;
+    if (answer.response.outcome != Outcome::kOk) splits_end_again_ = when.boot + kPlanAnyway;
+    ScheduleRound(when, kRoundAfterMove);
+  };
+  splitter_->SplitOffVacant(now, last->collection_id() + 1, now.boot + kReadDuration, on_split);
 }
 
 void PlacementController::EndRound(const ClockReading& now) {
@@ -411,7 +435,8 @@ void PlacementController::StartMove(const ClockReading& now, const PlacementMove
   request.set_add_store_id(move.to.value());
   request.set_remove_store_id(move.from.value());
   replica_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
-                                 now.boot + kChangeDuration, VotersAfter(move));
+                                 now.boot + kChangeDuration, VotersAfter(move),
+                                 view_.IsVacant(move.range));
 }
 
 void PlacementController::OnMoveEnded(const ClockReading& now, const EndedMove& ended) {

@@ -28,7 +28,9 @@
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/cluster_lease_calls.h"
 #include "server/front/calls/cluster_replica_calls.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -38,7 +40,8 @@ class PlacementController {
   // `port` may be null.
   PlacementController(const FrontOptions& options, DecisionsPort* port, CallTable* calls,
                       MetaClient* meta, Dispatcher* dispatcher, ClusterLeaseCalls* lease_calls,
-                      ClusterReplicaCalls* replica_calls, DecisionLog* log,
+                      ClusterReplicaCalls* replica_calls, RangeSplitter* splitter,
+                      const ClusterVersion* cluster_version, DecisionLog* log,
                       FrontCounters* counters);
   ~PlacementController();
 
@@ -97,6 +100,9 @@ class PlacementController {
   bool IsBusy(const ClockReading& now) const;
   // Returns true once every store has answered, or the first wait for them is over.
   bool Ready(const ClockReading& now) const;
+  // Splits a vacant range off the last one if that is due. The last range is blocked in the
+  // snapshot meanwhile, so that the vacant one does not begin with fewer replicas.
+  void KeepEndVacant(const ClockReading& now, range::PlacementSnapshot* snapshot);
   void GiveUpOnSilentStores(const ClockReading& now);
   // Returns the move's target or the range's leader if that store is silent, and 0 otherwise.
   uint64_t SilentStoreOf(const ClockReading& now, const range::PlacementMove& move) const;
@@ -120,6 +126,8 @@ class PlacementController {
   Dispatcher* const dispatcher_;
   ClusterLeaseCalls* const lease_calls_;
   ClusterReplicaCalls* const replica_calls_;
+  RangeSplitter* const splitter_;
+  const ClusterVersion* const cluster_version_;
   DecisionLog* const log_;
   FrontCounters* const counters_;
 
@@ -141,6 +149,8 @@ class PlacementController {
   Instant planned_at_ = Instant::min();
   Instant backoff_ends_;  // When the last backoff after a failed move ends.
   bool paused_ = false;
+  bool splits_end_ = false;
+  Instant splits_end_again_ = Instant::min();  // A failed split is not repeated before this.
   range::PlacementPlan plan_;
   uint64_t next_running_ = 1;
   std::map<uint64_t, std::unique_ptr<RunningMove>> running_;

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "kv/types/survey.h"
+#include "range/placement/demands.h"
 #include "range/types/descriptor.h"
 #include "range/types/headroom.h"
 
@@ -200,6 +201,25 @@ bool PlacementView::IsVoter(RangeId range, StoreId store) const {
   return replica != nullptr && range::WillVote(*replica);
 }
 
+bool PlacementView::IsVacant(RangeId range) const {
+  const auto at = ranges_.find(range.value());
+  return at != ranges_.end() && at->second.vacant();
+}
+
+const RangeDescriptor* PlacementView::FindExposedEnd(uint32_t default_factor) const {
+  // A range whose split the directory has heard only half of also seems to reach to the end.
+  const RangeDescriptor* last = nullptr;
+  for (const auto& [id, range] : ranges_) {
+    if (last == nullptr || range.start_key() > last->start_key()) last = &range;
+  }
+  if (last == nullptr || !last->end_key().empty() || last->vacant()) return nullptr;
+  range::PlacementCollection demands;
+  if (const auto it = collections_.find(last->collection_id()); it != collections_.end()) {
+    demands = range::ToPlacementCollection(it->second);
+  }
+  return range::MayFailAlone(demands, default_factor, stores_.size()) ? last : nullptr;
+}
+
 Duration PlacementView::SilentFor(const ClockReading& now, uint64_t store) const {
   const auto heard = heard_at_.find(store);
   return heard == heard_at_.end() ? Duration::zero() : now.boot - heard->second;
@@ -234,10 +254,7 @@ StoreId PlacementView::RecentlyLeftStore(const ClockReading& now,
 PlacementStore PlacementView::StoreOf(const ClockReading& now,
                                       const type::v1::StoreDescriptor& descriptor) const {
   const uint64_t id = descriptor.store_id();
-  PlacementStore store;
-  store.id = StoreId(id);
-  store.labels.insert(descriptor.locality().begin(), descriptor.locality().end());
-  store.state = descriptor.state();
+  PlacementStore store = range::ToPlacementStore(descriptor);
   store.silent = SilentFor(now, id);
   store.answers = Answered(id) && !IsUnresponsive(id);
   if (const auto back = back_at_.find(id); back != back_at_.end()) {
@@ -263,6 +280,7 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
     range.members.push_back({StoreId(replica.store_id()), range::IsVoter(replica)});
   }
   range.blocked = IsBlocked(descriptor);
+  range.follows_meta = range::IsVacantEnd(descriptor);
   range.is_never_split = kv::IsNeverSplit(descriptor.collection_type());
   if (const auto it = collections_.find(range.collection_id); it != collections_.end()) {
     const type::v1::SplitThresholds& split = it->second.options().split();
@@ -300,12 +318,7 @@ PlacementSnapshot PlacementView::Snapshot(const ClockReading& now) const {
   PlacementSnapshot snapshot;
   for (const auto& [id, descriptor] : stores_) snapshot.stores.push_back(StoreOf(now, descriptor));
   for (const auto& [id, collection] : collections_) {
-    range::PlacementCollection one;
-    one.id = id;
-    one.replication_factor = collection.options().replication_factor();
-    const auto& labels = collection.options().placement().required_labels();
-    one.required_labels.insert(labels.begin(), labels.end());
-    snapshot.collections.push_back(std::move(one));
+    snapshot.collections.push_back(range::ToPlacementCollection(collection));
   }
   snapshot.ranges.reserve(ranges_.size());
   for (const auto& [id, descriptor] : ranges_) snapshot.ranges.push_back(RangeOf(now, descriptor));

@@ -48,6 +48,9 @@ class PlacementView {
   // These two go by the directory. During a change of voters they describe the new configuration.
   size_t CountVoters(RangeId range) const;
   bool IsVoter(RangeId range, StoreId store) const;
+  bool IsVacant(RangeId range) const;
+  // Returns the last range if a vacant one is to be split off it, and null otherwise.
+  const range::RangeDescriptor* FindExposedEnd(uint32_t default_factor) const;
   size_t range_count() const { return ranges_.size(); }
   // Answered returns true if the store has ever sent a report. SilentFor returns the time since
   // this store or any reporting store last heard it.

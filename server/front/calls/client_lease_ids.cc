@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 
 namespace rasputin::server {
@@ -20,8 +19,8 @@ constexpr uint64_t kLeasesMax = 2'000'000;
 
 }  // namespace
 
-ClientLeaseIds::ClientLeaseIds(MetaClient* meta, RangeSplitter* splitter, LeaseRanges* ranges)
-    : meta_(meta), splitter_(splitter), ranges_(ranges) {}
+ClientLeaseIds::ClientLeaseIds(MetaClient* meta, CollectionFounder* founder, LeaseRanges* ranges)
+    : meta_(meta), founder_(founder), ranges_(ranges) {}
 
 void ClientLeaseIds::Take(const ClockReading& now, MetaClient::IdDone done) {
   if (next_ < end_) return done(now, RangeAnswer(), next_++);
@@ -36,7 +35,7 @@ void ClientLeaseIds::Advance(const ClockReading& now) {
                                const MetaClient::Collection& found) {
     if (Fails(when, answer)) return;
     if (found.ready()) return Count(when, "", 0);
-    if (found.id() != 0) return CreateRange(when, found.id());
+    if (found.id() != 0) return CreateRange(when, found);
     storage::v1::MetaCommand command;
     MetaClient::Collection* wanted = command.mutable_create_collection()->mutable_collection();
     wanted->set_name(kv::kClientLeaseCollection);
@@ -46,14 +45,15 @@ void ClientLeaseIds::Advance(const ClockReading& now) {
   ranges_->FindCollection(now, deadline_, on_found);
 }
 
-void ClientLeaseIds::CreateRange(const ClockReading& now, uint64_t collection_id) {
-  splitter_->Split(now, client::KeyPrefix(collection_id), collection_id, deadline_,
-                   [=](const ClockReading& when, const RangeAnswer& answer, const SplitRanges&) {
-                     if (Fails(when, answer)) return;
-                     storage::v1::MetaCommand command;
-                     command.mutable_collection_ready()->set_collection_id(collection_id);
-                     AdvanceAfter(when, command);
-                   });
+void ClientLeaseIds::CreateRange(const ClockReading& now,
+                                 const MetaClient::Collection& collection) {
+  founder_->Found(now, collection, deadline_,
+                  [=](const ClockReading& when, const RangeAnswer& answer) {
+                    if (Fails(when, answer)) return;
+                    storage::v1::MetaCommand command;
+                    command.mutable_collection_ready()->set_collection_id(collection.id());
+                    AdvanceAfter(when, command);
+                  });
 }
 
 void ClientLeaseIds::AdvanceAfter(const ClockReading& now,

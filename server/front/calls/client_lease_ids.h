@@ -10,9 +10,9 @@
 #include <deque>
 #include <string>
 
+#include "server/front/calls/collection_founder.h"
 #include "server/front/client_leases/lease_ranges.h"
 #include "server/front/directory/meta_client.h"
-#include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -20,7 +20,7 @@ namespace rasputin::server {
 class ClientLeaseIds {
  public:
   // All pointers must outlive the object.
-  ClientLeaseIds(MetaClient* meta, RangeSplitter* splitter, LeaseRanges* ranges);
+  ClientLeaseIds(MetaClient* meta, CollectionFounder* founder, LeaseRanges* ranges);
 
   // Calls `done` at once, or within a few seconds. Cluster version 3 must be in force.
   void Take(const ClockReading& now, MetaClient::IdDone done);
@@ -28,7 +28,7 @@ class ClientLeaseIds {
  private:
   // Takes the next step that is missing. Each may be repeated, by any node.
   void Advance(const ClockReading& now);
-  void CreateRange(const ClockReading& now, uint64_t collection_id);
+  void CreateRange(const ClockReading& now, const MetaClient::Collection& collection);
   void AdvanceAfter(const ClockReading& now, const storage::v1::MetaCommand& command);
   // Adds up the leases from the key `start` on, and reserves ids unless there are too many.
   void Count(const ClockReading& now, const std::string& start, uint64_t so_far);
@@ -37,7 +37,7 @@ class ClientLeaseIds {
   bool Fails(const ClockReading& now, const RangeAnswer& answer);
 
   MetaClient* const meta_;
-  RangeSplitter* const splitter_;
+  CollectionFounder* const founder_;
   LeaseRanges* const ranges_;
   uint64_t next_ = 0;
   uint64_t end_ = 0;

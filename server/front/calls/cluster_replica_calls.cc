@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "range/placement/demands.h"
 #include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
@@ -42,6 +43,7 @@ struct ClusterReplicaCalls::Change {
   size_t voters_min = 0;              // The caller's bound.
   std::optional<VoterBounds> bounds;  // Derived from the range as it was when the change began.
   Instant deadline;
+  bool while_vacant = false;
   bool answered = false;  // The store to be added has answered.
   std::optional<Instant> asked_since;
   // The store to be added cannot leave the list while the range has this generation.
@@ -69,7 +71,7 @@ std::string ClusterReplicaCalls::OrphanedLearnerText(const Change& change) {
 
 void ClusterReplicaCalls::ChangeReplicas(const ClockReading& now, CallId id,
                                          const absl::Cord& request, Instant deadline,
-                                         size_t voters_min) {
+                                         size_t voters_min, bool while_vacant) {
   const auto wanted = DecodeRequest<admin::v1::ChangeReplicasRequest>(request);
   if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
   if (wanted->add_store_id() == wanted->remove_store_id()) {
@@ -82,6 +84,7 @@ void ClusterReplicaCalls::ChangeReplicas(const ClockReading& now, CallId id,
   change->add = wanted->add_store_id();
   change->remove = wanted->remove_store_id();
   change->voters_min = voters_min;
+  change->while_vacant = while_vacant;
   change->deadline = deadline;
   if (change->add == 0) return StepChange(now, std::move(change));
   CheckStoreIsListed(now, std::move(change));
@@ -172,8 +175,11 @@ void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Chan
     case MemberStep::Kind::kAsk:
       break;
   }
+  if (change->while_vacant && !report.range().vacant()) {
+    return calls_->Finish(change->id, RefusePrecondition("a new collection has taken the range"));
+  }
   const bool adds = step.change.kind == range::ReplicaChange::Kind::kAddLearner;
-  if (adds && !change->answered) return AskAddedStore(now, std::move(change));
+  if (adds && !change->answered) return CheckLabels(now, std::move(change), report.range());
   const auto& voters = step.change.voters;
   const bool promotes =
       change->add != 0 && std::count(voters.begin(), voters.end(), StoreId(change->add)) > 0;
@@ -193,6 +199,36 @@ void ClusterReplicaCalls::TakeStep(const ClockReading& now, std::shared_ptr<Chan
                     [this, change](const ClockReading& when, RangeAnswer answer) {
                       OnStepTaken(when, change, std::move(answer));
                     });
+}
+
+// A range that still lies on other stores is exempt. Otherwise a requirement that no store meets
+// would prevent the replacement of a damaged store.
+void ClusterReplicaCalls::CheckLabels(const ClockReading& now, std::shared_ptr<Change> change,
+                                      const RangeDescriptor& range) {
+  storage::v1::MetaQuery query;
+  query.set_collection_id(range.collection_id());
+  const auto on_read = [this, change, range](const ClockReading& when, const RangeAnswer& answer,
+                                             const storage::v1::MetaQueryResult& result) {
+    if (answer.response.outcome != Outcome::kOk) {
+      return calls_->Finish(change->id, ToCallResult(answer, *router_));
+    }
+    if (range.dropped() || result.collections().empty()) return AskAddedStore(when, change);
+    const range::PlacementCollection demands = range::ToPlacementCollection(result.collections(0));
+    const auto is_foreign = [&](uint64_t id) {
+      const type::v1::StoreDescriptor* store = router_->FindStore(id);
+      return store != nullptr &&
+             !range::HasRequiredLabels(range::ToPlacementStore(*store), demands);
+    };
+    const bool exempt = std::any_of(range.replicas().begin(), range.replicas().end(),
+                                    [&](const auto& one) { return is_foreign(one.store_id()); });
+    if (exempt || !is_foreign(change->add)) return AskAddedStore(when, change);
+    calls_->Finish(change->id, RefusePrecondition(absl::StrCat(
+                                   "store ", change->add,
+                                   " lacks a label that the collection of range ", change->range,
+                                   " requires: take another store, or change that with "
+                                   "`rasputin collection update --require`")));
+  };
+  meta_->Query(now, query, change->deadline, on_read);
 }
 
 void ClusterReplicaCalls::AskAddedStore(const ClockReading& now, std::shared_ptr<Change> change) {

@@ -28,8 +28,9 @@ class ClusterReplicaCalls {
 
   // The change is refused if it would leave fewer than `voters_min` voters. The placement
   // controller sets this bound, because it plans from the directory, which may be out of date.
+  // With `while_vacant` it ends once a collection has claimed the range.
   void ChangeReplicas(const ClockReading& now, CallId id, const absl::Cord& request,
-                      Instant deadline, size_t voters_min = 0);
+                      Instant deadline, size_t voters_min = 0, bool while_vacant = false);
 
  private:
   struct Change;
@@ -43,6 +44,9 @@ class ClusterReplicaCalls {
   void StepChange(const ClockReading& now, std::shared_ptr<Change> change);
   void TakeStep(const ClockReading& now, std::shared_ptr<Change> change,
                 const admin::v1::DescribeRangeResponse& report);
+  // Checks that the store to be added has the labels that the range's collection requires.
+  void CheckLabels(const ClockReading& now, std::shared_ptr<Change> change,
+                   const range::RangeDescriptor& range);
   // Checks that the store to be added answers. Otherwise its learner would never catch up.
   void AskAddedStore(const ClockReading& now, std::shared_ptr<Change> change);
   void OnStepTaken(const ClockReading& now, std::shared_ptr<Change> change, RangeAnswer answer);

@@ -71,13 +71,13 @@ absl::Status CheckName(const std::string& name) {
 }  // namespace
 
 CollectionCalls::CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                                 RangeSplitter* splitter, CollectionDropper* dropper,
+                                 CollectionFounder* founder, CollectionDropper* dropper,
                                  client::Router* router, ClusterVersion* cluster_version,
                                  RetentionKeeper* retention, RealTimeOrder* order)
     : calls_(calls),
       meta_(meta),
       dispatcher_(dispatcher),
-      splitter_(splitter),
+      founder_(founder),
       dropper_(dropper),
       router_(router),
       cluster_version_(cluster_version),
@@ -173,26 +173,26 @@ void CollectionCalls::OnRegistered(const ClockReading& now, CallId id, const Col
 
 void CollectionCalls::CreateRange(const ClockReading& now, CallId id, const Collection& collection,
                                   Instant deadline) {
-  splitter_->BeginCollection(
-      now, collection, deadline,
-      [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer, SplitRanges) {
-        if (answer.response.outcome != Outcome::kOk) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        if (collection.options().history_retention_ms() == 0) {
-          return MarkReady(when, id, collection, deadline);
-        }
-        retention_->Apply(when, collection, deadline,
-                          [this, id, collection, deadline](const ClockReading& later,
-                                                           const RangeAnswer& applied) {
-                            // MarkReady also cleans up after a drop.
-                            const Outcome outcome = applied.response.outcome;
-                            if (outcome != Outcome::kOk && outcome != Outcome::kNotFound) {
-                              return calls_->Finish(id, ToCallResult(applied, *router_));
-                            }
-                            MarkReady(later, id, collection, deadline);
-                          });
-      });
+  founder_->Found(now, collection, deadline,
+                  [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer) {
+                    if (answer.response.outcome != Outcome::kOk) {
+                      return calls_->Finish(id, ToCallResult(answer, *router_));
+                    }
+                    if (collection.options().history_retention_ms() == 0) {
+                      return MarkReady(when, id, collection, deadline);
+                    }
+                    retention_->Apply(
+                        when, collection, deadline,
+                        [this, id, collection, deadline](const ClockReading& later,
+                                                         const RangeAnswer& applied) {
+                          // MarkReady also cleans up after a drop.
+                          const Outcome outcome = applied.response.outcome;
+                          if (outcome != Outcome::kOk && outcome != Outcome::kNotFound) {
+                            return calls_->Finish(id, ToCallResult(applied, *router_));
+                          }
+                          MarkReady(later, id, collection, deadline);
+                        });
+                  });
 }
 
 void CollectionCalls::MarkReady(const ClockReading& now, CallId id, const Collection& collection,
@@ -201,16 +201,14 @@ void CollectionCalls::MarkReady(const ClockReading& now, CallId id, const Collec
   command.mutable_collection_ready()->set_collection_id(collection.id());
   meta_->Command(now, command, /*repeatable=*/true, deadline,
                  [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
-                                                  storage::v1::MetaResult) {
+                                                  const storage::v1::MetaResult& result) {
                    if (answer.response.outcome == Outcome::kNotFound) {
                      return DropRange(when, id, collection, deadline, std::move(answer));
                    }
                    if (answer.response.outcome != Outcome::kOk) {
                      return calls_->Finish(id, ToCallResult(answer, *router_));
                    }
-                   Collection ready = collection;
-                   ready.set_ready(true);
-                   FinishCreate(id, ready);
+                   FinishCreate(id, result.collection());
                  });
 }
 

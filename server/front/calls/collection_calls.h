@@ -1,6 +1,6 @@
 // Serves CollectionService.
 //
-// A creation has three steps: register name and id in the meta range, split off the first range,
+// A creation has three steps: register name and id in the meta range, found the first range,
 // and mark the collection as ready. Each step is idempotent, so an interrupted creation is finished
 // by repeating the call. The class is not thread-safe.
 
@@ -9,12 +9,12 @@
 
 #include "absl/strings/cord.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/calls/collection_founder.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/history/retention_keeper.h"
 #include "server/front/range_changes/collection_dropper.h"
-#include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
@@ -22,7 +22,7 @@ namespace rasputin::server {
 class CollectionCalls {
  public:
   CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                  RangeSplitter* splitter, CollectionDropper* dropper, client::Router* router,
+                  CollectionFounder* founder, CollectionDropper* dropper, client::Router* router,
                   ClusterVersion* cluster_version, RetentionKeeper* retention,
                   RealTimeOrder* order);
 
@@ -40,7 +40,7 @@ class CollectionCalls {
                       const type::v1::CollectionOptions& options, Instant deadline,
                       Dispatcher::Timer then);
   void Register(const ClockReading& now, CallId id, const Collection& collection, Instant deadline);
-  // Splits off the first range of a registered collection, sets its retention, and calls MarkReady.
+  // Founds the first range of a registered collection, sets its retention, and calls MarkReady.
   void CreateRange(const ClockReading& now, CallId id, const Collection& collection,
                    Instant deadline);
   void MarkReady(const ClockReading& now, CallId id, const Collection& collection,
@@ -65,7 +65,7 @@ class CollectionCalls {
   CallTable* const calls_;
   MetaClient* const meta_;
   Dispatcher* const dispatcher_;
-  RangeSplitter* const splitter_;
+  CollectionFounder* const founder_;
   CollectionDropper* const dropper_;
   client::Router* const router_;
   ClusterVersion* const cluster_version_;

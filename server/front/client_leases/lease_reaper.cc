@@ -47,7 +47,8 @@ bool LeaseReaper::Run(const ClockReading& now) {
   uint64_t highest_unknown = 0;
   for (const RangeId range : std::exchange(newly_led_, {})) {
     const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
-    if (!replica.has_value()) continue;
+    // A vacant range is older than its collection. It is reported again when it is claimed.
+    if (!replica.has_value() || replica->descriptor.vacant()) continue;
     const uint64_t collection = replica->descriptor.collection_id();
     if (ranges_->collection_id() != 0) {
       if (collection == ranges_->collection_id() && polled_.emplace(range, 0).second)

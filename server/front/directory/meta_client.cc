@@ -178,11 +178,15 @@ void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
   if (result.everything()) next_range_id_ = range_ids_end_;
   for (const auto& range : result.ranges()) router_->Learn(range);
   for (const auto& store : result.stores()) router_->LearnStore(store);
+  if (result.everything()) unfinished_.clear();
   for (const auto& collection : result.collections()) {
+    unfinished_.erase(collection.id());
     if (collection.dropping()) {
       router_->ForgetCollectionById(collection.id());
     } else if (collection.ready()) {
       router_->LearnCollection(collection);
+    } else {
+      unfinished_[collection.id()] = collection;
     }
   }
 }

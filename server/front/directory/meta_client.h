@@ -77,6 +77,9 @@ class MetaClient {
 
   // Lets the router learn the ranges, stores and collections of a result.
   void Learn(const storage::v1::MetaQueryResult& result);
+  // Returns the collections that were last read as being created, by id. The router has none of
+  // them.
+  const std::map<uint64_t, Collection>& unfinished() const { return unfinished_; }
 
   // Finds a collection in the cache or the meta range. An empty name means `default`. The outcome
   // is kNotFound if it does not exist or is being dropped, and kFailedPrecondition if it is being
@@ -150,6 +153,7 @@ class MetaClient {
   bool lookup_under_way_ = false;
   // The callers that wait for each collection, by name.
   std::map<std::string, std::vector<CollectionWaiter>> collection_waiters_;
+  std::map<uint64_t, Collection> unfinished_;
   uint64_t next_range_id_ = 0;  // The block is used up when this equals range_ids_end_.
   uint64_t range_ids_end_ = 0;
   uint64_t highest_absorbed_ = 0;  // The highest id of a range that is known to have been absorbed.

@@ -148,7 +148,8 @@ void CollectionDropper::OnFound(const ClockReading& now, const std::shared_ptr<D
   if (is_shorter) span.end = range.end_key();
   first.cursor = span.end;
   const bool ours = range.collection_id() == state->id;
-  if (ours && range.dropped()) return;
+  // A range that the route shows as vacant may have been claimed and filled since.
+  if (ours && range.dropped() && !range.vacant()) return;
   ++state->under_way;
   if (ours) {
     EmptyRange(now, state, span);

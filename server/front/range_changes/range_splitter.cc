@@ -48,6 +48,8 @@ struct RangeSplitter::SplitState {
   std::string full_key;
   uint64_t collection_id = 0;
   type::v1::CollectionType new_type = type::v1::COLLECTION_TYPE_UNSPECIFIED;
+  bool claims = false;
+  bool child_is_vacant = false;
   Instant deadline;
   Done done;
   uint64_t child_id = 0;
@@ -73,8 +75,20 @@ void RangeSplitter::BeginCollection(const ClockReading& now, const type::v1::Col
   auto state = std::make_shared<SplitState>();
   state->full_key = range::CollectionPrefix(collection.id());
   state->collection_id = collection.id();
+  state->claims = true;
   // Older programs would leave the type out of their descriptors.
   if (kv::HasItems(collection.type())) state->new_type = collection.type();
+  state->deadline = deadline;
+  state->done = std::move(done);
+  Start(now, std::move(state));
+}
+
+void RangeSplitter::SplitOffVacant(const ClockReading& now, uint64_t collection_id,
+                                   Instant deadline, Done done) {
+  auto state = std::make_shared<SplitState>();
+  state->full_key = range::CollectionPrefix(collection_id);
+  state->collection_id = collection_id;
+  state->child_is_vacant = true;
   state->deadline = deadline;
   state->done = std::move(done);
   Start(now, std::move(state));
@@ -84,8 +98,7 @@ void RangeSplitter::Start(const ClockReading& now, std::shared_ptr<SplitState> s
   const auto* known = router_->Locate(state->full_key);
   if (known != nullptr && known->start_key() == state->full_key &&
       known->collection_id() == state->collection_id) {
-    state->ranges.right = *known;
-    return Publish(now, std::move(state));
+    return TakeExisting(now, std::move(state), *known);
   }
   Begin(now, std::move(state));
 }
@@ -107,6 +120,7 @@ void RangeSplitter::SendSplit(const ClockReading& now, std::shared_ptr<SplitStat
   command.set_child_range_id(state->child_id);
   command.set_child_collection_id(state->collection_id);
   command.set_child_collection_type(state->new_type);
+  command.set_child_is_vacant(state->child_is_vacant);
   RangeCall call;
   call.operation = kv::Operation::kSplit;
   call.body = absl::Cord(command.SerializeAsString());
@@ -142,8 +156,7 @@ void RangeSplitter::OnRefused(const ClockReading& now, std::shared_ptr<SplitStat
   if (!refused) return state->done(now, std::move(answer), {});
   if (range != nullptr && range->start_key() == state->full_key &&
       range->collection_id() == state->collection_id) {
-    state->ranges.right = *range;
-    return Publish(now, std::move(state));
+    return TakeExisting(now, std::move(state), *range);
   }
   const bool precondition = answer.response.outcome == Outcome::kFailedPrecondition;
   switch (precondition ? WhyRefused(answer.descriptor, state->full_key, state->collection_id)
@@ -160,6 +173,39 @@ void RangeSplitter::OnRefused(const ClockReading& now, std::shared_ptr<SplitStat
       break;
   }
   state->done(now, std::move(answer), {});
+}
+
+void RangeSplitter::TakeExisting(const ClockReading& now, std::shared_ptr<SplitState> state,
+                                 const range::RangeDescriptor& range) {
+  if (state->claims && range.vacant()) return SendClaim(now, std::move(state));
+  state->ranges.right = range;
+  Publish(now, std::move(state));
+}
+
+// The answer is the range that holds the key by now, which may have absorbed the vacant one.
+void RangeSplitter::SendClaim(const ClockReading& now, std::shared_ptr<SplitState> state) {
+  storage::v1::ThawRange command;
+  command.mutable_claim()->set_collection_id(state->collection_id);
+  command.mutable_claim()->set_collection_type(state->new_type);
+  RangeCall call;
+  call.operation = kv::Operation::kThaw;
+  call.body = absl::Cord(command.SerializeAsString());
+  call.first_key = state->full_key;
+  call.mutates = true;
+  call.repeatable = true;
+  call.deadline = state->deadline;
+  dispatcher_->Send(
+      now, std::move(call), [this, state](const ClockReading& when, RangeAnswer answer) {
+        const Outcome outcome = answer.response.outcome;
+        if (outcome == Outcome::kFailedPrecondition && when.boot + kPause < state->deadline) {
+          return dispatcher_->After(
+              when, kPause, [this, state](const ClockReading& later) { Start(later, state); });
+        }
+        if (outcome != Outcome::kOk) return state->done(when, std::move(answer), {});
+        range::RangeDescriptor range;
+        if (range.ParseFromString(std::string(answer.response.body))) router_->Learn(range);
+        Start(when, state);
+      });
 }
 
 void RangeSplitter::Publish(const ClockReading& now, std::shared_ptr<SplitState> state) {

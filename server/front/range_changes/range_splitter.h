@@ -32,9 +32,13 @@ class RangeSplitter {
   // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason.
   void Split(const ClockReading& now, const std::string& full_key, uint64_t collection_id,
              Instant deadline, Done done);
-  // Works like Split for the first range of a collection, and gives it the collection's type.
+  // Works like Split for the first range of a collection, and gives it the collection's type. It
+  // claims a vacant range that begins there.
   void BeginCollection(const ClockReading& now, const type::v1::Collection& collection,
                        Instant deadline, Done done);
+  // Works like Split at the prefix of a collection that need not exist yet. A new range is vacant.
+  // kIntegrityClusterVersion must be in force.
+  void SplitOffVacant(const ClockReading& now, uint64_t collection_id, Instant deadline, Done done);
 
  private:
   struct SplitState;
@@ -45,6 +49,10 @@ class RangeSplitter {
   void Begin(const ClockReading& now, std::shared_ptr<SplitState> state);
   void SendSplit(const ClockReading& now, std::shared_ptr<SplitState> state);
   void OnRefused(const ClockReading& now, std::shared_ptr<SplitState> state, RangeAnswer answer);
+  // Goes on with a range that begins at the key already.
+  void TakeExisting(const ClockReading& now, std::shared_ptr<SplitState> state,
+                    const range::RangeDescriptor& range);
+  void SendClaim(const ClockReading& now, std::shared_ptr<SplitState> state);
   // Writes the ranges to the directory, then answers.
   void Publish(const ClockReading& now, std::shared_ptr<SplitState> state);
 

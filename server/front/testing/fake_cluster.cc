@@ -19,6 +19,7 @@
 #include "range/meta/meta_state.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
+#include "range/types/merge.h"
 
 namespace rasputin::server {
 
@@ -667,6 +668,7 @@ Response FakeCluster::ExecuteSplit(const range::Request& request) {
   RangeDescriptor& right = ranges_.at(command.child_range_id());
   if (right.collection_id() != ranges_.at(request.range.value()).collection_id()) {
     right.set_collection_type(command.child_collection_type());
+    range::SetVacant(command.child_is_vacant(), &right);
   }
   *result.mutable_right() = right;
   *result.mutable_left() = ranges_.at(request.range.value());
@@ -767,6 +769,12 @@ Response FakeCluster::RollBack(const range::Request& request, RangeDescriptor* r
   if (request.operation == kv::Operation::kThaw) {
     storage::v1::ThawRange command;
     CHECK(command.ParseFromString(std::string(request.body)));
+    if (command.has_claim()) {
+      *range = range::AfterMergeStep(*range, request.operation, std::string(request.body)).value();
+      Response response;
+      response.body = range->SerializeAsString();
+      return response;
+    }
     const bool frozen = range->has_frozen_by() &&
                         range->frozen_by().left_range_id() == command.left_range_id() &&
                         range->generation() == command.right_generation() + 1;

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/io/zero_copy_stream_impl_lite.h"
+#include "range/placement/spread.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
 
@@ -22,20 +23,46 @@ using range::kMetaRangeId;
 
 constexpr uint64_t kFirstRangeId = 2;
 
+// Takes the stores one by one, each time the first that shares the fewest failure domains.
+std::set<uint64_t> PickFirstStores(const storage::v1::BootstrapRecord& record, size_t count) {
+  range::DomainTable table;
+  std::map<uint64_t, range::Domains> left;
+  for (const type::v1::StoreDescriptor& store : record.stores()) {
+    left[store.store_id()] =
+        table.Number({store.locality().begin(), store.locality().end()}, store.peer_address());
+  }
+  std::set<uint64_t> picked;
+  std::vector<range::Domains> taken;
+  const auto collisions_with = [&taken](const auto& store) {
+    std::vector<range::Domains> domains = taken;
+    domains.push_back(store.second);
+    return range::CountCollisions(domains);
+  };
+  while (picked.size() < count && !left.empty()) {
+    const auto best = std::min_element(left.begin(), left.end(), [&](const auto& a, const auto& b) {
+      return collisions_with(a) < collisions_with(b);
+    });
+    picked.insert(best->first);
+    taken.push_back(best->second);
+    left.erase(best);
+  }
+  return picked;
+}
+
 type::v1::RangeDescriptor FirstRange(uint64_t range_id, uint64_t collection_id,
-                                     const std::string& end, int members) {
+                                     const std::string& end, const std::set<uint64_t>& stores) {
   type::v1::RangeDescriptor range;
   range.set_range_id(range_id);
   range.set_generation(1);
   range.set_collection_id(collection_id);
   range.set_start_key(CollectionPrefix(collection_id));
   range.set_end_key(end);
-  for (int i = 1; i <= members; ++i) {
+  for (const uint64_t store : stores) {
     type::v1::ReplicaDescriptor* replica = range.add_replicas();
-    replica->set_replica_id(static_cast<uint64_t>(i));
-    replica->set_store_id(static_cast<uint64_t>(i));
+    replica->set_replica_id(range.replicas_size());
+    replica->set_store_id(store);
   }
-  range.set_next_replica_id(static_cast<uint64_t>(members) + 1);
+  range.set_next_replica_id(stores.size() + 1);
   return range;
 }
 
@@ -86,10 +113,10 @@ storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
   uint32_t version = range::kNewestClusterVersion;
   for (const auto& probe : probes) version = std::min(version, probe.known_version());
   record.set_cluster_version(version);
-  members = std::min(members, record.stores_size());
+  const std::set<uint64_t> stores = PickFirstStores(record, members);
   *record.add_ranges() =
-      FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), members);
-  *record.add_ranges() = FirstRange(kFirstRangeId, kDefaultCollectionId, "", members);
+      FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), stores);
+  *record.add_ranges() = FirstRange(kFirstRangeId, kDefaultCollectionId, "", stores);
   type::v1::Collection* collection = record.add_collections();
   collection->set_id(kDefaultCollectionId);
   collection->set_name("default");

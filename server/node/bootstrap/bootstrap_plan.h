@@ -32,7 +32,7 @@ absl::Status CheckSeed(const std::string& address, const peer::v1::ProbeResponse
 // Returns the first state of a cluster. `probes` are the answers of the seeds in the order of the
 // seed list, and their stores are numbered from 1. Range 1 is the meta range. Range 2 holds all
 // other keys, starting with the collection `default`. Each range gets `members` replicas (at least
-// 1), or one on each store if there are fewer stores.
+// 1), or one on each store if there are fewer stores. They are spread over the failure domains.
 storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
                                          const std::vector<peer::v1::ProbeResponse>& probes,
                                          int members = kFirstMembers);

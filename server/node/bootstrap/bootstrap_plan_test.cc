@@ -24,6 +24,23 @@ peer::v1::ProbeResponse Probe(const std::string& address, const std::vector<std:
   return probe;
 }
 
+TEST(BootstrapPlan, TheFirstRangesAreSpreadOverHostsAndZones) {
+  const auto stores_of = [](const std::string& hosts, const std::string& zones) {
+    std::vector<peer::v1::ProbeResponse> probes;
+    for (size_t i = 0; i < hosts.size(); ++i) {
+      probes.push_back(Probe(hosts.substr(i, 1) + ":" + std::to_string(i + 1), {}));
+      (*probes.back().mutable_locality())["zone"] = zones.substr(i, 1);
+    }
+    const storage::v1::BootstrapRecord record = PlanCluster(7, probes);
+    std::vector<uint64_t> stores;
+    for (const auto& replica : record.ranges(0).replicas()) stores.push_back(replica.store_id());
+    return stores;
+  };
+  EXPECT_THAT(stores_of("aabbcc", "xxxxxx"), ElementsAre(1, 3, 5));
+  EXPECT_THAT(stores_of("abcdef", "xxxyyz"), ElementsAre(1, 4, 6));
+  EXPECT_THAT(stores_of("aaaaaa", "xxxxxx"), ElementsAre(1, 2, 3));
+}
+
 TEST(BootstrapPlan, SeedListsThatDifferInOrderOnlyAreEqual) {
   EXPECT_THAT(NormalizedSeeds({"b:1", "a:1", "b:1"}, "b:1"), ElementsAre("a:1", "b:1"));
   EXPECT_THAT(NormalizedSeeds({}, "b:1"), ElementsAre("b:1"));

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/router.h"
 #include "kv/engine/bulk_values.h"
+#include "range/placement/demands.h"
 #include "range/types/census.h"
 #include "range/types/descriptor.h"
 #include "server/front/heat/heat_map.h"
@@ -64,23 +65,29 @@ std::string DescribeFileShortage(const Flags& flags) {
 }
 
 // `unset` is the number of voters of a collection that names none.
-void SurveyRanges(const client::Router& router, uint32_t unset, Survey* survey) {
+void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore>& stores,
+                  uint32_t unset, Survey* survey) {
+  const client::Router& router = front.router();
   std::vector<SurveyedRange>& ranges = survey->ranges;
   ranges.reserve(router.RangeCount());
-  std::map<uint64_t, uint32_t> wanted{{range::kMetaCollectionId, unset}};
-  for (const type::v1::Collection& collection : router.Collections()) {
-    const uint32_t own = collection.options().replication_factor();
-    if (collection.dropping()) continue;
-    wanted[collection.id()] = own != 0 ? own : unset;
+  survey->collections = front.ListCollections();
+  std::vector<range::PlacementCollection> demands;
+  for (const type::v1::Collection& collection : survey->collections) {
+    demands.push_back(range::ToPlacementCollection(collection));
     if (collection.over_quota()) survey->collections_over_quota.insert(collection.id());
   }
+  const uint32_t system = range::SystemFactor(demands, stores, unset);
+  std::map<uint64_t, uint32_t> wanted{{range::kMetaCollectionId, system}};
+  for (const auto& one : demands) wanted[one.id] = range::FactorOf(one, unset, system);
   router.VisitRanges([&](const type::v1::RangeDescriptor& descriptor) {
     SurveyedRange& surveyed = ranges.emplace_back();
     surveyed.id = descriptor.range_id();
     for (const type::v1::ReplicaDescriptor& replica : descriptor.replicas()) {
       if (range::IsVoter(replica)) surveyed.voters.push_back(replica.store_id());
     }
-    const auto known = wanted.find(descriptor.collection_id());
+    if (!descriptor.dropped()) surveyed.collection_id = descriptor.collection_id();
+    if (range::IsVacantEnd(descriptor)) surveyed.collection_id = range::kMetaCollectionId;
+    const auto known = wanted.find(surveyed.collection_id);
     surveyed.voters_wanted = known != wanted.end() ? known->second : surveyed.voters.size();
   });
 }
@@ -183,14 +190,18 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
       addresses = ports_.addresses();
       // A single node is meant to have one replica of each range.
       const bool single = addresses.empty() && lost.empty();
-      if (with_ranges) SurveyRanges(router, single ? 1 : flags_.first_replicas, &survey);
+      const uint32_t unset = single ? 1 : flags_.first_replicas;
       const std::lock_guard<std::mutex> lock(mutex_);
+      std::vector<range::PlacementStore> listed;
+      for (const auto& store : stores_) listed.push_back(range::ToPlacementStore(store));
+      if (with_ranges) SurveyRanges(*loop->front(), listed, unset, &survey);
       range_count_ = router.RangeCount();
     });
     const std::lock_guard<std::mutex> lock(mutex_);
     survey.range_count = range_count_;
     for (const type::v1::StoreDescriptor& store : stores_) stores[store.store_id()] = store;
     for (const auto& [id, address] : addresses) {
+      survey.knows_labels &= stores.count(id) != 0;
       stores[id].set_store_id(id);
       stores[id].set_peer_address(address);
     }

@@ -18,8 +18,6 @@ namespace {
 
 using Contact = SurveyedStore::Contact;
 
-constexpr int kRangeIdsListed = 10;
-
 // Returns an answering store whose lease `id` supports, or 0. Then `id` lives.
 uint64_t WitnessOf(const Survey& survey, uint64_t id, uint64_t besides = 0) {
   for (const SurveyedStore& store : survey.stores) {
@@ -75,10 +73,12 @@ struct Evidence {
     return !has_majority || count(opaque) == 0;
   }
 
-  size_t WorkingVoters(const SurveyedRange& range) const {
-    return std::count_if(range.voters.begin(), range.voters.end(), [&](uint64_t id) {
-      return down.count(id) == 0 && lagging.count({range.id, id}) == 0;
-    });
+  std::vector<uint64_t> WorkingVoters(const SurveyedRange& range) const {
+    std::vector<uint64_t> working;
+    for (const uint64_t id : range.voters) {
+      if (down.count(id) == 0 && lagging.count({range.id, id}) == 0) working.push_back(id);
+    }
+    return working;
   }
 
   std::set<uint64_t> down;       // These stores do no work.
@@ -133,13 +133,6 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
   return MakeProblem(
       "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),
       absl::StrCat("Start its node, or mend the network.", if_lost), "rasputin cluster status");
-}
-
-void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {
-  for (auto id = ids.begin(); id != ids.end() && problem->range_ids_size() < kRangeIdsListed;
-       ++id) {
-    problem->add_range_ids(*id);
-  }
 }
 
 // Returns the stores that are down, may come back, and hold a voter of one of the ranges.
@@ -250,11 +243,19 @@ Outages FindOutages(const Survey& survey) {
   for (const SurveyedRange& range : survey.ranges) {
     if (evidence.IsUnled(range)) {
       outages.unled_ranges.insert(range.id);
-    } else if (evidence.WorkingVoters(range) < range.voters_wanted) {
+    } else if (evidence.WorkingVoters(range).size() < range.voters_wanted) {
       outages.short_ranges.insert(range.id);
     }
   }
   return outages;
+}
+
+std::vector<std::vector<uint64_t>> ListWorkingVoters(const Survey& survey) {
+  const Evidence evidence(survey);
+  std::vector<std::vector<uint64_t>> voters;
+  voters.reserve(survey.ranges.size());
+  for (const SurveyedRange& range : survey.ranges) voters.push_back(evidence.WorkingVoters(range));
+  return voters;
 }
 
 Outages Lasting(const Outages& before, const Outages& now) {

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <set>
+#include <vector>
 
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/survey.h"
@@ -23,6 +24,8 @@ struct Outages {
 };
 
 Outages FindOutages(const Survey& survey);
+// Returns for each range of the survey the stores whose voters are up and need no snapshot.
+std::vector<std::vector<uint64_t>> ListWorkingVoters(const Survey& survey);
 // Returns the outages that both have.
 Outages Lasting(const Outages& before, const Outages& now);
 // `outages` must be among those of `survey`.

@@ -10,8 +10,10 @@
 #include "server/status/inspection/clock_problems.h"
 #include "server/status/inspection/cluster_problems.h"
 #include "server/status/inspection/collection_problems.h"
+#include "server/status/inspection/fault_tolerance.h"
 #include "server/status/inspection/integrity_problems.h"
 #include "server/status/inspection/log_problems.h"
+#include "server/status/inspection/placement_problems.h"
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/refusal_problems.h"
 #include "server/status/inspection/series_problems.h"
@@ -56,6 +58,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindClockProblems(survey, &problems);
   FindClusterProblems(survey, &problems);
   FindCollectionProblems(survey, &problems);
+  FindPlacementProblems(survey, &problems);
   FindSeriesProblems(survey, &problems);
   FindRefusedMetrics(survey, &problems);
   FindLogProblems(survey, &problems);
@@ -67,6 +70,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   response.set_store_id(survey.own_store_id);
   response.set_stores(survey.stores.size());
   response.set_ranges(survey.range_count);
+  DescribeTolerance(survey, &response);
   *response.mutable_comparisons() = SumUpComparisons(survey);
   uint64_t present = 0;
   for (admin::v1::Problem& problem : problems) {

@@ -32,6 +32,14 @@ admin::v1::Problem MakeProblem(absl::string_view id, uint64_t store_id, std::str
   return problem;
 }
 
+void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem) {
+  constexpr int kRangeIdsListed = 10;
+  for (auto id = ids.begin(); id != ids.end() && problem->range_ids_size() < kRangeIdsListed;
+       ++id) {
+    problem->add_range_ids(*id);
+  }
+}
+
 std::string NameIds(absl::string_view noun, const std::set<uint64_t>& ids) {
   constexpr size_t kNamedMax = 10;
   std::string text = absl::StrCat(noun, ids.size() == 1 ? " " : "s ");

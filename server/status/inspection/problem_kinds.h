@@ -33,7 +33,9 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"range-without-leader", true},
     {"clock-unconfirmed", true},
     {"range-in-the-future", true},
+    {"requirement-unmet", false},
     {"range-short-of-replicas", false},
+    {"range-badly-spread", false},
     {"disk-nearly-full", false},
     {"etcd-port-closed", false},
     {"etcd-not-compacted", false},
@@ -63,6 +65,8 @@ using Problems = std::vector<admin::v1::Problem>;
 size_t IndexOfProblem(absl::string_view id);
 admin::v1::Problem MakeProblem(absl::string_view id, uint64_t store_id, std::string text,
                                std::string advice, std::string command = "");
+// Puts the first ten ids into the problem.
+void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem);
 
 // Returns "store 3" or "stores 1, 2 and 3" for the noun "store". It names at most ten ids.
 std::string NameIds(absl::string_view noun, const std::set<uint64_t>& ids);

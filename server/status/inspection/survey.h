@@ -13,6 +13,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
+#include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::server {
@@ -42,6 +43,8 @@ struct SurveyedRange {
   uint64_t id = 0;
   uint32_t voters_wanted = 0;
   absl::InlinedVector<uint64_t, 3> voters;  // These are ids of stores.
+  // A dropped range has 0. The vacant end of the key space counts as part of the meta range.
+  uint64_t collection_id = 0;
 };
 
 struct Survey {
@@ -54,6 +57,8 @@ struct Survey {
   // Only a survey of health has the rest.
   std::vector<SurveyedRange> ranges;
   std::set<uint64_t> collections_over_quota;
+  std::vector<type::v1::Collection> collections;
+  bool knows_labels = true;  // This is false until the node has read the list of all these stores.
 };
 
 }  // namespace rasputin::server

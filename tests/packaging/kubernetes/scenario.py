@@ -179,7 +179,8 @@ class Scenario(harness.TestCase):
         added = {store for ordinal, store in ids.items() if ordinal >= 3}
 
         def moved():
-            ranges = self.rasputin("range", "ls")
+            ranges = [one for one in self.rasputin("range", "ls")
+                      if one["collection"] != "(vacant)"]
             for one in (ranges[0], ranges[-1]):
                 members = {replica["store_id"] for replica in one["replicas"]
                            if replica["role"] != "learner"}

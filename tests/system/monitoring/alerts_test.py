@@ -25,6 +25,7 @@ CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung
                 "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
+         "range-badly-spread": 30, "requirement-unmet": 30,
          "flags-differ": 60, "clock-differs": 10, "open-to-network": 15, "too-few-files": 15,
          "certificate-expires": 15, "placement-paused": 4 * 60, "versions-differ": 12 * 60,
          "upgrade-not-finished": 26 * 60, "store-quarantined": 15, "collection-over-quota": 15,

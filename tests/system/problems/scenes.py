@@ -82,6 +82,25 @@ def _range_short_of_replicas(stage: Stage, watch: Watch) -> None:
     watch.see_end(SHORT)
 
 
+@scene("requirement-unmet")
+def _requirement_unmet(stage: Stage, watch: Watch) -> None:
+    stage.do("collection update default --require region=mars")
+    problem = watch.see("requirement-unmet", "not met for collection 2")
+    assert "default requires region=mars, which no store has" in problem["details"][0], problem
+    stage.do("collection update default --require none")
+    watch.see_end("requirement-unmet")
+
+
+@scene("range-badly-spread")
+def _range_badly_spread(stage: Stage, watch: Watch) -> None:
+    for node in (2, 3):
+        stage.restart(node, f"--locality=host=machine{node}")
+    watch.see("range-badly-spread", "one host can take the majority of ranges 1 and 2")
+    for range_id in (1, 2):
+        stage.do(f"range replicas {range_id} replace 2 4")
+    watch.see_end("range-badly-spread")
+
+
 def _fill(stage: Stage, node: int, left_bytes: int) -> None:
     """Takes the space as the file of another program would."""
     stage.resize_disk(node, 64)
@@ -512,6 +531,8 @@ PLAYS = {
                     ["upgrade-not-finished", "replica-damaged", "store-quarantined"]),
     "ranges": Play(26100, _plain("--placement=false"),
                    [SHORT, "store-silent", "range-without-leader"]),
+    "domains": Play(26150, _plain("--placement=false"),
+                    ["requirement-unmet", "range-badly-spread"], node_count=4),
     "disks": Play(26200, _plain("--placement=false"),
                   ["disk-nearly-full", "disk-stalled", "shard-hung", "disk-full"]),
     "flags": Play(26300, _plain(),

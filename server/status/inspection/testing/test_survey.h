@@ -40,6 +40,26 @@ inline Survey HealthySurvey() {
   return survey;
 }
 
+// Each letter is the host of one store. The survey has no ranges.
+inline Survey SurveyOfHosts(const std::string& hosts) {
+  Survey survey;
+  survey.own_store_id = 1;
+  for (const char host : hosts) {
+    SurveyedStore& store = survey.stores.emplace_back();
+    store.descriptor.set_store_id(survey.stores.size());
+    store.descriptor.set_peer_address(host + (":" + std::to_string(store.id())));
+    store.contact = SurveyedStore::Contact::kAnswered;
+  }
+  return survey;
+}
+
+// Each letter is the value of the label at one store.
+inline void LabelStores(Survey* survey, const std::string& label, const std::string& values) {
+  for (SurveyedStore& store : survey->stores) {
+    (*store.descriptor.mutable_locality())[label] = values.substr(store.id() - 1, 1);
+  }
+}
+
 inline inspection::v1::Health* HealthAt(Survey* survey, uint64_t id) {
   return survey->stores[id - 1].answer.mutable_health();
 }

@@ -1,0 +1,56 @@
+// Tests the problems about required labels and failure domains.
+
+#include "server/status/inspection/placement_problems.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "server/status/inspection/testing/test_survey.h"
+
+namespace rasputin::server {
+namespace {
+
+using testing::HasSubstr;
+
+std::string PlacementTexts(const Survey& survey) {
+  Problems problems;
+  FindPlacementProblems(survey, &problems);
+  std::string texts;
+  for (const auto& one : problems) texts += one.details().empty() ? one.text() : one.details(0);
+  return texts;
+}
+
+TEST(PlacementProblems, AMajorityInOneDomainCountsOnlyIfItCanBeAvoided) {
+  const auto on = [](const std::string& hosts) {
+    Survey survey = SurveyOfHosts(hosts);
+    survey.ranges = {{7, 3, {1, 2, 3}, 2}};
+    return survey;
+  };
+  for (const char* hosts : {"aaaa", "aabb", "abca"}) EXPECT_EQ(PlacementTexts(on(hosts)), "");
+  Survey survey = on("aabc");
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("one host can take the majority of range 7"));
+  LoseContact(&survey, 4);
+  EXPECT_EQ(PlacementTexts(survey), "");
+  survey = on("aaaa");
+  LabelStores(&survey, "zone", "xxyz");
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("one zone"));
+}
+
+TEST(PlacementProblems, NamesARequirementAndTheStoresThatBreakIt) {
+  Survey survey = SurveyOfHosts("aaaa");
+  survey.ranges = {{7, 3, {1, 2, 3}, 2}};
+  type::v1::Collection& orders = survey.collections.emplace_back();
+  orders.set_id(2);
+  orders.set_name("orders");
+  (*orders.mutable_options()->mutable_placement()->mutable_required_labels())["region"] = "e";
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("orders requires region=e, which no store has"));
+  LabelStores(&survey, "region", "eeuu");
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("which only stores 1 and 2 have"));
+  LabelStores(&survey, "region", "eeue");
+  EXPECT_EQ(PlacementTexts(survey), "orders requires region=e; it has replicas on store 3.");
+  LabelStores(&survey, "region", "eeeu");
+  EXPECT_EQ(PlacementTexts(survey), "");
+}
+
+}  // namespace
+}  // namespace rasputin::server
