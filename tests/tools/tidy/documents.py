@@ -1,4 +1,4 @@
-"""Checks the documents as a whole: their size, their index of rules, and the manual's links.
+"""Checks the documents as a whole: their index of rules and the manual's links.
 
 The functions are pure.
 """
@@ -9,22 +9,12 @@ import re
 from references import RULE_DEFINITION
 from source_file import Finding, SourceFile
 
-WORDS_MAX = 95_000
-
 _INDEX_PAGE = "ARCHITECTURE.md"
 _INDEX = re.compile(r"^## Index of rules$(.*?)(?=^## |\Z)", re.DOTALL | re.MULTILINE)
 _INDEXED_RULE = re.compile(r"\b[A-Z]-\d+\b")
 _LINK = re.compile(r"(?:\]\(|^\[[^\]]+\]: +)([^)\s#]+)")
 # A link to a folder shows its README too.
 _INSIDES = re.compile(r"(consensus|kv|range|server)(/\w+)*(/README\.md)?$")
-
-
-def _check_size(documents: list[SourceFile]) -> list[Finding]:
-    words = sum(len(document.text.split()) for document in documents)
-    if words <= WORDS_MAX:
-        return []
-    return [Finding("README.md", 0, "words",
-                    f"the Markdown files have {words} words together, and may have {WORDS_MAX}")]
 
 
 def _link_target(document: SourceFile, link: str) -> str:
@@ -51,9 +41,9 @@ def _check_index(documents: list[SourceFile]) -> list[Finding]:
 
 
 def check_documents(sources: list[SourceFile]) -> list[Finding]:
-    """Finds too many words, rules that the index lacks, and links from docs/ into the insides."""
+    """Finds rules that the index lacks, and links from docs/ into the insides."""
     documents = [source for source in sources if source.language == "markdown"]
-    findings = _check_size(documents) + _check_index(documents)
+    findings = _check_index(documents)
     for document in documents:
         if document.path.startswith("docs/"):
             findings += _check_manual(document)

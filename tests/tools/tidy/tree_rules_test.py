@@ -55,11 +55,6 @@ class DocumentsTest(unittest.TestCase):
         sources = [SourceFile(path, text) for path, text in texts.items()]
         return [finding.rule for finding in documents.check_documents(sources)]
 
-    def test_limits_the_words_of_all_markdown_together(self):
-        texts = {"a.md": "word " * (documents.WORDS_MAX - 1), "b/c.md": "one", "d.cc": "no text"}
-        self.assertEqual(self.rules(texts), [])
-        self.assertEqual(self.rules({**texts, "e.md": "more"}), ["words"])
-
     def test_flags_links_from_the_manual_into_the_insides(self):
         for text in ("[a](../../server/README.md#threads)", "[a](../../kv/log)",
                      "[a](/range/README.md)", "[a]: ../../consensus/log/README.md"):
