@@ -17,7 +17,7 @@ SAMPLES = {
     "Pipeline and scan": ["1000 items"],
     "Logs, objects and time series": ["signed up", "quarterly figures", "slowest 31"],
 }
-# No release has these two samples yet.
+# Version 0.2.0 lacks these two samples.
 _SHORT_SAMPLES = {"Election": ["node-1 leads"], "Worker of a group": ["resize photo"]}
 _SHORT_LINES_MAX = 15
 _IMPORTS = re.compile(r"^import \(.*?^\)|^(import|from|package|require|#include|using)\b[^\n]*",
@@ -37,6 +37,10 @@ def _samples(page, heading):
     for tag, text in blocks:
         named = tag == "java" and re.search(r"^(?:public )?(?:final )?class (\w+)", text, re.M)
         yield f"{named[1]}.java" if named else _FILES[tag], text
+
+
+def _released_pages(language):
+    return sorted(ROOT.glob(f"tests/released/*/samples/{language.name}.txt"))
 
 
 def _own_lines(text):
@@ -104,7 +108,7 @@ class Site:
         assert any(version in name or name.endswith(".deb") for name in names), \
             f"no package has the version {version}: {names}"
         language.run("install", "file", project, packages)
-        released = sorted(ROOT.glob(f"tests/released/*/samples/{language.name}.txt"))
+        released = _released_pages(language)
         assert released, f"tests/released has no program in {language.name}"
         self._run_samples(language, project, [language.library / "README.md", *released], SAMPLES)
         self.run_short_samples(language, project)
@@ -118,7 +122,8 @@ class Site:
             for name, text in _samples(readme, heading):
                 assert _own_lines(text) <= _SHORT_LINES_MAX, \
                     f"'{heading}' ({name}) has {_own_lines(text)} lines, not {_SHORT_LINES_MAX}"
-        self._run_samples(language, project, [readme], _SHORT_SAMPLES, times=2)
+        released = [page for page in _released_pages(language) if page.parts[-3] != "8a8308a"]
+        self._run_samples(language, project, [readme, *released], _SHORT_SAMPLES, times=2)
 
     def from_clone(self, language):
         self._type(language, "clone", _install_lines(language)[0])

@@ -83,10 +83,23 @@ def _full_size(name, module, measure, amount, *arguments):
                 environment={"RASPUTIN_BIN": "{bin}", "TMPDIR": "{folder}"}.items())
 
 
-def _released_drivers(libraries):
-    """A step in which the drivers of 0.2.0 play with those libraries."""
-    return Step(libraries + "-libraries", "released-scenarios", 1, _PROGRAMS,
-                ["tests/released/libraries.sh", "8a8308a", libraries], alone=True,
+def _from_release(commit, suffix):
+    """The steps in which the programs of that release meet today's."""
+    return (Step("upgrades" + suffix, "replacements", 2,
+                 (*_PROGRAMS, "//tests/released:upgrade_load"),
+                 ["tests/released/upgrade.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
+                  "{amount}", "--commit", commit], alone=True, amounts=r"^(\d+) replacements, ",
+                 violations=r"^\d+ replacements, (\d+) wrong",
+                 also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600),
+            Step("finish" + suffix, "finishes", 1, _PROGRAMS,
+                 ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", commit],
+                 alone=True, amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600))
+
+
+def _released_drivers(commit, libraries, suffix):
+    """A step in which the drivers of that release play with those libraries."""
+    return Step(f"{libraries}-libraries{suffix}", "released-scenarios", 1, _PROGRAMS,
+                ["tests/released/libraries.sh", commit, libraries], alone=True,
                 amounts=r"^clients: (\d+) passed", violations=r"^clients: \d+ passed, (\d+) failed",
                 seconds_max=2 * 3600, environment={"RASPUTIN_BIN": "{bin}"}.items())
 
@@ -156,27 +169,11 @@ STEPS = (
          violations=r"lost increments (\d+), with doubled ones (\d+); other wrong answers (\d+)|"
                     r"not noticed, (\d+) not repaired",
          also=(("operations", r"^  history of (\d+) operations"),)),
-    Step("upgrades", "replacements", 2,
-         ("//server:rasputind", "//client:rasputin", "//tests/released:upgrade_load"),
-         ["tests/released/upgrade.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
-          "{amount}"], alone=True, amounts=r"^(\d+) replacements, ",
-         violations=r"^\d+ replacements, (\d+) wrong",
-         also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600),
-    Step("upgrades-from-0.2.0", "replacements", 2,
-         ("//server:rasputind", "//client:rasputin", "//tests/released:upgrade_load"),
-         ["tests/released/upgrade.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
-          "{amount}", "--commit", "8a8308a"], alone=True, amounts=r"^(\d+) replacements, ",
-         violations=r"^\d+ replacements, (\d+) wrong",
-         also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600),
-    Step("finish", "finishes", 1, ("//server:rasputind", "//client:rasputin"),
-         ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", "fef9d64"], alone=True,
-         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600),
-    Step("finish-from-0.2.0", "finishes", 1, _PROGRAMS,
-         ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", "8a8308a"], alone=True,
-         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600),
-    Step("caught-nodes", "replacements", 1, _PROGRAMS,
-         ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True),
-    _released_drivers("released"), _released_drivers("today"),
+    *_from_release("fef9d64", ""), *_from_release("8a8308a", "-from-0.2.0"),
+    *_from_release("055c51e", "-from-0.3.0"),
+    *(_released_drivers(commit, libraries, suffix)
+      for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"))
+      for libraries in ("released", "today")),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED),

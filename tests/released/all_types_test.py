@@ -20,7 +20,8 @@ from tests.harness import nodes
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
 TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))
 SHIM = os.path.abspath("tests/system/problems/fault_shim.so")
-BASE_PORT = 27200  # The directories name their addresses.
+BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400}  # The directories name their addresses.
+FIRST = "8a8308a"  # This release has no keyspaces, and no relative buckets.
 
 
 class AllTypesTest(unittest.TestCase):
@@ -35,13 +36,15 @@ class AllTypesTest(unittest.TestCase):
         self.rasputin = folder / "rasputin"
         self.rasputin.write_text(f'#!/bin/sh\nexec {" ".join(self.then)} {TODAY.rasputin} "$@"\n')
         self.rasputin.chmod(0o755)
-        return nodes.Nodes(str(folder), BASE_PORT)
+        base = BASE_PORTS[recording.parent.name]
+        self.etcd_port = base + 30
+        return nodes.Nodes(str(folder), base)
 
     def start(self, cluster):
         for node in range(cluster.count):
             cluster.kill(node)
         for node in range(cluster.count):
-            cluster.start(node, TODAY, prefix=self.then)
+            cluster.start(node, TODAY, [f"--etcd-ports={self.etcd_port + node}"], prefix=self.then)
 
     def output(self, *command):
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
@@ -54,23 +57,27 @@ class AllTypesTest(unittest.TestCase):
                            *words)
 
     def expect(self, cluster, recording, name, *arguments):
+        is_first = recording.parent.name == FIRST
+        if not is_first:
+            arguments = (f"{cluster.host(0)}:{self.etcd_port}", *arguments)
         self.assertEqual(
             self.output(recording / "show.sh", self.rasputin, cluster.endpoints(), *arguments),
             (recording / name).read_text())
-        self.expect_quantiles(cluster)
+        self.expect_quantiles(cluster, is_first)
 
-    def expect_quantiles(self, cluster):
+    def expect_quantiles(self, cluster, is_first):
         """The estimates are those of the release. Only the error, now relative, may be wider."""
         answer = json.loads(self.do(
             cluster, "metrics", "query", "rtt", "--from=2026-12-01T00:00:00Z", "--label=zone=a",
             "--to=2027-01-01T00:00:00Z", "--quantile=0.005,0.5,0.99", "--output=json"))
+        log, exp = (math.log1p, math.expm1) if is_first else (math.log, math.exp)
         (point,) = answer["points"]
         for quantile, estimate in point["quantiles"].items():
             true = float(quantile) * 1000  # The values are 1 to 1,000.
-            self.assertAlmostEqual(estimate, math.expm1(round(100 * math.log1p(true)) / 100), 9)
+            self.assertAlmostEqual(estimate, exp(round(100 * log(true)) / 100), 9)
             self.assertLessEqual(abs(estimate - true), point["error"] * true)
-        # The release stated 0.5% of 1 + v, which is 0.6% of the least quantile.
-        self.assertAlmostEqual(point["error"], math.expm1(0.005) * 6 / 5, 4)
+        # The first release stated 0.5% of 1 + v, which is 0.6% of the least quantile.
+        self.assertAlmostEqual(point["error"], math.expm1(0.005) * (6 / 5 if is_first else 1), 4)
 
     def finish_upgrade(self, cluster):
         end = time.monotonic() + 60

@@ -24,12 +24,12 @@ from tests.harness import nodes
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", default=".")
-CLUSTER_VERSIONS = {"fef9d64": 1, "8a8308a": 4}
+CLUSTER_VERSIONS = {"fef9d64": 1, "8a8308a": 4, "055c51e": 7}
 PARSER.add_argument("--commit", choices=CLUSTER_VERSIONS)
 ARGUMENTS, REST = PARSER.parse_known_args()
 TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
                        os.path.join(ARGUMENTS.bin, "client/rasputin"))
-NEW = 7  # The newest cluster version.
+NEW = 8  # The newest cluster version.
 OLD = CLUSTER_VERSIONS.get(ARGUMENTS.commit)
 HOLD = ["--finish-upgrade-after-seconds=0"]
 SOON = ["--finish-upgrade-after-seconds=1"]

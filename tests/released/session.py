@@ -151,6 +151,45 @@ whoami --output json
 certs create --nodes node1 --dir FILE.certs --output json
 certs user web --dir FILE.certs --days 30 --output json
 certs show FILE.certs/root --output json
+version
+help kv scan
+completion zsh
+completion fish
+status
+member list
+put habit value
+get habit --prefix
+del habit
+kv cas leased value --absent --lease 1
+kv scan --prefix key00 --reverse --limit 3
+kv count --prefix key00
+kv count --prefix key00 --output json
+kv export --prefix key00 --format csv --separator ;
+kv import FILE.csv --collection blobs --separator ; --trim --output json
+lock jobs/report --ttl 1min -- true
+lock jobs/report -- false
+elect jobs/leader me -- true
+lease grant 3600
+client-lease grant 3600
+client-lease ls
+client-lease ls --output json
+log set-position clicks --collection events --group billing --skip-trimmed
+object put tree/ FILE.backup --recursive --dry-run --collection files
+object put tree/ FILE.backup --recursive --parallel 2 --collection files --output json
+object ls --folders --collection files --output json
+object get tree/ FILE.tree --recursive --collection files --output json
+object rm tree/ --recursive --dry-run --collection files
+object rm tree/ --recursive --yes --collection files --output json
+collection update metrics --resource-attributes service.name --output json
+metrics delete rtt --label zone=a --dry-run --output json
+metrics delete rtt --yes --output json
+backup FILE.plain --collection orders --without-rights --output json
+restore FILE.plain --into orders-third --dry-run --output json
+restore FILE.backup --collection events --into events-again --without-retention --output json
+collection create space --type etcd --slot 1 --request-bytes-max 1MiB --output json
+collection update space --operations-max 256 --client-url http://127.0.0.1:26030 --output json
+etcd export space FILE.db --output json
+etcd delete space /app --yes --output json
 """
 
 _NUMBER = re.compile(r"\d+")
