@@ -49,8 +49,8 @@ struct ClientOptions {
   // the call ends. The words are for people and may change. It runs on any thread, and must not
   // block. Pipelines do not report.
   std::function<void(const std::string&)> on_wait{};
-  // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Nodes of
-  // version 0.2.0 and pipelines ignore it.
+  // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Nodes before
+  // version 0.3.0 ignore it. Addresses that the client learns are always checked [L-18].
   uint64_t cluster_id = 0;
 };
 

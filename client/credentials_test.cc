@@ -69,6 +69,7 @@ struct Directory : admin::v1::DirectoryService::Service {
     response->mutable_route()->set_leader_store_id(1);
     response->add_stores()->set_store_id(1);
     response->mutable_stores(0)->set_client_address("127.0.0.1:" + std::to_string(leader_port));
+    response->set_cluster_id(1);
     ++lookups;
     return grpc::Status::OK;
   }

@@ -263,6 +263,7 @@ TEST_F(Scripted, ACommitGoesToTheLeaderOfItsHomeAndAStaleGetToAFollower) {
       "route {leader_store_id: 1 range {range_id: 2 generation: 1 collection_id: 10 ",
       "replicas {store_id: 1} replicas {store_id: 2}}} stores {store_id: 1 client_address: '",
       leader.address(), "'} stores {store_id: 2 client_address: '", follower.address(), "'}"));
+  route.set_cluster_id(1);
   route.mutable_route()->mutable_range()->set_start_key(FullKey(10, "m"));
   route.mutable_route()->mutable_range()->set_end_key(FullKey(10, "n"));
   for (Node* node : {&node_, &leader, &follower}) {

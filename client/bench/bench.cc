@@ -208,6 +208,12 @@ absl::StatusOr<std::vector<BenchRow>> RunBench(const BenchOptions& options, cons
                                                const Line& done) {
   absl::StatusOr<std::vector<System>> systems = Prepare(options, live);
   if (!systems.ok()) return systems.status();
+  for (const System& system : *systems) {
+    if (!done || system.load->passed_over().empty()) continue;
+    done(absl::StrCat(
+        "note: calls for the leader at ", system.load->passed_over(),
+        " go to an endpoint, because no node of this cluster has identified itself there"));
+  }
   std::vector<BenchRow> rows;
   for (const Mix& operation : options.operations) {
     for (const uint32_t outstanding : options.outstanding) {

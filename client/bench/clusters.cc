@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -16,6 +17,7 @@
 #include "client/identity/certificate_folder.h"
 #include "client/identity/pem.h"
 #include "client/identity/secret_file.h"
+#include "client/internal/learned_channel.h"
 #include "client/route/full_key.h"
 #include "client/tls/probe.h"
 #include "client/tls/tls_session.h"
@@ -52,30 +54,39 @@ class Rasputin : public ClusterControl {
            const Credentials& credentials)
       : options_(options),
         endpoints_(endpoints),
-        admin_(ClientOptionsFor(endpoints, credentials)) {}
+        credentials_(credentials),
+        admin_(ClientOptionsFor(endpoints, credentials, options.cluster_id)),
+        cluster_id_(options.cluster_id) {}
 
   absl::StatusOr<Routes> Resolve() override {
     Routes routes;
     routes.addresses = endpoints_;
+    routes.cluster_id = cluster_id_;
     if (options_.any_node) return routes;
     const auto listed = ReadRanges();
     if (!listed.ok()) return listed.status();
     const bool has_new_leader = std::any_of(listed->begin(), listed->end(), [&](const auto& route) {
-      return place_of_store_.count(route.leader_store_id()) == 0;
+      return address_of_store_.count(route.leader_store_id()) == 0;
     });
     if (has_new_leader && may_inspect_) {
       if (absl::Status status = ReadStores(); !status.ok()) return status;
     }
-    if (addresses_.empty()) {
+    if (address_of_store_.empty()) {
       return absl::UnavailableError("the directory lists no range yet; try again in a moment");
     }
-    routes.addresses = addresses_;
+    routes.cluster_id = cluster_id_;
     routes.ranges = listed->size();
     // The keys of a range without a leader go to its neighbour's, which forwards them.
     for (const admin::v1::RangeRoute& route : *listed) {
-      const auto place = place_of_store_.find(route.leader_store_id());
-      if (place != place_of_store_.end()) routes.Add(FirstKeyOf(route.range()), place->second);
+      const auto named = address_of_store_.find(route.leader_store_id());
+      if (named == address_of_store_.end()) continue;
+      const bool ours = IsOurs(named->second);
+      if (!ours) routes.passed_over = named->second;
+      const std::string& endpoint = endpoints_[named->first % endpoints_.size()];
+      routes.Add(FirstKeyOf(route.range()), PlaceOf(ours ? named->second : endpoint));
     }
+    if (addresses_.empty()) addresses_ = endpoints_;
+    routes.addresses = addresses_;
     return routes;
   }
 
@@ -88,8 +99,9 @@ class Rasputin : public ClusterControl {
 
  private:
   static ClientOptions ClientOptionsFor(const std::vector<std::string>& endpoints,
-                                        const Credentials& credentials) {
+                                        const Credentials& credentials, uint64_t cluster_id) {
     ClientOptions options;
+    options.cluster_id = cluster_id;
     options.endpoints = endpoints;
     options.certs_dir = credentials.certs_dir;
     options.token_file = credentials.token_file;
@@ -111,7 +123,7 @@ class Rasputin : public ClusterControl {
     while (request.key() <= BenchKey(options_.keys - 1)) {
       const auto found = admin_.LookupRange(request);
       if (!found.ok()) return found.status();
-      for (const type::v1::StoreDescriptor& store : found->stores()) LearnStore(store);
+      LearnStores(*found);
       routes.push_back(found->route());
       const type::v1::RangeDescriptor& range = found->route().range();
       if (CollectionOf(range.end_key()) != range.collection_id() ||
@@ -125,22 +137,48 @@ class Rasputin : public ClusterControl {
   absl::Status ReadStores() {
     const auto stores = admin_.ListStores();
     if (!stores.ok()) return stores.status();
-    for (const type::v1::StoreDescriptor& store : stores->stores()) LearnStore(store);
+    LearnStores(*stores);
     return absl::OkStatus();
   }
 
-  void LearnStore(const type::v1::StoreDescriptor& store) {
-    const auto known = std::find(addresses_.begin(), addresses_.end(), store.client_address());
-    place_of_store_[store.store_id()] = static_cast<uint32_t>(known - addresses_.begin());
-    if (known == addresses_.end()) addresses_.push_back(store.client_address());
+  template <typename Response>
+  void LearnStores(const Response& response) {
+    if (cluster_id_ == 0) cluster_id_ = response.cluster_id();
+    for (const type::v1::StoreDescriptor& store : response.stores()) {
+      address_of_store_[store.store_id()] = store.client_address();
+      // The processor time of followers is measured too.
+      if (IsOurs(store.client_address())) PlaceOf(store.client_address());
+    }
+  }
+
+  // Returns whether the address is an endpoint, or leads to the same cluster [L-18].
+  bool IsOurs(const std::string& address) {
+    if (std::find(endpoints_.begin(), endpoints_.end(), address) != endpoints_.end()) return true;
+    if (cluster_id_ == 0) return false;
+    std::optional<LearnedChannel>& check = checks_[address];
+    const bool first = !check.has_value();
+    if (!first && check->IsReady()) return true;
+    if (!first && !check->IsSpent(LearnedChannel::Clock::now())) return false;
+    const std::string key = BenchKey(0);
+    check.emplace(credentials_, address, Referral{cluster_id_, &options_.collection, &key});
+    return check->IsReady(first ? kResolvePatience : std::chrono::seconds(1));
+  }
+
+  uint32_t PlaceOf(const std::string& address) {
+    auto place = std::find(addresses_.begin(), addresses_.end(), address);
+    if (place == addresses_.end()) place = addresses_.insert(place, address);
+    return static_cast<uint32_t>(place - addresses_.begin());
   }
 
   const WorkloadOptions options_;
   const std::vector<std::string> endpoints_;
+  const Credentials credentials_;
   Admin admin_;
+  uint64_t cluster_id_;
   bool may_inspect_ = true;
   std::vector<std::string> addresses_;
-  std::map<uint64_t, uint32_t> place_of_store_;
+  std::map<uint64_t, std::string> address_of_store_;
+  std::map<std::string, std::optional<LearnedChannel>> checks_;
 };
 
 absl::StatusOr<std::string> ReadPem(const std::string& path, bool is_key) {

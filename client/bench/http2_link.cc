@@ -122,14 +122,15 @@ class Http2Link final : public Link {
     call.input.clear();
     call.code.clear();
     call.details.clear();
-    const nghttp2_nv headers[] = {Header(":method", "POST"),
-                                  Header(":scheme", tls_.has_value() ? "https" : "http"),
-                                  Header(":path", method),
-                                  Header(":authority", peer.address),
-                                  Header("content-type", "application/grpc"),
-                                  Header("te", "trailers"),
-                                  Header("authorization", authorization_)};
-    const size_t count = std::size(headers) - (authorization_.empty() ? 1 : 0);
+    nghttp2_nv headers[8] = {Header(":method", "POST"),
+                             Header(":scheme", tls_.has_value() ? "https" : "http"),
+                             Header(":path", method),
+                             Header(":authority", peer.address),
+                             Header("content-type", "application/grpc"),
+                             Header("te", "trailers")};
+    size_t count = 6;
+    if (!authorization_.empty()) headers[count++] = Header("authorization", authorization_);
+    if (!cluster().empty()) headers[count++] = Header(kClusterHeaderName, cluster());
     nghttp2_data_provider body = {};
     body.source.ptr = &call;
     body.read_callback = ReadRequest;

@@ -39,6 +39,10 @@ class Link {
 
   virtual ~Link() = default;
 
+  // Has nodes of any other cluster refuse the calls. Only the first id that is not 0 counts.
+  void Bind(uint64_t cluster_id) {
+    if (cluster_.empty() && cluster_id != 0) cluster_ = std::to_string(cluster_id);
+  }
   // Opens a connection unless it is open. The caller numbers connections and calls, from 0 on. A
   // connection that failed or broke is tried again by later calls.
   virtual absl::Status Connect(uint32_t connection, const std::string& address) = 0;
@@ -53,6 +57,13 @@ class Link {
   // holds the lock may then call the other functions.
   virtual void Poll(std::chrono::milliseconds wait_max, std::unique_lock<std::mutex>* lock,
                     Listener* listener) = 0;
+
+ protected:
+  static constexpr char kClusterHeaderName[] = "rasputin-cluster";
+  const std::string& cluster() const { return cluster_; }
+
+ private:
+  std::string cluster_;
 };
 
 }  // namespace rasputin::client

@@ -45,6 +45,7 @@ class Load {
   // Finds the leaders. It must have succeeded once before the other functions are called.
   absl::Status Resolve();
   const std::vector<std::string>& addresses() const { return routes_->addresses; }
+  const std::string& passed_over() const { return routes_->passed_over; }
   // Fails if the first loop cannot connect, or if a split or a subscription is refused. Other
   // errors are in the result.
   absl::StatusOr<LoopResult> Run(const LoopOptions& loop, const LoopEvents& events);

@@ -34,7 +34,9 @@ struct Routes {
   std::vector<std::string> addresses;
   std::vector<uint64_t> first_keys;
   std::vector<uint32_t> leaders;
-  size_t ranges = 0;  // It is 0 if the directory was not read.
+  size_t ranges = 0;          // It is 0 if the directory was not read.
+  std::string passed_over{};  // An endpoint stands in for the leader with this address.
+  uint64_t cluster_id = 0;    // Unless it is 0, all calls carry it [L-18].
 };
 
 }  // namespace rasputin::client

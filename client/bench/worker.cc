@@ -75,6 +75,7 @@ absl::Status Worker::FollowRoutes() {
   absl::Status status;
   if (newest == routes_) return status;
   routes_ = std::move(newest);
+  link_->Bind(routes_->cluster_id);
   const auto addresses = static_cast<uint32_t>(routes_->addresses.size());
   connected_.resize(addresses);
   for (uint32_t address = 0; address < addresses; ++address) {

@@ -27,6 +27,7 @@ struct WorkloadOptions {
   std::string collection = "default";
   // Operations go to the nodes in turn instead of to leaders.
   bool any_node = false;
+  uint64_t cluster_id = 0;  // See ClientOptions.
 };
 
 // The keys all have 16 bytes, and each its own value of incompressible bytes.

@@ -219,6 +219,11 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   if (context->options.endpoints.empty()) {
     return absl::InvalidArgumentError("flag --endpoints names no node");
   }
+  if (line.Has("cluster-id")) {
+    const absl::StatusOr<uint64_t> id = line.Number("cluster-id", 1, UINT64_MAX);
+    if (!id.ok()) return id.status();
+    context->options.cluster_id = *id;
+  }
   absl::StatusOr<std::chrono::milliseconds> timeout = line.Duration("timeout");
   if (!timeout.ok()) return timeout.status();
   const bool is_init = line.command->name == "cluster init";

@@ -106,10 +106,10 @@ func (c *Client) attemptOnce(ctx context.Context, p plan, a *attempts, credentia
 	if f = attempt(attemptCtx, l); f == nil {
 		return nil
 	}
-	if f.moveOn && ctx.Err() != context.Canceled {
+	if f = l.weigh(f); f.moveOn && ctx.Err() != context.Canceled {
 		c.endpoints.leave(l)
 	}
-	return l.weigh(f)
+	return f
 }
 
 // credentials returns those for the next attempt. A write that may have been executed stays with

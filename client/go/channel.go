@@ -29,6 +29,11 @@ type channel struct {
 	tls     *tls.Config
 	users   atomic.Int64 // Its endpoint counts as one of them until it has a newer channel.
 	trouble atomic.Pointer[trouble]
+
+	// Only the first connection to a leader is checked, so its channel makes no other [L-18].
+	toLeader bool
+	dialled  atomic.Bool
+	cluster  uint64 // Unless it is 0, each call carries it.
 }
 
 // trouble says why the latest connection was not made.
@@ -40,11 +45,16 @@ type trouble struct {
 
 // openChannel does not wait for the network.
 func openChannel(address, ip string, config *tls.Config) (*channel, error) {
-	ch := &channel{ip: ip, made: time.Now(), tls: config}
+	ch := &channel{ip: ip, tls: config}
+	return ch, ch.open(address)
+}
+
+func (ch *channel) open(address string) error {
+	ch.made = time.Now()
 	ch.users.Store(1)
 	security := insecure.NewCredentials()
-	if config != nil {
-		security = observedTLS{credentials.NewTLS(config), ch}
+	if ch.tls != nil {
+		security = observedTLS{credentials.NewTLS(ch.tls), ch}
 	}
 	// With passthrough, each dial looks the name up anew. The resolver of gRPC would keep an old
 	// address for 30 s, and wait for TXT records.
@@ -72,10 +82,13 @@ func openChannel(address, ip string, config *tls.Config) (*channel, error) {
 		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}),
 			grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 	)
-	return ch, err
+	return err
 }
 
 func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
+	if ch.toLeader && ch.dialled.Swap(true) {
+		return nil, errors.New("the connection to the leader has ended")
+	}
 	if ch.ip != "" {
 		_, port, _ := net.SplitHostPort(address)
 		address = net.JoinHostPort(ch.ip, port)

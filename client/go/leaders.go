@@ -5,13 +5,12 @@ package rasputin
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/protobuf/proto"
 
 	adminv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/admin/v1"
-	changev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/change/v1"
 )
 
 const lookupTimeout = 3 * time.Second
@@ -46,64 +45,69 @@ func (c *Client) lookUpLeader(t target, former string) {
 		}
 	}
 	defer l.release()
-	var response adminv1.LookupRangeResponse
-	if !l.ask(ctx, adminv1.DirectoryService_LookupRange_FullMethodName,
-		&adminv1.LookupRangeRequest{Collection: t.collection, Key: []byte(t.key)}, &response) {
+	response := l.lookUp(ctx, t)
+	if response == nil {
 		return
 	}
-	found := routeOf(t.collection, &response)
+	found := routeOf(t.collection, response)
 	if !found.contains(t.key) {
 		return
 	}
+	cluster := response.ClusterId
+	if cluster == 0 && !c.endpoints.has(found.address) { // Nothing could prove where it leads.
+		found.address = ""
+	}
+	node := c.endpoints.unconnectedLeader(found.address, cluster, credentials)
 	c.routes.learn(found, time.Now())
-	if node := c.endpoints.unconnectedLeader(found.address, credentials); node != nil {
-		c.endpoints.admitLeader(node, c.connectLeader(ctx, node, l, t))
+	if node != nil {
+		c.endpoints.admitLeader(node, c.connectLeader(ctx, node, cluster, credentials, t))
 	}
 }
 
 // connectLeader returns an established channel, or nil. A node may name an address that means
-// another cluster on this machine, such as 127.0.0.1:8880 behind a tunnel. TLS rules that out, and
-// without it the leader must name the same history as the node that is known.
-func (c *Client) connectLeader(ctx context.Context, node *endpoint, known link, t target) *channel {
-	ch, err := openChannel(node.address, "", known.credentials.tls)
-	if err != nil {
+// another cluster on this machine, such as 127.0.0.1:8880 behind a tunnel. So the leader must tell
+// the same cluster id. Nodes up to version 0.3.0 tell none, which will do for an endpoint [L-18].
+func (c *Client) connectLeader(ctx context.Context, node *endpoint, cluster uint64,
+	credentials *credentialSet, t target) *channel {
+	ch := &channel{tls: credentials.tls, toLeader: true, cluster: cluster}
+	if ch.open(node.address) != nil {
 		return nil
 	}
-	fit := ch.await(ctx, lookupTimeout) == nil
-	if fit && ch.tls == nil {
-		history := known.history(ctx, t)
-		fit = history != "" &&
-			history == link{channel: ch, credentials: known.credentials}.history(ctx, t)
+	if answer := (link{channel: ch, credentials: credentials}).lookUp(ctx, t); answer != nil {
+		told := cluster != 0 && answer.ClusterId != 0
+		if told && answer.ClusterId == cluster || !told && c.endpoints.has(node.address) {
+			return ch
+		}
 	}
-	if !fit {
-		ch.release()
+	ch.release()
+	return nil
+}
+
+// lookUp makes one attempt, and returns nil after a failure.
+func (l link) lookUp(ctx context.Context, t target) *adminv1.LookupRangeResponse {
+	request, err := encode(&adminv1.LookupRangeRequest{Collection: t.collection, Key: []byte(t.key)})
+	response := new(adminv1.LookupRangeResponse)
+	const method = adminv1.DirectoryService_LookupRange_FullMethodName
+	if err != nil || l.invoke(ctx, method, request, response) != nil {
 		return nil
 	}
-	return ch
+	return response
 }
 
-// history returns "" after a failure. A node answers a watch with a foreign history at once.
-func (l link) history(ctx context.Context, t target) string {
-	var response changev1.WatchResponse
-	l.ask(ctx, changev1.ChangeService_Watch_FullMethodName, &changev1.WatchRequest{
-		Collection: t.collection, Key: []byte(t.key), After: 1, History: "1/1"}, &response)
-	return response.History
-}
-
-// ask makes one attempt, and reports whether it has succeeded.
-func (l link) ask(ctx context.Context, method string, request, response proto.Message) bool {
-	encoded, err := encode(request)
-	return err == nil && l.invoke(ctx, method, encoded, response) == nil
-}
-
-// weigh keeps a leader's rejection from counting as that of an endpoint.
+// weigh keeps a leader's rejection from counting as that of an endpoint. Leaders get no reads of
+// an older state, so HISTORY_GONE is the refusal of another cluster.
 func (l link) weigh(f *failure) *failure {
-	if !l.direct || f.repeat != repeatAtEachEndpoint {
+	if !l.direct || f.repeat != repeatAtEachEndpoint && f.err.Reason != ReasonHistoryGone {
 		return f
 	}
 	weighed := *f
-	weighed.repeat = repeatAlways
+	weighed.repeat, weighed.moveOn = repeatAlways, true
 	return &weighed
+}
+
+// has reports whether the user has named the address.
+func (e *endpoints) has(address string) bool {
+	return slices.ContainsFunc(e.names, func(n *name) bool { return n.address == address })
 }
 
 // established returns the leader's channel if it can be used. The caller holds the mutex.
@@ -142,12 +146,15 @@ func (e *endpoints) isLeader(l link, credentials *credentialSet) bool {
 }
 
 // unconnectedLeader returns a new node if the address should be tried. It forgets the leaders that
-// are neither connected nor avoided.
-func (e *endpoints) unconnectedLeader(address string, credentials *credentialSet) *endpoint {
+// are neither connected nor avoided, and those of a cluster that the endpoints no longer lead to.
+func (e *endpoints) unconnectedLeader(address string, cluster uint64,
+	credentials *credentialSet) *endpoint {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, node := range e.leaders {
-		if node.established(credentials) == nil && time.Now().After(node.avoidedUntil) {
+		ch := node.established(credentials)
+		foreign := ch != nil && ch.cluster != 0 && cluster != 0 && ch.cluster != cluster
+		if foreign || ch == nil && time.Now().After(node.avoidedUntil) {
 			if channels := node.channels[shortCalls]; len(channels) > 0 {
 				e.retire(node, channels[0])
 			}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	adminv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/admin/v1"
-	changev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/change/v1"
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
 )
@@ -24,7 +23,7 @@ type routedNode struct {
 	refusal        atomic.Pointer[error]
 }
 
-func (n *routedNode) handlers(history string) fakeNode {
+func (n *routedNode) handlers(cluster uint64, leader *atomic.Pointer[string]) fakeNode {
 	seen := func(set *kvv1.SetRequest) error {
 		n.sets.Add(1)
 		n.sequence.Store(set.RequestId.Sequence)
@@ -34,8 +33,12 @@ func (n *routedNode) handlers(history string) fakeNode {
 		return nil
 	}
 	return fakeNode{
-		changev1.ChangeService_Watch_FullMethodName: always[changev1.WatchRequest](
-			&changev1.WatchResponse{History: history}),
+		adminv1.DirectoryService_LookupRange_FullMethodName: unary(
+			func(context.Context, *adminv1.LookupRangeRequest) (*adminv1.LookupRangeResponse, error) {
+				store := &typev1.StoreDescriptor{StoreId: 2, ClientAddress: *leader.Load()}
+				return &adminv1.LookupRangeResponse{Route: &adminv1.RangeRoute{LeaderStoreId: 2},
+					Stores: []*typev1.StoreDescriptor{store}, ClusterId: cluster}, nil
+			}),
 		kvv1.KvService_Set_FullMethodName: unary(
 			func(_ context.Context, set *kvv1.SetRequest) (*kvv1.SetResponse, error) {
 				return &kvv1.SetResponse{}, seen(set)
@@ -62,21 +65,18 @@ func pipelinedUntil(stream grpc.ServerStream, seen func(*kvv1.SetRequest) error)
 	}
 }
 
-// routed returns a client whose endpoint has the history "ours", and names another node as leader.
-func routed(t *testing.T, leadersHistory string) (c *Client, endpoint, leader *routedNode) {
+// routed returns a client whose endpoint belongs to cluster 1, and names another node as leader.
+func routed(t *testing.T, leadersCluster uint64) (c *Client, endpoint, leader *routedNode) {
 	endpoint, leader = &routedNode{}, &routedNode{}
-	address := connect(t, leader.handlers(leadersHistory)).endpoints.names[0].address
-	node := endpoint.handlers("ours")
-	node[adminv1.DirectoryService_LookupRange_FullMethodName] = always[adminv1.LookupRangeRequest](
-		&adminv1.LookupRangeResponse{Route: &adminv1.RangeRoute{LeaderStoreId: 2},
-			Stores: []*typev1.StoreDescriptor{{StoreId: 2, ClientAddress: address}}})
-	return connect(t, node), endpoint, leader
+	var address atomic.Pointer[string]
+	address.Store(&connect(t, leader.handlers(leadersCluster, &address)).endpoints.names[0].address)
+	return connect(t, endpoint.handlers(1, &address)), endpoint, leader
 }
 
 func TestWritesGoToTheLeaderAndTheirRepeatsToTheEndpoint(t *testing.T) {
 	for _, code := range []codes.Code{codes.Unavailable, codes.Unimplemented} {
 		for _, inPipeline := range []bool{false, true} {
-			c, endpoint, leader := routed(t, "ours")
+			c, endpoint, leader := routed(t, 1)
 			set := func() { check(t, errorOf(c.Set(background, "k", nil))) }
 			if p := c.Pipeline(); inPipeline {
 				set = func() { check(t, errorOf(p.Set(background, "k", nil).Result())) }
@@ -96,7 +96,7 @@ func TestWritesGoToTheLeaderAndTheirRepeatsToTheEndpoint(t *testing.T) {
 }
 
 func TestAnAddressOfAnotherClusterGetsNoCalls(t *testing.T) {
-	c, _, stranger := routed(t, "theirs")
+	c, _, stranger := routed(t, 2)
 	eventually(t, "the verdict on the leader", func() bool {
 		check(t, errorOf(c.Set(background, "k", nil)))
 		c.endpoints.mu.Lock()

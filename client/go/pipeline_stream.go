@@ -225,12 +225,12 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 		}
 		f := wrongResult()
 		if result.GetError() != nil {
-			f = failureOfOperation(result.GetError())
+			f = s.link.weigh(failureOfOperation(result.GetError()))
 		}
 		if f.moveOn {
 			p.leave(s)
 		}
-		p.fail(op, s.link.weigh(f), s.link.credentials)
+		p.fail(op, f, s.link.credentials)
 	}
 	if s.retired {
 		s.retire()

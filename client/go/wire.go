@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -48,10 +49,15 @@ func (codec) Unmarshal(bytes []byte, response any) error {
 	return proto.Unmarshal(bytes, response.(proto.Message))
 }
 
-// outgoing adds the token. It drops the metadata that the caller has meant for other servers.
+// outgoing adds the token and the cluster. It drops the metadata that the caller has meant for
+// other servers.
 func (l link) outgoing(ctx context.Context) context.Context {
 	if _, has := metadata.FromOutgoingContext(ctx); has || l.credentials.headers != nil {
-		return metadata.NewOutgoingContext(ctx, l.credentials.headers)
+		ctx = metadata.NewOutgoingContext(ctx, l.credentials.headers)
+	}
+	if l.cluster != 0 {
+		ctx = metadata.AppendToOutgoingContext(ctx, "rasputin-cluster",
+			strconv.FormatUint(l.cluster, 10))
 	}
 	return ctx
 }

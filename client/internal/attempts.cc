@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempt_judge.h"
@@ -56,8 +57,8 @@ class Attempts {
       const std::string address = hooks_.address();
       ReportWait(nullptr);
       const bool hurried = options_.deadline - Clock::now() < kConnectTimeMin;
-      const auto [channel, credentials, finding] =
-          endpoints_->Reach(address, ConnectUntil(), wait.cancellation, options_.waiting);
+      const auto [channel, credentials, finding, learned] = endpoints_->Reach(
+          address, ConnectUntil(), wait.cancellation, options_.waiting, options_.referral);
       if (wait.IsCancelled()) return CancelledByCaller();
       if (channel == nullptr) {
         const bool answer_stands = hurried && !last_answer_.ok() && finding.misfit.empty();
@@ -67,7 +68,7 @@ class Attempts {
       ReportWait(channel.get());
       grpc::ClientContext context;
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
-      BindToCluster(options_.cluster_id, &context);
+      if (!learned) BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
       const grpc::Status answer = hooks_.call(channel, &context);
       if (answer.ok()) {
@@ -75,13 +76,14 @@ class Attempts {
         return absl::OkStatus();
       }
       if (wait.IsCancelled()) return CancelledByCaller();
-      const CallError error = ErrorOf(answer);
+      CallError error = ErrorOf(answer);
       if (error.code == absl::StatusCode::kUnauthenticated &&
           endpoints_->credentials().OnRefused(credentials, Clock::now()) &&
           Clock::now() + time_min_ < options_.deadline) {
         renewed_ = true;
         continue;
       }
+      if (learned) error = WeighAsLearned(std::move(error));
       const AttemptJudge::Next next = Failed(error, channel.get());
       if (MovesOn(error)) endpoints_->Leave(channel.get());
       if (!next.decision.retry) return judge_.Conclude(next.status);

@@ -20,6 +20,7 @@
 #include "absl/status/status.h"
 #include "client/cancellation.h"
 #include "client/internal/endpoints.h"
+#include "client/internal/learned_channel.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -47,6 +48,8 @@ struct AttemptOptions {
   bool waiting = false;
   // If there are several addresses, an attempt takes at most half of the call's time.
   bool spares_time = false;
+  // It is set if the hook `address` returns what nodes have named. That hook may update it.
+  const Referral* referral = nullptr;
 };
 
 struct AttemptHooks {

@@ -41,7 +41,7 @@ CallPlan PlanOfSnapshot(const ClientOptions& options) {
 }
 
 struct Caller::Shared {
-  explicit Shared(const ClientOptions& options) : endpoints(options) {}
+  explicit Shared(const ClientOptions& options) : endpoints(options), leaders(options.cluster_id) {}
 
   Endpoints endpoints;
   std::atomic<uint64_t> seed{RandomId()};
@@ -87,14 +87,16 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   LeaderCache::Route route;
   bool follower = plan.follower;
   const Channel* first_choice = plan.first_choice;
+  Referral referral{0, plan.collection, plan.key};
+  options.referral = &referral;
   hooks.address = [&] {
-    if (first_choice != nullptr) {
-      return shared_->endpoints.AddressOf(std::exchange(first_choice, nullptr)->get());
-    }
-    if (plan.key != nullptr) {
+    if (plan.key == nullptr) return std::string();
+    if (first_choice == nullptr) {
       route = RouteFor(plan, follower, {options.cancellation, options.deadline});
     }
-    return std::string(route.address);
+    referral.cluster_id = shared_->leaders.cluster_id();
+    if (first_choice == nullptr) return std::string(route.address);
+    return shared_->endpoints.AddressOf(std::exchange(first_choice, nullptr)->get());
   };
   hooks.learn = [&](const std::optional<v1::ErrorDetail>& detail, const std::string& address) {
     if (follower && MayBeCutOff(detail)) {
@@ -107,7 +109,9 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
     grpc::Status status = attempt(channel, context);
     const bool answered = status.ok() || !status.error_details().empty();
     if (answered && route.wants_check && options_->look_up_leaders) {
-      shared_->leaders.Check(channel, *plan.collection, *plan.key);
+      const bool endpoint =
+          shared_->endpoints.IsEndpoint(shared_->endpoints.AddressOf(channel.get()));
+      shared_->leaders.Check(channel, endpoint, *plan.collection, *plan.key);
     }
     return status;
   };
@@ -164,7 +168,7 @@ void Caller::LookUp(const std::string& collection, const std::string& key,
   admin::v1::LookupRangeResponse response;
   const grpc::Status status =
       admin::v1::DirectoryService::NewStub(channel)->LookupRange(&context, request, &response);
-  if (status.ok()) shared_->leaders.Learn(collection, response, Clock::now());
+  if (status.ok()) shared_->leaders.Learn(/*endpoint=*/true, collection, response, Clock::now());
   // The node may hang: the call itself goes to another one. It may also be far, so its
   // connection stays.
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {

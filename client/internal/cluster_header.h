@@ -12,9 +12,11 @@
 
 namespace rasputin::client {
 
+inline constexpr char kClusterHeader[] = "rasputin-cluster";
+
 // With 0, any cluster may answer.
 inline void BindToCluster(uint64_t cluster_id, grpc::ClientContext* context) {
-  if (cluster_id != 0) context->AddMetadata("rasputin-cluster", std::to_string(cluster_id));
+  if (cluster_id != 0) context->AddMetadata(kClusterHeader, std::to_string(cluster_id));
 }
 
 }  // namespace rasputin::client

@@ -3,8 +3,6 @@
 #include "client/internal/endpoints.h"
 
 #include <errno.h>
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -19,24 +17,11 @@
 #include "absl/strings/str_join.h"
 #include "client/endpoint_text.h"
 #include "client/route/host_port.h"
-#include "client/tls/grpc_channel.h"
 
 namespace rasputin::client {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-constexpr int kReconnectMinMs = 100;  // This is the lowest value that gRPC accepts.
-constexpr int kReconnectMaxMs = 1000;
-// Despite its name, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS is the timeout for making a connection, which
-// takes two round trips. Its default of 20 s is too long: the kernel resends SYN less and less
-// often, so a machine that comes back would be noticed late.
-constexpr int kConnectTimeMs = 5000;
-// gRPC cannot end a call, even a cancelled one, while its bytes wait for a full socket. So the
-// kernel must close a connection whose node takes no bytes for this long. gRPC sets that option,
-// TCP_USER_TIMEOUT, only together with keepalive pings, which are therefore on but rare.
-constexpr int kStalledSendMs = 5000;
-constexpr int kPingIntervalMs = 24 * 3600 * 1000;
 
 // A node has this long to connect before the next one is tried as well, as RFC 8305 recommends.
 constexpr auto kHeadStart = std::chrono::milliseconds(250);
@@ -54,40 +39,17 @@ bool IsFailing(const std::shared_ptr<grpc::Channel>& channel) {
   return channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE;
 }
 
+// The pointer of a waiting call shares the lane, whose owners thus count its calls.
+template <typename Lane>
+std::shared_ptr<grpc::Channel> ChannelOfLane(const std::shared_ptr<Lane>& lane) {
+  return lane->waiting ? std::shared_ptr<grpc::Channel>(lane, lane->channel.get()) : lane->channel;
+}
+
 }  // namespace
 
 std::vector<std::string> FullAddresses(std::vector<std::string> endpoints) {
   for (std::string& endpoint : endpoints) endpoint = ParseEndpoint(endpoint).value_or(endpoint);
   return endpoints;
-}
-
-std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
-  return NewChannelWith(Credentials(), address);
-}
-
-std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
-                                              const std::string& address) {
-  grpc::ChannelArguments arguments;
-  arguments.SetMaxReceiveMessageSize(-1);
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMinMs);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectTimeMs);
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingIntervalMs);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kStalledSendMs);
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
-  arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kReconnectMaxMs);
-  const std::optional<NamedAddress> named = SplitNamedAddress(address);
-  // gRPC checks the node's certificate against the authority.
-  if (named.has_value()) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, named->name);
-  const std::string& target = named.has_value() ? named->target : address;
-  if (!credentials.uses_tls()) {
-    return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
-  }
-  const grpc_channel_args plain = arguments.c_channel_args();
-  return grpc::CreateChannelInternal("", NewTlsChannel(target, credentials, &plain), {});
 }
 
 Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
@@ -109,17 +71,24 @@ Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
       book_(addresses_, any_order),
       size_(book_.size()) {}
 
-std::shared_ptr<grpc::Channel> Endpoints::ChannelTo(const std::string& address, bool waiting) {
+std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, bool waiting,
+                                                   const Referral* referral) {
   std::vector<std::shared_ptr<Lane>>& lanes = nodes_[address].lanes;
-  auto lane = std::find_if(lanes.begin(), lanes.end(), [&](const std::shared_ptr<Lane>& one) {
-    return one->waiting == waiting && one.use_count() <= kWaitingCallsMax;
-  });
-  if (lane == lanes.end()) {
-    const Lane fresh{NewChannelWith(*credentials_, address), Clock::now(), waiting};
-    lane = lanes.insert(lane, std::make_shared<Lane>(fresh));
+  for (const std::shared_ptr<Lane>& lane : lanes) {
+    if (lane->waiting == waiting && (!waiting || lane.use_count() <= kWaitingCallsMax)) return lane;
   }
-  // The pointer of a waiting call shares the lane, whose owners thus count its calls.
-  return waiting ? std::shared_ptr<grpc::Channel>(*lane, (*lane)->channel.get()) : (*lane)->channel;
+  Lane fresh{nullptr, Clock::now(), waiting};
+  if (referral != nullptr) {
+    fresh.learned = std::make_shared<LearnedChannel>(*credentials_, address, *referral);
+    fresh.channel = fresh.learned->channel();
+  } else {
+    fresh.channel = NewChannelWith(*credentials_, address);
+  }
+  return lanes.emplace_back(std::make_shared<Lane>(std::move(fresh)));
+}
+
+std::shared_ptr<grpc::Channel> Endpoints::ChannelTo(const std::string& address, bool waiting) {
+  return ChannelOfLane(LaneTo(address, waiting, nullptr));
 }
 
 void Endpoints::UpdateBook(Clock::time_point now) {
@@ -178,20 +147,58 @@ std::shared_ptr<grpc::Channel> Endpoints::Connect(const std::string& preferred,
 }
 
 Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time_point until,
-                                       const Cancellation* cancellation, bool waiting) {
+                                       const Cancellation* cancellation, bool waiting,
+                                       const Referral* referral) {
   AwaitNames({cancellation, until});
+  const bool learned = referral != nullptr && !preferred.empty() && !IsEndpoint(preferred);
   while (true) {
-    const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred, waiting);
+    absl::StatusOr<Candidates> candidates = CandidatesFor(learned ? "" : preferred, waiting);
     if (!candidates.ok())
       return {nullptr, nullptr, {std::string(candidates.status().message()), true}};
+    if (learned && referral->cluster_id != 0) {
+      Connection direct =
+          ReachLearned(preferred, *referral, waiting, {cancellation, until}, &*candidates);
+      if (direct.channel != nullptr) return direct;
+    }
     std::optional<Connection> connection = Await(*candidates, {cancellation, until});
     if (connection.has_value()) return *std::move(connection);
   }
 }
 
+Endpoints::Connection Endpoints::ReachLearned(const std::string& address, const Referral& referral,
+                                              bool waiting, const WaitOptions& wait,
+                                              Candidates* others) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  const Clock::time_point now = Clock::now();
+  Node& node = nodes_[address];
+  for (auto it = node.lanes.begin(); it != node.lanes.end();) {
+    const LearnedChannel* const old = (*it)->learned.get();
+    const bool fits = old != nullptr && old->cluster_id() == referral.cluster_id;
+    if (fits && !old->IsSpent(now)) {
+      ++it;
+      continue;
+    }
+    node.late = fits && !old->IsLost();
+    it = node.lanes.erase(it);
+  }
+  const std::shared_ptr<Lane> lane = LaneTo(address, waiting, &referral);
+  const Clock::time_point until = std::min(wait.until, node.late ? now : lane->made + kHeadStart);
+  CredentialsPtr credentials = credentials_;
+  lock.unlock();
+
+  for (Clock::duration patience{}; !lane->learned->IsReady(patience);) {
+    patience = std::min<Clock::duration>(kPollInterval, until - Clock::now());
+    if (patience.count() <= 0 || !lane->learned->IsBeingChecked() || wait.IsCancelled()) {
+      others->learned = lane->learned;
+      return {};
+    }
+  }
+  return {ChannelOfLane(lane), std::move(credentials), {}, /*learned=*/true};
+}
+
 std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidates,
                                                       const WaitOptions& wait) {
-  const auto& [channels, late, credentials, any_node, edition] = candidates;
+  const auto& [channels, late, credentials, any_node, edition, learned] = candidates;
   Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
   Clock::time_point next_begins = Clock::now();
@@ -211,6 +218,7 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
       continue;
     }
     if (wait.IsOver() || finding.everywhere) return Connection{nullptr, credentials, finding};
+    if (learned != nullptr && learned->IsReady()) return std::nullopt;
     Clock::time_point poll_at = std::min(wait.until, now + kPollInterval);
     if (begun < channels.size()) poll_at = std::min(poll_at, next_begins);
     const auto& watched = channels[begun - 1];
@@ -218,6 +226,7 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
                                 std::chrono::system_clock::now() + (poll_at - now));
     if (begun < channels.size() || std::any_of(channels.begin(), end, IsReady)) continue;
     if (FindsOtherAddresses(edition)) return std::nullopt;
+    if (learned != nullptr && learned->IsSpent(now)) return std::nullopt;
     if (std::none_of(channels.begin(), end, IsFailing)) continue;
     if (Diagnosis::Finding found = diagnosis_.Ask(credentials); !found.misfit.empty()) {
       if (source_.OnRefused(credentials, now)) return std::nullopt;
@@ -257,6 +266,12 @@ std::string Endpoints::AddressOf(const grpc::Channel* channel) {
     }
   }
   return "";
+}
+
+bool Endpoints::IsEndpoint(const std::string& address) {
+  if (std::find(addresses_.begin(), addresses_.end(), address) != addresses_.end()) return true;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return book_.Contains(address);
 }
 
 void Endpoints::Advance() {

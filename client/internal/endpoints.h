@@ -23,7 +23,9 @@
 #include "client/cancellation.h"
 #include "client/client_options.h"
 #include "client/internal/address_book.h"
+#include "client/internal/channels.h"
 #include "client/internal/fork_guard.h"
+#include "client/internal/learned_channel.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
 #include "client/tls/diagnosis.h"
@@ -36,6 +38,7 @@ class Endpoints {
     std::shared_ptr<grpc::Channel> channel;  // It is null if no node was reached.
     CredentialsPtr credentials;              // The channel was made with these.
     Diagnosis::Finding finding;              // It may explain why no node was reached.
+    bool learned = false;                    // The node is none of the endpoints.
   };
 
   // There must be at least one address (CHECK). The paths are those of ClientOptions.
@@ -50,8 +53,10 @@ class Endpoints {
                                          std::chrono::steady_clock::time_point until);
   // Works like Connect and says more. Both give up early if the credentials fit no endpoint. A call
   // that is `waiting` has its place on the channel for as long as it holds a copy of the pointer.
+  // With a referral, `preferred` is chosen only if it is an endpoint or proves its cluster [L-18].
   Connection Reach(const std::string& preferred, std::chrono::steady_clock::time_point until,
-                   const Cancellation* cancellation = nullptr, bool waiting = false);
+                   const Cancellation* cancellation = nullptr, bool waiting = false,
+                   const Referral* referral = nullptr);
   // Gives the first lookups of names a short time, after which `size` counts their addresses.
   void AwaitNames(const WaitOptions& wait);
   // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
@@ -60,6 +65,8 @@ class Endpoints {
   std::shared_ptr<grpc::Channel> Pick(const std::string& preferred);
   // Returns the address of a channel from Connect or Pick, or "" if it has been replaced.
   std::string AddressOf(const grpc::Channel* channel);
+  // Returns whether the user has named this address.
+  bool IsEndpoint(const std::string& address);
   // Makes calls without a preferred node start with the next address.
   void Advance();
   // Makes them avoid `address`, however many calls report that it has failed [L-1].
@@ -83,7 +90,8 @@ class Endpoints {
   struct Lane {
     std::shared_ptr<grpc::Channel> channel;
     std::chrono::steady_clock::time_point made;
-    bool waiting = false;  // It carries the calls that wait, and only those.
+    bool waiting = false;                       // It carries the calls that wait, and only those.
+    std::shared_ptr<LearnedChannel> learned{};  // It is set for an address with a referral.
   };
 
   struct Node {
@@ -95,14 +103,19 @@ class Endpoints {
     std::vector<std::shared_ptr<grpc::Channel>> channels;  // They are tried in this order.
     bool late = false;                                     // This concerns the first one.
     CredentialsPtr credentials;
-    bool any_node = false;  // The call prefers none.
-    uint64_t edition = 0;   // They come from this edition of the book.
+    bool any_node = false;                      // The call prefers none.
+    uint64_t edition = 0;                       // They come from this edition of the book.
+    std::shared_ptr<LearnedChannel> learned{};  // It is preferred, but was not ready.
   };
 
-  // The caller of these two holds `mutex_`.
+  // The caller of these three holds `mutex_`.
+  std::shared_ptr<Lane> LaneTo(const std::string& address, bool waiting, const Referral* referral);
   std::shared_ptr<grpc::Channel> ChannelTo(const std::string& address, bool waiting);
   void UpdateBook(std::chrono::steady_clock::time_point now);
   absl::StatusOr<Candidates> CandidatesFor(const std::string& preferred, bool waiting);
+  // Returns no channel if the node is not ready after its head start, and adds it to `others`.
+  Connection ReachLearned(const std::string& address, const Referral& referral, bool waiting,
+                          const WaitOptions& wait, Candidates* others);
   // Has the names looked up again, and returns whether there is a newer edition of the book.
   bool FindsOtherAddresses(uint64_t edition);
   // Returns no value if there are other credentials or addresses to try.
@@ -132,13 +145,6 @@ class Endpoints {
 
 // Adds the default port where it is missing [L-1], and leaves alone what it does not understand.
 std::vector<std::string> FullAddresses(std::vector<std::string> endpoints);
-
-// Creates a channel with the settings of all our clients. It accepts responses of any size, waits
-// at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made. The
-// address may be one of an AddressBook.
-std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
-std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
-                                              const std::string& address);
 
 // Returns whether anything accepts a TCP connection at HOST:PORT. It waits at most `timeout`, plus
 // the time to resolve the name.

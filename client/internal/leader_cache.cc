@@ -39,9 +39,11 @@ struct LeaderCache::Lookup {
   admin::v1::LookupRangeRequest request;
   admin::v1::LookupRangeResponse response;
   grpc::Status status;
+  bool endpoint = false;
 };
 
-LeaderCache::LeaderCache() : follower_choice_(RandomId()) {}
+LeaderCache::LeaderCache(uint64_t only_cluster)
+    : only_cluster_(only_cluster), follower_choice_(RandomId()) {}
 
 LeaderCache::~LeaderCache() {
   if (queue_ == nullptr) return;
@@ -112,10 +114,11 @@ bool LeaderCache::TakeCheck(uint64_t range_id, Clock::time_point now) {
   return true;
 }
 
-void LeaderCache::Check(const std::shared_ptr<grpc::Channel>& channel,
+void LeaderCache::Check(const std::shared_ptr<grpc::Channel>& channel, bool endpoint,
                         const std::string& collection, const std::string& key) {
   auto owned = std::make_unique<Lookup>();
   Lookup* const lookup = owned.get();
+  lookup->endpoint = endpoint;
   lookup->request.set_collection(collection);
   lookup->request.set_key(key);
   lookup->context.set_deadline(std::chrono::system_clock::now() + kCheckTimeout);
@@ -134,14 +137,15 @@ void LeaderCache::CollectChecks(Clock::time_point now) {
   while (checking_ && queue_->AsyncNext(&tag, &ok, gpr_inf_past(GPR_CLOCK_MONOTONIC)) ==
                           grpc::CompletionQueue::GOT_EVENT) {
     const auto* lookup = static_cast<const Lookup*>(tag);
-    if (lookup->status.ok()) Learn(lookup->request.collection(), lookup->response, now);
+    if (lookup->status.ok())
+      Learn(lookup->endpoint, lookup->request.collection(), lookup->response, now);
     const std::lock_guard<std::mutex> lock(mutex_);
     lookups_.erase(tag);
     checking_ = !lookups_.empty();
   }
 }
 
-void LeaderCache::Learn(const std::string& collection,
+void LeaderCache::Learn(bool endpoint, const std::string& collection,
                         const admin::v1::LookupRangeResponse& response, Clock::time_point now) {
   const type::v1::RangeDescriptor& range = response.route().range();
   const uint64_t leader = response.route().leader_store_id();
@@ -151,6 +155,13 @@ void LeaderCache::Learn(const std::string& collection,
   named.set_ready(true);
 
   const std::lock_guard<std::mutex> lock(mutex_);
+  const uint64_t cluster = response.cluster_id();
+  if (!endpoint && cluster != cluster_id_) return;
+  if (cluster != 0 && cluster != routers_cluster_) {
+    if (only_cluster_ != 0 && cluster != only_cluster_) return;
+    if (std::exchange(routers_cluster_, cluster) != 0) router_ = Router();
+  }
+  cluster_id_ = cluster;
   router_.LearnCollection(named);
   for (const type::v1::StoreDescriptor& store : response.stores()) router_.LearnStore(store);
   const type::v1::RangeDescriptor* known = router_.Find(range.range_id());

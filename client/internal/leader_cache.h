@@ -37,7 +37,8 @@ class LeaderCache {
     bool wants_check = false;   // The caller should call Check once a node has answered.
   };
 
-  LeaderCache();
+  // Unless `only_cluster` is 0, the cache learns nothing from the lookups of other clusters.
+  explicit LeaderCache(uint64_t only_cluster);
   // Cancels the checks that are under way.
   ~LeaderCache();
 
@@ -48,15 +49,18 @@ class LeaderCache {
              bool follower = false);
   // Returns the id of a collection, or 0 if it is not known yet.
   uint64_t CollectionId(const std::string& collection);
+  // Returns the cluster that has named the addresses, or 0 if it has not told its id [L-18].
+  uint64_t cluster_id() const { return cluster_id_; }
   // Begins to ask the node at `channel` for the route of the key.
-  void Check(const std::shared_ptr<grpc::Channel>& channel, const std::string& collection,
-             const std::string& key);
+  void Check(const std::shared_ptr<grpc::Channel>& channel, bool endpoint,
+             const std::string& collection, const std::string& key);
   // Learns from the checks that have ended. It does not wait.
   void CollectChecks(Clock::time_point now);
 
-  // Learns the answer to a lookup in `collection`.
-  void Learn(const std::string& collection, const admin::v1::LookupRangeResponse& response,
-             Clock::time_point now);
+  // Learns the answer to a lookup in `collection`. If an endpoint answers for another cluster than
+  // before, all routes are dropped. No other node can change the cluster.
+  void Learn(bool endpoint, const std::string& collection,
+             const admin::v1::LookupRangeResponse& response, Clock::time_point now);
   // Learns from an error of the node at `address`. After an error without a detail, Find avoids
   // that node for ten seconds. Returns true if the error names a leader that is new to the cache.
   bool LearnFromError(const std::optional<v1::ErrorDetail>& detail, const std::string& address,
@@ -71,11 +75,14 @@ class LeaderCache {
   uint64_t RangeOf(const std::string& collection, const std::string& key) const;
   bool TakeCheck(uint64_t range_id, Clock::time_point now);
 
+  const uint64_t only_cluster_;
   const uint64_t follower_choice_;
   // The first check makes the queue. That starts gRPC, after which a program cannot fork.
   std::unique_ptr<grpc::CompletionQueue> queue_;
   std::atomic<bool> checking_{false};  // Says without the mutex whether `lookups_` has entries.
   std::mutex mutex_;
+  std::atomic<uint64_t> cluster_id_{0};
+  uint64_t routers_cluster_ = 0;  // This is the last id that was not 0.
   Router router_;
   std::map<const void*, std::unique_ptr<Lookup>> lookups_;  // The key is the tag in `queue_`.
   std::map<uint64_t, Clock::time_point> check_due_;         // The key is the range id.

@@ -2,9 +2,11 @@
 
 #include "client/kubernetes/cluster_look.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 
@@ -33,23 +35,40 @@ absl::Status ClusterLook::FindOwnStore() {
   if (!status.ok()) return status.status();
   if (!status->initialized()) return absl::FailedPreconditionError("the node has not joined yet");
   // The ids ascend, so the seeds, which stay, are asked first. The own node comes last.
-  ClientOptions options = own_node_;
-  options.endpoints.clear();
+  all_nodes_ = own_node_;
+  all_nodes_.cluster_id = status->cluster_id();
+  all_nodes_.endpoints.clear();
   for (const admin::v1::StoreStatus& one : status->stores()) {
     if (one.store().store_id() == status->store_id()) continue;
-    options.endpoints.push_back(one.store().client_address());
+    all_nodes_.endpoints.push_back(one.store().client_address());
   }
-  options.endpoints.push_back(own_node_.endpoints[0]);
+  all_nodes_.endpoints.push_back(own_node_.endpoints[0]);
   own_store_ = status->store_id();
-  others_.emplace(options);
+  others_.emplace(all_nodes_);
   return absl::OkStatus();
+}
+
+absl::StatusOr<admin::v1::ListStoresResponse> ClusterLook::ListOwnStores() {
+  auto list = others_->ListStores();
+  if (list.ok() && list->cluster_id() == 0) {  // Up to version 0.3.0, only the status has it.
+    const auto status = others_->GetStatus();
+    if (!status.ok()) return status.status();
+    list->set_cluster_id(status->cluster_id());
+  }
+  const bool foreign =
+      list.ok() ? list->cluster_id() != all_nodes_.cluster_id : absl::IsOutOfRange(list.status());
+  if (!foreign) return list;
+  std::vector<std::string>& addresses = all_nodes_.endpoints;
+  std::rotate(addresses.begin(), addresses.begin() + 1, addresses.end());
+  others_.emplace(all_nodes_);
+  return absl::UnavailableError("the address of a store leads to another cluster");
 }
 
 absl::StatusOr<ClusterView> ClusterLook::Look() {
   if (!others_.has_value()) {
     if (absl::Status found = FindOwnStore(); !found.ok()) return found;
   }
-  const auto list = others_->ListStores();
+  const auto list = ListOwnStores();
   if (!list.ok()) return absl::UnavailableError(list.status().message());
   ClusterView view;
   view.own_store = own_store_;

@@ -26,8 +26,11 @@ class ClusterLook {
 
  private:
   absl::Status FindOwnStore();
+  // Fails if another cluster answers, and then has the next look begin at another address [L-18].
+  absl::StatusOr<admin::v1::ListStoresResponse> ListOwnStores();
 
   ClientOptions own_node_;
+  ClientOptions all_nodes_;
   uint64_t own_store_ = 0;
   std::optional<Admin> others_;
 };

@@ -36,6 +36,7 @@ Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queu
       window_(window),
       cancellation_(cancellation),
       seed_(RandomId()),
+      leaders_(options.cluster_id),
       source_(options.certs_dir, options.token_file),
       diagnosis_(options.endpoints),
       book_(options.endpoints, /*random_first=*/true) {}
@@ -147,7 +148,7 @@ void Dispatcher::Route(OperationPtr operation) {
       leaders_.Find(*operation->collection, *operation->key, now_, follower);
   operation->range_id = route.range_id;
   operation->checks_route |= route.wants_check && options_.look_up_leaders;
-  NodeLink* link = route.address.empty() ? nullptr : LinkTo(route.address);
+  NodeLink* link = route.address.empty() ? nullptr : LinkToNamed(route.address, *operation);
   if (link == nullptr || !link->IsReady(now_)) link = AnyLink();
   if (link == nullptr) return unconnected_.push_back(std::move(operation));
   link->Enqueue(std::move(operation));
@@ -174,12 +175,28 @@ void Dispatcher::RouteUnconnected() {
   }
 }
 
-NodeLink* Dispatcher::LinkTo(absl::string_view address) {
+NodeLink* Dispatcher::LinkTo(absl::string_view address, const Referral* referral) {
   const auto known = links_.find(address);
   if (known != links_.end()) return &known->second;
   const std::string name(address);
-  const NodeLink::Shared shared{queue_, &sessions_, this, options_.attempt_time_max};
-  return &links_.try_emplace(name, name, *credentials_, shared).first->second;
+  const NodeLink::Shared shared{queue_, &sessions_, this, options_.attempt_time_max,
+                                options_.cluster_id};
+  return &links_.try_emplace(name, name, *credentials_, shared, referral).first->second;
+}
+
+NodeLink* Dispatcher::LinkToNamed(absl::string_view address, const PendingOperation& operation) {
+  const std::vector<std::string>& endpoints = options_.endpoints;
+  if (std::find(endpoints.begin(), endpoints.end(), address) != endpoints.end())
+    return LinkTo(address);
+  const Referral referral{leaders_.cluster_id(), operation.collection, operation.key};
+  if (referral.cluster_id == 0) return nullptr;
+  NodeLink* const link = LinkTo(address, &referral);
+  const LearnedChannel* const learned = link->learned();
+  if (learned == nullptr ||
+      (learned->cluster_id() == referral.cluster_id && !learned->IsSpent(now_)))
+    return link;
+  failed_.insert(link->address());
+  return nullptr;
 }
 
 NodeLink* Dispatcher::AnyLink() {
@@ -214,7 +231,8 @@ void Dispatcher::MoveOnFrom(const NodeLink& link) {
 
 void Dispatcher::CheckRoute(const NodeLink& link, PendingOperation* operation) {
   if (!std::exchange(operation->checks_route, false)) return;
-  leaders_.Check(link.channel(), *operation->collection, *operation->key);
+  leaders_.Check(link.channel(), link.learned() == nullptr, *operation->collection,
+                 *operation->key);
 }
 
 void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
@@ -224,13 +242,14 @@ void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
   Finish(std::move(operation), result);
 }
 
-void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const CallError& error) {
+void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const CallError& answer) {
   if (cancelled_) return OnNotSent(std::move(operation));
-  if (error.code == absl::StatusCode::kUnauthenticated &&
+  if (answer.code == absl::StatusCode::kUnauthenticated &&
       source_.OnRefused(link.credentials(), now_)) {
-    operation->error = ToAbslStatus(error);
+    operation->error = ToAbslStatus(answer);
     return OnNotSent(std::move(operation));
   }
+  const CallError error = link.learned() == nullptr ? answer : WeighAsLearned(answer);
   if (operation->judge == nullptr) {
     JudgeOptions judge;
     judge.mutation = operation->IsWrite();

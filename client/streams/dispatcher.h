@@ -26,6 +26,7 @@
 #include "client/client.h"
 #include "client/internal/address_book.h"
 #include "client/internal/leader_cache.h"
+#include "client/internal/learned_channel.h"
 #include "client/status.h"
 #include "client/streams/node_link.h"
 #include "client/streams/pending_operation.h"
@@ -58,7 +59,7 @@ class Dispatcher : private NodeLink::Listener {
 
   void OnResponse(const NodeLink& link, OperationPtr operation,
                   kv::v1::PipelineResult* result) override;
-  void OnError(const NodeLink& link, OperationPtr operation, const CallError& error) override;
+  void OnError(const NodeLink& link, OperationPtr operation, const CallError& answer) override;
   void OnNotSent(OperationPtr operation) override;
 
   // Ends all operations but single calls, which come back with their events.
@@ -71,7 +72,9 @@ class Dispatcher : private NodeLink::Listener {
   void Start(OperationPtr operation);
   void Route(OperationPtr operation);
   void RouteUnconnected();
-  NodeLink* LinkTo(absl::string_view address);
+  NodeLink* LinkTo(absl::string_view address, const Referral* referral = nullptr);
+  // Returns the link to an address that a node has named, or null if it must not be used [L-18].
+  NodeLink* LinkToNamed(absl::string_view address, const PendingOperation& operation);
   // Returns a link to a configured endpoint, or null if the caller has to wait for one.
   NodeLink* AnyLink();
   void MoveOnFrom(const NodeLink& link);

@@ -11,7 +11,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/internal/endpoints.h"
+#include "client/internal/channels.h"
+#include "client/internal/cluster_header.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/request_stamp.h"
 
@@ -72,11 +73,15 @@ struct NodeLink::SingleCall : Tag {
   grpc::Status status;
 };
 
-NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared)
+NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared,
+                   const Referral* referral)
     : address_(address),
       credentials_(std::move(credentials)),
       shared_(shared),
-      channel_(NewChannelWith(*credentials_, address)),
+      learned_(referral == nullptr
+                   ? nullptr
+                   : std::make_unique<LearnedChannel>(*credentials_, address, *referral)),
+      channel_(learned_ != nullptr ? learned_->channel() : NewChannelWith(*credentials_, address)),
       stub_(channel_) {}
 
 NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_.empty()); }
@@ -84,7 +89,9 @@ NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_.empty()); }
 bool NodeLink::IsReady(Clock::time_point now) {
   if (stream_ != nullptr) return !stream_->closing;
   if (std::exchange(connected_as_of_, now) != now) {
-    connected_ = channel_->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
+    connected_ = learned_ != nullptr
+                     ? learned_->IsReady()
+                     : channel_->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
   }
   return connected_;
 }
@@ -182,6 +189,7 @@ void NodeLink::Write(std::vector<OperationPtr> batch, Clock::time_point now) {
   const bool opens = stream_ == nullptr;
   if (opens) {
     stream_ = std::make_unique<Stream>(this);
+    if (learned_ == nullptr) BindToCluster(shared_.cluster_id, &stream_->context);
     // The headers leave with the first message, and the start of the call has no event.
     stream_->context.set_initial_metadata_corked(true);
     stream_->call = stub_.AsyncPipeline(&stream_->context, shared_.queue, nullptr);
@@ -202,6 +210,7 @@ void NodeLink::Call(OperationPtr operation, Clock::time_point now) {
   Tag* const tag = call;
   call->context.set_deadline(std::chrono::system_clock::now() +
                              (AttemptEnd(*operation, now) - now));
+  if (learned_ == nullptr) BindToCluster(shared_.cluster_id, &call->context);
   call->operation = std::move(operation);
   const kv::v1::PipelineOperation& message = call->operation->message;
   if (message.has_get()) {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "client/internal/learned_channel.h"
 #include "client/status.h"
 #include "client/streams/pending_operation.h"
 #include "client/streams/session_pool.h"
@@ -52,9 +53,12 @@ class NodeLink {
     SessionPool* sessions = nullptr;
     Listener* listener = nullptr;
     std::chrono::nanoseconds attempt_time_max{0};  // 0 means no limit.
+    uint64_t cluster_id = 0;                       // See ClientOptions.
   };
 
-  NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared);
+  // `referral` is null for an endpoint.
+  NodeLink(const std::string& address, CredentialsPtr credentials, const Shared& shared,
+           const Referral* referral);
   // Close must have returned true.
   ~NodeLink();
 
@@ -81,6 +85,8 @@ class NodeLink {
   const std::string& address() const { return address_; }
   const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
   const CredentialsPtr& credentials() const { return credentials_; }
+  // Returns null for an endpoint.
+  const LearnedChannel* learned() const { return learned_.get(); }
 
  private:
   struct Tag;
@@ -110,6 +116,7 @@ class NodeLink {
   const std::string address_;
   const CredentialsPtr credentials_;
   const Shared shared_;
+  const std::unique_ptr<LearnedChannel> learned_;
   const std::shared_ptr<grpc::Channel> channel_;
   kv::v1::KvService::Stub stub_;
   bool connected_ = false;

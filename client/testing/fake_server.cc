@@ -299,6 +299,7 @@ class FakeDirectory : public DirectoryService::Service {
                            const admin::v1::LookupRangeRequest* request,
                            admin::v1::LookupRangeResponse* response) override {
     return state_->Call(context, "LookupRange", [&] {
+      response->set_cluster_id(UINT64_MAX);
       *response->mutable_route()->mutable_range() = FakeRange();
       response->mutable_route()->set_leader_store_id(1);
       response->add_stores()->set_store_id(1);

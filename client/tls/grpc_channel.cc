@@ -6,6 +6,7 @@
 #include <grpc/grpc_security.h>
 
 #include <optional>
+#include <utility>
 
 #include "client/identity/hosts.h"
 #include "client/identity/pem.h"
@@ -49,11 +50,15 @@ std::string TargetOf(const std::string& address) {
 }  // namespace
 
 grpc_channel* NewTlsChannel(const std::string& address, const Credentials& credentials,
-                            const grpc_channel_args* arguments) {
+                            const grpc_channel_args* arguments, grpc_call_credentials* each_call) {
   CHECK(credentials.uses_tls());
   grpc_init();  // This reads GRPC_TRACE.
   grpc_tracer_set_enabled("all", 0);
   grpc_channel_credentials* converted = ToGrpc(credentials);
+  if (each_call != nullptr) {
+    grpc_channel_credentials_release(std::exchange(
+        converted, grpc_composite_channel_credentials_create(converted, each_call, nullptr)));
+  }
   grpc_channel* channel = grpc_channel_create(TargetOf(address).c_str(), converted, arguments);
   grpc_channel_credentials_release(converted);
   grpc_shutdown();  // The channel keeps gRPC alive.

@@ -7,6 +7,7 @@
 #define RASPUTIN_CLIENT_TLS_GRPC_CHANNEL_H_
 
 #include <grpc/grpc.h>
+#include <grpc/grpc_security.h>
 
 #include <string>
 
@@ -16,10 +17,12 @@ namespace rasputin::client {
 
 // Returns a channel that connects only to a server that passes CheckServer, and sends the token
 // with each call. The credentials must use TLS (CHECK). The caller destroys the channel.
+// Each call also gets `each_call`, unless that is null.
 //
 // This switches gRPC's tracers off for the whole process, because they print tokens.
 grpc_channel* NewTlsChannel(const std::string& address, const Credentials& credentials,
-                            const grpc_channel_args* arguments);
+                            const grpc_channel_args* arguments,
+                            grpc_call_credentials* each_call = nullptr);
 
 }  // namespace rasputin::client
 

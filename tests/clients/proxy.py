@@ -41,6 +41,7 @@ class Call:
         self.arrived = time.monotonic()
         self.seconds_left = context.time_remaining()
         self.token = dict(context.invocation_metadata()).get("authorization")
+        self.cluster = dict(context.invocation_metadata()).get("rasputin-cluster")
         self.ended = ended  # This event is set when the call has ended, also by its client.
         self._path, self._context = path, context
         self.response_type = PROTOS.message(self._method.output_type[1:])

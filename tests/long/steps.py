@@ -174,6 +174,8 @@ STEPS = (
     *(_released_drivers(commit, libraries, suffix)
       for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"))
       for libraries in ("released", "today")),
+    Step("caught-nodes", "replacements", 1, _PROGRAMS,
+         ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED),

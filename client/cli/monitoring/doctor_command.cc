@@ -33,7 +33,7 @@ constexpr std::chrono::milliseconds kDoctorConnectTime = std::chrono::seconds(3)
 // What the environment says holds for a copied command too.
 std::string FlagsToCopy(const CommandLine& line) {
   std::string flags;
-  for (const char* flag : {"endpoints", "certs-dir", "token-file"}) {
+  for (const char* flag : {"endpoints", "cluster-id", "certs-dir", "token-file"}) {
     if (line.Has(flag)) absl::StrAppend(&flags, " --", flag, " ", ShellWord(line.Text(flag)));
   }
   return flags;

@@ -107,7 +107,8 @@ function commands(cluster, report, start, end) {
     other && offer(`Let store ${other.store_id} lead it:`,
                    `lease transfer ${range.range_id} ${other.store_id}`),
     address && isPlainWord(address) &&
-        quiet('To reach this node, add ', html('code', `--endpoints=${address}`), '.'),
+        quiet('To reach this node, add ', html('code',
+            `--endpoints=${address} --cluster-id=${cluster.overview.cluster_id}`), '.'),
   ];
 }
 

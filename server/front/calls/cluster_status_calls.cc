@@ -158,6 +158,7 @@ void ClusterStatusCalls::Finish(const CallState& state) {
     return calls_->Finish(state.id, OkResult(status));
   }
   admin::v1::ListStoresResponse response;
+  response.set_cluster_id(cluster_id_);
   *response.mutable_statuses() = state.response.stores();
   for (const auto& status : response.statuses()) *response.add_stores() = status.store();
   calls_->Finish(state.id, OkResult(response));

@@ -35,8 +35,10 @@ struct DirectoryCalls::Listing {
 };
 
 DirectoryCalls::DirectoryCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                               LeaderFinder* leader_finder, client::Router* router)
-    : status_wait_(options.status_wait),
+                               LeaderFinder* leader_finder, client::Router* router,
+                               uint64_t cluster_id)
+    : cluster_id_(cluster_id),
+      status_wait_(options.status_wait),
       calls_(calls),
       meta_(meta),
       leader_finder_(leader_finder),
@@ -78,6 +80,7 @@ void DirectoryCalls::Lookup(const ClockReading& now, CallId id, const absl::Cord
 
 void DirectoryCalls::FinishLookup(CallId id, const RangeDescriptor& range) {
   admin::v1::LookupRangeResponse response;
+  response.set_cluster_id(cluster_id_);
   *response.mutable_route() = RouteOf(range, *router_);
   if (!CutRange(calls_->CallerOf(id), *router_, response.mutable_route()->mutable_range())) {
     return calls_->Finish(

@@ -22,7 +22,7 @@ namespace rasputin::server {
 class DirectoryCalls {
  public:
   DirectoryCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                 LeaderFinder* leader_finder, client::Router* router);
+                 LeaderFinder* leader_finder, client::Router* router, uint64_t cluster_id);
 
   void Lookup(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -36,6 +36,7 @@ class DirectoryCalls {
   // Asks the members of every listed range who leads it, then answers the call.
   void FindLeaders(const ClockReading& now, std::shared_ptr<Listing> listing, Instant deadline);
 
+  const uint64_t cluster_id_;
   const Duration status_wait_;
   CallTable* const calls_;
   MetaClient* const meta_;

@@ -52,6 +52,7 @@ class DirectReader final : public DirectServer {
   DirectReader(const kv::Limits& limits, PermitTable* permits, range::Clock* clock, Report report);
 
   void BeginRound() override {}
+  uint64_t cluster_id() const override { return permits_->cluster_id(); }
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
   bool ServeKeyspace(absl::string_view path, uint64_t keyspace, MayRead may_read,
                      absl::Cord* request, absl::Cord* response) override;

@@ -37,11 +37,17 @@ void PermitExchange::Run(const consensus::ClockReading& now, range::Store* store
       now.boot + std::min(kSweepInterval, kPausePerLoad * static_cast<int64_t>(loads.size()));
   if (now.boot < sweep_at_) return;
   sweep_at_ = now.boot + kSweepInterval;
-  for (const auto& table : tables_) table->RemoveEnded(now);
+  for (const auto& table : tables_) {
+    table->SetCluster(store->manifest().cluster_id());
+    table->RemoveEnded(now);
+  }
 }
 
 void PermitExchange::Clear() {
-  for (const auto& table : tables_) table->Clear();
+  for (const auto& table : tables_) {
+    table->SetCluster(0);
+    table->Clear();
+  }
 }
 
 }  // namespace rasputin::server

@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_
 #define RASPUTIN_SERVER_LOOP_DIRECT_PERMIT_TABLE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -34,6 +35,10 @@ class PermitTable {
     std::vector<std::string> sampled_keys;
   };
 
+  // The permits are those of this cluster. It is 0 while no store runs.
+  uint64_t cluster_id() const { return cluster_id_; }
+  void SetCluster(uint64_t cluster_id) { cluster_id_ = cluster_id; }
+
   // Adds a permit in place of those that begin within its keys.
   void Add(const std::shared_ptr<const range::ReadPermit>& permit);
   // Removes the permits that do not hold any more.
@@ -52,6 +57,7 @@ class PermitTable {
  private:
   using ByStart = absl::btree_map<std::string, std::shared_ptr<Entry>>;
 
+  std::atomic<uint64_t> cluster_id_{0};
   mutable std::mutex mutex_;
   absl::btree_map<std::string, ByStart> by_collection_;
   absl::btree_map<uint64_t, std::shared_ptr<Entry>> by_keyspace_;

@@ -322,6 +322,16 @@ bool CallDispatch::IsReadyFor(const ServerCall* call) const {
 void CallDispatch::Dispatch(ServerCall* call) {
   const Route& route = routes_[call->method];
   if (RefuseCaller(call, route)) return;
+  if (call->cluster_id != 0) {  // [L-18]
+    if (!loop_->attached()) {
+      return retired_.empty() ? HoldOrRefuse(call) : call->Done(NoMember(retired_));
+    }
+    if (const uint64_t own = loop_->store()->manifest().cluster_id(); call->cluster_id != own) {
+      return call->Done(Refuse(absl::StatusCode::kOutOfRange,
+                               rasputin::v1::ERROR_REASON_HISTORY_GONE,
+                               OtherClusterText(call->cluster_id, own)));
+    }
+  }
   switch (route.target) {
     case Target::kFront:
       ToFront(call, route);
@@ -360,12 +370,6 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
   } else if (!retired_.empty()) {
     call->Done(NoMember(retired_));
   } else if (IsReadyFor(call)) {
-    if (const uint64_t own = loop_->store()->manifest().cluster_id();
-        call->cluster_id != 0 && call->cluster_id != own) {
-      return call->Done(Refuse(absl::StatusCode::kOutOfRange,
-                               rasputin::v1::ERROR_REASON_HISTORY_GONE,
-                               OtherClusterText(call->cluster_id, own)));
-    }
     if (RefuseIfTooMany(call)) return;
     call->at_front = true;
     call->front_bytes = call->request_bytes();

@@ -21,6 +21,7 @@ inline constexpr char kProbePath[] = "/rasputin.peer.v1.PeerService/Probe";
 inline constexpr char kJoinPath[] = "/rasputin.peer.v1.PeerService/Join";
 inline constexpr char kReplicatePath[] = "/rasputin.peer.v1.PeerService/Replicate";
 inline constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
+inline constexpr char kGetStatusPath[] = "/rasputin.admin.v1.ClusterService/GetStatus";
 inline constexpr char kListStoresPath[] = "/rasputin.admin.v1.ClusterService/ListStores";
 
 // Makes the unary call `path` at `address`, and waits at most `timeout`.

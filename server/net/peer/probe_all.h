@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/net/peer/peer_caller.h"
 
@@ -27,6 +28,11 @@ Probes ProbeAll(const std::vector<std::string>& addresses,
 // Calls PeerService.Probe, with a short timeout, at all addresses except `own_address`.
 Probes ProbeOthers(const PeerCaller& call_peer, std::vector<std::string> addresses,
                    const std::string& own_address);
+
+// Calls ListStores at the client address of a probed node. It fails if that address leads to
+// another cluster, whose list could make a node retire or delete its store [L-18].
+absl::Status ListStoresOf(const PeerCaller& call_peer, const peer::v1::ProbeResponse& probe,
+                          admin::v1::ListStoresResponse* list, consensus::Duration timeout);
 
 }  // namespace rasputin::server
 

@@ -180,8 +180,9 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
     const bool offered =
         method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
-    if (stream_->headers().cluster_id != 0) return false;  // Only the sink knows the cluster.
     if (!offered || direct_ == nullptr) return false;
+    const uint64_t bound_to = stream_->headers().cluster_id;
+    if (bound_to != 0 && bound_to != direct_->cluster_id()) return false;
     if (!method_.of_etcd) return direct_->Serve(method_.path, request, response);
     const KeyspaceDoor& door = *stream_->remote().door;
     const auto may_read = [this, &door](absl::string_view key) {

@@ -97,6 +97,8 @@ class DirectServer {
   virtual ~DirectServer() = default;
   // Begins a round, in which the executor takes the requests that its connections have ready.
   virtual void BeginRound() = 0;
+  // Returns the node's cluster, or 0. Requests that are bound to any other go to the sink [L-18].
+  virtual uint64_t cluster_id() const { return 0; }
   // Is offered each kUnary and kPipeline request first. Returns true if `response` is the whole,
   // successful answer. Otherwise `request` goes to the sink. A kPipeline request may be answered in
   // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.

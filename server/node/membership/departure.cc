@@ -25,10 +25,7 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
   for (const auto& [address, probe] : ProbeOthers(call_peer, node.seeds, node.peer_address)) {
     if (probe.cluster_id() != cluster_id) continue;
     admin::v1::ListStoresResponse list;
-    const absl::Status answered =
-        call_peer(probe.client_address(), kListStoresPath, admin::v1::ListStoresRequest(), &list,
-                  kDepartureCallTimeout);
-    if (answered.ok()) return list;
+    if (ListStoresOf(call_peer, probe, &list, kDepartureCallTimeout).ok()) return list;
   }
   return {};
 }

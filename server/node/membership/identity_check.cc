@@ -98,9 +98,7 @@ bool IdentityCheck::ClaimsThisNode(const peer::v1::ProbeResponse& probe) const {
   if (std::find(seeds.begin(), seeds.end(), node_.peer_address) != seeds.end()) return true;
   if (!moved_) return false;
   admin::v1::ListStoresResponse list;
-  const absl::Status answered = call_peer_(probe.client_address(), kListStoresPath,
-                                           admin::v1::ListStoresRequest(), &list, kListTimeout);
-  if (!answered.ok()) return false;
+  if (!ListStoresOf(call_peer_, probe, &list, kListTimeout).ok()) return false;
   return std::any_of(list.stores().begin(), list.stores().end(), [this](const auto& store) {
     return store.peer_address() == node_.peer_address;
   });

@@ -102,9 +102,7 @@ void MembershipWatch::AskOtherNodes() {
   // Each round asks only one node, because a node that reaches no leader keeps its caller waiting.
   const auto asked = std::next(members.begin(), static_cast<int>(round % members.size()));
   admin::v1::ListStoresResponse list;
-  const absl::Status answered =
-      ports_.call_peer(asked->second.client_address(), kListStoresPath,
-                       admin::v1::ListStoresRequest(), &list, kListTimeout);
+  const absl::Status answered = ListStoresOf(ports_.call_peer, asked->second, &list, kListTimeout);
   if (!answered.ok() || list.stores_size() == 0) return;
   const bool listed = IsListed(list.stores(), manifest.store_id());
   ports_.run_in_loop([this, listed] { SetRetired(!listed); });

@@ -88,6 +88,20 @@ TEST_F(MembershipWatchTest, FindsListedStoresAtNewAddressesAndIgnoresAnEmptyList
   EXPECT_EQ(watch_.RetiredText(), "");
 }
 
+TEST_F(MembershipWatchTest, IgnoresTheListOfAnotherClusterAtAMembersClientAddress) {
+  peers_.Add("n2:1", kTestCluster, 2).set_client_address("stranger:1");
+  peers_.Add("stranger:1", kTestCluster + 1, 2);
+  peers_.list.add_stores()->set_store_id(2);
+  for (const uint64_t told : {uint64_t{0}, uint64_t{kTestCluster + 1}}) {
+    peers_.list.set_cluster_id(told);
+    scheduler_.Advance(30'000);
+    EXPECT_EQ(watch_.RetiredText(), "");
+  }
+  peers_.list.set_cluster_id(kTestCluster);
+  scheduler_.Advance(30'000);
+  EXPECT_NE(watch_.RetiredText(), "");
+}
+
 TEST_F(MembershipWatchTest, IgnoresOtherClustersAndLogsItsIsolationOnce) {
   LogLines log;
   peers_.Add("n2:1", kTestCluster + 1, 2);

@@ -1,4 +1,4 @@
-// Plays other nodes for tests, without sockets. They answer Probe, ListStores and Join.
+// Plays other nodes for tests, without sockets. They answer Probe, GetStatus, ListStores and Join.
 //
 // A node uses one address for peers and clients. Probes may run in parallel, but the test must not
 // change the fields during a call.
@@ -38,6 +38,9 @@ struct FakePeers {
       if (node == nodes.end()) return absl::UnavailableError("nobody listens");
       if (path == kProbePath) {
         response->CheckTypeAndMergeFrom(node->second);
+      } else if (path == kGetStatusPath) {
+        static_cast<admin::v1::GetStatusResponse*>(response)->set_cluster_id(
+            node->second.cluster_id());
       } else if (path == kListStoresPath) {
         response->CheckTypeAndMergeFrom(list);
       } else if (path == std::string(kPeerService) + "Join") {

@@ -2,7 +2,6 @@
 
 package rasputin.client;
 
-import io.grpc.TlsChannelCredentials;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +17,6 @@ final class Cluster {
   final Rotation rotation;
   /** This is null if routing is switched off. */
   final Leaders leaders;
-  final boolean hasTls;
   final long silenceNanos;
   /** This counts the appends that have taken the partitions in turn. */
   final AtomicLong appendTurn = new AtomicLong();
@@ -44,7 +42,6 @@ final class Cluster {
     threads = new Threads(executor);
     rotation = new Rotation(endpoints, threads);
     leaders = routing ? new Leaders(this) : null;
-    hasTls = credentials.current().tls() instanceof TlsChannelCredentials;
     try {
       // This loads gRPC's classes, which would otherwise use up the time of the first call.
       rotation.nodes().forEach(node -> node.acquire(credentials.current(), false).release());

@@ -60,6 +60,9 @@ final class Exchange<R> {
       CallOptions options = nanos == 0
           ? CallOptions.DEFAULT
           : CallOptions.DEFAULT.withDeadlineAfter(nanos, TimeUnit.NANOSECONDS);
+      if (route.direct) {
+        options = options.withCallCredentials(route.node().guard);
+      }
       var described = established && oneRequest ? method.single() : method.streaming();
       call = connection.channel.newCall(described, options);
       call.start(new Events(), route.credentials().headers());

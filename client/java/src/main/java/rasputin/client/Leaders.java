@@ -7,7 +7,6 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import rasputin.client.internal.AdminProto;
-import rasputin.client.internal.ChangeProto;
 
 /**
  * Lookups and connections are made in the background, and calls use only connections that are
@@ -16,8 +15,6 @@ import rasputin.client.internal.ChangeProto;
 final class Leaders {
   private static final Method<AdminProto.LookupRangeResponse> LOOKUP =
       Method.of("admin.v1.DirectoryService/LookupRange", AdminProto.LookupRangeResponse.parser());
-  private static final Method<ChangeProto.WatchResponse> WATCH =
-      Method.of("change.v1.ChangeService/Watch", ChangeProto.WatchResponse.parser());
   private static final long AVOID_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final Cluster cluster;
@@ -70,34 +67,33 @@ final class Leaders {
     if (!range.contains(new Bytes(key))) {
       return;
     }
+    long clusterId = found.getClusterId();
     Endpoint leader = found.getStoresList().stream()
         .filter(store -> store.getStoreId() == found.getRoute().getLeaderStoreId())
-        .map(store -> Endpoint.parse(store.getClientAddress())).findAny().orElse(null);
+        .map(store -> Endpoint.parse(store.getClientAddress()))
+        .filter(address -> clusterId != 0 || isEndpoint(address)).findAny().orElse(null);
     long now = System.nanoTime();
-    table.learn(collection, range, leader, now);
     avoidedUntil.values().removeIf(until -> now - until >= 0);
-    connected.values().stream().filter(node -> !node.isEstablished(known.credentials()))
+    connected.values().stream()
+        .filter(node -> !node.isEstablished(known.credentials()) || isForeign(node, clusterId))
         .forEach(this::drop);
+    table.learn(collection, range, leader, now);
     if (leader != null && !connected.containsKey(leader) && !avoidedUntil.containsKey(leader)) {
-      connect(new Node(leader, ""), known, request.build());
+      connect(new Node(leader, "", new ClusterGuard(clusterId)), request.build());
     }
   }
 
   /**
    * A node may name an address that means another cluster on this machine, such as 127.0.0.1:8880
-   * behind a tunnel. TLS rules that out, and without it the leader must name the same history as
-   * the node that is known.
+   * behind a tunnel. So the leader must tell the same cluster id. Nodes up to version 0.3.0 tell
+   * none, which will do for an endpoint [L-18].
    */
-  private void connect(Node leader, Route known, AdminProto.LookupRangeRequest request) {
-    Route route = cluster.route(leader);
+  private void connect(Node leader, AdminProto.LookupRangeRequest request) {
     boolean fit = false;
     try {
-      if (cluster.hasTls) {
-        fit = Probe.ask(cluster, route, LOOKUP, request).hasRoute();
-      } else {
-        String history = history(route, request);
-        fit = !history.isEmpty() && history.equals(history(known, request));
-      }
+      long ours = leader.guard.clusterId;
+      long theirs = Probe.ask(cluster, cluster.route(leader), LOOKUP, request).getClusterId();
+      fit = ours != 0 && theirs != 0 ? ours == theirs : isEndpoint(leader.endpoint);
     } finally {
       if (fit) {
         connected.put(leader.endpoint, leader);
@@ -110,14 +106,13 @@ final class Leaders {
     }
   }
 
-  /** A node answers a watch with a foreign history at once. */
-  private String history(Route route, AdminProto.LookupRangeRequest place) {
-    var request = ChangeProto.WatchRequest.newBuilder()
-        .setCollection(place.getCollection())
-        .setKey(place.getKey())
-        .setAfter(1)
-        .setHistory("1/1");
-    return Probe.ask(cluster, route, WATCH, request.build()).getHistory();
+  private boolean isEndpoint(Endpoint address) {
+    return cluster.rotation.endpoints.contains(address);
+  }
+
+  /** Tells whether the leader belongs to a cluster that the endpoints no longer lead to. */
+  private static boolean isForeign(Node leader, long clusterId) {
+    return clusterId != 0 && leader.guard.clusterId != 0 && leader.guard.clusterId != clusterId;
   }
 
   private void drop(Node leader) {

@@ -25,12 +25,19 @@ final class Node {
   final Endpoint endpoint;
   /** This is empty unless the endpoint's name has several addresses. */
   final String ip;
+  /** This is null unless the address is that of a leader. */
+  final ClusterGuard guard;
   /** Replaced connections stay here until their calls have ended. */
   private final List<Connection> connections = new ArrayList<>();
   private boolean retired;
   private boolean closed;
 
   Node(Endpoint endpoint, String ip) {
+    this(endpoint, ip, null);
+  }
+
+  Node(Endpoint endpoint, String ip, ClusterGuard guard) {
+    this.guard = guard;
     this.endpoint = endpoint;
     this.ip = ip;
   }
@@ -60,6 +67,9 @@ final class Node {
 
   /** Tells whether a short call would get a connection that is established. */
   synchronized boolean isEstablished(Credentials credentials) {
+    if (guard != null && guard.hasReconnected()) {
+      return false;
+    }
     for (Connection known : connections) {
       if (!known.replaced && !known.lasting && known.generation >= credentials.tlsGeneration()) {
         return known.channel.getState(false) == ConnectivityState.READY;

@@ -207,7 +207,7 @@ final class PipelineQueue implements Cluster.Abortable {
       return;
     }
     Failure failure = Failure.of(result.getError());
-    stream.retired |= Verdict.of(failure).moveOn();
+    stream.retired |= Verdict.of(failure, stream.route).moveOn();
     long wait = task.repeats.after(failure, stream.route, true);
     if (wait == Repeats.END) {
       fail(task);

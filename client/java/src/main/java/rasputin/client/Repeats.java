@@ -67,7 +67,7 @@ final class Repeats {
 
   /** Notes the failure of an attempt, moves on if it says so, and returns the wait or END. */
   long after(Failure failure, Route route, boolean sent) {
-    Verdict verdict = Verdict.of(failure);
+    Verdict verdict = Verdict.of(failure, route);
     note(failure, route, sent && verdict.unknown());
     boolean renewed = failure.code() == Code.UNAUTHENTICATED && cluster.renewCredentials(route);
     if (verdict.moveOn() && !renewed) {

@@ -12,6 +12,11 @@ record Verdict(Repeat repeat, boolean unknown, boolean moveOn) {
   private static final Verdict UNFIT_NODE = new Verdict(Repeat.EACH_ENDPOINT, false, true);
   private static final Verdict REFUSED = new Verdict(Repeat.NO, false, false);
 
+  /** Leaders get no reads of an older state, so their HISTORY_GONE is another cluster's [L-18]. */
+  static Verdict of(Failure failure, Route route) {
+    return route.direct && failure.reason() == Reason.HISTORY_GONE ? ELSEWHERE : of(failure);
+  }
+
   static Verdict of(Failure failure) {
     if (failure.detail() == null) {
       return switch (failure.code()) {

@@ -17,7 +17,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import rasputin.client.internal.AdminProto;
-import rasputin.client.internal.ChangeProto;
 import rasputin.client.internal.KvProto;
 import rasputin.client.internal.RangeProto;
 import rasputin.client.internal.RequestProto.RequestId;
@@ -33,12 +32,7 @@ class LeadersTest {
   private volatile boolean leaderRefuses;
 
   LeadersTest() throws IOException {
-    serve(endpoint, atEndpoint, "ours");
-    var store =
-        RangeProto.StoreDescriptor.newBuilder().setStoreId(2).setClientAddress(leader.address());
-    endpoint.unary("DirectoryService/LookupRange", AdminProto.LookupRangeRequest.parser(),
-        request -> AdminProto.LookupRangeResponse.newBuilder().addStores(store)
-            .setRoute(AdminProto.RangeRoute.newBuilder().setLeaderStoreId(2)).build());
+    serve(endpoint, atEndpoint, 1);
   }
 
   @AfterEach
@@ -62,9 +56,9 @@ class LeadersTest {
 
   @Test
   void anAddressOfAnotherClusterGetsNoCalls() {
-    serve(leader, atLeader, "theirs");
-    // The endpoint gets a lookup and a watch, and a further lookup only after the verdict.
-    while (endpoint.requests.availablePermits() < atEndpoint.size() + 3 && atLeader.isEmpty()) {
+    serve(leader, atLeader, 2);
+    // The endpoint gets a second lookup only after the verdict.
+    while (endpoint.requests.availablePermits() < atEndpoint.size() + 2 && atLeader.isEmpty()) {
       client.set("k", "v");
     }
     client.set("k", "v");
@@ -84,7 +78,7 @@ class LeadersTest {
   }
 
   private void checkRouting(Consumer<String> set) {
-    serve(leader, atLeader, "ours");
+    serve(leader, atLeader, 1);
     while (atLeader.isEmpty()) {
       set.accept("k");
     }
@@ -95,9 +89,13 @@ class LeadersTest {
     assertEquals(2, atLeader.size());
   }
 
-  private void serve(FakeNode node, Deque<RequestId> seen, String history) {
-    node.unary("ChangeService/Watch", ChangeProto.WatchRequest.parser(),
-        request -> ChangeProto.WatchResponse.newBuilder().setHistory(history).build());
+  private void serve(FakeNode node, Deque<RequestId> seen, long clusterId) {
+    var store =
+        RangeProto.StoreDescriptor.newBuilder().setStoreId(2).setClientAddress(leader.address());
+    node.unary("DirectoryService/LookupRange", AdminProto.LookupRangeRequest.parser(),
+        request -> AdminProto.LookupRangeResponse.newBuilder().addStores(store)
+            .setClusterId(clusterId)
+            .setRoute(AdminProto.RangeRoute.newBuilder().setLeaderStoreId(2)).build());
     node.stream("KvService/Set", KvProto.SetRequest.parser(), (set, call) -> {
       seen.add(set.getRequestId());
       call.sendMessage(KvProto.SetResponse.getDefaultInstance());

@@ -1,0 +1,77 @@
+// See channels.h.
+
+#include "client/internal/channels.h"
+
+#include <grpc/grpc_security.h>
+#include <grpcpp/create_channel.h>
+#include <grpcpp/security/credentials.h>
+
+#include <optional>
+
+#include "client/internal/address_book.h"
+#include "client/tls/grpc_channel.h"
+
+namespace rasputin::client {
+namespace {
+
+constexpr int kReconnectMinMs = 100;  // This is the lowest value that gRPC accepts.
+constexpr int kReconnectMaxMs = 1000;
+// Despite its name, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS is the timeout for making a connection, which
+// takes two round trips. Its default of 20 s is too long: the kernel resends SYN less and less
+// often, so a machine that comes back would be noticed late.
+constexpr int kConnectTimeMs = 5000;
+// gRPC cannot end a call, even a cancelled one, while its bytes wait for a full socket. So the
+// kernel must close a connection whose node takes no bytes for this long. gRPC sets that option,
+// TCP_USER_TIMEOUT, only together with keepalive pings, which are therefore on but rare.
+constexpr int kStalledSendMs = 5000;
+constexpr int kPingIntervalMs = 24 * 3600 * 1000;
+
+}  // namespace
+
+std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
+  return NewChannelWith(Credentials(), address);
+}
+
+std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
+                                              const std::string& address) {
+  return NewGuardedChannel(credentials, address, nullptr);
+}
+
+std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
+                                                 const std::string& address,
+                                                 grpc_call_credentials* each_call) {
+  grpc::ChannelArguments arguments;
+  arguments.SetMaxReceiveMessageSize(-1);
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMinMs);
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectTimeMs);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingIntervalMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kStalledSendMs);
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kReconnectMaxMs);
+  const std::optional<NamedAddress> named = SplitNamedAddress(address);
+  // gRPC checks the node's certificate against the authority.
+  if (named.has_value()) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, named->name);
+  const std::string& target = named.has_value() ? named->target : address;
+  if (!credentials.uses_tls() && each_call == nullptr) {
+    return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
+  }
+  const grpc_channel_args plain = arguments.c_channel_args();
+  if (credentials.uses_tls()) {
+    return grpc::CreateChannelInternal("", NewTlsChannel(target, credentials, &plain, each_call),
+                                       {});
+  }
+  // Only gRPC's C interface combines plaintext with credentials for calls.
+  grpc_channel_credentials* insecure = grpc_insecure_credentials_create();
+  grpc_channel_credentials* both =
+      grpc_composite_channel_credentials_create(insecure, each_call, nullptr);
+  grpc_channel* channel = grpc_channel_create(target.c_str(), both, &plain);
+  grpc_channel_credentials_release(both);
+  grpc_channel_credentials_release(insecure);
+  return grpc::CreateChannelInternal("", channel, {});
+}
+
+}  // namespace rasputin::client

@@ -1,0 +1,32 @@
+// Makes the gRPC channels of the client.
+//
+// The functions do not wait for the network, and are thread-safe.
+
+#ifndef RASPUTIN_CLIENT_INTERNAL_CHANNELS_H_
+#define RASPUTIN_CLIENT_INTERNAL_CHANNELS_H_
+
+#include <grpcpp/channel.h>
+
+#include <memory>
+#include <string>
+
+#include "client/tls/credentials.h"
+
+struct grpc_call_credentials;
+
+namespace rasputin::client {
+
+// Creates a channel with the settings of all our clients. It accepts responses of any size, waits
+// at most 1 s between attempts to reconnect, and allows 5 s for a connection to be made. The
+// address may be one of an AddressBook.
+std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
+std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
+                                              const std::string& address);
+// Each call on this channel also gets `each_call`, unless that is null.
+std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
+                                                 const std::string& address,
+                                                 grpc_call_credentials* each_call);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_INTERNAL_CHANNELS_H_

@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+"""A node advertises an address that leads to another cluster, as it does behind a tunnel [L-18].
+
+Usage: other_cluster_test.py [--commit COMMIT] [ARGUMENTS OF UNITTEST]
+
+With --commit, either cluster also runs the programs of that release.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+from tests.harness import nodes
+from tests.harness.programs import TODAY, Programs
+
+PARSER = argparse.ArgumentParser()
+PARSER.add_argument("--commit")
+ARGUMENTS, REST = PARSER.parse_known_args()
+COMMANDS = """
+kv del --prefix old/ --yes
+kv import FOLDER/rows.csv
+txn --file FOLDER/script
+log append clicks home --collection events
+object put report FOLDER/script --collection files
+backup FOLDER/backup --collection default
+restore FOLDER/backup --into again
+bench --operations=set --outstanding=1 --keys=9 --seconds=1 --warmup=0 --rounds=1 --collection=load
+"""
+
+
+def content(cluster):
+    """Returns the keys of three collections, and the names of the streams and objects."""
+    def words(*command):
+        return cluster.check(*command, code=None).stdout.decode().split()
+    found = {name: words("kv", "scan", "--keys-only", "--collection", name)
+             for name in ("default", "again", "load")}
+    return found | {"log": words("log", "ls", "--collection=events"),
+                    "object": words("object", "ls", "--collection=files")}
+
+
+class TwoClusters(unittest.TestCase):
+    def start(self, remote_programs=TODAY, local_programs=TODAY, tls=False):
+        """Both advertise the local one's client address. With TLS they share an authority."""
+        self.folder = pathlib.Path(self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
+        remote, local = (self.enterContext(nodes.Nodes(tempfile.mkdtemp(dir=self.folder), count=1))
+                         for _ in range(2))
+        remote.hosts, remote.advertised = ["127.0.0.2"], local.hosts
+        remote.client_ports = local.client_ports
+        if tls:
+            local.check("certs", "create", "--nodes=node0+127.0.0.1+127.0.0.2", "--dir",
+                        local.certs)
+        for cluster, programs in ((remote, remote_programs), (local, local_programs)):
+            if tls:
+                cluster.flags.append(f"--certs-dir={local.certs_of(0)}")
+                cluster.client_flags.append(f"--certs-dir={local.certs}/root")
+            cluster.seeds = range(0)
+            cluster.start(0, programs, ["--single-node"])
+            cluster.await_page(0, "readyz")
+            cluster.check("kv", "set", "old/key", "value")
+        return remote, local
+
+    def expect_commands_to_stay(self, remote, local):
+        for cluster in (remote, local):
+            for name, kind in (("events", "log"), ("files", "object"), ("load", "kv")):
+                cluster.check("collection", "create", name, "--type", kind)
+        local.check("collection", "create", "again")
+        (self.folder / "rows.csv").write_text("key,value\nimported,1\n")
+        (self.folder / "script").write_text("set committed 1\n")
+        before = content(local)
+        self.assertEqual(before["default"], ["old/key"])
+        for command in COMMANDS.strip().splitlines():
+            remote.check(*(word.replace("FOLDER", str(self.folder)) for word in command.split()))
+        self.assertEqual(content(local), before)
+        found = content(remote)
+        self.assertEqual([found["default"], found["again"]], [["committed", "imported"]] * 2)
+        self.assertEqual(len(found["load"]), 9)
+        self.assertIn("clicks", found["log"])
+        self.assertIn("report", found["object"])
+
+
+class TodayTest(TwoClusters):
+    def test_commands_stay_with_their_endpoint(self):
+        self.expect_commands_to_stay(*self.start())
+
+    def test_a_shared_authority_changes_nothing(self):
+        self.expect_commands_to_stay(*self.start(tls=True))
+
+    def test_every_kind_of_call_with_another_clusters_id_is_refused(self):
+        remote, local = self.start()
+        flag = "--cluster-id=" + json.loads(
+            remote.check("cluster", "status", "--output=json").stdout)["cluster_id"]
+        for command in ("kv get old/key", "kv del --prefix old/ --yes", "cluster init", "whoami",
+                        "store audit", "plan pause"):
+            with self.subTest(command):
+                local.check("kv", "get", "old/key")  # The next get could skip the event loop.
+                remote.check(*command.split(), flag)
+                self.assertIn(b"another cluster",
+                              local.check(*command.split(), flag, code=4).stderr)
+
+
+class MixedTest(TwoClusters):
+    @classmethod
+    def setUpClass(cls):
+        script = pathlib.Path(__file__).with_name("programs.sh")
+        cls.old = Programs.of(
+            subprocess.check_output([script, ARGUMENTS.commit], text=True).strip())
+
+    def test_the_endpoint_is_of_the_release(self):
+        self.expect_commands_to_stay(*self.start(remote_programs=self.old))
+
+    def test_the_other_cluster_is_of_the_release(self):
+        self.expect_commands_to_stay(*self.start(local_programs=self.old))
+
+
+if __name__ == "__main__":
+    nodes.enter_own_network()
+    unittest.main(argv=sys.argv[:1] + REST, verbosity=2,
+                  defaultTest=None if ARGUMENTS.commit else "TodayTest")
