@@ -35,6 +35,7 @@
 #include "range/types/formats.h"
 #include "server/node/node.h"
 #include "server/node/recovery/recover_command.h"
+#include "server/node/recovery/verify_command.h"
 #include "server/os/flags/flags.h"
 #include "server/os/flags/log_format.h"
 #include "server/os/flags/text.h"
@@ -281,11 +282,12 @@ int main(int argc, char** argv) {
   google::protobuf::SetLogHandler(TakeProtobufLine);
 
   FillStandardDescriptors();
-  if (argc > 1 && std::string(argv[1]) == "recover") {
+  if (const std::string tool = argc > 1 ? argv[1] : ""; tool == "recover" || tool == "verify") {
     const std::vector<std::string> arguments(argv + 2, argv + argc);
     google::InitGoogleLogging(argv[0]);
     const MessageLog log(LogFormat::kText, /*verbose=*/false);
-    return rasputin::server::RunRecover(arguments, &std::cout, &std::cerr);
+    const auto run = tool == "verify" ? rasputin::server::RunVerify : rasputin::server::RunRecover;
+    return run(arguments, &std::cout, &std::cerr);
   }
   Flags flags = ReadFlags(argc, argv);
   const bool ends_with_terminal = EndsWithTerminal();  // Asked of a closed one, it is none.

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/checksum/crc32c.h"
+#include "kv/engine/reread.h"
 #include "kv/engine/value_watch.h"
 
 namespace rasputin::kv {
@@ -136,10 +137,18 @@ absl::StatusOr<std::string> ValueReader::ReadFrom(BulkFiles::Source source, absl
   }
   if (!absl::IsDataLoss(value.status())) return value;
   files_->Reopen(payload.file);
+  const std::string file =
+      absl::StrCat("bulk/", payload.file.collection_id, "/", payload.file.number);
+  if (!IsDamaged(std::string(key), place.location)) {
+    absl::StatusOr<std::string> again = files_->Read(payload, BulkFiles::Source::kDisk);  // [C-31]
+    if (again.ok() && api::Crc32c(*again) == place.name.checksum) {
+      ReportGlitch(file);
+      return again;
+    }
+  }
   const std::string where =
       absl::StrCat("the value of ", payload.size, " bytes at offset ", place.location.offset,
-                   " of bulk/", payload.file.collection_id, "/", payload.file.number,
-                   " is damaged: ", value.status().message());
+                   " of ", file, " is damaged: ", value.status().message());
   const std::optional<Place> newest = ReadPlace(*rows_, key).value_or(std::nullopt);
   if (newest.has_value() && newest->name == place.name) {
     // An iterator may be older than the repair.

@@ -2,7 +2,10 @@
 
 #include "kv/engine/rocks_caches.h"
 
+#include <optional>
 #include <utility>
+
+#include "kv/engine/rocks_read_watch.h"
 
 namespace rasputin::kv {
 namespace {
@@ -38,8 +41,12 @@ rocksdb::Status RocksCaches::NewTableReader(const rocksdb::ReadOptions& read,
   if (!pins) all_pinned_ = false;
   // Blocks keep at least an eighth of the budget, or a quarter if partitions must share it.
   rows_.SetLimit(all_pinned_ ? 3 * quarter - wanted / 2 : 2 * quarter);
-  return (pins ? pinned_ : unpinned_)
-      ->NewTableReader(read, options, std::move(file), file_bytes, reader, prefetch);
+  // A start opens tables in threads that have no watch.
+  std::optional<ReadWatch> watch;
+  if (!ReadWatch::active()) watch.emplace();
+  const rocksdb::TableFactory& factory = pins ? *pinned_ : *unpinned_;
+  return ReadWatch::Judge(
+      factory.NewTableReader(read, options, std::move(file), file_bytes, reader, prefetch));
 }
 
 }  // namespace rasputin::kv

@@ -11,7 +11,6 @@
 #include <rocksdb/options.h>
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/snapshot.h>
-#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 
@@ -28,7 +27,9 @@
 #include "absl/strings/strip.h"
 #include "absl/types/span.h"
 #include "kv/engine/engine_view.h"
+#include "kv/engine/reread.h"
 #include "kv/engine/rocks_caches.h"
+#include "kv/engine/rocks_compactions.h"
 #include "kv/engine/rocks_files.h"
 #include "kv/engine/rocks_flush.h"
 #include "kv/engine/rocks_ingest.h"
@@ -41,6 +42,7 @@
 #include "kv/engine/rocks_row_cache.h"
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_throttle.h"
+#include "kv/engine/rocks_verify.h"
 #include "kv/engine/rocks_write_back.h"
 
 namespace rasputin::kv {
@@ -78,6 +80,8 @@ int Level0TablesToCompact(const RocksOptions& options) {
                                                kLevel0TablesToCompact, kLevel0TablesToCompactMax));
 }
 
+absl::Status ReadOnlyError() { return absl::FailedPreconditionError("the engine is read-only"); }
+
 // Replaces the file FORMAT atomically and durably.
 rocksdb::Status WriteFormat(const std::string& folder, const char* text, rocksdb::Env* env) {
   const std::string path = folder + kFormatFile;
@@ -113,11 +117,19 @@ struct Environments {
       rocksdb::Env::Default()->GetFileSystem(), std::make_shared<FileWaits>()));
 };
 
+rocksdb::Options StagingOptions(const rocksdb::DB& db, const Environments& files) {
+  rocksdb::Options options = db.GetOptions();
+  options.env = files.staging_env.get();
+  options.rate_limiter = nullptr;  // The limit is meant for background writes only.
+  return options;
+}
+
 // Everything that background threads use. Each part needs those before it.
 struct Parts {
   Parts(Environments environments, std::shared_ptr<RocksCaches> shared_caches,
         std::unique_ptr<rocksdb::DB> opened, const RocksOptions& options)
-      : files(std::move(environments)),
+      : read_only(options.read_only),
+        files(std::move(environments)),
         caches(std::move(shared_caches)),
         db(std::move(opened)),
         write_back(options.memtable_bytes, caches->rows(),
@@ -125,6 +137,7 @@ struct Parts {
         reclaim(db.get(), &write_back, options.reclaim_bytes_min) {}
 
   absl::Status Flush(const Memtable& memtable) {
+    if (read_only) return ReadOnlyError();
     ++table_changes;
     const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
     absl::Status status = before_flush ? before_flush() : absl::OkStatus();
@@ -136,6 +149,7 @@ struct Parts {
 
   std::function<absl::Status()> before_flush;
   std::atomic<uint64_t> table_changes{0};  // It grows before each flush and each ingest.
+  const bool read_only;
   const Environments files;
   const std::shared_ptr<RocksCaches> caches;
   const std::unique_ptr<rocksdb::DB> db;
@@ -292,9 +306,8 @@ class RocksEngine : public Engine {
   uint64_t BytesAwaitingFlush() const override { return write_back_->BytesAwaitingFlush(); }
 
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override {
-    rocksdb::Options options = db_->GetOptions();
-    options.env = files_.staging_env.get();
-    options.rate_limiter = nullptr;  // The limit is meant for background writes only.
+    if (parts_->read_only) return ReadOnlyError();
+    const rocksdb::Options options = StagingOptions(*db_, files_);
     const std::string prefix = absl::StrCat(db_->GetName(), kStagingDirectory, "/", ++staged_, "-");
     return std::unique_ptr<EngineIngest>(
         std::make_unique<RocksIngest>(options, prefix, leave_free_bytes_, std::move(spans)));
@@ -330,6 +343,7 @@ class RocksEngine : public Engine {
   }
 
   absl::Status MarkSeparated() override {
+    if (parts_->read_only) return ReadOnlyError();
     const rocksdb::Status status =
         WriteFormat(db_->GetName(), kSeparatedFormatText, files_.staging_env.get());
     if (LacksDescriptors(status)) return absl::UnavailableError(status.ToString());
@@ -342,9 +356,7 @@ class RocksEngine : public Engine {
     *last = table.has_value() ? table->name : "";
     if (!table.has_value()) return 0;
     const std::string path = absl::StrCat(table->db_path, table->name);
-    rocksdb::Status status = VerifyTable(path, /*direct_reads=*/true);
-    // Some file systems do not support direct reads.
-    if (IsCausedBy(status, EINVAL)) status = VerifyTable(path, /*direct_reads=*/false);
+    const rocksdb::Status status = VerifyTable(path);
     if (status.ok()) return table->size;
     // A compaction may have removed the table in the meantime.
     if (!FindTable([last](const std::string& name) { return name == *last; }).has_value()) return 0;
@@ -352,17 +364,6 @@ class RocksEngine : public Engine {
   }
 
  private:
-  static rocksdb::Status VerifyTable(const std::string& path, bool direct_reads) {
-    rocksdb::BlockBasedTableOptions uncached;
-    uncached.no_block_cache = true;
-    rocksdb::Options options;
-    options.use_direct_reads = direct_reads;
-    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(uncached));
-    rocksdb::SstFileReader reader(options);
-    const rocksdb::Status status = reader.Open(path);
-    return status.ok() ? reader.VerifyChecksum() : status;
-  }
-
   // Reports the batch's deletions, so that their disk space is reclaimed.
   void Reclaim(const EngineBatch& batch) {
     for (const EngineBatch::Edit& edit : batch.edits()) {
@@ -458,7 +459,7 @@ rocksdb::BlockBasedTableOptions TableOptions() {
 
 rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
-  db.create_if_missing = true;
+  db.create_if_missing = !options.read_only;
   db.max_background_jobs = options.background_jobs;
   db.level0_file_num_compaction_trigger = Level0TablesToCompact(options);
   const int further_tables = db.level0_file_num_compaction_trigger - kLevel0TablesToCompact;
@@ -507,6 +508,7 @@ bool IsLocked(const rocksdb::Status& status) {
 // means that one of its files is missing. RocksDB also speaks of corruption if it cannot learn the
 // size of a table for any other reason.
 bool ShowsDamage(const rocksdb::Status& status) {
+  if (IsGlitch(status)) return false;
   if (!status.IsCorruption()) return status.IsNotFound() || status.IsPathNotFound();
   const std::string text = status.ToString();
   return !absl::StrContains(text, ".sst: IO error: ") ||
@@ -546,7 +548,8 @@ absl::Status CheckCurrentIsThere(const RocksOptions& options, rocksdb::Env* env)
 absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   const std::string format_path = options.path + kFormatFile;
   std::string format;
-  rocksdb::Status status = env->CreateDirIfMissing(options.path);
+  rocksdb::Status status;
+  if (!options.read_only) status = env->CreateDirIfMissing(options.path);
   if (!status.ok()) return Unusable(options, status);
   status = rocksdb::ReadFileToString(env, format_path, &format);
   if (status.ok()) {
@@ -570,7 +573,7 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
         absl::StrCat("the engine directory ", options.path, " holds ", child,
                      " and no FORMAT file: it is not Rasputin's; give an empty directory"));
   }
-  status = WriteFormat(options.path, kFormatText, env);
+  if (!options.read_only) status = WriteFormat(options.path, kFormatText, env);
   return status.ok() ? absl::OkStatus() : Unusable(options, status);
 }
 
@@ -593,31 +596,35 @@ void ClearStaging(const RocksOptions& options, rocksdb::Env* env) {
   env->UnlockFile(lock).PermitUncheckedError();
 }
 
-}  // namespace
+// Staged files may only be removed once this process holds the directory's lock.
+absl::Status PrepareWrites(const RocksOptions& options, const Environments& files,
+                           rocksdb::DB* db) {
+  const std::string folder = options.path + kStagingDirectory;
+  const rocksdb::Status staging = PrepareStaging(folder, files.staging_env.get());
+  if (!staging.ok()) return Unusable(options, staging);
+  return LeaveSequenceZero(StagingOptions(*db, files), folder + "/0-", db);
+}
 
-absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options) {
-  if (!ReadWatch::Works()) {
-    return absl::FailedPreconditionError(
-        "this program would not notice damaged tables, and opens none: build it with "
-        "librocksdb-dev 7.8.3 of Debian 12");
-  }
+absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
   Environments files;
   rocksdb::Options db_options = RocksDbOptions(options);
   db_options.env = files.env.get();
   const auto caches = std::make_shared<RocksCaches>(options.block_cache_bytes, TableOptions());
   db_options.table_factory = caches;
   absl::Status claimed = ClaimDirectory(options, db_options.env);
-  if (claimed.ok() && !CheckSpace(options, db_options.env).ok()) {
+  if (claimed.ok() && !options.read_only && !CheckSpace(options, db_options.env).ok()) {
     ClearStaging(options, files.staging_env.get());
     claimed = CheckSpace(options, db_options.env);
   }
   if (claimed.ok()) claimed = CheckCurrentIsThere(options, db_options.env);
   if (!claimed.ok()) return claimed;
-  db_options.info_log = NewInfoLog(options.path + "/LOG");
+  if (!options.read_only) db_options.info_log = NewInfoLog(options.path + "/LOG");
   const auto throttle = std::make_shared<RocksThrottle>();
-  db_options.listeners = {throttle, NewCompactionWatcher()};
+  db_options.listeners = {NewCompactionWatcher(), throttle};
   rocksdb::DB* db = nullptr;
-  const rocksdb::Status status = rocksdb::DB::Open(db_options, options.path, &db);
+  const rocksdb::Status status = options.read_only
+                                     ? rocksdb::DB::OpenForReadOnly(db_options, options.path, &db)
+                                     : rocksdb::DB::Open(db_options, options.path, &db);
   if (!status.ok()) {
     if (IsLocked(status)) {
       return absl::UnavailableError(
@@ -631,15 +638,31 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
     return Unusable(options, status);
   }
   std::unique_ptr<rocksdb::DB> opened(db);
-  // Staged files may only be removed now that this process holds the directory's lock.
-  const rocksdb::Status staging =
-      PrepareStaging(options.path + kStagingDirectory, files.staging_env.get());
-  if (!staging.ok()) return Unusable(options, staging);
+  if (!options.read_only) {
+    if (absl::Status ready = PrepareWrites(options, files, db); !ready.ok()) return ready;
+  }
   OpenTables(opened.get());
   files.waits->may_wait = true;
   return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(
       std::make_unique<Parts>(std::move(files), caches, std::move(opened), options), throttle,
       options));
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options) {
+  if (!ReadWatch::Works()) {
+    return absl::FailedPreconditionError(
+        "this program would not notice damaged tables, and opens none: build it with "
+        "librocksdb-dev 7.8.3 of Debian 12");
+  }
+  absl::StatusOr<std::unique_ptr<Engine>> engine = OpenOnce(options);
+  const absl::Status first = engine.status();
+  if (!absl::IsDataLoss(first) && !absl::StrContains(first.message(), kGlitchText)) return engine;
+  Uncache(options.path);  // [C-31]
+  engine = OpenOnce(options);
+  if (engine.ok()) ReportGlitch(options.path);
+  return engine;
 }
 
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last) {

@@ -38,6 +38,8 @@ struct RocksOptions {
   uint64_t staging_leaves_free_bytes = 256 << 20;
   // Flushing on close shortens the next start. Tests turn it off to simulate a crash.
   bool flush_on_close = true;
+  // The engine must exist, and no file is changed. Writes stay in memory, and flushes fail.
+  bool read_only = false;
 };
 
 // Opens or creates an engine. The message of an error says what to do.
@@ -47,7 +49,7 @@ struct RocksOptions {
 // - DATA_LOSS: the files are damaged.
 // - PERMISSION_DENIED, NOT_FOUND, RESOURCE_EXHAUSTED, INTERNAL: the directory cannot be used.
 //
-// A full disk may destroy rows that are being staged. A repeated Engine::Ingest then returns
+// A full or faulty disk may destroy rows that are being staged. Engine::Ingest then returns
 // ABORTED: nothing has changed, and the caller stages the rows anew.
 absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& options);
 

@@ -22,6 +22,7 @@
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_table_file.h"
+#include "kv/engine/rocks_verify.h"
 
 namespace rasputin::kv {
 namespace {
@@ -73,12 +74,13 @@ auto WaitForSpace(FileWaits* waits, Attempt attempt) {
 // on it, so failures are kept until then.
 class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  // `table_folder` is empty unless the file is a table in the database's own folder.
-  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits, bool is_table,
-              std::filesystem::path table_folder)
+  // `read_back` is null unless the file is a table. `table_folder` is empty unless that table is in
+  // the database's own folder.
+  WaitingFile(std::unique_ptr<FSWritableFile> file, std::shared_ptr<FileWaits> waits,
+              std::unique_ptr<ReadBack> read_back, std::filesystem::path table_folder)
       : FSWritableFileOwnerWrapper(std::move(file)),
         waits_(std::move(waits)),
-        is_table_(is_table),
+        read_back_(std::move(read_back)),
         table_folder_(std::move(table_folder)) {}
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
@@ -90,7 +92,11 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
       Keep(bytes_ == 0 || LeavesRoom(data.size()) ? write() : IOStatus::NoSpace());
     }
     bytes_ += data.size();
-    if (!is_table_) unsynced_.append(data.data(), data.size());
+    if (read_back_ != nullptr) {
+      read_back_->NoteAppended(data);
+    } else {
+      unsynced_.append(data.data(), data.size());
+    }
     return IOStatus::OK();
   }
   IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
@@ -106,11 +112,19 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
     return IOStatus::OK();
   }
 
+  // The bytes are read back while that needs no disk. So a copy is checked in small steps.
+  IOStatus InvalidateCache(size_t offset, size_t bytes) override {
+    if (failure_.ok() && read_back_ != nullptr) Keep(read_back_->Check());
+    return target()->InvalidateCache(offset, bytes);
+  }
+
   // Linux forgets the pages of a failed sync, so they are written again before the next attempt. A
   // table is too large for that, and its writer begins anew instead.
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
     if (!failure_.ok()) return failure_;
-    if (is_table_) return Keep(target()->Sync(options, debug));
+    if (read_back_ != nullptr) {
+      return Keep(target()->Sync(options, debug)).ok() ? Keep(read_back_->Check()) : failure_;
+    }
     const std::string unsynced = std::exchange(unsynced_, {});
     bool again = false;
     return Keep(WaitForSpace(waits_.get(), [&] {
@@ -125,7 +139,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
     Keep(target()->Close(options, debug));
-    if (failure_.GetRetryable()) {
+    if (failure_.GetRetryable() && !IsGlitch(failure_)) {
       waits_->cramped_until_ns = rocksdb::Env::Default()->NowNanos() + kCrampedNs;
     }
     return failure_;
@@ -161,7 +175,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   const std::shared_ptr<FileWaits> waits_;
-  const bool is_table_;
+  const std::unique_ptr<ReadBack> read_back_;
   const std::filesystem::path table_folder_;
   uint64_t bytes_ = 0;
   std::string unsynced_;  // It stays empty for a table.
@@ -241,17 +255,22 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
                            std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
     std::unique_ptr<FSWritableFile> made;
     std::unique_ptr<FSWritableFile> seal;
+    std::unique_ptr<FSRandomAccessFile> readable;
+    const std::filesystem::path name(path);
+    const bool is_table = name.extension() == ".sst";
     const bool is_manifest = IsManifestPath(path);
     const IOStatus status = WaitForSpace(waits_.get(), [&] {
       const IOStatus created = target()->NewWritableFile(path, options, &made, debug);
+      if (created.ok() && is_table) {
+        return target()->NewRandomAccessFile(path, options, &readable, debug);
+      }
       if (!created.ok() || !is_manifest) return created;
       return target()->NewWritableFile(SealPathOf(path), options, &seal, debug);
     });
     if (!status.ok()) return status;
-    const std::filesystem::path name(path);
     if (is_manifest) std::call_once(folder_known_, [&] { folder_ = name.parent_path(); });
-    const bool is_table = name.extension() == ".sst";
-    *file = std::make_unique<WaitingFile>(std::move(made), waits_, is_table,
+    auto read_back = is_table ? std::make_unique<ReadBack>(std::move(readable), path) : nullptr;
+    *file = std::make_unique<WaitingFile>(std::move(made), waits_, std::move(read_back),
                                           is_table && name.parent_path() == folder_ ? folder_ : "");
     if (is_manifest) {
       *file = std::make_unique<ManifestFile>(std::move(*file), std::move(seal), waits_,

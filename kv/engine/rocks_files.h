@@ -46,7 +46,8 @@ rocksdb::Status RepeatWhileLacking(FileWaits* waits,
 
 // Wraps `base`. Writable files wait if `waits` allows it, and report a failed append only when they
 // are synced or closed. Tables are wrapped by rocks_table_file.h. A failed read fails
-// the ingest or compaction that runs under a ReadWatch. Manifests are sealed (rocks_manifest.h).
+// the ingest or compaction that runs under a ReadWatch. Manifests are sealed (rocks_manifest.h),
+// and new tables are read back (rocks_verify.h).
 std::shared_ptr<rocksdb::FileSystem> NewWaitingFileSystem(
     const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<FileWaits> waits);
 

@@ -58,9 +58,14 @@ absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, ro
                            FileWaits* waits) {
   rocksdb::ExternalSstFileInfo table;
   rocksdb::Slice among_deletions;
-  rocksdb::Status status = RepeatWhileLacking(
-      waits, [&] { return WriteFile(memtable, path, db->GetOptions(), &table, &among_deletions); });
-  if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestTables({table}, db); });
+  rocksdb::Status status;
+  for (int attempt = 0; attempt < kGlitchAttempts; ++attempt) {
+    status = RepeatWhileLacking(waits, [&] {
+      return WriteFile(memtable, path, db->GetOptions(), &table, &among_deletions);
+    });
+    if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestTables({table}, db); });
+    if (!IsGlitch(status)) break;
+  }
   if (status.ok() && !among_deletions.empty()) {
     status = rocksdb::experimental::SuggestCompactRange(db, &among_deletions, &among_deletions);
   }

@@ -17,7 +17,7 @@
 namespace rasputin::kv {
 
 // Writes `memtable`, which must not be empty, to `path` and moves that file into `db`. While space
-// or descriptors are lacking, it blocks and is counted in `waits`.
+// or descriptors are lacking, it blocks and is counted in `waits`. After a glitch it begins anew.
 absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, rocksdb::DB* db,
                            FileWaits* waits);
 

@@ -4,14 +4,18 @@
 
 #include <errno.h>
 #include <glog/logging.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 
 #include <list>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/engine/rocks_iterator.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_verify.h"
 
 namespace rasputin::kv {
 namespace {
@@ -45,10 +49,8 @@ class LastBlock {
   std::unique_ptr<rocksdb::Iterator> rows_;
 };
 
-}  // namespace
-
-rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
-                             rocksdb::DB* db) {
+rocksdb::Status MoveIntoDatabase(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
+                                 rocksdb::DB* db) {
   const ReadWatch watch;
   std::list<LastBlock> last_blocks;
   std::vector<std::string> paths;
@@ -61,7 +63,12 @@ rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& ta
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
+  // A table that overlaps no other gets a sequence number only while a snapshot exists. Later
+  // ingests hold none, since it would keep the next compaction from dropping replaced rows.
+  std::optional<rocksdb::ManagedSnapshot> snapshot;
+  if (db->GetLatestSequenceNumber() == 0) snapshot.emplace(db);
   const rocksdb::Status status = db->IngestExternalFile(paths, options);
+  CHECK(!status.ok() || db->GetLatestSequenceNumber() > 0) << "[C-30]";
   // RocksDB forgets a link that it could not sync. Allowing deletions makes it look for such files.
   if ((LacksSpace(status) || LacksDescriptors(status)) && db->DisableFileDeletions().ok()) {
     db->EnableFileDeletions(/*force=*/false).PermitUncheckedError();
@@ -69,8 +76,40 @@ rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& ta
   return status;
 }
 
+}  // namespace
+
+rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
+                             rocksdb::DB* db) {
+  rocksdb::Status status = ReadWatch::Judge(MoveIntoDatabase(tables, db));
+  if (!status.IsCorruption() && !status.IsPathNotFound()) return status;
+  // An ingest also reads the tables in use. Only a fault in those is damage [C-32].
+  for (const rocksdb::ExternalSstFileInfo& table : tables) {
+    if (IsSpoilt(table.file_path)) return GlitchIn(table.file_path);
+  }
+  return status;
+}
+
+absl::Status LeaveSequenceZero(const rocksdb::Options& options, std::string prefix,
+                               rocksdb::DB* db) {
+  if (db->GetLatestSequenceNumber() > 0) return absl::OkStatus();
+  RocksIterator rows(db, "", "", /*passes_max=*/0);
+  rows.Seek("");
+  if (!rows.Valid()) return rows.status();
+  const std::string key(rows.key());
+  RocksIngest staged(options, std::move(prefix), /*leave_free_bytes=*/0, {{key, key + '\0'}});
+  absl::Status written = staged.Put(key, rows.value());
+  if (written.ok()) written = staged.Finish();
+  if (!written.ok()) return written;
+  // No compaction may see the snapshot that the ingest itself holds.
+  CHECK(db->PauseBackgroundWork().ok());
+  const rocksdb::Status ingested = IngestTables(staged.tables(), db);
+  CHECK(db->ContinueBackgroundWork().ok());
+  return ToIngestStatus(ingested, "opening the engine");
+}
+
 absl::Status ToIngestStatus(const rocksdb::Status& status, absl::string_view what) {
   const absl::Status converted = ToStatus(status, what);
+  if (IsGlitch(status)) return absl::AbortedError(converted.message());
   if (!LacksSpace(status) && !LacksDescriptors(status)) return converted;
   return absl::ResourceExhaustedError(converted.message());
 }

@@ -23,12 +23,19 @@ namespace rasputin::kv {
 rocksdb::Status PrepareStaging(const std::string& directory, rocksdb::Env* env);
 
 // Moves finished files into `db`, atomically and durably. It fails if any read of them fails. After
-// a lack of space or descriptors nothing has changed, and the call may be repeated.
+// a lack of space or descriptors nothing has changed, and the call may be repeated. After a
+// glitch nothing has changed either, but the files must be written anew.
 rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
                              rocksdb::DB* db);
 
 // Works like ToStatus, but a lack of descriptors becomes RESOURCE_EXHAUSTED too, as it may pass.
+// A glitch becomes ABORTED.
 absl::Status ToIngestStatus(const rocksdb::Status& status, absl::string_view what);
+
+// Gives a database that has rows a sequence number above 0 [C-30], by ingesting one of them again.
+// Call it before the first snapshot. `options` and `prefix` are as for RocksIngest.
+absl::Status LeaveSequenceZero(const rocksdb::Options& options, std::string prefix,
+                               rocksdb::DB* db);
 
 class RocksIngest : public EngineIngest {
  public:

@@ -50,7 +50,7 @@ RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::str
   const std::unique_ptr<rocksdb::Iterator> opener(db->NewIterator(options));
   options.ignore_range_deletions = false;
   if (watch.failure().ok()) rows_.reset(db->NewIterator(options));
-  failure_ = watch.failure();
+  failure_ = ReadWatch::Judge(watch.failure());
 }
 
 void RocksIterator::Seek(absl::string_view key) {
@@ -59,7 +59,7 @@ void RocksIterator::Seek(absl::string_view key) {
   const uint64_t before = PassedSoFar();
   const ReadWatch watch;
   rows_->Seek(ToSlice(key));
-  if (!watch.failure().ok()) failure_ = watch.failure();
+  if (!watch.failure().ok()) failure_ = ReadWatch::Judge(watch.failure());
   passed_ += PassedSoFar() - before;
 }
 
@@ -67,7 +67,7 @@ void RocksIterator::Next() {
   const uint64_t before = PassedSoFar() + 1;  // RocksDB also counts the row that it leaves.
   const ReadWatch watch;
   rows_->Next();
-  if (!watch.failure().ok()) failure_ = watch.failure();
+  if (!watch.failure().ok()) failure_ = ReadWatch::Judge(watch.failure());
   passed_ += PassedSoFar() - before;
 }
 

@@ -60,10 +60,15 @@ RowCache::Result RocksLookup::Get(absl::string_view key, const rocksdb::Snapshot
   rocksdb::ReadOptions options = Options();
   options.snapshot = snapshot;
   std::string value;
-  const ReadWatch watch;
-  const rocksdb::Status status = db_->Get(options, {key.data(), key.size()}, &value);
-  if (NoWait::active()) NoteSearch(/*was_refused=*/!watch.failure().ok());
-  if (!watch.failure().ok()) return ToReadStatus(watch.failure());
+  rocksdb::Status status;
+  for (int attempt = 0; attempt < kGlitchAttempts; ++attempt) {
+    const ReadWatch watch;
+    status = db_->Get(options, {key.data(), key.size()}, &value);
+    if (NoWait::active()) NoteSearch(/*was_refused=*/!watch.failure().ok());
+    if (watch.failure().ok()) break;
+    status = ReadWatch::Judge(watch.failure());
+    if (!IsGlitch(status)) break;
+  }
   if (status.IsNotFound()) return std::optional<std::string>();
   if (!status.ok()) return ToReadStatus(status);
   NoteFound(key.size() + value.size());

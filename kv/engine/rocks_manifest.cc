@@ -13,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "api/checksum/crc32c.h"
 #include "kv/engine/engine.h"
+#include "kv/engine/rocks_status.h"
 
 namespace rasputin::kv {
 namespace {
@@ -55,21 +56,25 @@ rocksdb::IOStatus CountValidBytes(rocksdb::FSSequentialFile* file, uint64_t* val
   }
 }
 
-// Reads only the first bytes of a file.
+// Reads only the first bytes of a manifest, which were found valid. RocksDB reads block by block.
+// Each is checked again: after a wrong length, RocksDB would drop the later records and their
+// tables.
 class ShortenedFile : public rocksdb::FSSequentialFileOwnerWrapper {
  public:
-  ShortenedFile(std::unique_ptr<rocksdb::FSSequentialFile> file, uint64_t bytes)
-      : FSSequentialFileOwnerWrapper(std::move(file)), left_(bytes) {}
+  ShortenedFile(std::unique_ptr<rocksdb::FSSequentialFile> file, std::string path, uint64_t bytes)
+      : FSSequentialFileOwnerWrapper(std::move(file)), path_(std::move(path)), left_(bytes) {}
 
   rocksdb::IOStatus Read(size_t size, const rocksdb::IOOptions& options, rocksdb::Slice* result,
                          char* scratch, rocksdb::IODebugContext* debug) override {
-    rocksdb::IOStatus status =
-        target()->Read(std::min<uint64_t>(size, left_), options, result, scratch, debug);
-    if (status.ok()) left_ -= result->size();
-    return status;
+    const size_t wanted = std::min<uint64_t>(size, left_);
+    rocksdb::IOStatus status = target()->Read(wanted, options, result, scratch, debug);
+    if (!status.ok()) return status;
+    left_ -= wanted;
+    return ValidBytesOf({result->data(), result->size()}) == wanted ? status : GlitchIn(path_);
   }
 
  private:
+  const std::string path_;
   uint64_t left_;
 };
 
@@ -111,7 +116,7 @@ rocksdb::IOStatus OpenManifest(rocksdb::FileSystem* files, const std::string& pa
         path, absl::StrCat(synced, " bytes were synced, and only ", valid, " are valid"));
   }
   status = files->NewSequentialFile(path, options, file, nullptr);
-  if (status.ok()) *file = std::make_unique<ShortenedFile>(std::move(*file), valid);
+  if (status.ok()) *file = std::make_unique<ShortenedFile>(std::move(*file), path, valid);
   return status;
 }
 

@@ -2,15 +2,23 @@
 
 #include "kv/engine/rocks_read_watch.h"
 
+#include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
 #include <string.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <memory>
-#include <optional>
 #include <string>
+#include <utility>
+
+#include "api/checksum/crc32c.h"
+#include "kv/engine/reread.h"
+#include "kv/engine/rocks_status.h"
 
 namespace rocksdb {
 
@@ -72,31 +80,67 @@ bool NoticesADamagedTable() {
   return watch.failure().IsCorruption() && ReadWatch::Unreadable().IsCorruption();
 }
 
-// A compaction is not divided, so the thread that announces it does all of its work.
-class CompactionWatcher : public rocksdb::EventListener {
+// The last reads of one thread.
+class RecentReads {
  public:
-  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    Watch().emplace();
+  struct Read {
+    std::shared_ptr<const std::string> path;
+    uint64_t offset = 0;
+    uint64_t size = 0;
+    uint32_t checksum = 0;
+  };
+
+  void Add(Read read) { reads_[count_++ % reads_.size()] = std::move(read); }
+  void Clear() {
+    count_ = 0;
+    misread_ = nullptr;
   }
-  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    Watch().reset();
+
+  // Returns the path of a file of which a read since Clear has proved wrong, or null.
+  const std::string* FindMisread() {
+    const size_t count = std::min(std::exchange(count_, 0), reads_.size());
+    for (size_t i = 0; i < count; ++i) {
+      if (!WasWrong(reads_[i])) continue;
+      misread_ = reads_[i].path;
+      ReportGlitch(*misread_);
+    }
+    return misread_.get();
   }
 
  private:
-  static std::optional<ReadWatch>& Watch() {
-    thread_local std::optional<ReadWatch> watch;
-    return watch;
+  static bool WasWrong(const Read& read) {
+    const int descriptor = open(read.path->c_str(), O_RDONLY | O_CLOEXEC);
+    if (descriptor < 0) return false;
+    std::string bytes;
+    const int cause = Reread(descriptor, read.offset, read.size, &bytes);
+    close(descriptor);
+    return cause == 0 && bytes.size() == read.size && api::Crc32c(bytes) != read.checksum;
   }
+
+  // RocksDB checks a block right after its read. But a footer has no checksum, and a wrong one
+  // shows a few reads later.
+  std::array<Read, 8> reads_;
+  size_t count_ = 0;
+  std::shared_ptr<const std::string> misread_;
 };
+
+thread_local RecentReads recent_reads;
 
 }  // namespace
 
 thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
 
+ReadWatch::ReadWatch() : outer_(innermost_) {
+  if (outer_ == nullptr) recent_reads.Clear();
+  innermost_ = this;
+}
+
 void ReadWatch::Report(const rocksdb::Status& status) {
   if (innermost_ == nullptr || IsOrdinaryResult(status)) return;
   if (innermost_->failure_.ok()) innermost_->failure_ = status;
-  if (innermost_->unreadable_.ok() && IsDamagedBlock(status)) innermost_->unreadable_ = status;
+  if (!innermost_->unreadable_.ok() || !IsDamagedBlock(status)) return;
+  innermost_->unreadable_ = status;
+  recent_reads.FindMisread();  // RocksDB may read on for long.
 }
 
 void ReadWatch::ReportUnreadable(const rocksdb::Status& status) {
@@ -108,8 +152,17 @@ rocksdb::Status ReadWatch::Unreadable() {
   return innermost_ == nullptr ? rocksdb::Status::OK() : innermost_->unreadable_;
 }
 
-std::shared_ptr<rocksdb::EventListener> NewCompactionWatcher() {
-  return std::make_shared<CompactionWatcher>();
+void ReadWatch::NoteRead(const std::shared_ptr<const std::string>& path, uint64_t offset,
+                         const rocksdb::Slice& bytes) {
+  if (innermost_ == nullptr) return;
+  const uint32_t checksum = api::Crc32c(absl::string_view(bytes.data(), bytes.size()));
+  recent_reads.Add({path, offset, bytes.size(), checksum});
+}
+
+rocksdb::Status ReadWatch::Judge(const rocksdb::Status& status) {
+  const std::string* const path = status.IsCorruption() ? recent_reads.FindMisread() : nullptr;
+  if (path == nullptr) return status;
+  return GlitchIn(*path);
 }
 
 bool ReadWatch::Works() {

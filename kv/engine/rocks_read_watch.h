@@ -13,16 +13,18 @@
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 
-#include <rocksdb/listener.h>
+#include <rocksdb/slice.h>
 #include <rocksdb/status.h>
 
+#include <cstdint>
 #include <memory>
+#include <string>
 
 namespace rasputin::kv {
 
 class ReadWatch {
  public:
-  ReadWatch() : outer_(innermost_) { innermost_ = this; }
+  ReadWatch();
   ~ReadWatch() { innermost_ = outer_; }
   ReadWatch(const ReadWatch&) = delete;
   ReadWatch& operator=(const ReadWatch&) = delete;
@@ -37,6 +39,13 @@ class ReadWatch {
   // Returns the first damaged block or failed read that this thread's innermost watch has seen, or
   // OK. Unlike failure(), it leaves out the harmless errors of work that also writes.
   static rocksdb::Status Unreadable();
+  static bool active() { return innermost_ != nullptr; }
+  // Remembers a checksum of what a read has returned, if this thread has a watch.
+  static void NoteRead(const std::shared_ptr<const std::string>& path, uint64_t offset,
+                       const rocksdb::Slice& bytes);
+  // Turns a corruption into a glitch if the disk now contradicts one of the last reads under this
+  // thread's latest watch, which may have ended [C-31]. Any other status stays as it is.
+  static rocksdb::Status Judge(const rocksdb::Status& status);
   // Returns whether this build detects damage. The first call reads a damaged table in memory.
   static bool Works();
 
@@ -47,9 +56,6 @@ class ReadWatch {
   rocksdb::Status failure_;
   rocksdb::Status unreadable_;
 };
-
-// Returns a listener that keeps a watch during each compaction in RocksDB's own threads.
-std::shared_ptr<rocksdb::EventListener> NewCompactionWatcher();
 
 }  // namespace rasputin::kv
 

@@ -168,8 +168,8 @@ void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
   options.canceled = &stopping_;
   const rocksdb::Slice first(begin);
   const rocksdb::Slice last(end);
-  // As with any compaction, the next write reports a lasting failure. A lack of space may pass.
-  if (db_->CompactRange(options, &first, &last).IsIOError()) Add(begin, end);
+  // As with any compaction, the next write reports a lasting failure. Any other may pass.
+  if (!db_->CompactRange(options, &first, &last).ok()) Add(begin, end);
 }
 
 void RocksReclaim::CompactTablesWithManyDeletions() {

@@ -4,6 +4,7 @@
 #define RASPUTIN_KV_ENGINE_ROCKS_STATUS_H_
 
 #include <errno.h>
+#include <rocksdb/io_status.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/status.h>
 
@@ -43,6 +44,22 @@ inline bool IsCausedBy(const rocksdb::Status& status, int error_number) {
 
 inline bool LacksDescriptors(const rocksdb::Status& status) {
   return IsCausedBy(status, EMFILE) || IsCausedBy(status, ENFILE);
+}
+
+inline constexpr char kGlitchText[] =
+    "the disk has transferred wrong bytes, but nothing is damaged: check the disk and the memory";
+// Work that meets a glitch is tried so often before it fails.
+inline constexpr int kGlitchAttempts = 3;
+
+// Returns the error for a glitch (see reread.h). RocksDB repeats a compaction that ends with it.
+inline rocksdb::IOStatus GlitchIn(const std::string& path) {
+  rocksdb::IOStatus status = rocksdb::IOStatus::IOError(path, kGlitchText);
+  status.SetRetryable(true);
+  return status;
+}
+
+inline bool IsGlitch(const rocksdb::Status& status) {
+  return absl::StrContains(absl::NullSafeStringView(status.getState()), kGlitchText);
 }
 
 // This is the whole message of a read that NoWait has refused.

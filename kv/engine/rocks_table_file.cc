@@ -101,7 +101,9 @@ class PageCacheReader {
 class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
   TableFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string path, uint64_t bytes)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(std::move(path)), bytes_(bytes) {}
+      : FSRandomAccessFileOwnerWrapper(std::move(file)),
+        path_(std::make_shared<const std::string>(std::move(path))),
+        bytes_(bytes) {}
 
   IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
                 rocksdb::Slice* result, char* scratch,
@@ -109,6 +111,7 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
     if (TableWaits::active() && !NoWait::active()) {
       if (page_cache_.Read(offset, size, scratch)) {
         *result = rocksdb::Slice(scratch, size);
+        ReadWatch::NoteRead(path_, offset, *result);
         return IOStatus::OK();
       }
       TableWaits::Add();
@@ -116,7 +119,7 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
     IOStatus status = NoWait::active()
                           ? ReadWithoutWaiting(offset, size, result, scratch)
                           : target()->Read(offset, size, options, result, scratch, debug);
-    Watch(status, offset, size, result->size());
+    Watch(status, offset, size, *result);
     return status;
   }
 
@@ -131,7 +134,7 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
       if (NoWait::active()) {
         one.status = ReadWithoutWaiting(one.offset, one.len, &one.result, one.scratch);
       }
-      Watch(one.status, one.offset, one.len, one.result.size());
+      Watch(one.status, one.offset, one.len, one.result);
     }
     return IOStatus::OK();
   }
@@ -153,12 +156,13 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
 
   // A read is short if a damaged table points beyond its own end. In a healthy table, only
   // page-aligned read-ahead of the last page is short.
-  void Watch(const IOStatus& status, uint64_t offset, size_t size, size_t got) const {
-    if (!status.ok()) {
-      ReadWatch::ReportUnreadable(status);
-    } else if (got < size && !IsRestOfLastPage(offset, size, got)) {
+  void Watch(const IOStatus& status, uint64_t offset, size_t size,
+             const rocksdb::Slice& got) const {
+    if (!status.ok()) return ReadWatch::ReportUnreadable(status);
+    ReadWatch::NoteRead(path_, offset, got);
+    if (got.size() < size && !IsRestOfLastPage(offset, size, got.size())) {
       ReadWatch::ReportUnreadable(
-          rocksdb::Status::Corruption(path_, "a read beyond the end of the file"));
+          rocksdb::Status::Corruption(*path_, "a read beyond the end of the file"));
     }
   }
 
@@ -167,9 +171,9 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
     return offset % page == 0 && size % page == 0 && offset < bytes_ && offset + got == bytes_;
   }
 
-  const std::string path_;
+  const std::shared_ptr<const std::string> path_;
   const uint64_t bytes_;  // The size of the file when it was opened.
-  mutable PageCacheReader page_cache_{&path_, bytes_};
+  mutable PageCacheReader page_cache_{path_.get(), bytes_};
 };
 
 }  // namespace

@@ -133,9 +133,10 @@ absl::Status LocalStore::MarkIfDamaged(const absl::Status& error) const {
   if (!absl::IsDataLoss(error) || storage_dir_ == nullptr) return error;
   const absl::Status marked = quarantine_.MarkDamaged(std::string(error.message()));
   return absl::DataLossError(absl::StrCat(
-      error.message(), marked.ok() ? "; the store is marked as damaged: the next start sets it "
-                                     "aside and has it replaced"
-                                   : absl::StrCat("; it cannot be marked: ", marked.message())));
+      error.message(), marked.ok()
+                           ? "; the store is marked as damaged: the next start sets it "
+                             "aside and has it replaced; `rasputind verify` checks it before that"
+                           : absl::StrCat("; it cannot be marked: ", marked.message())));
 }
 
 std::optional<StoreManifest> LocalStore::manifest() const {

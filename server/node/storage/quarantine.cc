@@ -94,6 +94,15 @@ std::string StoreName(uint64_t store) {
   return store == 0 ? std::string(kNoStore) : absl::StrCat(store);
 }
 
+// Returns whether the verdict only says that some file fails its checks. Any unknown one is final.
+bool ChecksumsCanRefute(absl::string_view reason) {
+  const auto has = [reason](const char* words) { return absl::StrContains(reason, words); };
+  if (has("went back in time") || has("checksums cannot refute this")) return false;
+  return has(": Corruption: ") || has("reading the engine: ") || has("the log is damaged: ") ||
+         has("the engine directory ") || has("/FORMAT is damaged") ||
+         has("log/MANIFEST is damaged") || has("log/ASYNC is damaged");
+}
+
 }  // namespace
 
 bool Replacement::Has(uint64_t store) const {
@@ -111,10 +120,36 @@ std::optional<std::string> Quarantine::Damage() const {
 }
 
 absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
-  if (Damage().has_value()) return absl::OkStatus();
+  const std::optional<std::string> earlier = Damage();
+  if (earlier.has_value() && (!ChecksumsCanRefute(*earlier) || ChecksumsCanRefute(reason))) {
+    return absl::OkStatus();
+  }
   const absl::Status written = WriteSynced(path_ + kDamaged, absl::StrCat(reason, "\n"));
   // An empty file also counts as a mark.
   if (!written.ok() && !Exists(path_ + kDamaged)) return written;
+  return SyncFolder(path_);
+}
+
+absl::Status Quarantine::CheckMayClear() const {
+  // The token in REPLACES may have been used without any further trace in the directory.
+  for (const char* name : {kReplaces, kPartial}) {
+    const std::string path = path_ + name;
+    if (!Exists(path) && errno == ENOENT) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "a replacement has begun (", path,
+        "), so the cluster may have given this store up: start the node to finish it"));
+  }
+  const std::optional<std::string> reason = Damage();
+  if (!reason.has_value() || ChecksumsCanRefute(*reason)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "sound files do not refute it: start the node to have the store replaced, or restore a "
+      "backup; remove the file DAMAGED only if you have created it yourself");
+}
+
+absl::Status Quarantine::ClearDamage() const {
+  if (absl::Status status = CheckMayClear(); !status.ok()) return status;
+  const std::string path = path_ + kDamaged;
+  if (unlink(path.c_str()) != 0) return Failed(absl::StrCat("remove ", path), errno);
   return SyncFolder(path_);
 }
 

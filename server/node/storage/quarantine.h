@@ -42,9 +42,13 @@ class Quarantine {
   // Returns why the store is damaged, or nullopt if it is not marked. An operator may also create
   // the file DAMAGED to have the store replaced.
   std::optional<std::string> Damage() const;
-  // Durably marks the store as damaged. An earlier reason is kept. On a full disk the file stays
-  // empty, which still counts as a mark.
+  // Durably marks the store as damaged. An earlier reason is kept, unless checksums could refute
+  // only that one. On a full disk the file stays empty, which still counts as a mark.
   absl::Status MarkDamaged(const std::string& reason) const;
+  // Returns FAILED_PRECONDITION, with advice, if the mark must stay even on sound files [C-33].
+  absl::Status CheckMayClear() const;
+  // Durably removes the mark if CheckMayClear allows it. The caller has verified the store.
+  absl::Status ClearDamage() const;
 
   // Returns nullopt if nothing is to be replaced, and DATA_LOSS if the file is damaged.
   absl::StatusOr<std::optional<Replacement>> ReadReplacement() const;

@@ -41,6 +41,15 @@ class QuarantineTest : public ::testing::Test {
   const Quarantine quarantine_{path_};
 };
 
+TEST_F(QuarantineTest, AVerdictThatChecksumsCannotRefuteOutranksOneThatTheyCan) {
+  ASSERT_TRUE(quarantine_.MarkDamaged("log/MANIFEST is damaged").ok());
+  EXPECT_TRUE(quarantine_.CheckMayClear().ok());
+  ASSERT_TRUE(quarantine_.MarkDamaged("the store went back in time").ok());
+  ASSERT_TRUE(quarantine_.MarkDamaged("log/MANIFEST is damaged").ok());
+  EXPECT_TRUE(absl::IsFailedPrecondition(quarantine_.ClearDamage()));
+  EXPECT_EQ(quarantine_.Damage(), "the store went back in time");
+}
+
 TEST_F(QuarantineTest, AMarkThatCannotBeLookedUpStopsTheStart) {
   EXPECT_TRUE(quarantine_.FinishSetAside().ok());
   fs::create_symlink("DAMAGED", path_ + "/DAMAGED");

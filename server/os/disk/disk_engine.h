@@ -16,6 +16,7 @@
 #include "kv/bulk/bulk_engine.h"
 #include "kv/bulk/bulk_options.h"
 #include "kv/engine/engine.h"
+#include "kv/engine/reread.h"
 #include "kv/engine/rocks_engine.h"
 #include "server/os/disk/posix_bulk_files.h"
 
@@ -30,6 +31,10 @@ struct DiskEngine {
 // Errors are those of kv::OpenRocksEngine. The caller holds the lock of the storage directory.
 inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::RocksOptions& rocks,
                                                                   kv::BulkOptions bulk) {
+  kv::ListenToGlitches([](const std::string& path) {
+    LOG(WARNING) << "The disk has transferred wrong bytes of " << path
+                 << ". Nothing is damaged. Check the disk and the memory. event=disk-glitch";
+  });
   auto disk = std::make_unique<DiskEngine>();
   disk->files = PosixBulkFiles::At(rocks.path + "/bulk");
   absl::StatusOr<std::unique_ptr<kv::Engine>> tables = kv::OpenRocksEngine(rocks);

@@ -75,6 +75,7 @@ class Subject {
   // Lists the rows after each change, oldest first. A crash must leave one of these states.
   const std::vector<Rows>& states() const { return states_; }
   bool is_open() const { return disk_ != nullptr; }
+  DiskEngine* disk() const { return disk_.get(); }
   void Close() { disk_.reset(); }
 
   absl::Status Open() {
@@ -299,9 +300,9 @@ class DiskFaultsTest : public testing::TestWithParam<Work> {
       reached = seen >= turn;
       SCOPED_TRACE(absl::StrCat("call ", turn, ", ", failed.name, " of ", failed.path, ": ",
                                 status.ToString()));
-      EXPECT_TRUE(!absl::IsDataLoss(status) || error == FaultyFolder::kFlipsABit) << "no damage";
+      EXPECT_FALSE(absl::IsDataLoss(status));
       if (Starts() && !status.ok()) status = subject.Open();
-      EXPECT_TRUE(status.ok() || (!lack && !Starts() && turn > 0)) << status;
+      EXPECT_TRUE(status.ok() || (error == EIO && !Starts() && turn > 0)) << status;
       if (subject.is_open()) ExpectRows(subject, subject.states(), status.ok());
       subject.Close();
       if (turn == 0) files_max = CountTablesAndManifests();
@@ -392,13 +393,149 @@ INSTANTIATE_TEST_SUITE_P(Each, DiskFaultsTest,
 
 using WrongReadTest = DiskFaultsTest;
 
-TEST_P(WrongReadTest, LosesNoRow) {
+TEST_P(WrongReadTest, OnlyDelaysTheWork) {
   FailEachCall(FaultyFolder::kFlipsABit, /*lack=*/false,
-               [](const FileCall& call) { return call.name == "pread"; });
+               [](const FileCall& call) { return call.name == "pread" || call.name == "fread"; });
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, WrongReadTest,
+                         testing::Values(Work::kStart, Work::kFlush, Work::kCopy,
+                                         Work::kCompaction),
+                         NameOfWork);
+
+class NewTableTest : public DiskFaultsTest {
+ protected:
+  // `spoil` is the fault of the first call of `function` on a table that the work has written.
+  void ExpectWrittenAnew(const std::string& function, const FaultyFolder::Fault& spoil) {
+    auto folder = std::make_unique<FaultyFolder>(path_);
+    Subject subject = Prepare();
+    std::string written;
+    bool spoilt = false;
+    const absl::Status status = Run(&subject, folder.get(), [&](const FileCall& call) {
+      if (GetParam() == Work::kCopy && absl::EndsWith(call.path, "flush.sst")) return 0;
+      if (call.kind == Kind::kWrites && absl::EndsWith(call.path, ".sst")) written = call.path;
+      if (spoilt || call.path != written || call.name != function) return 0;
+      spoilt = true;
+      return spoil(call);
+    });
+    EXPECT_TRUE(spoilt);
+    EXPECT_EQ(status, absl::OkStatus());
+    subject.Close();
+    folder.reset();
+    ExpectRowsAfterStart(path_, subject.states(), /*done=*/true);
+  }
+};
+
+TEST_P(NewTableTest, IsWrittenAnewAfterAWrongWrite) {
+  // The byte lies in the second block, which opening the table does not read.
+  ExpectWrittenAnew("pwrite", [](const FileCall&) { return FaultyFolder::kFlipsABit - 4500; });
+}
+
+TEST_P(NewTableTest, IsWrittenAnewIfItIsCutShortOrGoneBeforeItsUse) {
+  ExpectWrittenAnew("close", [](const FileCall& call) {
+    fs::resize_file(call.path, 100);
+    return 0;
+  });
+  ExpectWrittenAnew("close", [](const FileCall& call) {
+    fs::remove(call.path);
+    return 0;
+  });
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, NewTableTest,
                          testing::Values(Work::kFlush, Work::kCopy, Work::kCompaction), NameOfWork);
+
+class ReaderTest : public DiskFaultsTest {
+ protected:
+  // Runs `read` on a fresh engine, once for each of its reads, which is then wrong.
+  void FlipEachRead(const std::function<void(DiskEngine*)>& read) {
+    FaultyFolder folder(base_);
+    int turn = 0;
+    for (int seen = 0; seen >= turn;) {
+      Subject subject(base_, {});
+      ASSERT_EQ(subject.Open(), absl::OkStatus());
+      seen = 0;
+      SCOPED_TRACE(++turn);
+      folder.SetFault([&](const FileCall& call) {
+        return call.name == "pread" && ++seen == turn ? FaultyFolder::kFlipsABit : 0;
+      });
+      read(subject.disk());
+      folder.SetFault(nullptr);
+      ExpectRows(subject, {rows_}, /*done=*/true);
+    }
+    EXPECT_GT(turn, 1);
+  }
+};
+
+TEST_P(ReaderTest, ALookupOutlastsAGlitch) {
+  FlipEachRead([&](DiskEngine* disk) {
+    const auto value = disk->engine->Get(Key(1));
+    ASSERT_EQ(value.status(), absl::OkStatus());
+    EXPECT_EQ(*value, rows_.at(Key(1)));
+  });
+}
+
+TEST_P(ReaderTest, AScanFailsAfterAGlitchButReportsNoDamage) {
+  FlipEachRead([&](DiskEngine* disk) {
+    Rows rows;
+    const auto at = disk->engine->NewIterator(Key(0), Key(kKeys));
+    for (at->Seek(""); at->Valid(); at->Next()) rows[std::string(at->key())] = at->TakeValue();
+    EXPECT_TRUE(at->status().ok() ? rows == rows_ : absl::IsInternal(at->status())) << at->status();
+  });
+}
+
+TEST_P(ReaderTest, AScrubOutlastsAGlitch) {
+  FlipEachRead([](DiskEngine* disk) {
+    std::string last;
+    EXPECT_EQ(kv::VerifyNextTable(*disk->tables, &last).status(), absl::OkStatus());
+  });
+}
+
+TEST_P(ReaderTest, AScrubFindsDamageInEachPartOfATable) {
+  Subject subject(base_, {});
+  ASSERT_EQ(subject.Open(), absl::OkStatus());
+  std::string name;
+  const uint64_t bytes = kv::VerifyNextTable(*subject.disk()->tables, &name).value();
+  std::fstream table(base_ + name, std::ios::in | std::ios::out | std::ios::binary);
+  // No partition of a filter is smaller than a step. The footer has padding.
+  for (int at = static_cast<int>(bytes) - 60; at >= 0; at -= 64) {
+    const int byte = table.seekg(at).get();
+    table.seekp(at).put(static_cast<char>(byte ^ 1)).flush();
+    std::string last;
+    EXPECT_TRUE(absl::IsDataLoss(kv::VerifyNextTable(*subject.disk()->tables, &last).status()))
+        << "byte " << at << " of " << bytes;
+    table.seekp(at).put(static_cast<char>(byte)).flush();
+  }
+}
+
+TEST_P(ReaderTest, AWrongLengthInTheManifestDropsNoRecord) {
+  std::string name;
+  std::ifstream(base_ + "/CURRENT") >> name;
+  std::ifstream manifest(base_ + "/" + name, std::ios::binary);
+  int last = 0;
+  for (int at = 0; at < static_cast<int>(fs::file_size(base_ + "/" + name));) {
+    last = at;
+    const int low = manifest.seekg(at + 4).get();
+    at += 7 + low + 256 * manifest.get();
+  }
+  // The start reads the manifest twice. A greater length makes its last record seem torn.
+  for (const int turn : {2, 1}) {
+    for (const int byte : {last + 4, last + 5}) {
+      FaultyFolder folder(path_);
+      Subject subject = Prepare();
+      int seen = 0;
+      const absl::Status status = Run(&subject, &folder, [&](const FileCall& call) {
+        const bool reads = call.name == "fread" && absl::EndsWith(call.path, name);
+        return reads && ++seen == turn ? FaultyFolder::kFlipsABit - byte : 0;
+      });
+      ASSERT_EQ(status, absl::OkStatus());
+      EXPECT_GE(seen, turn);
+      ExpectRows(subject, {rows_}, /*done=*/true);
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, ReaderTest, testing::Values(Work::kStart), NameOfWork);
 
 using SecondPowerCutTest = DiskFaultsTest;
 
@@ -417,6 +554,20 @@ TEST_P(SecondPowerCutTest, ATornManifestIsNoDamageIfThePowerFailsAgainDuringTheS
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, SecondPowerCutTest, testing::Values(Work::kStart), NameOfWork);
+
+TEST(LogFolder, AWrongReadChangesNoSmallFile) {
+  const std::string path = fs::canonical(testing::TempDir()) / "small";
+  FaultyFolder folder(path);
+  const std::unique_ptr<PosixDirectory> log = PosixDirectory::At(path).value();
+  ASSERT_TRUE(log->ReplaceFile("MANIFEST", "content").ok());
+  for (int left : {1, 2}) {
+    folder.SetFault([&](const FileCall& call) {
+      return call.name == "pread" && --left == 0 ? FaultyFolder::kFlipsABit : 0;
+    });
+    EXPECT_EQ(log->ReadFile("MANIFEST").value(), "content");
+    folder.SetFault(nullptr);
+  }
+}
 
 TEST(LogFolder, AFailedCallHidesNoFile) {
   const std::string path = fs::canonical(testing::TempDir()) / "log";

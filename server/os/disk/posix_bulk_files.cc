@@ -37,6 +37,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "kv/engine/reread.h"
 
 namespace rasputin::server {
 namespace {
@@ -196,6 +197,7 @@ class Files final : public PosixBulkFiles {
                       absl::string_view payload) override;
   absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
   void Reopen(BulkFileId file) override {
+    kv::Uncache(PathOf(file));  // The cache may hold the result of a wrong read.
     const Lock lock(mutex_);
     open_.erase(file);
   }

@@ -20,6 +20,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kv/engine/reread.h"
 #include "server/os/disk/blank_file.h"
 
 namespace rasputin::server {
@@ -135,6 +136,13 @@ class PosixFile final : public SegmentFile {
       done += static_cast<uint64_t>(got);
     }
     return absl::OkStatus();
+  }
+
+  // Works like Read, but one wrong read of the disk does not change the result [C-31].
+  absl::Status Reread(uint64_t offset, uint64_t length, std::string* out) const {
+    const int cause = kv::Reread(descriptor_, offset, length, out);
+    if (cause != 0) return ErrnoStatus(cause, absl::StrCat("read ", path_));
+    return out->size() == length ? absl::OkStatus() : Read(offset, length, out);
   }
 
   // The kernel limits how much it reads for one piece of advice.
@@ -333,7 +341,7 @@ absl::StatusOr<std::string> PosixDirectory::ReadFile(const std::string& name) {
   absl::StatusOr<std::unique_ptr<SegmentFile>> file = Open(name);
   if (!file.ok()) return file.status();
   std::string content;
-  absl::Status status = (*file)->Read(0, (*file)->Size(), &content);
+  absl::Status status = static_cast<PosixFile&>(**file).Reread(0, (*file)->Size(), &content);
   if (!status.ok()) return status;
   return content;
 }

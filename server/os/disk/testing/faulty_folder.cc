@@ -123,6 +123,11 @@ auto Intercept(const char* name, Kind kind, File file, Run run) {
   return Intercept(name, kind, file, run, [] { return -1; });
 }
 
+void FlipABit(int fault, void* data, ssize_t size) {
+  const ssize_t at = FaultyFolder::kFlipsABit - fault;
+  if (at >= 0 && at < size) static_cast<char*>(data)[at] ^= 1;
+}
+
 std::string Torn(Tear tear, const std::string& durable, const std::string& written) {
   if (tear == Tear::kNone) return durable;
   std::string left = durable;
@@ -238,22 +243,34 @@ RASPUTIN_INTERPOSE(int, sync_file_range, (int file, off_t offset, off_t size, un
 RASPUTIN_INTERPOSE(ssize_t, pread, (int file, char* data, size_t size, off_t offset),
     const auto run = [&] { return next(file, data, size, offset); };
     return Intercept("pread", Kind::kOther, file, run, [&] {
-      const ssize_t got = errno == FaultyFolder::kFlipsABit ? run() : -1;
-      if (got > 0) data[0] ^= 1;
+      const int fault = errno;
+      const ssize_t got = fault < 0 ? run() : -1;
+      FlipABit(fault, data, got);
       return got;
     }))
 RASPUTIN_INTERPOSE(ssize_t, write, (int file, const void* data, size_t size),
     return Intercept("write", Kind::kWrites, file, [&] { return next(file, data, size); },
                      [&] { return std::min<ssize_t>(next(file, data, size / 2), -1); }))
 RASPUTIN_INTERPOSE(ssize_t, pwrite, (int file, const void* data, size_t size, off_t offset),
-    return Intercept("pwrite", Kind::kWrites, file, [&] { return next(file, data, size, offset); },
-                     [&] { return std::min<ssize_t>(next(file, data, size / 2, offset), -1); }))
+    const auto run = [&] { return next(file, data, size, offset); };
+    return Intercept("pwrite", Kind::kWrites, file, run, [&] {
+      const int fault = errno;
+      if (fault > 0) return std::min<ssize_t>(next(file, data, size / 2, offset), -1);
+      std::string wrong(static_cast<const char*>(data), size);
+      FlipABit(fault, wrong.data(), static_cast<ssize_t>(size));
+      return next(file, wrong.data(), size, offset);
+    }))
 RASPUTIN_INTERPOSE(int, close, (int file),
     return Intercept("close", Kind::kOther, file, [&] { return next(file); },
                      [&] { return std::min(next(file), -1); }))
 RASPUTIN_INTERPOSE(size_t, fread_unlocked, (void* data, size_t size, size_t count, FILE* file),
-    return Intercept("fread", Kind::kOther, fileno(file),
-                     [&] { return next(data, size, count, file); }, [] { return size_t{0}; }))
+    const auto run = [&] { return next(data, size, count, file); };
+    return Intercept("fread", Kind::kOther, fileno(file), run, [&] {
+      const int fault = errno;
+      const size_t got = fault < 0 ? run() : 0;
+      FlipABit(fault, data, static_cast<ssize_t>(got * size));
+      return got;
+    }))
 RASPUTIN_INTERPOSE(DIR*, opendir, (const char* path),
     return Intercept("opendir", Kind::kOpens, path, [&] { return next(path); },
                      [] { return nullptr; }))

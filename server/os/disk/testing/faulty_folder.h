@@ -33,7 +33,8 @@ class FaultyFolder {
   // Returns the errno with which the call fails, or 0. It runs in the calling thread. A write that
   // fails has written half of its bytes, and a close that fails has closed the file.
   using Fault = std::function<int(const FileCall&)>;
-  // A Fault may return this for a pread, which then succeeds with a wrong first byte.
+  // A Fault may return this for a pread, fread or pwrite, which then succeeds with a wrong first
+  // byte. With kFlipsABit - n, byte n is the wrong one.
   static constexpr int kFlipsABit = -1;
 
   // `path` must be canonical. It need not exist yet.
