@@ -110,7 +110,8 @@ absl::Cord EncodeCommand(const Command& command) {
   header.push_back(static_cast<char>(command.operation));
   header.push_back(static_cast<char>(
       (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
-      (command.early ? kIsEarly : 0) | (command.bounded ? kIsBounded : 0) | (command.has_checksum ? kHasChecksum : 0)));
+      (command.early ? kIsEarly : 0) | (command.bounded ? kIsBounded : 0) |
+      (command.has_checksum ? kHasChecksum : 0)));
   if (command.has_checksum) header.resize(kChecksumEnd);
   AppendVarint(command.generation, &header);
   AppendVarint(command.version, &header);

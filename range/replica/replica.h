@@ -7,12 +7,10 @@
 #ifndef RASPUTIN_RANGE_REPLICA_REPLICA_H_
 #define RASPUTIN_RANGE_REPLICA_REPLICA_H_
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,68 +31,22 @@
 #include "range/replica/pending_request.h"
 #include "range/replica/range_data.h"
 #include "range/replica/read_jobs.h"
+#include "range/replica/replica_context.h"
 #include "range/replica/row_loader.h"
 #include "range/replica/sliced_entry.h"
-#include "range/replica/version_clock.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
 
-class ChangeServer;
-class DamagedValues;
-class EarlyLedger;
 class EarlyWindow;
-class IntegrityBook;
 class LockQueue;
-class StaleLocks;
 
 // The log of a new range begins after this position, which stands for the state that the range was
 // created with. So a replica without that state cannot catch up from the log alone [H-15].
 inline constexpr uint64_t kFirstIndex = 1;
 inline constexpr uint64_t kFirstTerm = 1;
-
-// All replicas of a store share one context, which outlives them.
-struct ReplicaContext {
-  StoreId store;
-  uint64_t cluster_id = 0;
-  uint32_t cluster_version = 0;  // This one is in force.
-  const Ports* ports = nullptr;
-  consensus::log::SharedLog* log = nullptr;
-  const consensus::LeaseView* leases = nullptr;
-  VersionClock* versions = nullptr;
-  LoadBook* loads = nullptr;
-  consensus::Instant turn_began;  // The current turn began at this instant.
-  consensus::Duration lease_duration{};
-  uint64_t next_origin_sequence = 1;            // Names proposals of this process.
-  std::function<class Replica*(RangeId)> find;  // Finds a local replica, or returns null.
-  size_t apply_entries_max = 512;
-  uint64_t task_cost_min = 0;             // See StoreOptions.
-  kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
-  uint64_t scan_passes_max = 0;           // See kv::ScanPage.
-  ChangeServer* changes = nullptr;
-  StaleLocks* stale_locks = nullptr;
-  DamagedValues* damaged = nullptr;
-  IntegrityBook* integrity = nullptr;
-  consensus::Instant keys_applied_at = consensus::Instant::min();  // See BulkGate.
-  uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
-  EarlyLedger* early = nullptr;     // It may be null if no request is early.
-  consensus::Duration lock_wait_max{};
-  uint64_t slice_rows = kv::kSliceRows;
-  kv::SessionBudget* session_budget = nullptr;
-  bool verifies_sessions = false;  // See kv::SessionCache::verifies.
-  double clock_rate_error_max = 0;
-  // The replicas raise these; see StoreCounters.
-  WaitTotals lock_waits;
-  uint64_t locks_met_when_applied = 0;
-  uint64_t closes_on_demand = 0;
-  uint64_t follower_reads = 0;
-  // Holds KeyspacePermit::shown by collection id. It outlasts permits and replicas.
-  std::map<uint64_t, std::shared_ptr<std::atomic<uint64_t>>> shown_directly;
-  ReadJobs read_jobs;
-  RowLoader loader;
-};
 
 // The result of a read that was executed and waits for the check of lease and generation [H-10].
 struct ReadAnswer {

@@ -195,8 +195,9 @@ absl::StatusOr<bool> Replica::TryApply(const kv::Command& command, const consens
     *outcome = *std::move(applied);
     return true;
   }
-  // A failing disk stops the store [H-18]. So does a merge, which has changed a second replica.
-  if (batch->failed_reads() != failed_reads || command.operation == kv::Operation::kMerge) {
+  // A failing disk stops the store [H-18]. So do splits and merges, which change two replicas.
+  if (batch->failed_reads() != failed_reads || !log_failure_.ok() ||
+      command.operation == kv::Operation::kSplit || command.operation == kv::Operation::kMerge) {
     return applied.status();
   }
   // Any other error may come at every member, and must not cost all their stores.
@@ -281,10 +282,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplySplit(const kv::Command& command, bool
   const absl::string_view split_key(split.split_key());
   if (absl::Status status = ValidateSplit(descriptor_, split_key, split.child_collection_id());
       !status.ok()) {
-    kv::Outcome refusal;
-    refusal.code = kv::OutcomeCode::kFailedPrecondition;
-    refusal.message = std::string(status.message());
-    return refusal;
+    return kv::Outcome{kv::OutcomeCode::kFailedPrecondition, {}, std::string(status.message())};
   }
   const bool begins_collection = split.child_collection_id() != descriptor_.collection_id();
   if (!begins_collection) {

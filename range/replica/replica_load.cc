@@ -25,9 +25,10 @@ bool Replica::LoadAhead() {
   }
   // A probe tries commands out. After a crash only applying may do that, to tell which one it was.
   CrashJournal* const journal = JournalOfNext();
-  if (journal != nullptr && suspected_) return true;
+  const std::vector<consensus::Entry> none;
   if (journal != nullptr) journal->Enter(range(), applied().Next());
-  loader.Probe(now, *context_->ports, data_, IsWritten(), deferred_, &loading_);
+  loader.Probe(now, *context_->ports, data_, IsWritten(),
+               journal != nullptr && suspected_ ? none : deferred_, &loading_);
   if (journal != nullptr) journal->Leave();
   return loading_.Allows(applied().Next());
 }
@@ -42,7 +43,7 @@ absl::StatusOr<std::optional<uint64_t>> Replica::RunInSlices(
     absl::StatusOr<kv::SliceProgress> from = kv::SliceProgress{index.value(), {}};
     if (half_applied_ == index && !work.is_idempotent) {
       from = kv::ReadSliceProgress(range().value(), engine);
-      if (!from.ok()) return from.status();
+      if (!from.ok()) return log_failure_ = from.status();
       if (from->index != index.value()) from = kv::SliceProgress{index.value(), {}};
     } else if (SlicedEntry::IsShort(work, engine, context_->slice_rows)) {
       const absl::StatusOr<uint64_t> carried = kv::RunAtOnce(work, batch);
@@ -55,6 +56,7 @@ absl::StatusOr<std::optional<uint64_t>> Replica::RunInSlices(
   }
   if (sliced_->has_job()) {
     absl::StatusOr<std::optional<uint64_t>> carried = sliced_->Write(batch);
+    log_failure_.Update(carried.status());  // The job has read the engine by itself.
     if (!carried.ok() || carried->has_value()) sliced_.reset();
     return carried;
   }

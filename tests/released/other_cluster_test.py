@@ -36,12 +36,12 @@ bench --operations=set --outstanding=1 --keys=9 --seconds=1 --warmup=0 --rounds=
 
 def content(cluster):
     """Returns the keys of three collections, and the names of the streams and objects."""
-    def words(*command):
-        return cluster.check(*command, code=None).stdout.decode().split()
-    found = {name: words("kv", "scan", "--keys-only", "--collection", name)
+    def first_column(*command):
+        return [line.split()[0] for line in cluster.check(*command).stdout.decode().splitlines()]
+    found = {name: first_column("kv", "scan", "--keys-only", "--collection", name)
              for name in ("default", "again", "load")}
-    return found | {"log": words("log", "ls", "--collection=events"),
-                    "object": words("object", "ls", "--collection=files")}
+    return found | {"log": first_column("log", "ls", "--collection=events"),
+                    "object": first_column("object", "ls", "--collection=files")}
 
 
 class TwoClusters(unittest.TestCase):

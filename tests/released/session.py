@@ -169,9 +169,11 @@ kv import FILE.csv --collection blobs --separator ; --trim --output json
 lock jobs/report --ttl 1min -- true
 lock jobs/report -- false
 elect jobs/leader me -- true
+lease grant 3600
+client-lease grant 3600
 client-lease ls
 client-lease ls --output json
-log set-position clicks 0 --collection events --group billing --skip-trimmed
+log set-position clicks --collection events --group billing --skip-trimmed
 object put tree/ FILE.backup --recursive --dry-run --collection files
 object put tree/ FILE.backup --recursive --parallel 2 --collection files --output json
 object ls --folders --collection files --output json

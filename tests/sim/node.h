@@ -29,6 +29,7 @@
 #include "range/testing/seeded_ports.h"
 #include "tests/sim/bulk_disk.h"
 #include "tests/sim/front_desk.h"
+#include "tests/sim/node_listener.h"
 #include "tests/sim/random.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_clock.h"
@@ -63,39 +64,6 @@ struct NodeOptions {
   bool patient_connections = false;
   // Called before a process opens the store.
   std::function<void(int node)> before_start;
-};
-
-// Where a node's effects go; implemented by the cluster.
-class NodeListener {
- public:
-  virtual ~NodeListener() = default;
-  virtual void SendGroupMessages(int from, int to, std::vector<consensus::Message> messages) = 0;
-  virtual void SendLeaseMessage(int from, int to,
-                                const consensus::lease::LeaseMessage& message) = 0;
-  virtual void SendForward(int from, int to, server::ForwardRequest request) = 0;
-  virtual void SendForwardReply(int from, int to, server::ForwardReply reply) = 0;
-  virtual void OnEvent(int node, const consensus::Event& event) = 0;
-  virtual void OnDescriptor(int node, const range::RangeDescriptor& descriptor, bool leads) = 0;
-  virtual void OnApplied(int node, range::RangeId range, consensus::Index index,
-                         consensus::Term term, const absl::Cord& command) = 0;
-  virtual void OnInstalled(int node, range::RangeId range, consensus::LogPosition position) = 0;
-  virtual void OnRemoved(int node, range::RangeId range) = 0;
-  virtual void OnHalt(int node, const range::Halt& halt) = 0;
-  virtual void OnCompared(int node, range::RangeId range,
-                          const type::v1::RangeComparison& verdict) = 0;
-  // The front end decided something by itself.
-  virtual void OnDecision(int node, const type::v1::Decision& decision) = 0;
-  // After a turn in which the front end refused that many requests; `held_back`: it left some for
-  // the next turn; `empty_pages`: see server::FrontCounters.
-  virtual void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) = 0;
-  virtual void OnDirectGets(uint64_t gets) = 0;
-  // The process ended by itself [H-18], or could not start: an error of the store or its log;
-  // `made`: it met a fault of its disk or engine that was made.
-  virtual void OnProcessFailed(int node, const absl::Status& status, bool made) = 0;
-  // A new process begins; nothing of the last one is reported any more.
-  virtual void OnProcessStarted(int node) = 0;
-  // The process was killed: its connections break.
-  virtual void OnProcessEnded(int node) = 0;
 };
 
 // What a kill leaves of the disk's cache.

@@ -73,9 +73,9 @@ int ReportProblems(const Context& context, const std::string& endpoint,
   }
   const std::string keys = DescribeLostKeys(context, endpoint, list, &json);
   context.Write(
-      json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, ToleranceText(list), compared,
-                         "Store ", list.store_id(), " at ", endpoint, " has checked ", checked,
-                         ", and sees ", ProblemCountText(list), ".\n"));
+      json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)), keys, ToleranceText(list),
+                         compared, "Store ", list.store_id(), " at ", endpoint, " has checked ",
+                         checked, ", and sees ", ProblemCountText(list), ".\n"));
   return kNo;
 }
 

@@ -1,0 +1,583 @@
+// See flag_table.h.
+
+#include "server/os/flags/flag_table.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/time/civil_time.h"
+#include "client/route/host_port.h"
+#include "server/os/flags/memory_share.h"
+#include "server/os/flags/text.h"
+#include "server/os/flags/values.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr size_t kLocalityBytesMax = 4096;
+
+Flag Path(const char* name, const char* value, std::string Flags::*field, const char* sentence) {
+  return {name,
+          value,
+          sentence,
+          [field](const Flags& flags) { return flags.*field; },
+          [field](const std::string& text, Flags* flags) -> std::string {
+            if (text.empty()) return "must not be empty";
+            flags->*field = text;
+            return "";
+          },
+          /*is_path=*/true};
+}
+
+Flag Host(const char* name, std::string Flags::*field, const char* sentence) {
+  return {name, "HOST", sentence, [field](const Flags& flags) { return flags.*field; },
+          [field](const std::string& text, Flags* flags) -> std::string {
+            const std::string host = client::WithoutBrackets(text);
+            const std::string wrong = WrongInHost(host);
+            if (wrong.empty()) flags->*field = host;
+            return wrong;
+          }};
+}
+
+Flag Port(const char* name, int Flags::*field, const char* sentence) {
+  return {name, "PORT", sentence,
+          [field](const Flags& flags) { return absl::StrCat(flags.*field); },
+          [field](const std::string& text, Flags* flags) -> std::string {
+            int port = 0;
+            if (!absl::SimpleAtoi(text, &port) || port < 1 || port > 65535) {
+              return "must be a port from 1 to 65535";
+            }
+            flags->*field = port;
+            return "";
+          }};
+}
+
+Unit UnitOf(absl::string_view placeholder) {
+  return placeholder == "BYTES"                           ? Unit::kBytes
+         : placeholder == "US"                            ? Unit::kMicroseconds
+         : placeholder == "MS"                            ? Unit::kMilliseconds
+         : placeholder == "S" || placeholder == "SECONDS" ? Unit::kSeconds
+         : placeholder == "MILLICORES"                    ? Unit::kMillicores
+                                                          : Unit::kCount;
+}
+
+Flag Number(const char* name, const char* unit, uint64_t Flags::*field, uint64_t min, uint64_t max,
+            const char* sentence) {
+  return {
+      name,
+      unit,
+      sentence,
+      [field](const Flags& flags) { return absl::StrCat(flags.*field); },
+      [field, min, max, kind = UnitOf(unit)](const std::string& text, Flags* flags) -> std::string {
+        const ParsedNumber number = ParseNumber(text, kind);
+        if (!number.value.has_value() || *number.value < min || *number.value > max) {
+          return absl::StrCat("must be a number from ", min, " to ", max,
+                              number.hint.empty() ? "" : absl::StrCat(" (", number.hint, ")"));
+        }
+        flags->*field = *number.value;
+        return "";
+      },
+      /*is_path=*/false,
+      field};
+}
+
+Flag Switch(const char* name, bool Flags::*field, const char* sentence) {
+  return {name, "", sentence, [](const Flags&) { return std::string(); },
+          [field](const std::string& text, Flags* flags) -> std::string {
+            const std::optional<bool> on = text.empty() ? true : ParseSwitch(text);
+            if (!on.has_value()) return "must be true or false";
+            flags->*field = *on;
+            return "";
+          }};
+}
+
+bool IsHostPort(absl::string_view text) {
+  const std::optional<client::HostPort> parts = client::SplitHostPort(text);
+  return parts.has_value() && WrongInHost(parts->host).empty();
+}
+
+Flag SkipEntries() {
+  return {"skip-entries", "RANGE:INDEX,...",
+          "Skips log entries before which replicas have halted. Their commands are lost; follow "
+          "docs/operate/integrity.md.",
+          [](const Flags& flags) {
+            return absl::StrJoin(flags.skip_entries, ",", absl::PairFormatter(":"));
+          },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->skip_entries.clear();
+            for (const absl::string_view one : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+              const std::pair<std::string, std::string> parts =
+                  absl::StrSplit(one, absl::MaxSplits(':', 1));
+              auto& [range, index] = flags->skip_entries.emplace_back();
+              if (!absl::SimpleAtoi(parts.first, &range) || !absl::SimpleAtoi(parts.second, &index))
+                return "must be a range and an index like 7:1204, as `rasputin doctor` names them";
+            }
+            return "";
+          }};
+}
+
+Flag SeedPeers() {
+  return {"seed-peers", "HOST:PORT,...",
+          "Peer addresses of the first nodes, the same list on each of them; a node that is not "
+          "among them joins their cluster. A node that has a store finds the others without it.",
+          [](const Flags& flags) { return absl::StrJoin(flags.seed_peers, ","); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->seed_peers.clear();
+            for (absl::string_view part :
+                 absl::StrSplit(text, absl::ByAnyChar(",; \t\r\n"), absl::SkipWhitespace())) {
+              part = Unquoted(TrimBlanks(part));
+              if (!IsHostPort(part)) {
+                return "must be a list like node1:7770,node2:7770,node3:7770";
+              }
+              flags->seed_peers.emplace_back(part);
+            }
+            return "";
+          }};
+}
+
+// "zone=a,rack=b"; also with semicolons, if each part is a label then.
+std::vector<absl::string_view> LabelsOf(absl::string_view text) {
+  std::vector<absl::string_view> parts =
+      absl::StrSplit(text, absl::ByAnyChar(",;"), absl::SkipWhitespace());
+  const bool all = std::all_of(parts.begin(), parts.end(),
+                               [](absl::string_view part) { return absl::StrContains(part, "="); });
+  if (!all) parts = absl::StrSplit(text, ',', absl::SkipWhitespace());
+  return parts;
+}
+
+// Labels are stored by every node, and a string that is not UTF-8 would never be read again.
+Flag Locality() {
+  return {"locality", "LABEL=VALUE,...",
+          "Failure domains of this node, for example zone=a,rack=b. A label with an empty value is "
+          "left out.",
+          [](const Flags& flags) {
+            return absl::StrJoin(flags.locality, ",", absl::PairFormatter("="));
+          },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->locality.clear();
+            if (!IsUtf8(text)) return "must be text in UTF-8";
+            if (text.size() > kLocalityBytesMax) {
+              return absl::StrCat("must have at most ", kLocalityBytesMax, " bytes");
+            }
+            for (const absl::string_view part : LabelsOf(text)) {
+              const std::pair<absl::string_view, absl::string_view> label =
+                  absl::StrSplit(part, absl::MaxSplits('=', 1));
+              const absl::string_view name = TrimBlanks(label.first);
+              const absl::string_view value = Unquoted(TrimBlanks(label.second));
+              if (name.empty() || !absl::StrContains(part, '='))
+                return "must be like zone=a,rack=b";
+              if (!value.empty()) flags->locality.emplace(name, value);
+            }
+            return "";
+          }};
+}
+
+Flag ClockRateError() {
+  return {
+      "clock-rate-error-max", "RATIO",
+      "Largest rate error of any clock that leases must survive; must be the same on all nodes.",
+      [](const Flags& flags) { return absl::StrCat(flags.clock_rate_error_max); },
+      [](const std::string& text, Flags* flags) -> std::string {
+        double ratio = 0;
+        // With a comma, as many write it: a ratio has nothing else to part.
+        const std::string plain = absl::StrReplaceAll(text, {{",", "."}});
+        if (!absl::SimpleAtod(plain, &ratio) || !(ratio >= 0 && ratio <= 0.2)) {
+          return "must be a ratio from 0 to 0.2";
+        }
+        flags->clock_rate_error_max = ratio;
+        return "";
+      }};
+}
+
+Flag EtcdPorts() {
+  return {"etcd-ports", "FIRST[-LAST]",
+          "Ports for etcd's API, on the host of --cli-port. Each collection of the type etcd is "
+          "served at FIRST plus its slot (default: none).",
+          [](const Flags&) { return std::string(); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            const std::vector<absl::string_view> ends = absl::StrSplit(text, '-');
+            int& first = flags->etcd_port_first;
+            int& last = flags->etcd_port_last;
+            const bool read = ends.size() <= 2 && absl::SimpleAtoi(ends.front(), &first) &&
+                              absl::SimpleAtoi(ends.back(), &last);
+            if (read && first >= 1 && first <= last && last <= 65535) return "";
+            return "must be a port from 1 to 65535, or ascending ones like 2379-2399";
+          }};
+}
+
+Flag EtcdKeyspace() {
+  return {
+      "etcd-keyspace", "NAME",
+      "Creates this collection of the type etcd in the first slot, unless it exists. It makes 2379 "
+      "the default of --etcd-ports.",
+      [](const Flags& flags) { return flags.etcd_keyspace; },
+      [](const std::string& text, Flags* flags) -> std::string {
+        const auto plain = [](char c) {
+          return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+        };
+        if (text.empty() || text.size() > 128 || !std::all_of(text.begin(), text.end(), plain)) {
+          return "must be 1 to 128 letters, digits, '-', '_' or '.'";
+        }
+        flags->etcd_keyspace = text;
+        return "";
+      }};
+}
+
+std::vector<Flag> AddressFlags() {
+  return {
+      Port("peer-port", &Flags::peer_port, "Port for other nodes."),
+      Port("cli-port", &Flags::cli_port, "Port for clients (gRPC)."),
+      Port("http-port", &Flags::http_port,
+           "Port for /metrics, /healthz, /readyz and the status page."),
+      EtcdPorts(),
+      EtcdKeyspace(),
+      SeedPeers(),
+      Number("first-replicas", "COUNT", &Flags::first_replicas, 1, 9,
+             "On how many of the seeds `cluster init` places the first ranges; what the first of "
+             "the sorted seeds says counts."),
+      Host("advertise-host", &Flags::advertise_host,
+           "Name or address at which others reach this node (default: the host name)."),
+      Host(
+          "listen-host", &Flags::listen_host,
+          "Address to listen on (default: 127.0.0.1 if --advertise-host is of the loopback or with "
+          "--dev or --single-node alone, otherwise 0.0.0.0)."),
+      Host("http-host", &Flags::http_host,
+           "Address on which the HTTP port listens (default: that of --listen-host)."),
+      Locality(),
+  };
+}
+
+// Makes a flag that takes one of some words, in any letter case.
+template <typename Value>
+Flag Choice(const char* name, Value Flags::*field,
+            const std::vector<std::pair<std::string, Value>>& choices, const char* sentence) {
+  std::vector<std::string> words;
+  for (const auto& choice : choices) words.push_back(choice.first);
+  return {name, absl::StrJoin(words, "|"), sentence, [](const Flags&) { return std::string(); },
+          [field, choices, words](const std::string& text, Flags* flags) -> std::string {
+            for (const auto& [word, value] : choices) {
+              if (word != absl::AsciiStrToLower(text)) continue;
+              flags->*field = value;
+              return "";
+            }
+            return absl::StrCat("must be ", absl::StrJoin(words, " or "));
+          }};
+}
+
+std::vector<Flag> SecurityFlags() {
+  return {
+      Path("certs-dir", "DIR", &Flags::certs_dir,
+           "Folder with ca.crt, tls.crt and tls.key, as `rasputin certs create` makes it. It "
+           "switches on encryption, authentication and rights, and is read every ten seconds."),
+      Choice("tls", &Flags::tls,
+             {{"required", TlsMode::kRequired},
+              {"optional", TlsMode::kOptional},
+              {"off", TlsMode::kOff}},
+             "With required, the gRPC ports take only TLS (default with --certs-dir). With "
+             "optional they also take plaintext from anybody, for a move to or from TLS. With off "
+             "they take only plaintext, and the node does not warn of that."),
+      Choice("client-auth", &Flags::client_certificate_required,
+             {{"any", false}, {"certificate", true}},
+             "With any, a client shows a certificate or a token (default). With certificate, "
+             "nobody connects without a certificate."),
+      Number("rights-age-max-seconds", "SECONDS", &Flags::rights_age_max_seconds, 0, 86400 * 365,
+             "A node that could not refresh its copy of the rights for so long admits only root; "
+             "0: no limit."),
+  };
+}
+
+std::vector<Flag> MessageFlags() {
+  return {
+      Path("logfile", "FILE", &Flags::logfile,
+           "Where messages go (default: standard error); opened again on SIGHUP."),
+      Choice("log-format", &Flags::log_as_json, {{"text", false}, {"json", true}},
+             "With text, a message is a line for people (default). With json, it is a line of "
+             "JSON with time, level, event and message."),
+      Switch("verbose", &Flags::verbose,
+             "Also logs the steps of the protocol for each range, with terms and indexes."),
+  };
+}
+
+std::vector<Flag> SizeFlags() {
+  return {
+      Number("memory-bytes", "BYTES", &Flags::memory_bytes, 0, uint64_t{1} << 44,
+             "Memory to which the defaults of caches and buffers are fitted; 0: that of the "
+             "machine or the limit of the control group, whichever is less."),
+      Number("memory-percent", "COUNT", &Flags::memory_percent, 1, 100,
+             "The part of that memory which is this node's, if it shares the rest with others."),
+      Number("log-segment-bytes", "BYTES", &Flags::log_segment_bytes, 1 << 20, 1 << 30,
+             "Size of a segment file of the shared log."),
+      Number("log-reserve-bytes", "BYTES", &Flags::log_reserve_bytes, 0, uint64_t{1} << 40,
+             "Log files kept in reserve: when the disk is full, writes are refused and votes and "
+             "leases go there."),
+      Number("log-cache-bytes", "BYTES", &Flags::log_cache_bytes, 1 << 20, uint64_t{1} << 40,
+             "Recent log entries kept in memory."),
+      Number("change-ring-bytes", "BYTES", &Flags::change_ring_bytes, 1 << 16, uint64_t{1} << 40,
+             "Recent changes kept in memory for subscribers."),
+      Number("log-live-bytes-max", "BYTES", &Flags::log_live_bytes_max, 64 << 20, uint64_t{1} << 42,
+             "Size of the log beyond which state is flushed so that the log can be cut."),
+      Number("flush-bytes", "BYTES", &Flags::flush_bytes, 1 << 20, uint64_t{1} << 36,
+             "Unflushed state beyond which it is flushed; overwrites count an eighth."),
+      Number("bulk-free-bytes-min", "BYTES", &Flags::bulk_free_bytes_min, 0, uint64_t{1} << 60,
+             "Free space that logs and objects leave; by default at most a tenth of the disk."),
+      Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
+             "Most space held back so that data can be deleted on a full disk."),
+      Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
+             "A range stops answering early while a write so old is not on a quorum."),
+      Number("async-window-bytes", "BYTES", &Flags::async_window_bytes, 0, uint64_t{1} << 32,
+             "Early writes of this store that no quorum has yet; 0: no answer is early."),
+      Number("scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0,
+             uint64_t{1} << 36,
+             "How fast tables and bulk files are read to find damage before it matters; 0: never."),
+      Number("compare-interval-seconds", "S", &Flags::compare_interval_seconds, 0, 86400 * 365ull,
+             "How often the replicas of each range that this node leads are compared; 0: only on "
+             "command."),
+      Number("compare-bytes-per-second", "BYTES", &Flags::compare_bytes_per_second, 1024,
+             uint64_t{1} << 36,
+             "How fast the ranges that this node leads are compared in the background."),
+      SkipEntries(),
+      Number("block-cache-bytes", "BYTES", &Flags::block_cache_bytes, 1 << 20, uint64_t{1} << 42,
+             "Memory for cached blocks and rows of the state engine."),
+      Number("table-bytes", "BYTES", &Flags::table_bytes, 1 << 20, uint64_t{1} << 30,
+             "Size of one table of the state engine; smaller ones are rewritten sooner, and more."),
+      Number("message-bytes-max", "BYTES", &Flags::message_bytes_max, 1 << 20, 256 << 20,
+             "Largest message taken on any port."),
+      Number("client-memory-bytes", "BYTES", &Flags::client_memory_bytes, 16 << 20,
+             uint64_t{1} << 42, "Memory that client connections may take."),
+      Number("peer-memory-bytes", "BYTES", &Flags::peer_memory_bytes, 16 << 20, uint64_t{1} << 42,
+             "Memory that peer connections may take."),
+  };
+}
+
+// What ranges do for themselves.
+std::vector<Flag> RangeFlags() {
+  return {
+      Switch("autopilot", &Flags::autopilot,
+             "Splits and merges ranges by itself where they are too large, too busy, or too small "
+             "(default: true; what is decided is in the log, `rasputin explain` and `top`)."),
+      Number("autopilot-splits-max", "COUNT", &Flags::autopilot_splits_max, 0, 1000,
+             "Splits under way at a time on this store; 0: none by itself."),
+      Number("autopilot-merges-max", "COUNT", &Flags::autopilot_merges_max, 0, 1000,
+             "Merges under way at a time on this store; 0: none by itself."),
+      Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 0, 1000000,
+             "Time after its last split before a range absorbs its right neighbour by itself; 0: "
+             "60 after a split that relieved a store, and 600 after any other."),
+  };
+}
+
+std::vector<Flag> SeriesFlags() {
+  return {
+      Number("metric-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
+             "A metric gets no new series while it has so many with a value in the last day."),
+      Number("range-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
+             "An older name of --metric-series-max."),
+      Number("split-series", "COUNT", &Flags::split_series, 10, 1 << 30,
+             "Time series of a range beyond which it splits."),
+  };
+}
+
+std::vector<Flag> SplitFlags() {
+  constexpr uint64_t kMost = uint64_t{1} << 42;
+  return {
+      Number("split-size-bytes", "BYTES", &Flags::split_size_bytes, 1 << 10, kMost,
+             "Data of a range beyond which it splits; beyond twice as much it takes no more. A "
+             "collection may have its own, as of the next four. Logs and objects get four times as "
+             "much."),
+      Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
+             "Reads and writes of a range beyond which it splits; 0: no threshold."),
+      Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,
+             "Time of a processor for a range, in thousandths of a core, beyond which it splits; "
+             "0: it splits when its store is near its limit and another has room."),
+      Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 0, kMost,
+             "What reads of a range return beyond which it splits; 0: no threshold."),
+      Number("split-written-bytes-per-second", "BYTES", &Flags::split_written_bytes_per_second, 0,
+             kMost, "What writes of a range bring beyond which it splits; 0: no threshold."),
+      Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 0, kMost,
+             "While there are few ranges, one splits at so many bytes for each that there is, up "
+             "to --split-size-bytes; 0: no earlier than others."),
+      Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
+             "For how long a load must last before its range splits; half as long for a split that "
+             "relieves its store."),
+      Number("split-pause-seconds", "SECONDS", &Flags::split_pause_seconds, 0, 86400,
+             "From one attempt to split a range to the next."),
+  };
+}
+
+std::vector<Flag> PlacementFlags() {
+  return {
+      Switch("placement", &Flags::placement,
+             "While this node's store leads the meta range, it moves replicas and leaderships to "
+             "where they belong (default: true). To stop that for a while in the whole cluster: "
+             "`rasputin plan pause`."),
+      Number("store-dead-after-seconds", "S", &Flags::store_dead_after_seconds, 1, 86400 * 7,
+             "A store that was silent for so long is given up: its replicas are made anew on other "
+             "stores."),
+      Number("finish-upgrade-after-seconds", "S", &Flags::finish_upgrade_after_seconds, 0,
+             86400 * 365,
+             "When all nodes have run a newer program for so long, the upgrade finishes, and the "
+             "older program cannot run again. With 0 at any node, only `rasputin cluster upgrade "
+             "--finish` does that."),
+      Number("moves-max", "COUNT", &Flags::moves_max, 1, 1000,
+             "Replicas that are moved at once in the whole cluster."),
+      Number("moves-per-store-max", "COUNT", &Flags::moves_per_store_max, 1, 100,
+             "Replicas that are moved at once to a store, and from a store."),
+      Number("copy-bytes-per-second-max", "BYTES", &Flags::copy_bytes_per_second_max, 64 << 10,
+             uint64_t{1} << 36,
+             "Most that this store sends in full copies of ranges. The rate starts at 32 MiB a "
+             "second, and grows toward this while writes do not suffer."),
+      Number("transfers-max", "COUNT", &Flags::transfers_max, 1, 1000,
+             "Leaderships that are handed over at once in the whole cluster."),
+  };
+}
+
+std::vector<Flag> ObjectFlags() {
+  return {
+      Number("object-upload-seconds", "S", &Flags::object_upload_seconds, 1, 3600,
+             "An upload is given up when its client has been away for so long."),
+      Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
+             "Pieces of new uploads, and large writes under way beside writes of keys. Less makes "
+             "keys wait less, and uploads and large appends slower."),
+      Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
+             uint64_t{1} << 40,
+             "Most bytes that the streams which put and get objects hold together."),
+  };
+}
+
+Flag ConfirmDate() {
+  return {"confirm-date", "YYYY-MM-DD",
+          "Today's date. If the clock shows it at the start, the node believes the clock however "
+          "far it has jumped. On other days the flag does nothing.",
+          [](const Flags& flags) { return flags.confirm_date; },
+          [](const std::string& text, Flags* flags) -> std::string {
+            absl::CivilDay day;
+            if (!absl::ParseCivilTime(text, &day) || day.year() < 1970 || day.year() > 9999)
+              return "must be a date like 2031-07-24";
+            flags->confirm_date = text;
+            return "";
+          }};
+}
+
+std::vector<Flag> HistoryFlags() {
+  return {
+      Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
+             "A subscriber may be away for so long and still resume. A subscription or a snapshot "
+             "scan may stall for as long."),
+      Number("history-age-max-seconds", "S", &Flags::history_age_max_seconds, 1, 86400 * 365,
+             "No snapshot or subscription keeps history that is older than this, so that none can "
+             "fill the disk. A full backup must fit into this time."),
+      Number("clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
+             "Answers about collections with real-time order wait until their versions are so far "
+             "in the past. The order holds while clocks differ by less."),
+      Number("downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
+             "A node whose clock says that it was off for longer goes on from the time at which it "
+             "stopped, until most nodes or --confirm-date confirm the clock."),
+      ConfirmDate(),
+      Switch("rewind-versions", &Flags::rewind_versions,
+             "Takes ranges that were written under a wrong clock back from the future. It needs "
+             "--confirm-date; follow docs/operate/disasters.md."),
+  };
+}
+
+std::vector<Flag> QueueFlags() {
+  constexpr uint64_t kRequestsMax = 1 << 24;
+  constexpr uint64_t kBytesMax = uint64_t{1} << 40;
+  return {
+      Number("range-requests-max", "COUNT", &Flags::range_requests_max, 1, kRequestsMax,
+             "Requests to one range led here that wait or are under way; more are refused."),
+      Number("range-request-bytes-max", "BYTES", &Flags::range_request_bytes_max, 1, kBytesMax,
+             "The same in bytes of requests."),
+      Number("collection-requests-max", "COUNT", &Flags::collection_requests_max, 1, kRequestsMax,
+             "Requests to all ranges of one collection led here that wait or are under way; beyond "
+             "it, those of the range with the most are refused."),
+      Number("collection-request-bytes-max", "BYTES", &Flags::collection_request_bytes_max, 1,
+             kBytesMax, "The same in bytes of requests."),
+      Number("node-requests-max", "COUNT", &Flags::node_requests_max, 1, kRequestsMax,
+             "Requests to all ranges led here that wait or are under way; beyond it, those of the "
+             "collection with the most are refused."),
+      Number("node-request-bytes-max", "BYTES", &Flags::node_request_bytes_max, 1, kBytesMax,
+             "The same in bytes of requests."),
+      Number("queue-wait-ms-max", "MS", &Flags::queue_wait_ms_max, 10, 600000,
+             "A request is refused if its range would need longer than this for what waits before "
+             "it."),
+      Number("calls-max", "COUNT", &Flags::calls_max, 1, kRequestsMax,
+             "Calls of clients without an answer at this node, for whatever range; more are "
+             "refused."),
+      Number("call-bytes-max", "BYTES", &Flags::call_bytes_max, 1, kBytesMax,
+             "The same in bytes of requests."),
+  };
+}
+
+}  // namespace
+
+std::vector<Flag> AllFlags() {
+  std::vector<Flag> flags = AddressFlags();
+  flags.push_back(Path("storage-dir", "DIR", &Flags::storage_dir,
+                       "Where log and state are kept; made if it is missing."));
+  for (Flag& flag : MessageFlags()) flags.push_back(std::move(flag));
+  flags.push_back({"config", "FILE",
+                   "Reads flags from a file of lines 'name = value'; # begins a comment, and "
+                   "the command line wins.",
+                   [](const Flags&) { return std::string(); }, nullptr, /*is_path=*/true});
+  flags.push_back(Switch("join-as-new-store", &Flags::join_as_new_store,
+                         "Joins the cluster of --seed-peers as another store though it names this "
+                         "node: for a seed that lost its directory for good. Without effect once "
+                         "there is a store in --storage-dir."));
+  flags.push_back(Switch("replace-lost-store", &Flags::replace_lost_store,
+                         "Implies --join-as-new-store. The new store then replaces those that were "
+                         "listed at its address."));
+  flags.push_back(Path("init-permit", "FILE", &Flags::init_permit,
+                       "The first seed creates the cluster by itself if this file exists, and "
+                       "deletes it. Without the file it refuses `cluster init`."));
+  flags.push_back(Switch("quarantine-rejoin", &Flags::quarantine_rejoin,
+                         "Sets a damaged store aside and joins the cluster as a new store that "
+                         "replaces it (default: true; if false, the node waits for an operator)."));
+  flags.push_back(Switch("single-node", &Flags::single_node,
+                         "Makes a durable cluster of this node alone if --storage-dir holds no "
+                         "store yet. It serves on the loopback unless --listen-host or "
+                         "--advertise-host is given. Nodes that name it in --seed-peers join it."));
+  flags.push_back(Switch("dev", &Flags::dev,
+                         "One node, initialised, on the loopback; in a temporary directory unless "
+                         "--storage-dir is given."));
+  flags.push_back(
+      Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
+             "Length D of a leader's lease; must be the same on all nodes, or no leases "
+             "are exchanged between them."));
+  flags.push_back(ClockRateError());
+  for (Flag& flag : SecurityFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : SizeFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : RangeFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : SplitFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : PlacementFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : QueueFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : HistoryFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : ObjectFlags()) flags.push_back(std::move(flag));
+  for (Flag& flag : SeriesFlags()) flags.push_back(std::move(flag));
+  flags.push_back(
+      Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
+             "Connections of clients that may be open at a time, half of them from one address; "
+             "fewer if the hard limit of descriptors (ulimit -Hn) is too low for them."));
+  flags.push_back(Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1,
+                         65536, "Calls in flight on one connection of a client; more wait."));
+  flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
+                         "Threads that serve the connections of clients; 0: half of the usable "
+                         "cores, at least 1 and at most 8."));
+  flags.push_back(Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
+                         "Threads that share the writes of many ranges; 0: half of the usable "
+                         "cores, at least 1 and at most 8."));
+  flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
+                         "How long a stop waits for leaderships to be handed over."));
+  flags.push_back(Switch("help", &Flags::help, "Shows this text."));
+  flags.push_back(Switch("version", &Flags::version,
+                         "Shows the version, the commit and the formats that can be read."));
+  return flags;
+}
+
+}  // namespace rasputin::server
