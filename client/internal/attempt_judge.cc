@@ -5,6 +5,7 @@
 #include <chrono>
 #include <optional>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/internal/error_table.h"
 #include "rasputin/v1/error.pb.h"
@@ -65,7 +66,9 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
                          std::chrono::nanoseconds(error.detail->retry_after().nanos());
   }
   if (OutcomeIsUnknown(result.failure)) outcome_unknown_ = true;
-  if (error.detail.has_value() && SaysNoLeader(*error.detail)) {
+  // A halted range has its majority, so the server's own advice is better.
+  if (error.detail.has_value() && SaysNoLeader(*error.detail) &&
+      !absl::StrContains(error.message, "has halted")) {
     no_leader_ = NoLeaderError(*error.detail);
   } else if (result.failure == Failure::kFinal ||
              (error.detail.has_value() && result.failure != Failure::kNoRoute)) {

@@ -41,7 +41,7 @@ class RangeSliceTest : public testing::Test {
 TEST_F(RangeSliceTest, HashesAndSizesNeverChange) {
   uint64_t hash = 0;
   EXPECT_EQ(HashSlice(engine_, bounds_, "", 1 << 20, &hash).value().size_bytes, 687u);
-  EXPECT_EQ(hash, 1u);
+  EXPECT_EQ(hash, 17936493298054931030u);
 }
 
 TEST_F(RangeSliceTest, SlicesLeaveNoRowOut) { EXPECT_EQ(Hash(1), Hash()); }

@@ -21,7 +21,7 @@ namespace {
 
 using consensus::Instant;
 
-// The wait for a slice's digests begins at D and doubles. After the last try, silent voters are
+// The wait for a slice's digests begins at D and doubles. After the last try, silent members are
 // absent.
 constexpr int kSliceTriesMax = 4;
 // Each slice costs a round of consensus, so a smaller one counts as this share of a whole one.
@@ -136,8 +136,12 @@ void Comparer::Begin(const ClockReading& now, const Replica& replica,
   pass.began = due_ = now.boot;
   pass.result.set_run_id(read.run_id());
   pass.result.set_trusted_store_id(read.trusted_store_id());
+  const auto progress = replica.group().core().ListProgress(now);
   for (const auto& member : replica.descriptor().replicas()) {
-    if (!IsVoter(member)) continue;
+    const auto has_rows = [&member](const consensus::MemberProgress& one) {
+      return one.id.value() == member.replica_id() && one.supported && !one.needs_snapshot;
+    };
+    if (IsLearner(member) && std::none_of(progress.begin(), progress.end(), has_rows)) continue;
     type::v1::ReplicaDigest* digest = pass.result.add_replicas();
     digest->set_store_id(member.store_id());
     digest->set_replica_id(member.replica_id());
@@ -172,12 +176,12 @@ bool Comparer::CollectDigests(const ClockReading& now) {
   if (pass_->digests.count(replicas_->store()) == 0) return false;
   const bool is_late = pass_->tries == kSliceTriesMax && now.boot >= due_;
   bool has_all = true;
-  for (type::v1::ReplicaDigest& voter : *pass_->result.mutable_replicas()) {
-    const StoreId store(voter.store_id());
-    if (voter.absent() || pass_->digests.count(store) != 0) continue;
-    voter.set_absent(is_late ||
-                     replicas_->context().leases->HeldSupportFrom(store).until.EndedForHolder(now));
-    has_all = has_all && voter.absent();
+  for (type::v1::ReplicaDigest& member : *pass_->result.mutable_replicas()) {
+    const StoreId store(member.store_id());
+    if (member.absent() || pass_->digests.count(store) != 0) continue;
+    member.set_absent(
+        is_late || replicas_->context().leases->HeldSupportFrom(store).until.EndedForHolder(now));
+    has_all = has_all && member.absent();
   }
   return has_all;
 }
@@ -188,11 +192,11 @@ void Comparer::EndSlice(const ClockReading& now) {
   Pass& pass = *pass_;
   uint64_t size_bytes = options_->compare_slice_bytes / kSmallSliceDivisor;
   pass.from.clear();
-  for (type::v1::ReplicaDigest& voter : *pass.result.mutable_replicas()) {
-    if (voter.absent()) continue;
-    const storage::v1::SliceDigest& digest = pass.digests.at(StoreId(voter.store_id()));
-    voter.set_hash(kv::MixHash(voter.hash(), digest.hash()));
-    voter.set_rows(voter.rows() + digest.rows());
+  for (type::v1::ReplicaDigest& member : *pass.result.mutable_replicas()) {
+    if (member.absent()) continue;
+    const storage::v1::SliceDigest& digest = pass.digests.at(StoreId(member.store_id()));
+    member.set_hash(kv::MixHash(member.hash(), digest.hash()));
+    member.set_rows(member.rows() + digest.rows());
     size_bytes = std::max(size_bytes, digest.size_bytes());
     // Slices that differ may end at different keys. Going on from the lowest leaves no row out.
     if (!digest.next().empty() && (pass.from.empty() || digest.next() < pass.from)) {
@@ -210,7 +214,8 @@ void Comparer::EndSlice(const ClockReading& now) {
   if (!pass.from.empty()) return;
   const ReplicaContext& context = replicas_->context();
   pass.result.set_time_ms(context.versions->Now() >> 16);
-  DecideVerdict(context.integrity->VerdictOn(pass.range), &pass.result);
+  DecideVerdict(replicas_->Find(pass.range)->descriptor(), context.integrity->VerdictOn(pass.range),
+                &pass.result);
   context.ports->observer->OnCompared(pass.range, pass.result);
   Propose(now, kv::Operation::kVerdict, pass.result.SerializeAsString());
 }

@@ -1,6 +1,6 @@
 // Compares the replicas of the ranges that this store leads, one range at a time.
 //
-// A *pass* proposes a kHash for each slice of a range, adds up the digests of each voter, and ends
+// A *pass* proposes a kHash for each slice of a range, adds up the digests of each member, and ends
 // with a kVerdict. A caller's pass goes before one of the background, and takes no pauses. A pass
 // ends without a verdict if the range changes its leader or generation. The class is not
 // thread-safe.
@@ -59,7 +59,7 @@ class Comparer final : private Completion {
   void Begin(const ClockReading& now, const Replica& replica,
              const storage::v1::ComparisonRead& read);
   void Advance(const ClockReading& now);
-  // Returns whether all voters that still take part have answered.
+  // Returns whether all members that still take part have answered.
   bool CollectDigests(const ClockReading& now);
   void EndSlice(const ClockReading& now);
   void Propose(const ClockReading& now, kv::Operation operation, std::string body);

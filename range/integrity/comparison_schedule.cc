@@ -15,8 +15,7 @@ namespace rasputin::range {
 namespace {
 
 bool IsComparable(const ReplicaContext& context, const RangeDescriptor& range) {
-  return context.cluster_version >= kIntegrityClusterVersion && !range.dropped() &&
-         CountFutureVoters(range) > 1;
+  return context.cluster_version >= kIntegrityClusterVersion && range.replicas_size() > 1;
 }
 
 // A time in the future stems from a wrong clock, and must not put the next comparison off.

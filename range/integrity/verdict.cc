@@ -7,21 +7,25 @@
 #include <optional>
 #include <set>
 
+#include "range/types/descriptor.h"
+
 namespace rasputin::range {
 namespace {
 
 using type::v1::RangeComparison;
 using type::v1::ReplicaDigest;
 
-// The majority is one of all voters, so absent ones count against it.
-std::optional<uint64_t> RightHash(const RangeComparison& comparison) {
+// The majority is one of all voters, so absent ones count against it. Learners do not count.
+std::optional<uint64_t> RightHash(const RangeDescriptor& range, const RangeComparison& comparison) {
   const auto& all = comparison.replicas();
   for (const ReplicaDigest& one : all) {
-    const auto equal = std::count_if(all.begin(), all.end(), [&one](const ReplicaDigest& other) {
-      return !other.absent() && other.hash() == one.hash();
+    const size_t equal = std::count_if(all.begin(), all.end(), [&](const ReplicaDigest& other) {
+      return !other.absent() && other.hash() == one.hash() &&
+             IsVoter(*FindStore(range, StoreId(other.store_id())));
     });
     const uint64_t trusted = comparison.trusted_store_id();
-    const bool is_right = trusted != 0 ? one.store_id() == trusted : 2 * equal > all.size();
+    const bool is_right =
+        trusted != 0 ? one.store_id() == trusted : 2 * equal > CountFutureVoters(range);
     if (is_right && !one.absent()) return one.hash();
   }
   return std::nullopt;
@@ -37,11 +41,12 @@ bool DigestsDiffer(const RangeComparison& comparison) {
   return hashes.size() > 1;
 }
 
-void DecideVerdict(const RangeComparison& before, RangeComparison* comparison) {
+void DecideVerdict(const RangeDescriptor& range, const RangeComparison& before,
+                   RangeComparison* comparison) {
   auto& all = *comparison->mutable_replicas();
   comparison->set_equal_at_ms(before.equal_at_ms());
   if (DigestsDiffer(*comparison)) {
-    const std::optional<uint64_t> right = RightHash(*comparison);
+    const std::optional<uint64_t> right = RightHash(range, *comparison);
     comparison->set_outcome(right.has_value() ? type::v1::COMPARISON_OUTCOME_OUTVOTED
                                               : type::v1::COMPARISON_OUTCOME_DISPUTED);
     for (ReplicaDigest& one : all) {

@@ -79,7 +79,8 @@ bool Replica::ApplyComparison(const kv::Command& command, kv::IndexedBatch* batc
   }
   // After a recovery from this replica alone, there are no better rows.
   const consensus::Configuration& members = group_->core().configuration();
-  if (outvoted && (members.voters.size() > 1 || members.IsJoint())) {
+  const bool is_alone = members.voters.size() == 1 && members.voters[0].replica == self_;
+  if (outvoted && (!is_alone || members.IsJoint())) {
     HaltBeforeNext("its rows differ from those of the other replicas", std::move(sound_stores));
     return false;
   }

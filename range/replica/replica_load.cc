@@ -25,11 +25,13 @@ bool Replica::LoadAhead() {
   }
   // A probe tries commands out. After a crash only applying may do that, to tell which one it was.
   CrashJournal* const journal = JournalOfNext();
-  const std::vector<consensus::Entry> none;
-  if (journal != nullptr) journal->Enter(range(), applied().Next());
-  loader.Probe(now, *context_->ports, data_, IsWritten(),
-               journal != nullptr && suspected_ ? none : deferred_, &loading_);
-  if (journal != nullptr) journal->Leave();
+  if (journal != nullptr && suspected_) {
+    loader.Probe(now, *context_->ports, data_, IsWritten(), {}, &loading_);
+  } else {
+    if (journal != nullptr) journal->Enter(range(), applied().Next());
+    loader.Probe(now, *context_->ports, data_, IsWritten(), deferred_, &loading_);
+    if (journal != nullptr) journal->Leave();
+  }
   return loading_.Allows(applied().Next());
 }
 

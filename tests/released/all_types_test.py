@@ -16,10 +16,12 @@ import time
 import unittest
 
 from tests.harness import nodes
+from tests.harness.waiting import until
 
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
 TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))
 SHIM = os.path.abspath("tests/system/problems/fault_shim.so")
+EDIT_ROWS = os.path.abspath("tests/system/problems/edit_rows")
 BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400}  # The directories name their addresses.
 FIRST = "8a8308a"  # This release has no keyspaces, and no relative buckets.
 
@@ -96,6 +98,40 @@ class AllTypesTest(unittest.TestCase):
                 self.finish_upgrade(cluster)
                 self.start(cluster)
                 self.expect(cluster, recording, "content.txt")
+                self.verify(cluster)
+                self.assertEqual(self.halted(cluster), set(), "an upgrade raises no false alarm")
+
+    def verify(self, cluster):
+        """Compares until all replicas have taken part and are equal."""
+        until(lambda: cluster.run(TODAY, ["range", "verify"]).returncode == 0, cluster.log_tails)
+
+    def halted(self, cluster):
+        """Returns the node and the range of each file of evidence."""
+        return {(node, int(file.name.split("-")[1])) for node in range(cluster.count)
+                for file in cluster.storage(node).glob("evidence/*")}
+
+    def test_a_changed_added_or_removed_row_of_each_type_is_found_and_healed(self):
+        (recording,) = [one for one in RECORDINGS if one.parent.name == "055c51e"]
+        with self.begin(recording) as cluster:
+            for node in range(cluster.count):
+                nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
+            self.start(cluster)
+            self.finish_upgrade(cluster)
+            self.verify(cluster)
+            listed = json.loads(self.do(cluster, "collection", "ls", "--output=json"))
+            chosen = {one["type"]: one["id"] for one in listed}
+            self.assertEqual(len(chosen), 5)
+            ids = [1, *chosen.values()]  # Collection 1 is that of the meta range.
+            owners = {one["range_id"]: one["collection_id"]
+                      for one in json.loads(self.do(cluster, "range", "ls", "--output=json"))}
+            for node, edit in enumerate(("change", "add", "remove")):
+                cluster.stop(node)
+                self.output(EDIT_ROWS, cluster.storage(node), edit, *map(str, ids))
+                cluster.start(node, TODAY, [f"--etcd-ports={self.etcd_port + node}"], self.then)
+                self.verify(cluster)
+                found = [owners[one] for where, one in self.halted(cluster) if where >= node]
+                self.assertCountEqual(found, ids, edit)
+            self.expect(cluster, recording, "content.txt")
 
     def test_the_backup_is_restored_whole(self):
         for recording in RECORDINGS:

@@ -114,7 +114,7 @@ absl::StatusOr<std::vector<VerifiedRange>> VerifyAllRanges(const Context& contex
     const auto routes = admin->ListRanges(context.line.Text("collection"));
     if (!routes.ok()) return routes.status();
     for (const auto& route : *routes) {
-      if (route.range().dropped() || compared.Covers(route.range())) continue;
+      if (compared.Covers(route.range())) continue;
       VerifiedRange verified = VerifyOneRange(context, admin, route.range(), 0);
       const bool is_absorbed = absl::IsNotFound(verified.error);
       has_changed =

@@ -18,7 +18,7 @@ class IntegrityTest(unittest.TestCase):
         network.require_own_mounts()
         folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
         self.stage = self.enterContext(
-            Stage(bin_folder().absolute(), pathlib.Path(folder), 26000, count))
+            Stage(pathlib.Path(bin_folder()).absolute(), pathlib.Path(folder), 26000, count))
         self.stage.start_all("--placement=false", "--lease-duration-ms=1000", *flags)
         return self.stage
 
