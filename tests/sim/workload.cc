@@ -163,6 +163,25 @@ bool SaysNotExecuted(const kv::v1::OperationError& error) {
   return code != absl::StatusCode::kUnknown && code != absl::StatusCode::kDataLoss;
 }
 
+// Does what the greetings between real nodes do [T-2]. Without them, a store that hears few others
+// would not believe that the time has leapt.
+void KeepTellingClocks(Cluster* cluster) {
+  cluster->scheduler().After(500 * kMillisecond, "clocks", 0,
+                             [cluster] { KeepTellingClocks(cluster); });
+  const RealTime now = cluster->scheduler().now();
+  const auto runs = [cluster](int n) {
+    return cluster->node(n).alive() && !cluster->node(n).paused();
+  };
+  for (int to = 0; to < cluster->stores(); ++to) {
+    for (int from = 0; from < cluster->stores() && runs(to); ++from) {
+      if (from == to || !runs(from)) continue;
+      cluster->node(to).store()->OnPeerClock(range::StoreId(from + 1),
+                                             cluster->node(to).clock()->At(now).boot,
+                                             cluster->node(from).clock()->At(now).wall_us);
+    }
+  }
+}
+
 }  // namespace
 
 // One client: its operation under way, and what comes next.
@@ -704,6 +723,7 @@ void Workload::WatchCrowd() {
       ++totals_["batches of several clients"];
     }
   });
+  if (options_.time_leaps > 0) KeepTellingClocks(cluster_);
   // After two leaps, the first clients are idle, and those from between the leaps are not.
   constexpr int64_t kLeapMs = 7 * 60'000;
   for (int leap = 1; leap <= options_.time_leaps; ++leap) {

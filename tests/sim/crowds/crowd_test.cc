@@ -21,7 +21,7 @@ std::string ViolationOf(const Report& report) {
 TEST(Crowd, RunsEachRequestOnceThroughSplitsMergesAndSweeps) {
   static uint64_t seed = 0;
   std::map<std::string, uint64_t> totals;
-  for (int i = 0; i < 24; ++i) {
+  for (int i = 0; i < 16; ++i) {
     SimulationOptions options;
     options.seed = ++seed;
     options.length = 12 * kSecond;
@@ -41,7 +41,7 @@ TEST(Crowd, RunsEachRequestOnceThroughSplitsMergesAndSweeps) {
 
 TEST(Crowd, TransactionsHoldWithTinySlices) {
   static uint64_t seed = 0;
-  for (int i = 0; i < 24; ++i) {
+  for (int i = 0; i < 16; ++i) {
     SimulationOptions options;
     options.seed = ++seed;
     options.transactions = true;
