@@ -216,6 +216,10 @@ class RollbackTest(unittest.TestCase):
         for node in (1, 2):
             shutil.rmtree(self.cluster.storage(node))
             self.cluster.start(node, flags=["--join-as-new-store"])
+        for store in (2, 3):
+            until(lambda: self.cluster.cli("store", "forget", store).returncode == 0,
+                  self.cluster.log_tails)
+        for node in (1, 2):
             self.cluster.await_page(node, "readyz")
             self.expect_keys(node, "old")
 
