@@ -351,8 +351,8 @@ TEST(Frame, CarriesTheStampOnBothStreams) {
   const absl::Cord leases = EncodeLeaseFrame({{StoreId(1), StoreId(2), {}, message.stamp}});
   EXPECT_EQ(EncodeFrame(DecodeFrame(group)->messages), group);
   EXPECT_EQ(EncodeLeaseFrame(DecodeLeaseFrame(leases)->messages), leases);
-  peer::v1::ReplicateRequest of_group;
-  peer::v1::LeasesRequest of_leases;
+  peer::ReplicateRequest of_group;
+  peer::LeasesRequest of_leases;
   ASSERT_TRUE(of_group.ParseFromString(std::string(group)));
   ASSERT_TRUE(of_leases.ParseFromString(std::string(leases)));
   for (const auto& stamp : {of_group.messages(0).stamp(), of_leases.messages(0).stamp()}) {
