@@ -58,7 +58,9 @@ uint32_t FactorOf(const PlacementCollection& collection, uint32_t default_factor
 
 bool MayFailAlone(const PlacementCollection& collection, uint32_t default_factor, size_t stores) {
   if (!collection.required_labels.empty()) return stores > 1;
-  return FactorOf(collection, default_factor, default_factor) < stores;
+  // Five replicas on four stores are three. A cluster below the default factor is still growing.
+  const uint32_t reachable = std::max(default_factor, RoundDownToOdd(stores));
+  return std::min(FactorOf(collection, default_factor, default_factor), reachable) < stores;
 }
 
 }  // namespace rasputin::range

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "range/placement/demands.h"
 
 namespace rasputin::range {
 namespace {
@@ -71,6 +72,17 @@ TEST(Founding, LeavesNoReplicaOnAStoreWithoutTheLabels) {
   EXPECT_EQ(FoundingSteps(3, "Avx Bvx Cvx D E"), "+4 +5 -1 -2 -3 done");
   EXPECT_EQ(FoundingSteps(1, "Avx Bvx Cvs"), "wait");
   EXPECT_EQ(FoundingSteps(3, "Avx Bvx Cvx"), "no store");
+}
+
+TEST(Founding, OnlyACollectionOnEveryStoreMayHoldTheEndOfTheKeySpace) {
+  const auto fails_alone = [](uint32_t factor, size_t stores) {
+    return MayFailAlone({3, factor, {}}, /*default_factor=*/3, stores);
+  };
+  for (const size_t stores : {1, 2, 3}) EXPECT_FALSE(fails_alone(0, stores));
+  EXPECT_FALSE(fails_alone(5, 5));
+  EXPECT_TRUE(fails_alone(0, 4));
+  EXPECT_TRUE(fails_alone(1, 2));
+  EXPECT_TRUE(fails_alone(5, 4)) << "it gets only three voters";
 }
 
 }  // namespace

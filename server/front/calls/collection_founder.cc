@@ -141,10 +141,10 @@ void CollectionFounder::ReadMembers(const ClockReading& now, const State& state)
                                        const admin::v1::DescribeRangeResponse& report) {
     if (!report.serving()) {
       parts_.router->Forget(state->first_range.range_id());  // Its members may have changed.
-      return Retry(when, state, state->deadline, "its range has no leader");
+      return Retry(when, state, "its range has no leader");
     }
     if (report.range().range_id() != state->first_range.range_id() || !HasSettledMembers(report)) {
-      return Retry(when, state, state->deadline, "its range is changing");
+      return Retry(when, state, "its range is changing");
     }
     state->first_range = report.range();
     ReadStores(when, state);
@@ -161,7 +161,7 @@ void CollectionFounder::ReadMembers(const ClockReading& now, const State& state)
 // The list is read after the members, so it names the stores of all that can be reached.
 void CollectionFounder::ReadStores(const ClockReading& now, const State& state) {
   if (range::IsJoint(state->first_range)) {
-    return Retry(now, state, state->deadline, "the voters of its range are changing");
+    return Retry(now, state, "the voters of its range are changing");
   }
   const auto on_read = [this, state](const ClockReading& when, const RangeAnswer& answer,
                                      const std::vector<type::v1::StoreDescriptor>& stores) {
@@ -233,9 +233,14 @@ void CollectionFounder::Decide(const ClockReading& now, const State& state) {
       return ChangeMember(now, state, step);
     case range::FoundingStep::Kind::kWait:
       state->loads.clear();
-      return Retry(now, state, std::min(state->deadline, state->began + kFoundingPatience),
-                   absl::StrCat("stores that its replicas need do not answer (",
-                                absl::StrJoin(silent, ", "), ")"));
+      // A client would repeat a creation until its deadline, and then not show the reason.
+      if (demands.is_system || now.boot < state->began + kFoundingPatience) {
+        return Retry(now, state, "stores that its replicas need do not answer");
+      }
+      return state->Refuse(
+          now, range::Outcome::kFailedPrecondition,
+          absl::StrCat("stores that its replicas need do not answer (", absl::StrJoin(silent, ", "),
+                       "): start their nodes, and create it again"));
     case range::FoundingStep::Kind::kNoStore:
       return state->Refuse(
           now, range::Outcome::kFailedPrecondition,
@@ -260,17 +265,16 @@ void CollectionFounder::ChangeMember(const ClockReading& now, const State& state
     parts_.calls->Cancel(outer);
     if (result.code == absl::StatusCode::kOk) return ReadCollection(when, state);
     state->loads.clear();
-    Retry(when, state, state->deadline,
-          absl::StrCat("a change of its replicas has failed (", result.message, ")"));
+    Retry(when, state, absl::StrCat("a change of its replicas has failed (", result.message, ")"));
   };
   parts_.inner_calls->Call(now, outer, Method::kChangeReplicas, request,
                            std::min(state->deadline, now.boot + kFoundingChangeTime), on_changed);
 }
 
-void CollectionFounder::Retry(const ClockReading& now, const State& state, Instant until,
+void CollectionFounder::Retry(const ClockReading& now, const State& state,
                               const std::string& obstacle) {
   const Duration pause = std::exchange(state->pause, std::min(2 * state->pause, kFoundingPauseMax));
-  if (now.boot + pause >= until) {
+  if (now.boot + pause >= state->deadline) {
     return state->Refuse(now, range::Outcome::kNotLeader,
                          obstacle + ": start the nodes that are down, and repeat the call");
   }

@@ -45,7 +45,7 @@ class CollectionFounder {
   explicit CollectionFounder(const Parts& parts) : parts_(parts) {}
 
   // The outcome is kOk if the collection may take writes, or was dropped meanwhile. It is
-  // kFailedPrecondition if no store has the required labels, and kNotLeader if too few answer.
+  // kFailedPrecondition if no store has the required labels, or if too few of them answer.
   void Found(const ClockReading& now, const type::v1::Collection& collection, Instant deadline,
              Dispatcher::Done done);
 
@@ -63,9 +63,8 @@ class CollectionFounder {
   void AskStores(const ClockReading& now, const State& state);
   void Decide(const ClockReading& now, const State& state);
   void ChangeMember(const ClockReading& now, const State& state, const range::FoundingStep& step);
-  // Begins another round, or fails with the obstacle if that would be after `until`.
-  void Retry(const ClockReading& now, const State& state, Instant until,
-             const std::string& obstacle);
+  // Begins another round, or fails with the obstacle if that would be after the deadline.
+  void Retry(const ClockReading& now, const State& state, const std::string& obstacle);
 
   const Parts parts_;
 };

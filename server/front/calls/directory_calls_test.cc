@@ -8,6 +8,7 @@
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -600,6 +601,21 @@ TEST_P(DropCrash, OfManyRangesIsFinishedByRepeatingTheCallAtAnotherNode) {
 
 // The steps are: read, mark, look the ranges up, empty them, remove.
 INSTANTIATE_TEST_SUITE_P(AfterStep, DropCrash, ::testing::Range(1, 9));
+
+TEST(VacantRange, ADropDoesNotTrustARouteFromBeforeTheClaim) {
+  FakeCluster cluster(3, {}, 0, range::kIntegrityClusterVersion);
+  auto scratch = Create("scratch");
+  scratch.mutable_options()->set_replication_factor(1);
+  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, scratch).ok());
+  const range::RangeDescriptor vacant = *cluster.RangeOf(client::KeyPrefix(4));
+  ASSERT_TRUE(vacant.vacant());
+  ASSERT_TRUE(cluster.Call(2, Method::kCreateCollection, Create("orders")).ok());
+  ASSERT_FALSE(cluster.RangeOf(vacant.start_key())->dropped());
+  cluster.RestartFront(3);
+  cluster.front(3).OnDescriptor(vacant, /*leads=*/false);
+  ASSERT_TRUE(cluster.Call(3, Method::kDropCollection, Drop("orders")).ok());
+  EXPECT_TRUE(cluster.RangeOf(vacant.start_key())->dropped());
+}
 
 }  // namespace
 }  // namespace rasputin::server
