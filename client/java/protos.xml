@@ -40,7 +40,8 @@
     <proto path="rasputin/admin/v1/admin" class="AdminProto">
       <replaceregex pattern="(?s)\nservice DirectoryService .*?\n}" replace=""/>
       <replaceregex pattern="(?s)\nmessage ListRangesRequest .*" replace=""/>
-      <replaceregex pattern="import .*/(duration|inspection|load)\.proto.;" replace="" flags="g"/>
+      <replaceregex pattern="import .*/(comparison|duration|inspection|load)\.proto.;"
+                    replace="" flags="g"/>
     </proto>
   </target>
 </project>

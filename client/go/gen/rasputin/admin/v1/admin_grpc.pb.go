@@ -489,6 +489,7 @@ const (
 	ClusterService_ListStores_FullMethodName        = "/rasputin.admin.v1.ClusterService/ListStores"
 	ClusterService_DescribeRange_FullMethodName     = "/rasputin.admin.v1.ClusterService/DescribeRange"
 	ClusterService_SplitRange_FullMethodName        = "/rasputin.admin.v1.ClusterService/SplitRange"
+	ClusterService_VerifyRange_FullMethodName       = "/rasputin.admin.v1.ClusterService/VerifyRange"
 	ClusterService_TransferLease_FullMethodName     = "/rasputin.admin.v1.ClusterService/TransferLease"
 	ClusterService_ChangeReplicas_FullMethodName    = "/rasputin.admin.v1.ClusterService/ChangeReplicas"
 	ClusterService_DecommissionStore_FullMethodName = "/rasputin.admin.v1.ClusterService/DecommissionStore"
@@ -525,6 +526,10 @@ type ClusterServiceClient interface {
 	// doing anything if a range begins there already. NOT_FOUND: no collection of this name;
 	// FAILED_PRECONDITION: the range cannot be split (the meta range).
 	SplitRange(ctx context.Context, in *SplitRangeRequest, opts ...grpc.CallOption) (*SplitRangeResponse, error)
+	// Has the replicas of a range compare their stored rows. Those that differ from a majority are
+	// replaced. Repeat the call with the same run_id until it returns a comparison.
+	// NOT_FOUND: no such range; FAILED_PRECONDITION: no voting member on the trusted store.
+	VerifyRange(ctx context.Context, in *VerifyRangeRequest, opts ...grpc.CallOption) (*VerifyRangeResponse, error)
 	// Hands the leadership of a range to a member's store; answers when that store leads. Idempotent.
 	// NOT_FOUND: no such range; FAILED_PRECONDITION: no voting member on that store.
 	TransferLease(ctx context.Context, in *TransferLeaseRequest, opts ...grpc.CallOption) (*TransferLeaseResponse, error)
@@ -625,6 +630,15 @@ func (c *clusterServiceClient) DescribeRange(ctx context.Context, in *DescribeRa
 func (c *clusterServiceClient) SplitRange(ctx context.Context, in *SplitRangeRequest, opts ...grpc.CallOption) (*SplitRangeResponse, error) {
 	out := new(SplitRangeResponse)
 	err := c.cc.Invoke(ctx, ClusterService_SplitRange_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) VerifyRange(ctx context.Context, in *VerifyRangeRequest, opts ...grpc.CallOption) (*VerifyRangeResponse, error) {
+	out := new(VerifyRangeResponse)
+	err := c.cc.Invoke(ctx, ClusterService_VerifyRange_FullMethodName, in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -785,6 +799,10 @@ type ClusterServiceServer interface {
 	// doing anything if a range begins there already. NOT_FOUND: no collection of this name;
 	// FAILED_PRECONDITION: the range cannot be split (the meta range).
 	SplitRange(context.Context, *SplitRangeRequest) (*SplitRangeResponse, error)
+	// Has the replicas of a range compare their stored rows. Those that differ from a majority are
+	// replaced. Repeat the call with the same run_id until it returns a comparison.
+	// NOT_FOUND: no such range; FAILED_PRECONDITION: no voting member on the trusted store.
+	VerifyRange(context.Context, *VerifyRangeRequest) (*VerifyRangeResponse, error)
 	// Hands the leadership of a range to a member's store; answers when that store leads. Idempotent.
 	// NOT_FOUND: no such range; FAILED_PRECONDITION: no voting member on that store.
 	TransferLease(context.Context, *TransferLeaseRequest) (*TransferLeaseResponse, error)
@@ -857,6 +875,9 @@ func (UnimplementedClusterServiceServer) DescribeRange(context.Context, *Describ
 }
 func (UnimplementedClusterServiceServer) SplitRange(context.Context, *SplitRangeRequest) (*SplitRangeResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method SplitRange not implemented")
+}
+func (UnimplementedClusterServiceServer) VerifyRange(context.Context, *VerifyRangeRequest) (*VerifyRangeResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method VerifyRange not implemented")
 }
 func (UnimplementedClusterServiceServer) TransferLease(context.Context, *TransferLeaseRequest) (*TransferLeaseResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method TransferLease not implemented")
@@ -1002,6 +1023,24 @@ func _ClusterService_SplitRange_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ClusterServiceServer).SplitRange(ctx, req.(*SplitRangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_VerifyRange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VerifyRangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).VerifyRange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_VerifyRange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).VerifyRange(ctx, req.(*VerifyRangeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1302,6 +1341,10 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SplitRange",
 			Handler:    _ClusterService_SplitRange_Handler,
+		},
+		{
+			MethodName: "VerifyRange",
+			Handler:    _ClusterService_VerifyRange_Handler,
 		},
 		{
 			MethodName: "TransferLease",

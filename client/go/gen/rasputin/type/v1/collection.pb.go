@@ -182,8 +182,9 @@ type PlacementConstraints struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Labels (see StoreDescriptor.locality) that a store must have to hold a replica. If too few
-	// stores have them the replicas stay where they are, and the plan says so.
+	// Labels (see StoreDescriptor.locality) that a store must have to hold a replica. A new
+	// collection takes no write on another store. If too few stores have them after an update, the
+	// replicas stay where they are, and ListProblems says so.
 	RequiredLabels map[string]string `protobuf:"bytes,1,rep,name=required_labels,json=requiredLabels,proto3" json:"required_labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 }
 
