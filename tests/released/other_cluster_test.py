@@ -18,6 +18,7 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import nodes
 from tests.harness.programs import TODAY, Programs
+from tests.harness.waiting import until
 
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--commit")
@@ -42,6 +43,11 @@ def content(cluster):
              for name in ("default", "again", "load")}
     return found | {"log": first_column("log", "ls", "--collection=events"),
                     "object": first_column("object", "ls", "--collection=files")}
+
+
+def flag_of(cluster):
+    status = json.loads(cluster.check("cluster", "status", "--output=json").stdout)
+    return "--cluster-id=" + status["cluster_id"]
 
 
 class TwoClusters(unittest.TestCase):
@@ -94,8 +100,7 @@ class TodayTest(TwoClusters):
 
     def test_every_kind_of_call_with_another_clusters_id_is_refused(self):
         remote, local = self.start()
-        flag = "--cluster-id=" + json.loads(
-            remote.check("cluster", "status", "--output=json").stdout)["cluster_id"]
+        flag = flag_of(remote)
         for command in ("kv get old/key", "kv del --prefix old/ --yes", "cluster init", "whoami",
                         "store audit", "plan pause"):
             with self.subTest(command):
@@ -103,6 +108,12 @@ class TodayTest(TwoClusters):
                 remote.check(*command.split(), flag)
                 self.assertIn(b"another cluster",
                               local.check(*command.split(), flag, code=4).stderr)
+
+    def test_a_get_with_the_right_id_skips_the_event_loop(self):
+        remote, _ = self.start()
+        flag = flag_of(remote)
+        until(lambda: remote.check("kv", "get", "old/key", flag)
+              and remote.metrics(0).get("rasputin_direct_gets_total"), "a direct get")
 
 
 class MixedTest(TwoClusters):
