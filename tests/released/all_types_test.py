@@ -72,11 +72,14 @@ class AllTypesTest(unittest.TestCase):
         answer = json.loads(self.do(
             cluster, "metrics", "query", "rtt", "--from=2026-12-01T00:00:00Z", "--label=zone=a",
             "--to=2027-01-01T00:00:00Z", "--quantile=0.005,0.5,0.99", "--output=json"))
-        log, exp = (math.log1p, math.expm1) if is_first else (math.log, math.exp)
         (point,) = answer["points"]
         for quantile, estimate in point["quantiles"].items():
             true = float(quantile) * 1000  # The values are 1 to 1,000.
-            self.assertAlmostEqual(estimate, exp(round(100 * log(true)) / 100), 9)
+            if is_first:
+                expected = math.expm1(round(100 * math.log1p(true)) / 100)
+            else:  # This is the harmonic mean of the bucket's bounds.
+                expected = math.exp(round(100 * math.log(true)) / 100) / math.cosh(0.005)
+            self.assertAlmostEqual(estimate, expected, 9)
             self.assertLessEqual(abs(estimate - true), point["error"] * true)
         # The first release stated 0.5% of 1 + v, which is 0.6% of the least quantile.
         self.assertAlmostEqual(point["error"], math.expm1(0.005) * (6 / 5 if is_first else 1), 4)
