@@ -3,6 +3,8 @@
 The proxies ignore the cluster's id in a call, as the nodes of early releases do.
 """
 
+import time
+
 from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.scene import same, scenario, until
@@ -107,7 +109,13 @@ def a_pipeline_leaves_a_leader_that_refuses_the_clusters_id(s):
         yield call.response_type(results=[
             dict(id=one.id, error=faults.operation_error("HISTORY_GONE"))
             for one in call.request.operations])
-    s.always("Kv/Pipeline", faults.at([leader], refuse))
+
+    def serve(call):
+        if not requests_at(s, leader):
+            time.sleep(0.2)  # The library needs time to find and check the leader.
+        yield call.response_type(results=[dict(id=one.id, set=dict(version=1))
+                                          for one in call.request.operations])
+    s.always("Kv/Pipeline", lambda call: (refuse if call.node is leader else serve)(call))
     s.connect([endpoint], routing=True)
     # A pipeline may find its leaders by itself, so it needs more operations than its window takes.
     refused = until(lambda: write_in_a_pipeline(s, 6000) or requests_at(s, leader), "a refusal")
