@@ -63,12 +63,25 @@ absl::Status Cleaner::Step(uint32_t segment, const SegmentFile& file, const Limi
     body_skipped_ = 0;
     at_end_ = false;
   }
-  if (at_end_) return Damaged(segment_, offset_);
+  if (!at_end_) {
+    absl::Status status = Walk(file, &SegmentFile::Read, limits, is_current, buffer, copied);
+    if (!absl::IsDataLoss(status)) return status;
+  }
+  // [C-31] A wrong read may have spoilt the frame, or made it look like the end.
+  const uint64_t suspect = offset_;
+  at_end_ = false;
+  absl::Status status = Walk(file, &SegmentFile::Reread, limits, is_current, buffer, copied);
+  return at_end_ && offset_ == suspect ? Damaged(segment_, offset_) : status;
+}
+
+absl::Status Cleaner::Walk(const SegmentFile& file, ReadMethod read, const Limits& limits,
+                           IsCurrent is_current, std::string* buffer,
+                           std::vector<CopiedRecord>* copied) {
   const uint64_t size = file.Size();
   std::string window;
   for (uint64_t scanned = 0; scanned < limits.scan_bytes;) {
     uint64_t begin = offset_;
-    absl::Status status = file.Read(begin, std::min(kWindowBytes, size - begin), &window);
+    absl::Status status = (file.*read)(begin, std::min(kWindowBytes, size - begin), &window);
     if (absl::IsOutOfRange(status)) return Damaged(segment_, begin);  // Cut short meanwhile.
     if (!status.ok()) return status;
     FrameHeader frame;
@@ -83,7 +96,7 @@ absl::Status Cleaner::Step(uint32_t segment, const SegmentFile& file, const Limi
       if (whole > size - offset_) return Damaged(segment_, offset_);
       if (whole > rest.size()) {
         if (offset_ != begin) break;  // The next window begins with it.
-        status = file.Read(begin, whole, &window);
+        status = (file.*read)(begin, whole, &window);
         if (absl::IsOutOfRange(status)) return Damaged(segment_, begin);
         if (!status.ok()) return status;
         rest = window;

@@ -42,6 +42,8 @@ class Cleaner {
   uint64_t bytes_scanned() const { return bytes_scanned_; }  // Since the beginning.
 
  private:
+  absl::Status Walk(const SegmentFile& file, ReadMethod read, const Limits& limits,
+                    IsCurrent is_current, std::string* buffer, std::vector<CopiedRecord>* copied);
   // Copies from the frame at offset_; false: the buffer is full, go on with the same frame.
   absl::Status CopyFrame(absl::string_view body, const Limits& limits, IsCurrent is_current,
                          std::string* buffer, std::vector<CopiedRecord>* copied, bool* finished);

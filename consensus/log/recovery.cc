@@ -285,6 +285,11 @@ absl::StatusOr<std::optional<SegmentHeader>> Scanner::ReadHeader(uint64_t sequen
   absl::Status status = file->Read(0, kSegmentHeaderBytes, &bytes);
   if (!status.ok()) return status;
   absl::StatusOr<SegmentHeader> header = DecodeSegmentHeader(bytes);
+  if (!header.ok() || header->sequence != sequence) {
+    status = file->Reread(0, kSegmentHeaderBytes, &bytes);
+    if (!status.ok()) return status;
+    header = DecodeSegmentHeader(bytes);
+  }
   if (absl::IsFailedPrecondition(header.status())) return header.status();
   if (!header.ok() || header->sequence != sequence) return std::optional<SegmentHeader>();
   return std::optional<SegmentHeader>(*header);
@@ -292,12 +297,19 @@ absl::StatusOr<std::optional<SegmentHeader>> Scanner::ReadHeader(uint64_t sequen
 
 absl::StatusOr<SegmentScan> Scanner::Scan(uint64_t sequence, std::optional<uint64_t> stated_end,
                                           SegmentFile* file, Gatherer* gatherer) {
-  absl::Status status = file->Read(0, file->Size(), &bytes_);
-  if (!status.ok()) return status;
   auto add = [&](const RecordView& record, uint64_t offset) {
     return gatherer->Add(record, {static_cast<uint32_t>(sequence), static_cast<uint32_t>(offset)});
   };
-  absl::StatusOr<SegmentScan> scan = ScanSegment(bytes_, options_.store, sequence, stated_end, add);
+  const auto scan_by = [&](ReadMethod read) -> absl::StatusOr<SegmentScan> {
+    if (absl::Status status = (file->*read)(0, file->Size(), &bytes_); !status.ok()) return status;
+    return ScanSegment(bytes_, options_.store, sequence, stated_end, add);
+  };
+  // [C-31] Without a stated end, a wrong read could pass for a torn tail, which would be cut off.
+  absl::StatusOr<SegmentScan> scan =
+      scan_by(stated_end.has_value() ? &SegmentFile::Read : &SegmentFile::Reread);
+  // Records that are gathered twice count once, like the cleaner's copies.
+  if (scan.ok() && scan->end != stated_end.value_or(scan->end))
+    scan = scan_by(&SegmentFile::Reread);
   if (absl::IsDataLoss(scan.status())) {
     return Corruption(sequence, 0, scan.status().message());
   }

@@ -34,10 +34,17 @@ class SegmentFile {
   virtual absl::Status Sync() = 0;
   // Reads exactly `length` bytes at `offset` or fails (OUT_OF_RANGE past the end of the file).
   virtual absl::Status Read(uint64_t offset, uint64_t length, std::string* out) const = 0;
+  // Works like Read, but one wrong read of the disk does not change the result [C-31]. It is slow.
+  virtual absl::Status Reread(uint64_t offset, uint64_t length, std::string* out) const {
+    return Read(offset, length, out);
+  }
   // Says that the whole file will soon be read.
   virtual void Prefetch() const {}
   virtual uint64_t Size() const = 0;
 };
+
+// Names either SegmentFile::Read or SegmentFile::Reread.
+using ReadMethod = decltype(&SegmentFile::Read);
 
 class SegmentDirectory {
  public:

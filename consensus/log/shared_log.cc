@@ -140,8 +140,8 @@ class SharedLog::Impl {
   // Of the writer.
   absl::Status Clean(WriteJob::Body* job);
 
-  static absl::Status ReadFromDisk(RangeId range, const std::vector<DiskRead>& reads,
-                                   std::vector<Entry>* entries);
+  static absl::Status ReadFromDisk(ReadMethod read, RangeId range,
+                                   const std::vector<DiskRead>& reads, std::vector<Entry>* entries);
 
   const LogOptions options_;
   SegmentDirectory* const directory_;
@@ -537,7 +537,9 @@ absl::StatusOr<std::vector<Entry>> SharedLog::Impl::ReadEntries(RangeId range, I
                        EntryRecordBytes(ref.payload_bytes), files_.at(ref.place.segment)});
     }
   }
-  if (absl::Status status = ReadFromDisk(range, reads, &entries); !status.ok()) {
+  absl::Status status = ReadFromDisk(&SegmentFile::Read, range, reads, &entries);
+  if (absl::IsDataLoss(status)) status = ReadFromDisk(&SegmentFile::Reread, range, reads, &entries);
+  if (!status.ok()) {
     std::lock_guard<std::mutex> lock(mutex_);
     if (read_failure_.ok()) read_failure_ = status;
     return status;
@@ -545,7 +547,8 @@ absl::StatusOr<std::vector<Entry>> SharedLog::Impl::ReadEntries(RangeId range, I
   return entries;
 }
 
-absl::Status SharedLog::Impl::ReadFromDisk(RangeId range, const std::vector<DiskRead>& reads,
+absl::Status SharedLog::Impl::ReadFromDisk(ReadMethod read, RangeId range,
+                                           const std::vector<DiskRead>& reads,
                                            std::vector<Entry>* entries) {
   std::string bytes;
   for (size_t i = 0; i < reads.size();) {
@@ -558,7 +561,7 @@ absl::Status SharedLog::Impl::ReadFromDisk(RangeId range, const std::vector<Disk
       if (offset + reads[next].bytes > begin + kReadSpanBytes) break;
       end = offset + reads[next].bytes;
     }
-    absl::Status status = reads[i].file->Read(begin, end - begin, &bytes);
+    absl::Status status = (*reads[i].file.*read)(begin, end - begin, &bytes);
     if (absl::IsOutOfRange(status)) {
       return absl::DataLossError(
           absl::StrCat("the log is damaged: ", SegmentName(reads[i].place.segment), " at offset ",

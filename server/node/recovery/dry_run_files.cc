@@ -28,6 +28,9 @@ class DrySegment final : public SegmentFile {
     out->assign(length, '\0');
     return absl::OkStatus();
   }
+  absl::Status Reread(uint64_t offset, uint64_t length, std::string* out) const override {
+    return real_ != nullptr ? real_->Reread(offset, length, out) : Read(offset, length, out);
+  }
   uint64_t Size() const override { return size_; }
 
  private:

@@ -138,8 +138,7 @@ class PosixFile final : public SegmentFile {
     return absl::OkStatus();
   }
 
-  // Works like Read, but one wrong read of the disk does not change the result [C-31].
-  absl::Status Reread(uint64_t offset, uint64_t length, std::string* out) const {
+  absl::Status Reread(uint64_t offset, uint64_t length, std::string* out) const override {
     const int cause = kv::Reread(descriptor_, offset, length, out);
     if (cause != 0) return ErrnoStatus(cause, absl::StrCat("read ", path_));
     return out->size() == length ? absl::OkStatus() : Read(offset, length, out);
@@ -341,7 +340,7 @@ absl::StatusOr<std::string> PosixDirectory::ReadFile(const std::string& name) {
   absl::StatusOr<std::unique_ptr<SegmentFile>> file = Open(name);
   if (!file.ok()) return file.status();
   std::string content;
-  absl::Status status = static_cast<PosixFile&>(**file).Reread(0, (*file)->Size(), &content);
+  absl::Status status = (*file)->Reread(0, (*file)->Size(), &content);
   if (!status.ok()) return status;
   return content;
 }
