@@ -9,7 +9,9 @@
 #include <cstring>
 #include <sstream>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "range/types/file_checksum.h"
 
 namespace rasputin::server {
 namespace {
@@ -39,7 +41,10 @@ CrashFiles::~CrashFiles() {
 }
 
 void CrashFiles::Load() {
-  std::istringstream file(log_->ReadFile(kCrashesFile).value_or(""));
+  const std::string content = log_->ReadFile(kCrashesFile).value_or("");
+  const std::string lines(absl::ClippedSubstr(content, range::kFileChecksumBytes));
+  if (!absl::StartsWith(content, range::FileChecksum(lines))) return;
+  std::istringstream file(lines);
   std::string setting;
   file >> setting;
   EntryName name;
@@ -56,7 +61,7 @@ absl::Status CrashFiles::Save() {
     absl::StrAppend(&file, name.first, " ", name.second, " ", record.crashes, " ",
                     record.halted ? 1 : 0, " ", record.skipped ? 1 : 0, "\n");
   }
-  return log_->ReplaceFile(kCrashesFile, file);
+  return log_->ReplaceFile(kCrashesFile, range::FileChecksum(file) + file);
 }
 
 absl::Status CrashFiles::Skip(consensus::RangeId range, consensus::Index index) {

@@ -27,7 +27,7 @@ type ComparisonOutcome int32
 const (
 	// Not set.
 	ComparisonOutcome_COMPARISON_OUTCOME_UNSPECIFIED ComparisonOutcome = 0
-	// All voting replicas have the same rows.
+	// All replicas have the same rows.
 	ComparisonOutcome_COMPARISON_OUTCOME_EQUAL ComparisonOutcome = 1
 	// Those that took part have the same rows, but some were absent.
 	ComparisonOutcome_COMPARISON_OUTCOME_INCOMPLETE ComparisonOutcome = 2
@@ -190,7 +190,7 @@ type RangeComparison struct {
 	TimeMs uint64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// When this or an earlier comparison last found all replicas equal; 0: never.
 	EqualAtMs uint64 `protobuf:"varint,4,opt,name=equal_at_ms,json=equalAtMs,proto3" json:"equal_at_ms,omitempty"`
-	// The voting replicas.
+	// The voters, and the learners that have their copy.
 	Replicas []*ReplicaDigest `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// The store whose rows an operator has declared right; 0: the majority decides.
 	TrustedStoreId uint64 `protobuf:"varint,6,opt,name=trusted_store_id,json=trustedStoreId,proto3" json:"trusted_store_id,omitempty"`
