@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures what request ids cost with many clients, in about four minutes on an idle machine.
+"""Measures what request ids cost with many clients, in about seven minutes on an idle machine.
 
     tests/bench/many_clients.py --programs bazel-bin               # the five goals
     tests/bench/many_clients.py --programs bazel-bin --before DIR  # a set's cost beside DIR's
@@ -184,8 +184,8 @@ def main() -> None:
     parser.add_argument("--programs", type=path, required=True, help="the folder of the programs")
     parser.add_argument("--before", type=path, help="the folder of a rasputind to compare with")
     parser.add_argument("--folder", type=path, help="where the nodes keep their data meanwhile")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=3, help="the length of a loop")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=10, help="the length of a loop")
     parser.add_argument("--ranges", type=int, default=1000)
     options = parser.parse_args()
     os.chdir(builds.ROOT)

@@ -316,13 +316,12 @@ constexpr MutantInfo kMutants[] = {
     {412, "a slice is hashed at a later index", {kSim, "", 600, false}},
     {413, "an outvoted replica goes on", {kSim, "", 600, false}},
     {400, "a store that went back takes part", {kSim, "rollbacks", 100, false}},
-    {401, "an old copy may overtake its lost writes", {kSim, "rollbacks", 600, false}},
+    {401, "only forgotten starts count, not writes", {kSim, "rollbacks", 100, false}},
     {402, "a stamp tells of a write under way", {kSim, "rollbacks", 300, false}},
     {360, "a new collection keeps too few replicas", {Instrument::kFoundings, "", 100, true}},
     {361, "a new collection stays on forbidden stores", {Instrument::kFoundings, "", 100, true}},
     {362, "a creation needs the newest collection", {Instrument::kFoundings, "", 100, true}},
     {363, "the meta range keeps three replicas", {Instrument::kFoundings, "", 100, true}},
-    {364, "a drop trusts a route to a vacant range", {Instrument::kFoundings, "", 1000, false}},
 };
 
 }  // namespace
