@@ -151,7 +151,6 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.log_segment_bytes = flags.log_segment_bytes;
   options.log_reserve_bytes = flags.log_reserve_bytes;
   options.log_cache_bytes = flags.log_cache_bytes;
-  options.session_cache_bytes = flags.log_cache_bytes / 2;
   options.changes.ring_bytes = flags.change_ring_bytes;
   options.flush_bytes = flags.flush_bytes;
   options.async_window = std::chrono::milliseconds(flags.async_window_ms);

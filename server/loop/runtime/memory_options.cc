@@ -26,6 +26,7 @@ void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk) {
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store) {
   LowerToShare(memory_bytes, {128, 4}, &store->in_flight_bytes_max);
   LowerToShare(memory_bytes, {16, 32}, &store->uncommitted_bytes_max);
+  LowerToShare(memory_bytes, {256, 2}, &store->session_cache_bytes);
   LowerToShare(memory_bytes, {64, 4}, &store->changes.catch_up_bytes);
   LowerToShare(memory_bytes, {32, 8}, &store->changes.waiting_bytes);
 }
