@@ -58,7 +58,6 @@ absl::StatusOr<std::optional<uint64_t>> Replica::RunInSlices(
   }
   if (sliced_->has_job()) {
     absl::StatusOr<std::optional<uint64_t>> carried = sliced_->Write(batch);
-    log_failure_.Update(carried.status());  // The job has read the engine by itself.
     if (!carried.ok() || carried->has_value()) sliced_.reset();
     return carried;
   }
