@@ -147,7 +147,7 @@ class StoreDataTest : public testing::Test {
   }
 
   std::deque<Call> calls;
-  TestCluster cluster{TestClusterOptions{3, 4, {}, false, {}, {}}};
+  TestCluster cluster{TestClusterOptions{3, 4, {}, false, {}, {}, {}}};
   MergeSteps steps{&cluster};
   int store = 1;
   uint64_t range = kLeft;

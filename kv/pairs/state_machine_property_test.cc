@@ -18,6 +18,7 @@
 #include "kv/format/command.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/range_state/range_rows.h"
+#include "kv/range_state/session_transfer.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::kv {
@@ -152,7 +153,7 @@ class LogMaker {
 std::string ApplyEntry(const Entry& entry, uint64_t index, IndexedBatch* edits) {
   std::string text;
   if (entry.copy_sessions) {
-    EXPECT_TRUE(CopySessions(entry.scope.range_id, 100 + index, edits).ok());
+    EXPECT_TRUE(RunAtOnce(CopySessions(entry.scope.range_id, 100 + index), edits).ok());
   } else {
     const absl::StatusOr<Command> command = DecodeCommand(entry.command);
     EXPECT_TRUE(command.ok());
