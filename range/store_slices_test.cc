@@ -199,10 +199,9 @@ TEST(StoreSlices, AJobCrossesTheExpiredRowsOfAnIntervalOnce) {
   EXPECT_FALSE(holds());
 }
 
-TEST(StoreSlices, ACommandMovesOnlySoMuchToTheHistory) {
+TEST(StoreSlices, ABatchMovesOnlySoMuchToTheHistory) {
   SlicedStores stores(kNewestClusterVersion, /*members=*/1);
   kv::v1::BatchRequest batch;
-  storage::v1::Transaction all;
   for (int i = 0; i < 17; ++i) {
     const std::string key = absl::StrCat("k", i);
     kv::EngineBatch row;
@@ -210,15 +209,11 @@ TEST(StoreSlices, ACommandMovesOnlySoMuchToTheHistory) {
             kv::EncodeRowHeader({1}, 0) + std::string(4 << 20, 'v'));
     ASSERT_TRUE(stores.cluster.engine(1).Write(row).ok());
     batch.add_operations()->mutable_delete_()->set_key(key);
-    all.add_operations()->set_key(DefaultKey(key));
-    all.mutable_operations(i)->set_kind(storage::v1::TxnOperation::KIND_DELETE);
   }
   batch.add_operations()->mutable_get()->set_key("absent");
   storage::v1::CloseCommand close;
   close.mutable_retention()->set_duration_ms(60'000);
   stores.steps.Step(2, kv::Operation::kClose, close.SerializeAsString());
-  EXPECT_EQ(stores.steps.Step(2, kv::Operation::kCommit, all.SerializeAsString()).outcome,
-            Outcome::kInvalidArgument);
   const kv::v1::BatchResponse first = stores.Batch(batch);
   EXPECT_EQ(first.results(2).delete_().previous_value().size(), 4u << 20);
   EXPECT_TRUE(first.results(15).delete_().found() && first.results(15).delete_().value_omitted());

@@ -16,9 +16,8 @@ namespace rasputin::kv {
 // The gets of one branch may return so many bytes. A branch that reads more is refused.
 inline constexpr uint64_t kTxnGetBytesMax = 16 << 20;
 inline constexpr char kTxnTooLargeMessage[] =
-    "the gets of the transaction would return over 16 MiB, or its writes would move over 64 MiB "
-    "of old values to the history of one range: use fewer keys in it, or read them at the version "
-    "of a snapshot; not executed";
+    "the gets of the transaction would return over 16 MiB: read fewer keys in it, or read them at "
+    "the version of a snapshot; not executed";
 inline constexpr char kGuardFailedMessage[] =
     "the client lease has ended: grant a new one; not executed";
 

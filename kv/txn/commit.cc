@@ -34,12 +34,11 @@ bool GuardsHold(const Branch& branch, Judge* judge) {
 }
 
 // Lists the results, each as a participant of its own, and reads the rows that they show. Returns
-// false if the gets would return too much, or the history would have to take too much.
+// false if the gets would return too much.
 bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVotes* seen) {
   uint64_t gets = 0;
   uint64_t deletes = 0;
   for (const TxnOperation& operation : branch) {
-    if (Writes(operation) && !judge->MayReplace(operation.key(), branch.size())) return false;
     gets += HasResult(operation) && operation.kind() == TxnOperation::KIND_GET;
     deletes += HasResult(operation) && operation.kind() == TxnOperation::KIND_DELETE;
   }

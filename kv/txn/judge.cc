@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "kv/engine/empty_spans.h"
-#include "kv/history/row_writer.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::kv {
@@ -96,15 +95,6 @@ void ShowRow(const OwnedRow& row, uint64_t value_bytes_max, TxnRow* out) {
 
 bool IsShown(const TxnParticipant& participant) {
   return participant.gets() > 0 || participant.write().kind() == TxnOperation::KIND_DELETE;
-}
-
-bool Judge::MayReplace(absl::string_view key, uint64_t writes) {
-  if (batch_ == nullptr || !scope_.bounded || !MayKeepTooMuch(scope_, version_, writes))
-    return true;
-  const absl::StatusOr<std::optional<ValueHead>> head = batch_->GetHead(DataKeyOfFull(key));
-  status_.Update(head.status());
-  if (head.ok() && head->has_value()) replaced_bytes_ += (*head)->size;
-  return replaced_bytes_ <= kKeptBytesMax;
 }
 
 std::optional<OwnedRow> Judge::Read(absl::string_view key, uint64_t needed_bytes) {
@@ -221,7 +211,6 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
   votes.set_version(version_);
   bool comparisons_hold = true;
   bool guards_hold = true;
-  bool fits = true;
   uint64_t get_bytes = 0;
   for (const TxnParticipant& participant : part.participants()) {
     TxnRow* seen = votes.add_rows();
@@ -235,8 +224,6 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
       get_bytes += participant.gets() * row->payload_size();
       ShowRow(*row, may_show && get_bytes <= part.get_bytes_max() ? shown_max : 0, seen);
     }
-    if (Writes(participant.write()))
-      fits &= MayReplace(participant.key(), part.participants_size());
     for (const TxnComparison& comparison : participant.comparisons()) {
       const bool matches = comparison.has_interval()
                                ? HasContent(participant.key(), comparison.interval(), seen)
@@ -251,7 +238,7 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
     votes.set_expires(EarlierExpiry(votes.expires(), seen->expires()));
   }
   votes.set_verdict(TxnVotes::VERDICT_YES);
-  if (!fits || get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
+  if (get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
   if (!guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
   if (!comparisons_hold) votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);
   if (votes.verdict() != TxnVotes::VERDICT_YES) votes.clear_rows();

@@ -44,9 +44,6 @@ class Judge {
 
   // See SparingReader for `needed_bytes`.
   std::optional<OwnedRow> Read(absl::string_view key, uint64_t needed_bytes);
-  // Notes one of the `writes` keys that a command writes. Returns false once their old values are
-  // more than the history may take [H-23].
-  bool MayReplace(absl::string_view key, uint64_t writes);
   // Judges a comparison of a whole transaction.
   bool Holds(const storage::v1::TxnComparison& comparison);
   // Judges all participants. A yes has one row for each, in the same order.
@@ -77,7 +74,6 @@ class Judge {
   IndexedBatch* const batch_ = nullptr;
   const Engine* const engine_ = nullptr;
   SparingReader reader_{scope_, batch_};
-  uint64_t replaced_bytes_ = 0;
   absl::Status status_;
   std::optional<Outcome> refusal_;
   std::map<std::string, std::string>
