@@ -41,6 +41,7 @@ class IntegrityTest : public testing::Test, public Evidence {
   void Start(int members = 3, int interval_seconds = 0) {
     TestClusterOptions options;
     options.members = members;
+    options.stores = 3;
     options.store.cluster_version = [this] { return version_; };
     options.store.compare_interval = std::chrono::seconds(interval_seconds);
     options.store.compare_slice_bytes = 400;
@@ -140,6 +141,19 @@ TEST_F(IntegrityTest, TwoReplicasThatAreWrongInDifferentSlicesWaitForAnOperator)
   EXPECT_EQ(Compare(3), type::v1::COMPARISON_OUTCOME_OUTVOTED);
   ASSERT_TRUE(cluster_->Converges(2));
   EXPECT_EQ(Get("a") + Get("z"), "100100");
+}
+
+TEST_F(IntegrityTest, ACopyThatIsMadeDuringADisputeHasNoVote) {
+  Start(2);
+  const int wrong = cluster_->Leader(2);
+  Falsify(wrong, "m");
+  ASSERT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_DISPUTED);
+  ASSERT_TRUE(cluster_->AddVoter(2, 3));
+  EXPECT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_DISPUTED);
+  EXPECT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_DISPUTED);
+  EXPECT_EQ(Compare(3 - wrong), type::v1::COMPARISON_OUTCOME_OUTVOTED);
+  ASSERT_TRUE(cluster_->Converges(2));
+  EXPECT_EQ(Get("m"), "100");
 }
 
 TEST_F(IntegrityTest, AnAbsentVoterMakesNoMajority) {

@@ -146,6 +146,17 @@ void Comparer::Begin(const ClockReading& now, const Replica& replica,
     digest->set_store_id(member.store_id());
     digest->set_replica_id(member.replica_id());
   }
+  // A copy that was made during a dispute would give its source a second vote.
+  const auto& last = replicas_->context().integrity->VerdictOn(pass.range);
+  if (last.outcome() == type::v1::COMPARISON_OUTCOME_DISPUTED && read.trusted_store_id() == 0) {
+    *pass.result.mutable_replicas() = last.replicas();
+    for (type::v1::ReplicaDigest& party : *pass.result.mutable_replicas()) {
+      const auto* member = FindStore(replica.descriptor(), StoreId(party.store_id()));
+      party.set_absent(member == nullptr || member->replica_id() != party.replica_id());
+      party.clear_hash();
+      party.clear_rows();
+    }
+  }
   pass_ = std::move(pass);
   refusal_.reset();
 }

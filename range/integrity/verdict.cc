@@ -18,14 +18,17 @@ using type::v1::ReplicaDigest;
 // The majority is one of all voters, so absent ones count against it. Learners do not count.
 std::optional<uint64_t> RightHash(const RangeDescriptor& range, const RangeComparison& comparison) {
   const auto& all = comparison.replicas();
+  const auto votes = [&range](const ReplicaDigest& one) {
+    const auto* member = FindReplica(range, ReplicaId(one.replica_id()));
+    return member == nullptr || IsVoter(*member);
+  };
+  const auto voters = std::count_if(all.begin(), all.end(), votes);
   for (const ReplicaDigest& one : all) {
-    const size_t equal = std::count_if(all.begin(), all.end(), [&](const ReplicaDigest& other) {
-      return !other.absent() && other.hash() == one.hash() &&
-             IsVoter(*FindStore(range, StoreId(other.store_id())));
+    const auto equal = std::count_if(all.begin(), all.end(), [&](const ReplicaDigest& other) {
+      return votes(other) && !other.absent() && other.hash() == one.hash();
     });
     const uint64_t trusted = comparison.trusted_store_id();
-    const bool is_right =
-        trusted != 0 ? one.store_id() == trusted : 2 * equal > CountFutureVoters(range);
+    const bool is_right = trusted != 0 ? one.store_id() == trusted : 2 * equal > voters;
     if (is_right && !one.absent()) return one.hash();
   }
   return std::nullopt;
@@ -46,6 +49,7 @@ void DecideVerdict(const RangeDescriptor& range, const RangeComparison& before,
   auto& all = *comparison->mutable_replicas();
   comparison->set_equal_at_ms(before.equal_at_ms());
   if (DigestsDiffer(*comparison)) {
+    comparison->clear_equal_at_ms();
     const std::optional<uint64_t> right = RightHash(range, *comparison);
     comparison->set_outcome(right.has_value() ? type::v1::COMPARISON_OUTCOME_OUTVOTED
                                               : type::v1::COMPARISON_OUTCOME_DISPUTED);

@@ -188,7 +188,7 @@ type RangeComparison struct {
 	Outcome ComparisonOutcome `protobuf:"varint,2,opt,name=outcome,proto3,enum=rasputin.type.v1.ComparisonOutcome" json:"outcome,omitempty"`
 	// When it ended.
 	TimeMs uint64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	// When this or an earlier comparison last found all replicas equal; 0: never.
+	// When all replicas were last found equal; 0: never, or they have differed since.
 	EqualAtMs uint64 `protobuf:"varint,4,opt,name=equal_at_ms,json=equalAtMs,proto3" json:"equal_at_ms,omitempty"`
 	// The voters, and the learners that have their copy.
 	Replicas []*ReplicaDigest `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
