@@ -227,6 +227,14 @@ void CollectionFounder::Decide(const ClockReading& now, const State& state) {
   const auto step = range::NextFoundingStep(state->first_range, demands, state->stores);
   switch (step.kind) {
     case range::FoundingStep::Kind::kDone:
+      // The quorum is large enough, but a store that has only just joined may complete the range.
+      if (!silent.empty() &&
+          range::CountFutureVoters(state->first_range) < demands.replication_factor &&
+          now.boot <
+              std::min(state->began, state->deadline - 2 * kFoundingPatience) + kFoundingPatience) {
+        state->loads.clear();
+        return Retry(now, state, "stores that its replicas need do not answer");
+      }
       return state->done(now, RangeAnswer());
     case range::FoundingStep::Kind::kAdd:
     case range::FoundingStep::Kind::kRemove:
