@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
@@ -303,6 +304,11 @@ class Restorer {
       request.set_type(target->saved->collection.type());
       *request.mutable_options() = OptionsWhileLoading(*target);
       const auto created = admin_.CreateCollection(request);
+      if (absl::StrContains(created.status().message(), "no store has the labels")) {
+        return absl::FailedPreconditionError(
+            absl::StrCat(created.status().message(),
+                         "; to do without the labels, drop it and restore with --without-options"));
+      }
       if (!created.ok()) return created.status();
       target->options = created->collection().options();
     }

@@ -52,6 +52,10 @@ void CompareOnce(Admin* admin, uint64_t trusted_store, VerifiedRange* verified) 
     response = admin->VerifyRange(request);
   }
   verified->error = response.status();
+  if (absl::IsUnimplemented(verified->error)) {
+    verified->error = absl::UnimplementedError(absl::StrCat(
+        verified->error.message(), ", or its program is too old to compare replicas: upgrade it"));
+  }
   if (!response.ok()) return;
   verified->range = response->range();
   verified->last = response->comparison();
@@ -192,16 +196,22 @@ int ReportVerified(const Context& context, const std::vector<VerifiedRange>& all
   std::string text;
   uint64_t equal = 0;
   uint64_t alone = 0;
+  uint64_t incomplete = 0;
   for (const VerifiedRange& verified : all) {
     json.push_back(VerifiedJson(verified));
     text += VerifiedText(verified);
+    if (verified.last.outcome() == type::v1::COMPARISON_OUTCOME_INCOMPLETE) ++incomplete;
     if (verified.IsEqual()) ++(verified.IsAlone() ? alone : equal);
   }
   if (alone > 0)
     absl::StrAppend(&text, "There is nothing to compare in ", Counted(alone, "range"),
                     " with one replica.\n");
-  if (alone < all.size())
-    absl::StrAppend(&text, "The replicas are equal in ", equal, " of ",
+  if (incomplete > 0) {
+    absl::StrAppend(&text, "In ", Counted(incomplete, "range"),
+                    " a replica was absent, and the others are equal.\n");
+  }
+  if (alone + incomplete < all.size())
+    absl::StrAppend(&text, "All replicas are equal in ", equal, " of ",
                     Counted(all.size() - alone, "range"), ".\n");
   context.Write(json, text);
   return equal + alone == all.size() ? kDone : kNo;

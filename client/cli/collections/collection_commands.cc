@@ -22,6 +22,7 @@
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/time_flags.h"
 #include "client/output/output.h"
+#include "client/status.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
 
@@ -157,7 +158,11 @@ absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
     if (equals == std::string::npos) {
       return absl::InvalidArgumentError("--require takes NAME=VALUE,... or none");
     }
-    (*labels)[label.substr(0, equals)] = label.substr(equals + 1);
+    const std::string value = label.substr(equals + 1);
+    if (labels->insert({label.substr(0, equals), value}).first->second != value) {
+      return absl::InvalidArgumentError(
+          "--require gives one label two values, which no store can have: keep one of them");
+    }
   }
   return absl::OkStatus();
 }
@@ -313,6 +318,12 @@ int CollectionDrop(const Context& context) {
         absl::StrCat("this removes all keys of ", name, " for good: say --yes")));
   }
   const auto response = Admin(context.options).DropCollection(name);
+  if (ReasonOf(response.status()) == v1::ERROR_REASON_NOT_LEADER) {
+    return context.Fail(
+        OutcomeUnknownError(absl::StrCat(response.status().message(),
+                                         "; the drop may have begun, and then ends by itself")),
+        true);
+  }
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json;
   json["ranges_emptied"] = response->ranges_emptied();

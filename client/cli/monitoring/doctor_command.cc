@@ -20,6 +20,7 @@
 #include "client/cli/monitoring/lost_keys.h"
 #include "client/cli/monitoring/problem_text.h"
 #include "client/output/output.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
@@ -47,7 +48,7 @@ std::string ComparisonsText(const admin::v1::ComparisonSummary& summary) {
         "The replicas of every range with a leader were found equal within the last ", age, ".\n");
   }
   return absl::StrCat("The replicas of ", Counted(summary.uncompared_ranges(), "range"),
-                      " await their first full comparison.",
+                      " have yet to be found equal.",
                       summary.compared_ranges() == 0
                           ? ""
                           : " The others were found equal within the last " + age + ".",
@@ -117,6 +118,11 @@ int Doctor(const Context& context) {
     answers[index] = admin->ListProblems();
     return answers[index].ok() && answers[index]->store_id() != 0;
   });
+  const auto is_foreign = [](const auto& answer) {
+    return ReasonOf(answer.status()) == v1::ERROR_REASON_HISTORY_GONE;
+  };
+  const auto foreign = std::find_if(answers.begin(), answers.end(), is_foreign);
+  if (!first.has_value() && foreign != answers.end()) return context.Fail(foreign->status(), false);
   if (!first.has_value()) return ReportEndpoints(context, answers);
   return ReportProblems(context, options.endpoints[*first], *answers[*first]);
 }

@@ -17,6 +17,7 @@
 #include <map>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/net/accept/limit_tally.h"
 #include "server/net/accept/listen.h"
@@ -464,7 +465,11 @@ void AcceptLoop::Report(Door* door, consensus::Instant now) {
   const std::string limited = door->tally->TakeReport(now);
   LOG_IF(WARNING, !limited.empty())
       << "At " << door->Text() << ", " << limited
-      << ". Correct those programs, or block their addresses. event=connections-limited";
+      << ". Correct those programs, or block their addresses."
+      << (absl::StrContains(limited, "to free memory")
+              ? " If they are many sound clients, raise --client-memory-bytes."
+              : "")
+      << " event=connections-limited";
   const uint64_t ended = door->ended->value() - door->ended_reported;
   const uint64_t refused = door->refused->value() - door->refused_reported;
   if (ended + refused == 0 || now - door->reported_at < kReportInterval) return;

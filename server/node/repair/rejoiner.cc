@@ -157,8 +157,8 @@ void Rejoiner::Report(const std::string& state) {
         "replaced; if its cluster cannot live without it, ",
         range::TellsOfRollback(damage_)
             ? "bring its newest directory back, or recover from a survivor"
-            : "restore the directory from a copy taken while the node was stopped, unless "
-              "`rasputind verify --clear` finds it sound",
+            : "try `rasputind verify --clear`, and then see replica-damaged in "
+              "docs/operate/troubleshooting.md",
         "; now: ", state);
   } else {
     text =

@@ -26,6 +26,23 @@ constexpr consensus::Duration kSecondLookAfter = std::chrono::seconds(1);
 // An older survey does not confirm an outage, which may have ended and begun anew.
 constexpr consensus::Duration kSurveyAgeMax = std::chrono::seconds(20);
 
+// A program that is older than the cluster version answers surveys, but no other store talks to it.
+Survey WithoutRefusedStores(Survey survey) {
+  uint32_t in_force = 0;
+  for (const SurveyedStore& store : survey.stores) {
+    in_force = std::max(in_force, store.answer.health().store().version().in_force());
+  }
+  for (SurveyedStore& store : survey.stores) {
+    const uint32_t known = store.answer.health().store().version().known();
+    if (known == 0 || known >= in_force) continue;
+    store.contact = SurveyedStore::Contact::kSilent;
+    store.failure = absl::StrCat(
+        "the others refuse it until it runs a program that knows cluster version ", in_force);
+    store.answer.Clear();
+  }
+  return survey;
+}
+
 }  // namespace
 
 void ProblemFinder::AddMetrics(MetricsRegistry* registry) const {
@@ -40,11 +57,11 @@ void ProblemFinder::AddMetrics(MetricsRegistry* registry) const {
 admin::v1::ListProblemsResponse ProblemFinder::List() {
   const consensus::Instant began = ports_.now();
   Outages before = began - kSurveyAgeMax < surveyed_at_ ? outages_ : Outages();
-  Survey survey = ports_.survey_health();
+  Survey survey = WithoutRefusedStores(ports_.survey_health());
   outages_ = FindOutages(survey);
   if (Lasting(before, outages_).size() < outages_.size()) {
     ports_.sleep(std::max(began + kSecondLookAfter - ports_.now(), consensus::Duration::zero()));
-    survey = ports_.survey_health();
+    survey = WithoutRefusedStores(ports_.survey_health());
     before = std::exchange(outages_, FindOutages(survey));
   }
   surveyed_at_ = ports_.now();

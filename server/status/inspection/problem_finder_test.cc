@@ -49,6 +49,13 @@ TEST_F(ProblemFinderTest, AsksAHealthyClusterOnce) {
   EXPECT_EQ(found_.stores(), 3u);
 }
 
+TEST_F(ProblemFinderTest, AStoreWhoseProgramIsTooOldForTheClusterCountsAsDown) {
+  Store(3)->mutable_version()->set_known(3);
+  EXPECT_THAT(Ids(), testing::Contains("store-silent"));
+  EXPECT_THAT(Text(), HasSubstr("knows cluster version 4"));
+  EXPECT_EQ(found_.tolerance().nodes(), 0u);
+}
+
 TEST_F(ProblemFinderTest, IgnoresAHandover) {
   Store(2)->clear_led_range_ids();
   first_.push_back(std::exchange(survey_, HealthySurvey()));

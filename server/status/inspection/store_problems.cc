@@ -93,11 +93,12 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
         "rasputin cluster status"));
   }
   if (!health.quarantined_folders().empty()) {
-    problems->push_back(MakeProblem(
-        "store-quarantined", id,
-        absl::StrCat(name, " has replaced a damaged store, which it keeps in ",
-                     absl::StrJoin(health.quarantined_folders(), " and "), "."),
-        "Check that disk. Delete the folder when no range is short of replicas any more."));
+    problems->push_back(
+        MakeProblem("store-quarantined", id,
+                    absl::StrCat(name, " has replaced a damaged store, which it keeps in ",
+                                 absl::StrJoin(health.quarantined_folders(), " and "), "."),
+                    "Check that disk. The folder may hold the only copy of a range, so delete it "
+                    "only when every range has a leader and all its replicas."));
   }
 }
 

@@ -746,7 +746,7 @@ TEST(RasputindStart, ADamagedManifestIsNamedWithWhatCanBeDone) {
   node.Start();
   const std::string page = AwaitHttp(node.http_port, "/readyz", path + " is damaged");
   EXPECT_THAT(page, StartsWith("HTTP/1.1 503"));
-  EXPECT_THAT(page, HasSubstr("restore the directory from a copy"));
+  EXPECT_THAT(page, HasSubstr("rasputind verify --clear"));
   EXPECT_EQ(node.process->Kill(SIGTERM), 0);
 }
 
