@@ -78,7 +78,7 @@ TEST(ForwardFrame, AReplyArrivesAsItWasSent) {
 }
 
 TEST(ForwardFrame, AnOperationOrKindOfANewerVersionIsRefused) {
-  for (const uint32_t operation : {0u, 15u, 99u, 257u}) {
+  for (const uint32_t operation : {0u, 31u, 44u, 45u, 99u, 257u}) {
     wire::ForwardRequest frame = ToFrame(FullRequest());
     frame.payload.operation = operation;
     EXPECT_FALSE(FromFrame(frame).ok()) << operation;

@@ -558,6 +558,8 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
     }
     case kv::Operation::kSurvey:
       return FromKv(kv::Survey(scope, request.body, &engine_));
+    case kv::Operation::kComparisonRead:
+      return {};  // The comparison is under way.
     case kv::Operation::kMetaRead:
       return FromKv(range::AnswerMetaQuery(request.body, engine_));
     case kv::Operation::kSplit:

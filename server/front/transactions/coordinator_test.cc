@@ -118,7 +118,7 @@ class Transactions : public ::testing::Test {
     std::unique_ptr<FrontEnd> front;
   };
 
-  Transactions() : stores_({/*members=*/1, /*stores=*/3, {}, false, {}, {}}) {
+  Transactions() : stores_({/*members=*/1, /*stores=*/3, {}, false, {}, {}, {}}) {
     for (const int id : {1, 2, 3}) Restart(id);
     stores_.RunUntil([&] { return stores_.Leader(1) != 0 && stores_.Leader(2) != 0; });
     Split("h");

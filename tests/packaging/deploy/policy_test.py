@@ -132,7 +132,7 @@ class PolicyTest(unittest.TestCase):
                 self.assertEqual(port["port"], self.container_ports()[port["name"]])
 
     def test_every_flag_is_one_of_rasputind(self):
-        with open("server/os/flags/flags.cc", encoding="utf-8") as opened:
+        with open("server/os/flags/flag_table.cc", encoding="utf-8") as opened:
             source = opened.read()
         for flag in self.flags():
             self.assertTrue('"%s"' % flag in source, "rasputind has no flag --%s" % flag)

@@ -11,6 +11,7 @@
 
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -47,16 +48,20 @@ server::FrontOptions OptionsWithSecrets() {
   return options;
 }
 
+void RaiseVersion(server::FakeCluster* cluster, uint32_t version) {
+  storage::v1::MetaCommand command;
+  command.mutable_raise_version()->set_version(version);
+  for (const uint64_t store : {1, 2, 3, 4})
+    command.mutable_raise_version()->add_prepared_store_ids(store);
+  cluster->ApplyToMeta(command);
+}
+
 // Raises the cluster version, and lets an administrator make all further calls.
 void AllowChangesOfRights(server::FakeCluster* cluster) {
   static const server::Caller root{"root", "", 0, 0, true};
   static const server::Caller admin{"operator", "", 0, 0, true};
   cluster->caller = &root;
-  storage::v1::MetaCommand command;
-  command.mutable_raise_version()->set_version(2);
-  for (const uint64_t store : {1, 2, 3, 4})
-    command.mutable_raise_version()->add_prepared_store_ids(store);
-  cluster->ApplyToMeta(command);
+  RaiseVersion(cluster, range::kRightsClusterVersion);
   auth::v1::PutRoleRequest role;
   role.mutable_role()->set_name("administrators");
   role.mutable_role()->add_grants()->set_action(type::v1::ACTION_ADMIN);
@@ -155,6 +160,12 @@ TEST(FuzzCalls, Delete) { Fuzz<kv::v1::DeleteRequest, kv::v1::DeleteResponse>(Me
 TEST(FuzzCalls, Scan) { Fuzz<kv::v1::ScanRequest, kv::v1::ScanResponse>(Method::kScan); }
 TEST(FuzzCalls, Batch) { Fuzz<kv::v1::BatchRequest, kv::v1::BatchResponse>(Method::kBatch); }
 
+TEST(FuzzCalls, VerifyRange) {
+  Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(
+      Method::kVerifyRange,
+      [](server::FakeCluster* cluster) { RaiseVersion(cluster, range::kIntegrityClusterVersion); });
+}
+
 #define RASPUTIN_ADMIN_CALL(name)                                               \
   TEST(FuzzCalls, name) {                                                       \
     Fuzz<admin::v1::name##Request, admin::v1::name##Response>(Method::k##name); \
@@ -172,7 +183,6 @@ RASPUTIN_ADMIN_CALL(DescribeRange)
 RASPUTIN_ADMIN_CALL(SplitRange)
 RASPUTIN_ADMIN_CALL(MergeRanges)
 RASPUTIN_ADMIN_CALL(ListLoads)
-RASPUTIN_ADMIN_CALL(VerifyRange)
 RASPUTIN_ADMIN_CALL(TransferLease)
 RASPUTIN_ADMIN_CALL(ChangeReplicas)
 RASPUTIN_ADMIN_CALL(DecommissionStore)

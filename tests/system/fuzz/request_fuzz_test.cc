@@ -223,11 +223,15 @@ TEST(FuzzCommands, ThatAreTakenAreWrittenAsTheyWere) {
       command.session = {(*random)(), (*random)() % 9, (*random)() % 9, (*random)()};
     command.operation = (*random)() % 2 == 0 ? Operation::kSet : Operation::kBatch;
     command.body = absl::Cord(std::string((*random)() % 40, 'b'));
+    command.has_checksum = (*random)() % 2 == 0;
     std::string bytes(kv::EncodeCommand(command));
     if ((*random)() % 3 != 0) bytes = Mutated(random, std::move(bytes));
     const auto decoded = kv::DecodeCommand(Fragmented(random, bytes));
     if (!decoded.ok()) {
-      ASSERT_EQ(decoded.status().code(), absl::StatusCode::kInvalidArgument) << decoded.status();
+      const bool is_damaged = kv::IsDamagedCommand(absl::Cord(bytes));
+      ASSERT_EQ(decoded.status().code(),
+                is_damaged ? absl::StatusCode::kDataLoss : absl::StatusCode::kInvalidArgument)
+          << decoded.status();
       return;
     }
     *accepted = true;

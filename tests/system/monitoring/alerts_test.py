@@ -22,7 +22,8 @@ from tests.system.monitoring.prometheus import MONITORING, PROBLEM_IDS, read_rul
 RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
 NODES = ("a", "b", "c")
 CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung",
-                "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future")
+                "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future",
+                "replica-halted", "replicas-differ")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "range-badly-spread": 30, "requirement-unmet": 30,
