@@ -11,7 +11,6 @@
 
 #include "client/route/full_key.h"
 #include "client/route/router.h"
-#include "google/rpc/status.pb.h"
 #include "kv/format/key.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/types/survey.h"
@@ -51,29 +50,6 @@ Response Refusal(std::string message) {
 }
 
 }  // namespace
-
-bool FakeCall::Page(absl::Cord response) {
-  CHECK(!result.has_value()) << "a page after the end";
-  encoded_pages.emplace_back(response);
-  kv::v1::ScanResponse page;
-  if (page.ParseFromString(encoded_pages.back())) pages.push_back(std::move(page));
-  page_waits = !takes_pages;
-  return takes_pages;
-}
-
-void FakeCall::Done(CallResult call_result) {
-  CHECK(!result.has_value()) << "a second answer";
-  result = std::move(call_result);
-}
-
-rasputin::v1::ErrorDetail FakeCall::Detail() const {
-  google::rpc::Status status;
-  rasputin::v1::ErrorDetail detail;
-  CHECK(status.ParseFromString(result.value().details));
-  CHECK_EQ(status.details_size(), 1);
-  CHECK(status.details(0).UnpackTo(&detail));
-  return detail;
-}
 
 struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   void Submit(const ClockReading&, range::Request request) override {

@@ -1,0 +1,35 @@
+// FakeCall, which records what a client would receive; see fake_cluster.h.
+
+#include <glog/logging.h>
+
+#include <utility>
+
+#include "google/rpc/status.pb.h"
+#include "server/front/testing/fake_cluster.h"
+
+namespace rasputin::server {
+
+bool FakeCall::Page(absl::Cord response) {
+  CHECK(!result.has_value()) << "a page after the end";
+  encoded_pages.emplace_back(response);
+  kv::v1::ScanResponse page;
+  if (page.ParseFromString(encoded_pages.back())) pages.push_back(std::move(page));
+  page_waits = !takes_pages;
+  return takes_pages;
+}
+
+void FakeCall::Done(CallResult call_result) {
+  CHECK(!result.has_value()) << "a second answer";
+  result = std::move(call_result);
+}
+
+rasputin::v1::ErrorDetail FakeCall::Detail() const {
+  google::rpc::Status status;
+  rasputin::v1::ErrorDetail detail;
+  CHECK(status.ParseFromString(result.value().details));
+  CHECK_EQ(status.details_size(), 1);
+  CHECK(status.details(0).UnpackTo(&detail));
+  return detail;
+}
+
+}  // namespace rasputin::server
