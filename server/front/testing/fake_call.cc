@@ -1,4 +1,6 @@
-// FakeCall, which records what a client would receive; see fake_cluster.h.
+// FakeCall records what a client would receive, so that a test can look at it afterwards.
+// It is declared in fake_cluster.h, beside the cluster that makes such calls.
+// It is not thread-safe.
 
 #include <glog/logging.h>
 
