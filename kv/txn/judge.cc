@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "kv/engine/empty_spans.h"
+#include "kv/engine/no_wait.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::kv {
@@ -18,7 +19,8 @@ using storage::v1::TxnParticipant;
 using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 
-constexpr uint64_t kPassesPerScan = 1 << 16;
+// [H-23] A read that crosses more dead rows than this is left to a thread that may wait.
+constexpr uint64_t kPassesPerScan = 2048;
 // A shorter run of dead rows is not worth a place in the cache.
 constexpr uint64_t kDeadRowsMin = 1024;
 
@@ -123,6 +125,10 @@ void Judge::ReadRows(const std::string& start, const std::string& end, RowVisito
     if (!scan.ok()) return;
     refusal_ = std::move(scan->refusal);
     from = std::move(scan->resume_key);
+    if (goes_on && from.has_value() && NoWait::active()) {
+      NoWait::Refuse();
+      return status_.Update(absl::UnavailableError("the interval is too long for a turn"));
+    }
   }
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
+#include "kv/engine/no_wait.h"
 #include "kv/engine/testing/memory_engine.h"
 
 namespace rasputin::kv {
@@ -78,6 +79,17 @@ TEST_F(Intervals, ExpiredRowsAreCrossedOnce) {
 TEST_F(Intervals, AReadLeavesNothingThatACommandWouldSkip) {
   EXPECT_TRUE(Agrees(0, kRows, /*as_command=*/false));
   EXPECT_FALSE(Skips(2000));
+}
+
+TEST_F(Intervals, AReadLeavesALongRunToAThreadThatMayWait) {
+  const NoWait no_wait;
+  EXPECT_TRUE(Agrees(0, 100, /*as_command=*/false));
+  EXPECT_FALSE(no_wait.refused());
+  storage::v1::TxnComparison all;
+  all.set_key(FullKey(7, ""));
+  all.mutable_interval()->set_end(FullKey(8, ""));
+  Judge(scope_, engine_).Holds(all);
+  EXPECT_TRUE(no_wait.refused());
 }
 
 TEST_F(Intervals, DeletedRowsAreCrossedOnce) {
