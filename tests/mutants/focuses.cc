@@ -68,6 +68,15 @@ void Repeats(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->repeated = 1;
 }
 
+// A client's next write overtakes the resolve of its commit, and acknowledges the answer.
+void LateResolves(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.receipts = load->mix.payments = load->mix.writes = 1;
+  load->clients = 1;
+  load->actions = 20;
+  HoldBack(0.3, 50, load);
+}
+
 // Gets and sets meet locks that last long, in ranges whose clocks differ.
 void Locks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
@@ -218,7 +227,7 @@ constexpr Focus kFocuses[] = {
     {"retention", Retention},  {"streams", Streams},
     {"splits", Splits},        {"merges", Merges},
     {"intervals", Intervals},  {"client-leases", ClientLeases},
-    {"upgrade", Upgrade},
+    {"upgrade", Upgrade},      {"late-resolves", LateResolves},
 };
 
 }  // namespace

@@ -151,7 +151,7 @@ constexpr MutantInfo kMutants[] = {
     {266, "a known client's slots are taken for empty", {kSim, "splits-retries", 600, false}},
     {267, "the session cache misses a used sequence", {kSim, "splits-retries", 600, false}},
     {380, "a merge keeps the lower bound of a client", {kSim, "crowds", 600, false}},
-    {381, "a resolve of an acknowledged request aborts", {kTxn, "repeats", 600, false}},
+    {381, "a resolve of an acknowledged request aborts", {kTxn, "late-resolves", 600, false}},
     {382, "one expired id fails its batch", {kSim, "crowds", 600, false}},
     {383, "an acknowledged sequence runs again", {kSim, "crowds", 600, false}},
     {384, "a sweep drops an active client", {kSim, "crowds", 600, false}},
