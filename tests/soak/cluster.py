@@ -3,19 +3,17 @@
 Only the main thread may start nodes and followers, because they end with their thread.
 """
 
-import contextlib
-import http.client
 import json
 import pathlib
-import random
 import shutil
 import ssl
 import subprocess
-from typing import Any, Optional, Sequence
+from typing import Any, Sequence
 
 import rasputin
 
-from tests.harness import nodes
+from tests.harness import gateway, nodes
+from tests.harness.outcomes import Failed, expect
 from tests.harness.programs import Programs
 from tests.harness.waiting import until
 
@@ -24,22 +22,7 @@ MEMORY_BYTES = 512 << 20
 ETCD_PORT = 2379
 CALL_SECONDS = 15
 PATIENCE_SECONDS = 600
-
-
-class Failed(Exception):
-    """A call was refused or got no answer. If it was a write, its outcome is unknown."""
-
-
-class Wrong(Exception):
-    """The product has broken a promise."""
-
-
-FAILURES = (Failed, rasputin.RasputinError, OSError, http.client.HTTPException)
-
-
-def expect(holds: object, otherwise: str) -> None:
-    if not holds:
-        raise Wrong(otherwise)
+FAILURES = (*gateway.FAILURES, rasputin.RasputinError)
 
 
 class Cluster(nodes.Nodes):
@@ -85,6 +68,9 @@ class Cluster(nodes.Nodes):
             raise Failed(f"{words}: exit code {done.returncode}, {done.stderr[-500:]!r}")
         return done.stdout
 
+    def gateway(self, ports: Sequence[int]) -> gateway.Gateway:
+        return gateway.Gateway(zip(self.hosts, ports), self.tls, CALL_SECONDS)
+
     def ask_json(self, *words: object) -> Any:
         return json.loads(self.ask("--output=json", *words))
 
@@ -100,49 +86,6 @@ class Cluster(nodes.Nodes):
                 return "exists" in errors[-1]
             return True
         until(succeeds, lambda: errors[-1])
-
-
-class Gateway:
-    """Posts JSON to a random node, which it changes after a failure and after some calls."""
-
-    def __init__(self, cluster: Cluster, ports: Sequence[int]) -> None:
-        self._tls = cluster.tls
-        self._addresses = list(zip(cluster.hosts, ports))
-        self._connection: Optional[http.client.HTTPSConnection] = None
-        self._calls = 0
-
-    def close(self) -> None:
-        if self._connection:
-            self._connection.close()
-        self._connection = None
-
-    def _connect(self) -> http.client.HTTPSConnection:
-        for host, port in random.sample(self._addresses, len(self._addresses)):
-            connection = http.client.HTTPSConnection(host, port, timeout=CALL_SECONDS,
-                                                     context=self._tls)
-            with contextlib.suppress(ConnectionError):
-                connection.connect()
-                return connection
-        raise Failed("no node takes a connection")
-
-    def stream(self, path: str, body: object) -> http.client.HTTPResponse:
-        self._calls += 1
-        if self._calls % 50 == 0:
-            self.close()
-        connection, self._connection = self._connection or self._connect(), None
-        connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-        response = connection.getresponse()
-        if response.status != 200:
-            raise Failed(f"{path}: status {response.status}, {response.read()[:300]!r}")
-        self._connection = connection
-        return response
-
-    def post(self, path: str, body: object) -> Any:
-        try:
-            return json.loads(self.stream(path, body).read())
-        except FAILURES:
-            self.close()
-            raise
 
 
 class Backup:

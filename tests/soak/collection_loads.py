@@ -8,8 +8,11 @@ from typing import Any, Optional
 
 import rasputin
 
-from tests.soak.cluster import ETCD_PORT, Cluster, Failed, Gateway, expect
-from tests.soak.load import Load, Registers
+from tests.harness.gateway import Gateway
+from tests.harness.outcomes import Failed, expect
+from tests.harness.registers import Registers
+from tests.soak.cluster import ETCD_PORT, Cluster
+from tests.soak.load import Load
 
 _PARTITIONS = 4
 
@@ -148,7 +151,7 @@ class Otlp(Series):
 
     def prepare(self) -> None:
         super().prepare()
-        self._gateway = Gateway(self.cluster, self.cluster.client_ports)
+        self._gateway = self.cluster.gateway(self.cluster.client_ports)
 
     def send(self, now: float, births: list[int]) -> None:
         points = [{"attributes": [{"key": "instance", "value": {"stringValue": f"{at}-{birth}"}}],
@@ -169,7 +172,7 @@ def _encode(data: bytes) -> str:
 
 
 def _etcd(cluster: Cluster) -> Gateway:
-    return Gateway(cluster, [ETCD_PORT] * cluster.count)
+    return cluster.gateway([ETCD_PORT] * cluster.count)
 
 
 _ALL_KEYS = {"key": _encode(b"\0"), "range_end": _encode(b"\0")}

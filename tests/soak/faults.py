@@ -10,8 +10,9 @@ import signal
 import time
 from typing import Callable, Iterator
 
+from tests.harness.outcomes import Failed, expect
 from tests.harness.waiting import until
-from tests.soak.cluster import PATIENCE_SECONDS, Backup, Cluster, Failed, expect
+from tests.soak.cluster import PATIENCE_SECONDS, Backup, Cluster
 from tests.system.partition.network import Network, both
 
 

@@ -7,8 +7,10 @@ from typing import Any
 
 import rasputin
 
-from tests.soak.cluster import CALL_SECONDS, Cluster, Failed, expect
-from tests.soak.load import Load, Registers
+from tests.harness.outcomes import Failed, expect
+from tests.harness.registers import Registers
+from tests.soak.cluster import CALL_SECONDS, Cluster
+from tests.soak.load import Load
 
 _KEYS = [f"{number:05}" for number in range(20_000)]
 _ACCOUNTS = [f"{number:05}" for number in range(0, len(_KEYS), 200)]

@@ -1,14 +1,13 @@
-"""What all loads share: the pace of their steps, and the memory of what they have written."""
+"""What all loads share: the pace of their steps."""
 
-import collections
-import contextlib
 import random
 import threading
 import time
 import traceback
-from typing import Iterator, Optional
+from typing import Optional
 
-from tests.soak.cluster import CALL_SECONDS, FAILURES, Cluster, Wrong, expect
+from tests.harness.outcomes import Wrong
+from tests.soak.cluster import CALL_SECONDS, FAILURES, Cluster
 from tests.soak.samples import Journal
 
 _WRONG_MAX = 20
@@ -65,47 +64,3 @@ class Load:
                 journal.write(died=f"{self.name}: {traceback.format_exc()}")
                 return
             due += self.period_seconds
-
-
-class Registers:
-    """Knows what the keys of one writer may hold. A value begins with a number, and 0 is absence.
-
-    A write with an unknown outcome may take effect at any later time.
-    """
-
-    def __init__(self) -> None:
-        self._last = 0
-        self._acknowledged: dict[str, int] = {}
-        self._unknown: dict[str, set[int]] = collections.defaultdict(set)
-
-    def value(self, size_bytes: int) -> bytes:
-        self._last += 1
-        return b"%012d" % self._last + random.randbytes(size_bytes - 12)
-
-    def note(self, key: str, value: Optional[bytes], acknowledged: bool) -> None:
-        number = int(value[:12]) if value else 0
-        if acknowledged:
-            self._acknowledged[key] = number
-        else:
-            self._unknown[key].add(number)
-
-    @contextlib.contextmanager
-    def writing(self, values: dict[str, Optional[bytes]]) -> Iterator[None]:
-        """The writes are acknowledged unless the block raises an error."""
-        acknowledged = False
-        try:
-            yield
-            acknowledged = True
-        finally:
-            for key, value in values.items():
-                self.note(key, value, acknowledged)
-
-    def check(self, key: str, value: Optional[bytes]) -> None:
-        number, wanted = int(value[:12]) if value else 0, self._acknowledged.get(key, 0)
-        expect(number == wanted or number in self._unknown.get(key, ()),
-               f"{key} holds write {number} instead of {wanted}")
-
-    def check_all(self, rows: dict[str, bytes]) -> dict[str, bytes]:
-        for key in {*rows, *self._acknowledged}:
-            self.check(key, rows.get(key))
-        return rows

@@ -21,9 +21,10 @@ import traceback
 from typing import Callable, Iterator, Sequence, TypeVar
 
 from tests.harness.network import LOOPBACK
+from tests.harness.outcomes import Failed, Wrong, expect
 from tests.harness.programs import TODAY, Programs
 from tests.soak import collection_loads, judge, key_loads, plot, samples
-from tests.soak.cluster import FAILURES, PATIENCE_SECONDS, Backup, Cluster, Failed, Wrong, expect
+from tests.soak.cluster import FAILURES, PATIENCE_SECONDS, Backup, Cluster
 from tests.soak.faults import Faults
 from tests.soak.load import Load
 from tests.soak.samples import Journal
