@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 #include <grpc/grpc_security.h>
+#include <openssl/crypto.h>
 
 #include <optional>
 #include <utility>
@@ -14,6 +15,10 @@
 
 namespace rasputin::client {
 namespace {
+
+// gRPC's threads outlive main, and may begin a handshake after OpenSSL has freed its locks at the
+// exit. Only the first use of OpenSSL can turn that off, so this runs when the program is loaded.
+[[maybe_unused]] const int kKeepsOpenSsl = OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
 // gRPC calls this after it has verified the chain and the host. It goes on only after 0.
 int VerifyServer(const char* host, const char* pem, void* kept) {
