@@ -156,6 +156,8 @@ class Attempts {
 
   // If an endpoint accepts connections but does not speak gRPC, its port is probably wrong.
   std::string WrongPortHint() const {
+    // The rest of a longer timeout may be too short for any port.
+    if (options_.deadline - started_ < std::chrono::milliseconds(50)) return "";
     for (const std::string& address : endpoints_->addresses()) {
       if (!AcceptsConnections(address, kProbeTimeout)) continue;
       return absl::StrCat(", though something listens at ", address,
