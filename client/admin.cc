@@ -228,6 +228,18 @@ absl::StatusOr<admin::v1::DropCollectionResponse> Admin::DropCollection(const st
   return impl_->Call<CollectionService>(true, &CollectionService::Stub::DropCollection, request);
 }
 
+absl::StatusOr<admin::v1::ListHoldsResponse> Admin::ListHolds(const std::string& collection) {
+  admin::v1::ListHoldsRequest request;
+  request.set_name(collection);
+  return impl_->Call<CollectionService>(false, &CollectionService::Stub::ListHolds, request);
+}
+
+absl::StatusOr<admin::v1::EndHoldsResponse> Admin::EndHolds(const std::string& collection) {
+  admin::v1::EndHoldsRequest request;
+  request.set_name(collection);
+  return impl_->Call<CollectionService>(true, &CollectionService::Stub::EndHolds, request);
+}
+
 absl::StatusOr<admin::v1::LookupRangeResponse> Admin::LookupRange(
     const admin::v1::LookupRangeRequest& request) {
   return impl_->Call<DirectoryService>(false, &DirectoryService::Stub::LookupRange, request);

@@ -56,6 +56,8 @@ class Admin {
       const admin::v1::UpdateCollectionRequest& request);
   // NOT_FOUND too if an attempt before succeeded and its answer was lost.
   absl::StatusOr<admin::v1::DropCollectionResponse> DropCollection(const std::string& name);
+  absl::StatusOr<admin::v1::ListHoldsResponse> ListHolds(const std::string& collection);
+  absl::StatusOr<admin::v1::EndHoldsResponse> EndHolds(const std::string& collection);
 
   absl::StatusOr<admin::v1::LookupRangeResponse> LookupRange(
       const admin::v1::LookupRangeRequest& request);

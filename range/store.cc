@@ -14,6 +14,8 @@
 #include "range/garbage/rewinder.h"
 #include "range/garbage/session_sweeper.h"
 #include "range/garbage/sweeper.h"
+#include "range/health/health_monitor.h"
+#include "range/health/step_aside.h"
 #include "range/integrity/comparer.h"
 #include "range/integrity/comparison_schedule.h"
 #include "range/integrity/halt_healer.h"
@@ -52,6 +54,7 @@
 #include "range/turn/group_runner.h"
 #include "range/turn/log_truncator.h"
 #include "range/turn/message_router.h"
+#include "range/turn/pace_gate.h"
 #include "range/turn/read_server.h"
 #include "range/turn/replica_timers.h"
 #include "range/turn/request_intake.h"
@@ -105,6 +108,8 @@ class Store::Impl {
   absl::Status RunLifecycle(const ClockReading& now);
   // Tells the pace of snapshots how log and engine fare.
   void TendPace(const ClockReading& now);
+  // Judges the store, and lets leaderships go and writes in accordingly.
+  void TendHealth(const ClockReading& now);
 
   const StoreOptions options;
   InlineReaders inline_readers;
@@ -189,6 +194,9 @@ class Store::Impl {
                      &outgoing};
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
   BulkGate gate{&options, &replicas, &intake};
+  PaceGate pace_gate{&applier.pacer(), &replicas, &outbox, &gate};
+  HealthMonitor monitor{options.steps_aside, lease_driver.vitals(), &replicas.context()};
+  StepAside step_aside{&replicas};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
   SessionSweeper session_sweeper{options.session_sweep_interval, &replicas, &intake, opened_at};
   Rewinder rewinder{
@@ -293,8 +301,15 @@ absl::Status Store::Impl::RunLifecycle(const ClockReading& now) {
 void Store::Impl::TendPace(const ClockReading& now) {
   if (log->HasPending() || log->IsWriting()) pace.OnUnsynced(now.boot);
   if (!pace.IsDue(now.boot)) return;
-  pace.Review(now.boot,
-              pace.IsCopying() && (applier.stalled() || ports.engine->DelayedBytesPerSecond() > 0));
+  pace.Review(now.boot, pace.IsCopying() &&
+                            (applier.stalled() || replicas.context().health.own.pressure > 0));
+}
+
+void Store::Impl::TendHealth(const ClockReading& now) {
+  monitor.Run(now.boot, applier.stalled());
+  replicas.context().is_log_overgrown = applier.stalled() && truncator.IsLogTooLong();
+  step_aside.Run(now, applier.stalled());
+  pace_gate.Run(now);
 }
 
 Store::Store(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -332,6 +347,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   if (absl::Status status = parts.RunEarlyLedger(now); !status.ok()) return status;
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
+  parts.TendHealth(now);
   if (absl::Status status = parts.repairer.Run(now); !status.ok()) return status;
   parts.healer.Run(now);
   parts.comparer.Run(now);
@@ -378,7 +394,8 @@ Instant Store::NextDeadline() const {
        parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
        parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline(),
        bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline(),
-       parts.healer.NextDeadline(), parts.comparer.NextDeadline()});
+       parts.healer.NextDeadline(), parts.comparer.NextDeadline(), parts.monitor.NextDeadline(),
+       parts.step_aside.NextDeadline(), parts.pace_gate.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(), parts.rewinder.NextDeadline(),
@@ -402,6 +419,8 @@ StoreCounters Store::counters() const {
   counters.follower_reads = context.follower_reads;
   counters.read_jobs = context.read_jobs.started_count();
   counters.load_jobs = context.loader.started_count();
+  counters.sick_handovers = impl_->step_aside.begun_count();
+  counters.paced_time = impl_->pace_gate.paced_time();
   counters.changes = impl_->changes.counters();
   counters.early = impl_->early.counters();
   if (counters.early.window_bytes > 0) {
@@ -410,6 +429,16 @@ StoreCounters Store::counters() const {
     }
   }
   return counters;
+}
+
+uint64_t Store::CountUnapplied() const {
+  uint64_t entries = 0;
+  for (const auto& [range, replica] : impl_->replicas.all()) {
+    if (!replica->started()) continue;
+    const consensus::Core& core = replica->group().core();
+    entries += core.commit_index().value() - core.applied_index().value();
+  }
+  return entries;
 }
 
 std::vector<ReplicaStatus> Store::ListReplicas(const ClockReading& now) const {
@@ -476,7 +505,7 @@ void Store::Step(const ClockReading& now, std::vector<consensus::Message> messag
 void Store::Submit(const ClockReading& now, Request request) {
   if (request.operation == kv::Operation::kComparisonRead)
     return impl_->comparer.Submit(now, std::move(request));
-  if (!impl_->handover.closed()) return impl_->gate.Submit(now, std::move(request));
+  if (!impl_->handover.closed()) return impl_->pace_gate.Submit(now, std::move(request));
   Response response;
   response.outcome = Outcome::kNotLeader;
   response.message = "the node of the range is stopping: try again when it is back; not executed";
@@ -499,6 +528,7 @@ void Store::BeginShutdown(const ClockReading& now) {
 }
 void Store::RefuseRequests() {
   impl_->handover.Close();
+  impl_->pace_gate.Clear();
   if (impl_->witness.Save()) impl_->log->AppendDiskProbe();
 }
 bool Store::IsHandingOver() const { return impl_->handover.IsUnderWay(); }
@@ -537,6 +567,7 @@ std::vector<type::v1::OperationLoad> Store::ListOperations() const {
 }
 void Store::OnTurnCpu(const ClockReading& now, consensus::Duration cpu) {
   impl_->reviewer.OnTurnCpu(now, cpu);
+  impl_->monitor.OnTurnCpu(cpu);
   impl_->pace.OnTurn(impl_->ports.clock->Now().boot - now.boot);
 }
 std::optional<std::vector<StoreId>> Store::TakeLeasePeers() { return impl_->peers.TakeIfChanged(); }
@@ -555,6 +586,7 @@ Census Store::TakeCensus(const ClockReading& now) const {
   impl_->comparisons.AddTo(&census);
   return census;
 }
+const Health& Store::health() const { return impl_->replicas.context().health; }
 const StoreManifest& Store::manifest() const { return impl_->manifest; }
 void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
   impl_->lease_driver.SetPeers(peers);

@@ -3,7 +3,7 @@
 // It is deterministic: events come in with `now`, and effects leave through ports. It has two sets
 // of entry points: the *loop* side (requests, group messages, turns) and the *lease* side (store
 // leases). Two threads may call the two sides at once, if the caller locks each side. The sides
-// share only the log, the witness and the values that the caller carries between them. Routing by
+// share only the log, the witness, the vitals and what the caller carries between them. Routing by
 // key (server/front/routing), threads and sockets are the caller's job.
 //
 // Work happens in turns. The caller feeds any number of inputs and then calls RunTurn(), which
@@ -28,6 +28,7 @@
 #include "range/load/split_rules.h"
 #include "range/state/store_options.h"
 #include "range/types/census.h"
+#include "range/types/health.h"
 #include "range/types/lease_output.h"
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
@@ -54,6 +55,8 @@ struct StoreCounters {
   uint64_t follower_reads = 0;          // Counts gets and pages that were answered as a follower.
   uint64_t read_jobs = 0;               // Counts the reads that needed the disk.
   uint64_t load_jobs = 0;               // Counts the jobs that loaded rows for applying.
+  uint64_t sick_handovers = 0;          // Counts the handovers that began because of sickness.
+  consensus::Duration paced_time{};     // For so long, writes were waiting for an engine.
 };
 
 class Store {
@@ -177,6 +180,9 @@ class Store {
   bool SharesRangeWith(StoreId store) const;
 
   StoreCounters counters() const;
+  const Health& health() const;
+  // Counts the committed entries that the replicas have yet to apply.
+  uint64_t CountUnapplied() const;
   // Describes every replica. DescribeReplica and CountReplicas are cheaper.
   std::vector<ReplicaStatus> ListReplicas(const ClockReading& now) const;
   // Returns the ranges led with a valid lease, sorted by id. It is cheaper than ListReplicas.

@@ -89,6 +89,8 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"collection create", CollectionCreate},
     {"collection describe", CollectionDescribe},
     {"collection drop", CollectionDrop},
+    {"collection end-holds", CollectionEndHolds},
+    {"collection holds", CollectionHolds},
     {"collection ls", CollectionLs},
     {"collection update", CollectionUpdate},
     {"completion bash", WriteCompletionScript},

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CONSENSUS_LEASE_MESSAGE_H_
 #define RASPUTIN_CONSENSUS_LEASE_MESSAGE_H_
 
+#include <cstdint>
 #include <variant>
 
 #include "consensus/core/message.h"
@@ -26,11 +27,31 @@ struct SupportReply {
   Nonce nonce;            // New with every answer, refusals too [S-2].
 };
 
+// How the sender fares; see Vitals in peer.proto. The leases themselves do not look at it.
+struct Vitals {
+  uint64_t fitness = 0;  // 0: the sender tells nothing.
+  uint64_t sickness = 0;
+  uint64_t sync_us = 0;
+  uint64_t jitter_us = 0;
+  uint64_t link_jitter_us = 0;
+  uint64_t pressure_percent = 0;
+  uint64_t ping = 0;
+  uint64_t pong = 0;
+  uint64_t disk_full = 0;
+};
+
+// The fields of Vitals, in the order of their numbers on the wire.
+inline constexpr uint64_t Vitals::*kVitalsFields[] = {
+    &Vitals::fitness,   &Vitals::sickness,       &Vitals::sync_us,
+    &Vitals::jitter_us, &Vitals::link_jitter_us, &Vitals::pressure_percent,
+    &Vitals::ping,      &Vitals::pong,           &Vitals::disk_full};
+
 struct LeaseMessage {
   StoreId from;
   StoreId to;
   std::variant<SupportRequest, SupportReply> body;
   Stamp stamp{};
+  Vitals vitals{};
 };
 
 }  // namespace rasputin::consensus::lease

@@ -24,6 +24,8 @@ constexpr uint64_t kSparesKept = 4;
 constexpr uint64_t kSparesKeptBusy = 32;
 constexpr uint64_t kLargeFrameBytes = 64 << 10;
 constexpr uint64_t kBusyFrames = 64;
+// With less free space than so many segments, one spare is kept. The engine needs the others more.
+constexpr uint64_t kAmpleSegments = 16;
 
 bool ParseName(absl::string_view name, absl::string_view prefix, uint64_t* number) {
   if (!absl::StartsWith(name, prefix) || name.size() != prefix.size() + kDigits) return false;
@@ -172,11 +174,21 @@ absl::Status SegmentSet::EnsureNext() {
     return absl::OkStatus();
   }
   if (!absl::IsResourceExhausted(file.status())) return file.status();
-  out_of_space_.store(true, std::memory_order_relaxed);
-  if (!tail_.spares.empty()) return TakeSpare();
+  if (!tail_.spares.empty()) {
+    const absl::Status taken = TakeSpare();
+    NoteSpace(/*out_of_space=*/true);
+    return taken;
+  }
+  NoteSpace(/*out_of_space=*/true);
   return absl::ResourceExhaustedError(absl::StrCat(
       "the disk is full and the reserve of the log is used up (", options_.reserve_segments,
       " segments of ", options_.segment_bytes, " bytes): free space for it to go on"));
+}
+
+void SegmentSet::NoteSpace(bool out_of_space) {
+  const bool few = tail_.spares.empty() || 2 * tail_.spares.size() < options_.reserve_segments;
+  out_of_space_.store(out_of_space, std::memory_order_relaxed);
+  reserve_is_low_.store(out_of_space && few, std::memory_order_relaxed);
 }
 
 absl::Status SegmentSet::AddSpare() {
@@ -212,13 +224,19 @@ absl::Status SegmentSet::Recycle(uint64_t sequence) {
 absl::Status SegmentSet::Maintain() {
   if (!failed_.ok()) return failed_;
   const uint64_t kept = syncs_ < busy_until_sync_ ? kSparesKeptBusy : kSparesKept;
-  if (tail_.spares.size() > options_.reserve_segments + kept) {
+  const auto is_needed_elsewhere = [this] {
+    return tail_.spares.size() > options_.reserve_segments + 1 &&
+           directory_->FreeBytes().value_or(UINT64_MAX) < kAmpleSegments * options_.segment_bytes;
+  };
+  bool has_surplus = tail_.spares.size() > options_.reserve_segments + kept;
+  while (std::exchange(has_surplus, false) || is_needed_elsewhere()) {
     absl::Status status = directory_->Remove(tail_.spares.back());
     if (!status.ok()) return Fail(status);
     tail_.spares.pop_back();
   }
   while (tail_.spares.size() < options_.reserve_segments) {
     if (out_of_space()) {
+      NoteSpace(/*out_of_space=*/true);  // Segments may have become spares.
       // Not before there is some space to spare: creating and failing for each write is costly.
       absl::StatusOr<uint64_t> free = directory_->FreeBytes();
       if (!free.ok()) return Fail(free.status());
@@ -226,12 +244,12 @@ absl::Status SegmentSet::Maintain() {
     }
     absl::Status status = AddSpare();
     if (absl::IsResourceExhausted(status)) {
-      out_of_space_.store(true, std::memory_order_relaxed);
+      NoteSpace(/*out_of_space=*/true);
       return absl::OkStatus();
     }
     if (!status.ok()) return Fail(status);
   }
-  out_of_space_.store(false, std::memory_order_relaxed);
+  NoteSpace(/*out_of_space=*/false);
   return absl::OkStatus();
 }
 

@@ -3,7 +3,7 @@
 // Writes one frame at a time behind the last one, changes to the next segment when the frame does
 // not fit, and reuses segments that were given back. Of the spares, `reserve_segments` are kept for
 // a full disk. Not responsible for what frames hold, nor for which segments may be given back. Used
-// by one thread at a time, the log writer; only out_of_space() may be called by any.
+// by one thread at a time, the log writer; any may ask about the space.
 
 #ifndef RASPUTIN_CONSENSUS_LOG_SEGMENT_SET_H_
 #define RASPUTIN_CONSENSUS_LOG_SEGMENT_SET_H_
@@ -73,6 +73,7 @@ class SegmentSet {
 
   // The reserve is not whole because the disk is full.
   bool out_of_space() const { return out_of_space_.load(std::memory_order_relaxed); }
+  bool reserve_is_low() const { return reserve_is_low_.load(std::memory_order_relaxed); }
 
   uint64_t end() const { return tail_.end; }
   size_t spares() const { return tail_.spares.size(); }
@@ -87,6 +88,7 @@ class SegmentSet {
   void PrepareNext();
   absl::Status TakeSpare();
   absl::Status AddSpare();
+  void NoteSpace(bool out_of_space);
   absl::Status WriteActive(FrameBuffer* buffer, FrameHeader frame);
   absl::Status WriteNext(FrameBuffer* buffer, FrameHeader frame);
 
@@ -95,6 +97,7 @@ class SegmentSet {
   Tail tail_;
   absl::Status failed_;
   std::atomic<bool> out_of_space_{false};
+  std::atomic<bool> reserve_is_low_{false};
   uint64_t syncs_ = 0;
   uint64_t busy_until_sync_ = 0;  // More spares are kept until `syncs_` reaches this.
   uint64_t prepared_in_ = 0;      // The last file was prepared while this segment was active.

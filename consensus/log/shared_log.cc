@@ -102,6 +102,7 @@ class SharedLog::Impl {
   Lsn durable() const;
   uint64_t DurableSequence() const { return durable_sequence_.load(); }
   bool OutOfSpace() const { return segments_->out_of_space(); }
+  bool ReserveIsLow() const { return segments_->reserve_is_low(); }
   absl::Status CheckSpace() { return segments_->Maintain(); }
 
   absl::StatusOr<std::vector<Entry>> ReadEntries(RangeId range, Index first, Index last,
@@ -655,6 +656,7 @@ Lsn SharedLog::FinishWrite(std::unique_ptr<WriteJob> job) {
 Lsn SharedLog::durable() const { return impl_->durable(); }
 uint64_t SharedLog::DurableSequence() const { return impl_->DurableSequence(); }
 bool SharedLog::OutOfSpace() const { return impl_->OutOfSpace(); }
+bool SharedLog::ReserveIsLow() const { return impl_->ReserveIsLow(); }
 absl::Status SharedLog::CheckSpace() { return impl_->CheckSpace(); }
 
 absl::StatusOr<std::vector<Entry>> SharedLog::ReadEntries(RangeId range, Index first, Index last,

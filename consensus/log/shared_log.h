@@ -126,10 +126,12 @@ class SharedLog {
   // with that of Open, and no crash lowers it. It takes no lock.
   uint64_t DurableSequence() const;
 
-  // True while the disk is full and the reserve is not whole: proposals must be refused and entries
-  // of other leaders not be accepted; hard state, leases and what was accepted before are still
-  // written, into the reserve. Re-evaluated with each job, and by CheckSpace.
+  // True while the disk is full and the reserve is not whole: commands that add data must be
+  // refused. Re-evaluated with each job, and by CheckSpace.
   bool OutOfSpace() const;
+  // True if less than half of that reserve is left. All commands must then be refused, so that the
+  // rest lasts for hard state, leases and what was accepted before.
+  bool ReserveIsLow() const;
   // Makes the reserve whole again if there is space. In the thread of Execute, between two jobs:
   // while proposals are refused there may be none. Errors: fail-stop [H-18].
   absl::Status CheckSpace();

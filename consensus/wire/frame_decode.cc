@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <limits>
 #include <string>
 #include <utility>
@@ -628,6 +629,15 @@ lease::SupportReply ReadSupportReply(FrameReader& reader) {
   return reply;
 }
 
+lease::Vitals ReadVitals(FrameReader& reader) {
+  lease::Vitals vitals;
+  reader.ReadNested([&](Field field) {
+    if (field.type != kWireVarint || field.number - 1 >= std::size(lease::kVitalsFields)) return;
+    vitals.*lease::kVitalsFields[field.number - 1] = reader.ReadVarint();
+  });
+  return vitals;
+}
+
 // Nothing if the message says something unknown.
 std::optional<lease::LeaseMessage> ReadLeaseMessage(FrameReader& reader) {
   lease::LeaseMessage message;
@@ -645,6 +655,8 @@ std::optional<lease::LeaseMessage> ReadLeaseMessage(FrameReader& reader) {
       has_body = true;
     } else if (field.type == kWireBytes && field.number == 90) {
       message.stamp = ReadStamp(reader);
+    } else if (field.type == kWireBytes && field.number == 100) {
+      message.vitals = ReadVitals(reader);
     }
   });
   if (!has_body) return std::nullopt;

@@ -271,6 +271,11 @@ void PutLeaseMessage(Sink& sink, const lease::LeaseMessage& message) {
     });
   }
   PutStamp(sink, message.stamp);
+  if (message.vitals.fitness == 0) return;
+  sink.Nested(100, [&](auto& inner) {
+    uint32_t number = 0;
+    for (const auto field : lease::kVitalsFields) inner.Varint(++number, message.vitals.*field);
+  });
 }
 
 }  // namespace

@@ -2,6 +2,25 @@
 #
 # A job is one cluster, and its name must contain "rasputin".
 groups:
+  # The nodes have waited for ten seconds. Their own gauge is one scrape ahead of the problem.
+  - name: rasputin-clients
+    interval: 5s
+    rules:
+      - alert: RasputinClientsSuffer
+        expr: max by (job) (rasputin_problem{id="clients-suffer"} or rasputin_client_trouble) > 0
+        labels: {id: clients-suffer, severity: critical}
+        annotations:
+          summary: Calls to {{ $labels.job }} keep failing, being refused or waiting.
+          description: >-
+            Run `rasputin doctor` to see the errors and their remedies.
+            {{- range printf "topk(5, rasputin_client_trouble{job=%q} > 0)" $labels.job | query }}
+            At {{ .Labels.instance }}: {{ .Labels.reason }}
+            {{- with .Labels.collection }}, collection {{ . }}{{ end }}
+            {{- with .Labels.store }}, led by store {{ . }}{{ end }}
+            {{- with .Labels.flag }}, see {{ . }}{{ end }}.
+            {{- end }}
+          runbook: docs/operate/troubleshooting.md#clients-suffer
+
   # All nodes report the same problems, so each rule gives one alert for the cluster. Where a node
   # also has a gauge of its own, the rule reads both, because older programs have only that gauge.
   - name: rasputin-problems
@@ -160,6 +179,28 @@ groups:
             the disk of that machine, and then move or delete the files.
           runbook: docs/operate/troubleshooting.md#replica-replaced
 
+      - alert: RasputinStoreSick
+        expr: max by (job) (rasputin_problem{id="store-sick"}) > 0
+        for: 5m
+        labels: {id: store-sick, severity: warning}
+        annotations:
+          summary: A store of {{ $labels.job }} is much slower than its peers.
+          description: >-
+            It has handed its leaderships over. Run `rasputin doctor` to see whether its disk, its
+            network or its processor is to blame.
+          runbook: docs/operate/troubleshooting.md#store-sick
+
+      - alert: RasputinCompactionsBehind
+        expr: max by (job) (rasputin_problem{id="compactions-behind"}) > 0
+        for: 5m
+        labels: {id: compactions-behind, severity: warning}
+        annotations:
+          summary: Compactions in {{ $labels.job }} are behind, so writes are slowed down.
+          description: >-
+            Run `rasputin doctor` to see the store. Write less, add nodes, or give it a faster disk
+            or more cores.
+          runbook: docs/operate/troubleshooting.md#compactions-behind
+
       - alert: RasputinMessagesDamaged
         expr: max by (job) (rasputin_problem{id="messages-damaged"}) > 0
         for: 5m
@@ -242,6 +283,17 @@ groups:
             Run `rasputin doctor` to see the file, and replace it. The node reads the new one
             without a restart.
           runbook: docs/operate/troubleshooting.md#certificate-expires
+
+      - alert: RasputinTokenExpires
+        expr: max by (job) (rasputin_problem{id="token-expires"}) > 0
+        for: 1m
+        labels: {id: token-expires, severity: warning}
+        annotations:
+          summary: Clients of {{ $labels.job }} use a token that expires soon or has expired.
+          description: >-
+            Run `rasputin doctor` to see the token and its user. Give the clients a new one, and
+            revoke the old one.
+          runbook: docs/operate/troubleshooting.md#token-expires
 
       - alert: RasputinCollectionOverQuota
         expr: max by (job) (rasputin_problem{id="collection-over-quota"}) > 0

@@ -1,6 +1,6 @@
 # A configuration of Prometheus for three nodes on machines. Keep alerts.yaml beside it.
 global:
-  scrape_interval: 15s
+  scrape_interval: 10s
   evaluation_interval: 15s
 
 rule_files:

@@ -1,7 +1,7 @@
 # A configuration of Prometheus for the manifests in deploy/base and deploy/secure. Prometheus must
 # run in the same Kubernetes cluster. It needs no rights, because it finds the pods by DNS.
 global:
-  scrape_interval: 15s
+  scrape_interval: 10s
   evaluation_interval: 15s
 
 rule_files:

@@ -87,7 +87,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
     return rows_->BytesAwaitingFlush() + bytes_since_flush_;
   }
   bool OutOfSpace() const override { return rows_->OutOfSpace(); }
-  uint64_t DelayedBytesPerSecond() const override { return rows_->DelayedBytesPerSecond(); }
+  EngineDebt Debt() const override { return rows_->Debt(); }
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
   absl::Status Ingest(EngineIngest* staged) override;
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
@@ -118,6 +118,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   bool IsLoading() const override { return files_->IsLoading(); }
   DiskRoom Room(bool for_piece) const override { return reserve_.Room(for_piece); }
   void SpendReserve() override { reserve_.Spend(); }
+  bool ReserveIsLow() const override { return reserve_.IsLow(*rows_); }
   std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
   uint64_t damaged_total() const override { return reader_.damaged_total(); }
   absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
@@ -442,9 +443,11 @@ void SeparatingEngine::TendReserve() {
 absl::Status SeparatingEngine::Run(Time now) {
   if (rows_->OutOfSpace()) {
     reserve_.Spend();
+    rows_->SetDiskRoom(DiskRoom::kFull);
   } else if (now >= next_tending_ || bytes_since_tending_ > kTendingBytes) {
     next_tending_ = now + options_.sweep_interval;
     TendReserve();
+    rows_->SetDiskRoom(Room(/*for_piece=*/true));
     reader_.ListDamaged();  // This forgets repaired values, so that a full list has room again.
   }
   if (now < next_run_) return absl::OkStatus();

@@ -274,6 +274,24 @@ TEST_F(BulkEngineTest, TakesCommittedValuesOnAFullDiskAndRecoversByDeletions) {
   EXPECT_EQ(files->ReserveBytes(), 4000u);
 }
 
+TEST_F(BulkEngineTest, ARestartDoesNotGiveTheSpentReserveToNewData) {
+  Fill(20);
+  ASSERT_TRUE(engine->StartFlush().ok());
+  Settle();
+  files->SetFreeBytes(0);
+  engine->bulk()->SpendReserve();
+  Restart();
+  Settle();
+  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kFull);
+  EXPECT_FALSE(engine->bulk()->ReserveIsLow());
+  files->SetFreeBytes(1999);
+  EXPECT_TRUE(engine->bulk()->ReserveIsLow());
+  files->SetFreeBytes(4500);
+  Settle();
+  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kAmple);
+  EXPECT_EQ(files->ReserveBytes(), 4000u);
+}
+
 // Mixes writes, stalls, flushes, views, snapshots, repairs, sweeps and power losses.
 class History : private Bench {
  public:

@@ -23,12 +23,19 @@ class Reserve {
   Reserve(const BulkOptions* options, BulkFiles* files) : options_(options), files_(files) {}
 
   DiskRoom Room(bool for_piece) const {
-    if (spent_bytes_ > 0) return DiskRoom::kFull;
+    if (spent_bytes_ > 0 || lacking_bytes_ > 0) return DiskRoom::kFull;
     if (!for_piece) return DiskRoom::kAmple;
     const DiskSpace space = files_->Space();
     const uint64_t usual = std::min<uint64_t>(1 << 30, space.total_bytes / 10);
     return space.free_bytes < options_->free_bytes_min.value_or(usual) ? DiskRoom::kScarce
                                                                        : DiskRoom::kAmple;
+  }
+
+  // See BulkValues::ReserveIsLow. The unflushed rows will take their part too.
+  bool IsLow(const Engine& rows) const {
+    const uint64_t given = std::max<uint64_t>(spent_bytes_, lacking_bytes_);
+    return given > 0 &&
+           files_->Space().free_bytes + files_->ReserveBytes() < given / 2 + rows.UnflushedBytes();
   }
 
   // Gives the reserve to the disk. Returns false if there was none.
@@ -51,6 +58,14 @@ class Reserve {
     const uint64_t suited =
         step == 0 ? 0 : step * std::min<uint64_t>(4, (value_bytes + step - 1) / step);
     const uint64_t held = files_->ReserveBytes();
+    // An earlier process may have spent the reserve. New data must not take its place.
+    const bool is_first = !std::exchange(tended_, true);
+    if ((is_first && held == 0 && spent_bytes_ == 0) || lacking_bytes_ > 0) {
+      const uint64_t whole = std::min(suited, space.total_bytes / 8);
+      lacking_bytes_ = space.free_bytes < whole + whole / 8 ? whole : 0;
+      if (lacking_bytes_ == 0 && whole > 0) files_->SetReserve(asked_bytes_ = whole, whole / 8);
+      return;
+    }
     const uint64_t owed = std::min<uint64_t>(spent_bytes_, suited);
     if (held >= asked_bytes_ || held < owed) asked_bytes_ = 0;
     if (held >= owed) spent_bytes_ = 0;
@@ -69,13 +84,16 @@ class Reserve {
       files_->SetReserve(wanted, wanted / 8);
   }
 
-  bool IsIdle() const { return spent_bytes_ == 0 && files_->ReserveBytes() == 0; }
+  bool IsIdle() const { return Room(false) != DiskRoom::kFull && files_->ReserveBytes() == 0; }
 
  private:
   const BulkOptions* const options_;
   BulkFiles* const files_;
   // The disk counts as full until these are taken back.
   std::atomic<uint64_t> spent_bytes_{options_->reserve_spent_bytes};
+  // The same holds for a reserve that did not fit at the start, until it does.
+  std::atomic<uint64_t> lacking_bytes_{0};
+  bool tended_ = false;
   uint64_t asked_bytes_ = 0;  // The last attempt to grow to this size has not succeeded.
 };
 

@@ -24,13 +24,6 @@ struct DamagedValue {
   std::string where;  // Names file, offset and cause, but not the key. It may be logged.
 };
 
-// Says how much the disk can still take [C-8].
-enum class DiskRoom : uint8_t {
-  kAmple,
-  kScarce,  // Pieces are refused.
-  kFull,    // The reserve has been spent, and everything that adds data is refused.
-};
-
 class BulkValues {
  public:
   // An instant of any steady clock.
@@ -54,6 +47,8 @@ class BulkValues {
   virtual DiskRoom Room(bool for_piece) const = 0;
   // Gives the reserve to the disk, because another of its writers has found it full.
   virtual void SpendReserve() = 0;
+  // Returns true if the reserve was spent, and less than half of its space is still free.
+  virtual bool ReserveIsLow() const = 0;
 
   // Lists, in key order, the values that reads have found damaged and that rows still name. It
   // costs nothing if there are none. At most 1,024 are remembered.

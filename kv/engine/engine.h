@@ -23,6 +23,13 @@
 namespace rasputin::kv {
 
 class BulkValues;
+
+// Says how much the disk can still take [C-8].
+enum class DiskRoom : uint8_t {
+  kAmple,
+  kScarce,  // Pieces are refused.
+  kFull,    // The reserve has been spent, and everything that adds data is refused.
+};
 class Workers;
 
 // A large value may be *separated*: it lies in a bulk file (see kv/bulk). This many of its first
@@ -141,6 +148,15 @@ class EngineIngest {
   }
 };
 
+// How far flushes and compactions are behind.
+struct EngineDebt {
+  // It is 0 while they keep up. Above that the caller should slow down, and at 1 writes stall.
+  double pressure = 0;
+  uint64_t level0_tables = 0;
+  uint64_t pending_bytes = 0;    // Compactions have about this much to rewrite.
+  uint64_t compacted_bytes = 0;  // They have written this much since the start.
+};
+
 class Engine {
  public:
   virtual ~Engine() = default;
@@ -186,10 +202,11 @@ class Engine {
   // Returns true while the disk is full. Flushes then wait for space, and Write stalls once memory
   // is full. The caller should refuse clients' writes before that happens. Reads still work.
   virtual bool OutOfSpace() const { return false; }
-  // Returns the rate to which the engine throttles writes while it catches up. A refused caller
-  // should wait until the rate allows its batch. 0 means that the engine does not throttle: it
-  // accepts either all writes or none.
-  virtual uint64_t DelayedBytesPerSecond() const { return 0; }
+  // Reports a change of the disk's room. Without ample room, the engine frees dead rows early
+  // [C-35]. On a full disk it delays no write for compactions, which may need deletions to fit.
+  virtual void SetDiskRoom(DiskRoom /*room*/) {}
+  // The call is cheap, and any thread may make it.
+  virtual EngineDebt Debt() const { return {}; }
   // Begins to stage rows that will replace the contents of `spans`. The spans must ascend and be
   // disjoint (CHECK). Staged rows do not survive a restart. The engine must outlive the result.
   virtual absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) = 0;

@@ -395,7 +395,8 @@ TEST_P(EngineConformance, AFullDiskRefusesToStageAndChangesNothing) {
   Flush();
   host_->FillDisk();
   std::unique_ptr<EngineIngest> refused = Stage({{"a", "b"}});
-  EXPECT_EQ(refused->Put("a", "3").code(), absl::StatusCode::kResourceExhausted);
+  EXPECT_EQ(refused->Put("a", std::string(1 << 20, '3')).code(),
+            absl::StatusCode::kResourceExhausted);
   EXPECT_EQ(Scan("", "~"), (Rows{{"a", "1"}}));
 }
 

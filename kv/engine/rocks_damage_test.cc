@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kv/engine/rocks_engine.h"
+#include "kv/engine/rocks_read_watch.h"
 
 namespace rasputin::kv {
 namespace {
@@ -242,6 +243,43 @@ TEST_F(RocksDamageTest, WithoutDescriptorsReadsFailAndNothingCountsAsDamaged) {
   EngineBatch batch;
   batch.Put("last", "1");
   EXPECT_TRUE(engine->Write(batch).ok());
+}
+
+// Each part of such a compaction reads in another thread than the one that installs the result.
+TEST_F(RocksDamageTest, ADividedCompactionLosesNoRowOfADamagedTable) {
+  options_.subcompactions = 4;
+  Fill();
+  ASSERT_TRUE(ScanIsWhole(*Open()));
+  BackUp();
+  const std::vector<std::string> tables = Tables();
+  int told = 0;
+  for (size_t i = 0; i < tables.size(); i += 5) {
+    Flip(tables[i], 10, 3);
+    if (absl::StatusOr<std::unique_ptr<Engine>> engine = OpenRocksEngine(options_); engine.ok()) {
+      absl::Status status;
+      for (int writes = 0; writes < 10'000 && !absl::IsDataLoss(status); writes += status.ok()) {
+        // Only a tenth of the rows is written again, so that a loss of the others would show.
+        const auto row = rows_.lower_bound(Key(static_cast<int>(random_() % 500) * 10));
+        EngineBatch batch;
+        batch.Put(row->first, row->second);
+        status = (*engine)->Write(batch);
+      }
+      told += absl::IsDataLoss(status);
+      ScanIsWhole(**engine);
+    }
+    Restore();
+  }
+  EXPECT_GT(told, 0);
+}
+
+TEST(ReadWatch, AFailedReadInOneThreadOfATeamIsKnownInTheOthers) {
+  ReadWatch::Team team;
+  const ReadWatch watch(&team);
+  std::thread([&team] {
+    const ReadWatch other(&team);
+    ReadWatch::ReportUnreadable(rocksdb::Status::IOError("a bad sector"));
+  }).join();
+  EXPECT_TRUE(ReadWatch::Unreadable().IsIOError());
 }
 
 TEST_F(RocksDamageTest, ACompactionThatMeetsDamageIsToldByTheNextWrites) {

@@ -37,6 +37,7 @@
 #include "kv/engine/rocks_lookup.h"
 #include "kv/engine/rocks_memtable.h"
 #include "kv/engine/rocks_overlay.h"
+#include "kv/engine/rocks_purge.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_reclaim.h"
 #include "kv/engine/rocks_row_cache.h"
@@ -60,6 +61,7 @@ constexpr double kBloomBits = 10;
 // Opening writes a few small files and cannot wait for space, so it needs this much to be free.
 constexpr uint64_t kFreeBytesToOpen = 1 << 20;
 // A flush on close or before an ingest needs this much free space beyond the unflushed bytes.
+// It is less with the small memtables of a small disk, where an ingest may be what frees space.
 constexpr uint64_t kFreeBytesToClose = 16 << 20;
 // Each table of level 0 may hold a version of every busy key, and scans step over all versions.
 constexpr int kLevel0TablesToCompact = 3;
@@ -72,6 +74,12 @@ constexpr int kLevel0TablesToCompactMax = 10;
 // at once if any kDeletionWindowKeys consecutive keys include kDeletionsPerWindowMax deletions.
 constexpr size_t kDeletionWindowKeys = 4096;
 constexpr size_t kDeletionsPerWindowMax = 3072;
+
+// The base level grows with memtables beyond the default, and so still holds several flushes.
+uint64_t BaseLevelBytes(const RocksOptions& options) {
+  const uint64_t percent = 100 * options.memtable_bytes / RocksOptions().memtable_bytes;
+  return 4 * options.table_bytes * std::max<uint64_t>(percent, 100) / 100;
+}
 
 int Level0TablesToCompact(const RocksOptions& options) {
   if (options.memtable_bytes < kGatheredMemtableBytesMin) return kLevel0TablesToCompact;
@@ -134,7 +142,7 @@ struct Parts {
         db(std::move(opened)),
         write_back(options.memtable_bytes, caches->rows(),
                    [this](const Memtable& memtable) { return Flush(memtable); }),
-        reclaim(db.get(), &write_back, options.reclaim_bytes_min) {}
+        reclaim(db.get(), &write_back, files.waits.get(), options.reclaim_bytes_min) {}
 
   absl::Status Flush(const Memtable& memtable) {
     if (read_only) return ReadOnlyError();
@@ -221,6 +229,7 @@ class RocksEngine : public Engine {
       : parts_(std::move(parts)),
         throttle_(std::move(throttle)),
         flush_on_close_(options.flush_on_close),
+        flush_margin_bytes_(std::min(kFreeBytesToClose, options.memtable_bytes / 3)),
         leave_free_bytes_(options.staging_leaves_free_bytes),
         reclaim_bytes_min_(options.reclaim_bytes_min) {}
 
@@ -239,7 +248,8 @@ class RocksEngine : public Engine {
 
   absl::Status Write(const EngineBatch& batch) override {
     if (batch.Empty()) return absl::OkStatus();
-    absl::Status status = throttle_->Admit(batch.SizeBytes(), db_);
+    absl::Status status = throttle_->Admit(db_);
+    if (room_ == DiskRoom::kFull && absl::IsResourceExhausted(status)) status = absl::OkStatus();
     if (status.ok()) status = write_back_->Write(batch);
     if (status.ok()) Reclaim(batch);
     return status;
@@ -295,10 +305,17 @@ class RocksEngine : public Engine {
     return parts_->tables.Get(key);
   }
 
-  bool OutOfSpace() const override { return WaitsForSpace() || files_.waits->IsCramped(); }
+  bool OutOfSpace() const override { return WaitsForSpace() || LacksRoomToCompact(); }
 
-  uint64_t DelayedBytesPerSecond() const override {
-    return Property(rocksdb::DB::Properties::kActualDelayedWriteRate);
+  void SetDiskRoom(DiskRoom room) override {
+    if (room_.exchange(room) == room || parts_->read_only) return;
+    reclaim_->SetShortOfSpace(room != DiskRoom::kAmple);
+  }
+
+  EngineDebt Debt() const override {
+    EngineDebt debt = throttle_->debt();
+    debt.pressure = std::max(debt.pressure, write_back_->Pressure());
+    return debt;
   }
 
   uint64_t UnflushedBytes() const override { return write_back_->UnflushedBytes(); }
@@ -322,7 +339,8 @@ class RocksEngine : public Engine {
     if (absl::Status status = FlushAndWait(); !status.ok()) return status;
     std::vector<KeySpan> replaced;
     for (const KeySpan& span : ingest->spans()) {
-      if (BytesInTables(span.begin, span.end) < reclaim_bytes_min_) continue;
+      const bool is_small = BytesInTables(span.begin, span.end) < reclaim_bytes_min_;
+      if (is_small && room_ == DiskRoom::kAmple) continue;
       replaced.push_back(span);
     }
     ++parts_->table_changes;
@@ -400,10 +418,21 @@ class RocksEngine : public Engine {
 
   bool WaitsForSpace() const { return files_.waits->waiting > 0; }
 
+  // The next attempt of a compaction that gave up may take minutes to fail. Writes in that time
+  // would only make it larger, so the disk counts as full until level 0 is no longer due.
+  bool LacksRoomToCompact() const {
+    uint64_t until_ns = files_.waits->cramped_until_ns;
+    if (until_ns == 0) return false;
+    if (files_.waits->IsCramped()) return true;
+    throttle_->Measure(db_);
+    if (throttle_->debt().level0_tables >= level0_tables_due_) return true;
+    return !files_.waits->cramped_until_ns.compare_exchange_strong(until_ns, 0);
+  }
+
   bool HasSpaceToFlush() const {
     uint64_t free = 0;
     if (!files_.env->GetFreeSpace(db_->GetName(), &free).ok()) return true;
-    return !WaitsForSpace() && free >= UnflushedBytes() + kFreeBytesToClose;
+    return !WaitsForSpace() && free >= UnflushedBytes() + flush_margin_bytes_;
   }
 
   // Returns whether a background thread waits for space or a descriptor, which may never come.
@@ -413,12 +442,6 @@ class RocksEngine : public Engine {
   // background. Checking the free space first is not enough, because a quota may be exhausted.
   absl::Status FlushAndWait() {
     return write_back_->FlushAndWait([this] { return IsStuck(); });
-  }
-
-  uint64_t Property(const std::string& name) const {
-    uint64_t value = 0;
-    db_->GetIntProperty(name, &value);
-    return value;
   }
 
   std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
@@ -435,8 +458,11 @@ class RocksEngine : public Engine {
   RocksReclaim* const reclaim_ = &parts_->reclaim;
   const std::shared_ptr<RocksThrottle> throttle_;
   const bool flush_on_close_;
+  const uint64_t flush_margin_bytes_;
   const uint64_t leave_free_bytes_;
   const uint64_t reclaim_bytes_min_;
+  const uint64_t level0_tables_due_ = db_->GetOptions().level0_file_num_compaction_trigger;
+  std::atomic<DiskRoom> room_{DiskRoom::kAmple};
   uint64_t staged_ = 0;  // Numbers the staged files of this process.
 };
 
@@ -460,14 +486,16 @@ rocksdb::BlockBasedTableOptions TableOptions() {
 rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
   db.create_if_missing = !options.read_only;
-  db.max_background_jobs = options.background_jobs;
+  db.max_background_flushes = 1;
+  db.max_background_compactions = options.compaction_threads;
+  db.max_subcompactions = options.subcompactions;
   db.level0_file_num_compaction_trigger = Level0TablesToCompact(options);
   const int further_tables = db.level0_file_num_compaction_trigger - kLevel0TablesToCompact;
   db.level0_slowdown_writes_trigger += 2 * further_tables;
   db.level0_stop_writes_trigger += 2 * further_tables;
   db.level_compaction_dynamic_level_bytes = true;
   db.target_file_size_base = options.table_bytes;
-  db.max_bytes_for_level_base = 4 * options.table_bytes;
+  db.max_bytes_for_level_base = BaseLevelBytes(options);
   db.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindowKeys, kDeletionsPerWindowMax));
   db.bytes_per_sync = 1 << 20;
@@ -609,6 +637,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
   Environments files;
   rocksdb::Options db_options = RocksDbOptions(options);
   db_options.env = files.env.get();
+  RocksPurge::Configure(&db_options);
   const auto caches = std::make_shared<RocksCaches>(options.block_cache_bytes, TableOptions());
   db_options.table_factory = caches;
   absl::Status claimed = ClaimDirectory(options, db_options.env);
@@ -619,7 +648,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
   if (claimed.ok()) claimed = CheckCurrentIsThere(options, db_options.env);
   if (!claimed.ok()) return claimed;
   if (!options.read_only) db_options.info_log = NewInfoLog(options.path + "/LOG");
-  const auto throttle = std::make_shared<RocksThrottle>();
+  const auto throttle = std::make_shared<RocksThrottle>(db_options);
   db_options.listeners = {NewCompactionWatcher(), throttle};
   rocksdb::DB* db = nullptr;
   const rocksdb::Status status = options.read_only
@@ -642,6 +671,7 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
     if (absl::Status ready = PrepareWrites(options, files, db); !ready.ok()) return ready;
   }
   OpenTables(opened.get());
+  throttle->Measure(opened.get());
   files.waits->may_wait = true;
   return std::unique_ptr<Engine>(std::make_unique<RocksEngine>(
       std::make_unique<Parts>(std::move(files), caches, std::move(opened), options), throttle,

@@ -24,12 +24,14 @@ struct RocksOptions {
   uint64_t memtable_bytes = 48 << 20;
   // The memory for cached rows and for data, index and filter blocks. Expect all of it to be used.
   uint64_t block_cache_bytes = 64 << 20;
-  // The size of one table (a sorted file). The base level holds four times as much.
+  // The size of one table (a sorted file). The base level holds at least four times as much.
   uint64_t table_bytes = 64 << 20;
   // Each open table takes a file descriptor, and a second one once it is read under NoWait.
   int open_tables_max = 512;
-  // The number of threads for flushes and compactions. All engines of a process share them.
-  int background_jobs = 2;
+  // So many compactions may run at once. All engines of a process share these threads.
+  int compaction_threads = 2;
+  // A compaction of level 0 is divided among at most so many further threads.
+  uint32_t subcompactions = 1;
   // Limits the write rate of flushes and compactions. 0 means no limit.
   uint64_t background_bytes_per_second_max = 0;
   // A deleted span that occupies at least this much in tables is compacted at once.

@@ -585,7 +585,7 @@ TEST_F(RocksEngineTest, AReadThatMustNotWaitIsRightOrRefusedAndLeavesNoTrace) {
 }
 
 // RocksDB itself takes ingested files however many wait for a compaction.
-TEST_F(RocksEngineTest, SlowsAndStopsWritesWhileCompactionsAreBehind) {
+TEST_F(RocksEngineTest, ReportsPressureAndThenStopsWritesWhileCompactionsAreBehind) {
   const std::unique_ptr<Engine> engine = Open();
   rocksdb::Env::Default()->SetBackgroundThreads(0, rocksdb::Env::LOW);
   EngineBatch batch;
@@ -593,7 +593,7 @@ TEST_F(RocksEngineTest, SlowsAndStopsWritesWhileCompactionsAreBehind) {
   bool was_slowed = false;
   absl::Status status;
   for (int flushes = 0; flushes < 100 && status.ok(); ++flushes) {
-    was_slowed = was_slowed || engine->DelayedBytesPerSecond() > 0;
+    was_slowed = was_slowed || (engine->Debt().pressure > 0 && engine->Debt().pressure < 1);
     status = engine->Write(batch);
     while (engine->StartFlush().ok() && engine->UnflushedBytes() > 0) std::this_thread::yield();
   }

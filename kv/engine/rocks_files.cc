@@ -139,7 +139,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
     Keep(target()->Close(options, debug));
-    if (failure_.GetRetryable() && !IsGlitch(failure_)) {
+    if (failure_.GetRetryable() && !IsGlitch(failure_) && !Purges()) {
       waits_->cramped_until_ns = rocksdb::Env::Default()->NowNanos() + kCrampedNs;
     }
     return failure_;
@@ -148,6 +148,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
  private:
   // Only compactions give the tables that they write there a priority.
   bool Compacts() { return !table_folder_.empty() && GetIOPriority() != rocksdb::Env::IO_TOTAL; }
+  bool Purges() const { return waits_->purger == std::this_thread::get_id(); }
 
   IOStatus WriteAt(uint64_t offset, const Slice& data, const IOOptions& options,
                    IODebugContext* debug) {
@@ -169,9 +170,9 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   bool LeavesRoom(uint64_t bytes) const {
     std::error_code error;
     const std::filesystem::space_info space = std::filesystem::space(table_folder_, error);
-    return error || space.capacity == 0 ||
-           space.available >=
-               bytes + std::min<uint64_t>(space.capacity / 32, kCompactionLeavesBytes);
+    const uint64_t usual = std::min<uint64_t>(space.capacity / 32, kCompactionLeavesBytes);
+    const uint64_t left = Purges() ? usual / 4 : usual + waits_->purge_bytes;
+    return error || space.capacity == 0 || space.available >= bytes + left;
   }
 
   const std::shared_ptr<FileWaits> waits_;

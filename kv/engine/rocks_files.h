@@ -21,6 +21,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 
 namespace rasputin::kv {
 
@@ -34,6 +35,9 @@ struct FileWaits {
   std::atomic<int> waiting_to_open{0};
   // A compaction gave up for lack of space shortly before this time, in Env::NowNanos. It may be 0.
   std::atomic<uint64_t> cramped_until_ns{0};
+  // This thread purges a table of this size [C-35]. Other compactions leave it the room.
+  std::atomic<std::thread::id> purger{};
+  std::atomic<uint64_t> purge_bytes{0};
 
   bool IsCramped() const {
     return cramped_until_ns > 0 && rocksdb::Env::Default()->NowNanos() < cramped_until_ns;

@@ -142,9 +142,10 @@ RocksIngest::~RocksIngest() {
   for (const std::string& file : files_) options_.env->DeleteFile(file).PermitUncheckedError();
 }
 
+// A few rows are never refused. They remove a replica or show it dropped, and so free space.
 absl::Status RocksIngest::CheckSpace(uint64_t bytes) {
   unchecked_bytes_ += bytes;
-  if (!files_.empty() && unchecked_bytes_ < kSpaceCheckBytes) return absl::OkStatus();
+  if (unchecked_bytes_ < kSpaceCheckBytes) return absl::OkStatus();
   uint64_t free = 0;
   if (!options_.env->GetFreeSpace(prefix_.substr(0, prefix_.rfind('/')), &free).ok()) {
     return absl::OkStatus();
@@ -160,10 +161,7 @@ absl::Status RocksIngest::CheckSpace(uint64_t bytes) {
   return absl::OkStatus();
 }
 
-absl::Status RocksIngest::OpenSpan() {
-  if (absl::Status status = CheckSpace(0); !status.ok()) return status;
-  return OpenFile(spans_[spans_begun_++].begin);
-}
+absl::Status RocksIngest::OpenSpan() { return OpenFile(spans_[spans_begun_++].begin); }
 
 absl::Status RocksIngest::OpenFile(absl::string_view begin) {
   file_begin_ = std::string(begin);

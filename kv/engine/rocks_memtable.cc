@@ -209,6 +209,12 @@ void Memtable::FreeReplacedVersions() {
   const std::lock_guard<ReaderLock> lock(*readers_);
   const std::lock_guard<std::mutex> views_lock(views_mutex_);
   for (Lane& lane : lanes_) {
+    // Many small batches lie in between, after which the rows have left the processor's cache.
+    for (const RowIndex::Row* row : lane.replaced) __builtin_prefetch(row);
+    for (const RowIndex::Row* row : lane.replaced)
+      __builtin_prefetch(row->newest.load(std::memory_order_relaxed));
+    for (const RowIndex::Row* row : lane.replaced)
+      __builtin_prefetch(row->newest.load(std::memory_order_relaxed)->older, 1);
     for (const RowIndex::Row* row : lane.replaced) {
       RowVersion* newer = row->newest.load(std::memory_order_relaxed);
       while (RowVersion* const version = newer->older) {

@@ -130,7 +130,7 @@ thread_local RecentReads recent_reads;
 
 thread_local ReadWatch* ReadWatch::innermost_ = nullptr;
 
-ReadWatch::ReadWatch() : outer_(innermost_) {
+ReadWatch::ReadWatch(Team* team) : outer_(innermost_), team_(team) {
   if (outer_ == nullptr) recent_reads.Clear();
   innermost_ = this;
 }
@@ -139,17 +139,28 @@ void ReadWatch::Report(const rocksdb::Status& status) {
   if (innermost_ == nullptr || IsOrdinaryResult(status)) return;
   if (innermost_->failure_.ok()) innermost_->failure_ = status;
   if (!innermost_->unreadable_.ok() || !IsDamagedBlock(status)) return;
-  innermost_->unreadable_ = status;
-  recent_reads.FindMisread();  // RocksDB may read on for long.
+  innermost_->SetUnreadable(status, recent_reads.FindMisread());  // RocksDB may read on for long.
+}
+
+void ReadWatch::SetUnreadable(const rocksdb::Status& status, const std::string* misread_path) {
+  unreadable_ = status;
+  if (team_ == nullptr) return;
+  const std::lock_guard<std::mutex> lock(team_->mutex);
+  if (team_->unreadable.ok()) team_->unreadable = status;
+  if (misread_path != nullptr) team_->has_misread = true;
 }
 
 void ReadWatch::ReportUnreadable(const rocksdb::Status& status) {
   Report(status);
-  if (innermost_ != nullptr && innermost_->unreadable_.ok()) innermost_->unreadable_ = status;
+  if (innermost_ != nullptr && innermost_->unreadable_.ok())
+    innermost_->SetUnreadable(status, nullptr);
 }
 
 rocksdb::Status ReadWatch::Unreadable() {
-  return innermost_ == nullptr ? rocksdb::Status::OK() : innermost_->unreadable_;
+  if (innermost_ == nullptr) return rocksdb::Status::OK();
+  if (innermost_->team_ == nullptr) return innermost_->unreadable_;
+  const std::lock_guard<std::mutex> lock(innermost_->team_->mutex);
+  return innermost_->team_->unreadable;
 }
 
 void ReadWatch::NoteRead(const std::shared_ptr<const std::string>& path, uint64_t offset,

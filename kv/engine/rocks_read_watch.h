@@ -18,13 +18,22 @@
 
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 
 namespace rasputin::kv {
 
 class ReadWatch {
  public:
-  ReadWatch();
+  // Joins the watches of threads that do one job. Unreadable() then covers them all.
+  struct Team {
+    std::mutex mutex;
+    rocksdb::Status unreadable;
+    bool has_misread = false;  // The disk has contradicted a read [C-31].
+  };
+
+  // `team` may be null, and must otherwise outlive the watch.
+  explicit ReadWatch(Team* team = nullptr);
   ~ReadWatch() { innermost_ = outer_; }
   ReadWatch(const ReadWatch&) = delete;
   ReadWatch& operator=(const ReadWatch&) = delete;
@@ -52,7 +61,10 @@ class ReadWatch {
  private:
   static thread_local ReadWatch* innermost_;
 
+  void SetUnreadable(const rocksdb::Status& status, const std::string* misread_path);
+
   ReadWatch* const outer_;
+  Team* const team_;
   rocksdb::Status failure_;
   rocksdb::Status unreadable_;
 };

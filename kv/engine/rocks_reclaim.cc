@@ -38,13 +38,21 @@ constexpr std::chrono::milliseconds kStuckCheck(10);
 constexpr int kTableChecks = 30;
 // A table of the last level with more deletions is rewritten, which removes all of them.
 constexpr uint64_t kDeletionsMax = 3000;
+// Purging outlasts a shortage, because the first tables that it frees already end that.
+constexpr int kPurgeRounds = 10;
+constexpr int kPurgeStepsPerRound = 8;
+// While space is short, a flush is started for deleted spans that are this much smaller than usual.
+constexpr uint64_t kShortageDivisor = 16;
 
 }  // namespace
 
-RocksReclaim::RocksReclaim(rocksdb::DB* db, WriteBack* write_back, uint64_t span_bytes_min)
+RocksReclaim::RocksReclaim(rocksdb::DB* db, WriteBack* write_back, FileWaits* waits,
+                           uint64_t span_bytes_min)
     : db_(db),
       write_back_(write_back),
+      waits_(waits),
       span_bytes_min_(span_bytes_min),
+      purge_(db, waits),
       thread_([this] { Run(); }) {}
 
 RocksReclaim::~RocksReclaim() { thread_.join(); }
@@ -96,6 +104,13 @@ void RocksReclaim::LookForDeletions() {
   wake_.notify_one();
 }
 
+void RocksReclaim::SetShortOfSpace(bool is_short) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  is_short_ = is_short;
+  if (is_short) purge_rounds_left_ = kPurgeRounds;
+  wake_.notify_one();
+}
+
 bool RocksReclaim::Stop(const std::function<bool()>& stuck) {
   stopping_ = true;
   std::unique_lock<std::mutex> lock(mutex_);
@@ -109,13 +124,23 @@ bool RocksReclaim::Stop(const std::function<bool()>& stuck) {
 void RocksReclaim::Run() {
   pthread_setname_np(pthread_self(), "reclaim");
   std::unique_lock<std::mutex> lock(mutex_);
+  bool is_busy = false;
   while (!stopping_) {
     wake_.wait(lock, [this] {
-      return stopping_ || !spans_.empty() || !deleted_.empty() || table_checks_left_ > 0;
+      return stopping_ || !spans_.empty() || !deleted_.empty() || table_checks_left_ > 0 ||
+             purge_rounds_left_ > 0;
     });
-    wake_.wait_for(lock, kRoundDuration, [this] { return stopping_.load(); });
-    const Spans spans = std::exchange(spans_, {});
+    if (!is_busy) wake_.wait_for(lock, kRoundDuration, [this] { return stopping_.load(); });
+    Spans spans = std::exchange(spans_, {});
     const Spans deleted = TakeDeleted();
+    if (purge_rounds_left_ > 0) {
+      for (const auto& [begin, end] : deleted) spans[begin] = std::max(spans[begin], end);
+      lock.unlock();
+      is_busy = Purge(spans);
+      lock.lock();
+      if (!is_short_ && !is_busy && --purge_rounds_left_ == 0) purge_.Reset();
+      continue;
+    }
     const bool checks_tables = table_checks_left_ > 0;
     if (checks_tables) --table_checks_left_;
     lock.unlock();
@@ -130,6 +155,24 @@ void RocksReclaim::Run() {
   }
   has_ended_ = true;
   ended_.notify_one();
+}
+
+bool RocksReclaim::Purge(const Spans& spans) {
+  uint64_t bytes = 0;
+  for (const auto& [begin, end] : spans) bytes += BytesInTables(begin, end);
+  if (bytes > span_bytes_min_ / kShortageDivisor) {
+    // A purge sees only the deletions that are in tables. But the flush may wait for the purge.
+    const auto gives_up = [this] { return stopping_ || waits_->waiting > 0; };
+    const bool flushed = write_back_->FlushAndWait(gives_up).ok();
+    if (flushed) purge_.Suspect(spans);
+    for (const auto& [begin, end] : spans) {
+      if (!flushed) Add(begin, end);
+    }
+  }
+  for (int step = 0; step < kPurgeStepsPerRound; ++step) {
+    if (stopping_ || !purge_.Step()) return false;
+  }
+  return true;
 }
 
 uint64_t RocksReclaim::BytesInTables(const std::string& begin, const std::string& end) const {
@@ -166,6 +209,7 @@ void RocksReclaim::Compact(const std::string& begin, const std::string& end) {
   if (!write_back_->FlushAndWait([this] { return stopping_.load(); }).ok()) return;
   rocksdb::CompactRangeOptions options;
   options.canceled = &stopping_;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kSkip;
   const rocksdb::Slice first(begin);
   const rocksdb::Slice last(end);
   // As with any compaction, the next write reports a lasting failure. Any other may pass.
@@ -183,10 +227,11 @@ void RocksReclaim::CompactTablesWithManyDeletions() {
     const bool has_many_deletions =
         table.level == last_level && table.num_deletions > kDeletionsMax;
     if (!has_many_deletions || table.being_compacted || stopping_) continue;
+    rocksdb::CompactionOptions undivided;
+    undivided.max_subcompactions = 1;
     const ReadWatch watch;  // This compaction runs in the calling thread.
     // This fails if another compaction has taken the table. The next round checks it again.
-    db_->CompactFiles(rocksdb::CompactionOptions(), {table.name}, last_level)
-        .PermitUncheckedError();
+    db_->CompactFiles(undivided, {table.name}, last_level).PermitUncheckedError();
   }
 }
 

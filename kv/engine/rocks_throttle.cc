@@ -2,44 +2,56 @@
 
 #include "kv/engine/rocks_throttle.h"
 
-#include <rocksdb/env.h>
-
 #include <algorithm>
+#include <string>
 
+#include "absl/strings/numbers.h"
 #include "kv/engine/rocks_status.h"
 
 namespace rasputin::kv {
-namespace {
 
-// Writes may run this far ahead of the rate, so that a caller who pauses can still use all of it.
-constexpr uint64_t kLeadNs = 20'000'000;
+RocksThrottle::RocksThrottle(const rocksdb::Options& options)
+    : tables_{static_cast<uint64_t>(options.level0_slowdown_writes_trigger / 2),
+              static_cast<uint64_t>(options.level0_stop_writes_trigger)},
+      bytes_{options.soft_pending_compaction_bytes_limit / 2,
+             options.hard_pending_compaction_bytes_limit} {}
 
-absl::Status Behind() {
+double RocksThrottle::Limits::PressureOf(uint64_t amount) const {
+  return static_cast<double>(std::clamp(amount, from, to) - from) / static_cast<double>(to - from);
+}
+
+absl::Status RocksThrottle::Admit(rocksdb::DB* db) {
+  if (debt().pressure >= 1) Measure(db);  // Not every removal of tables is announced.
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!failure_.ok() || debt_.pressure < 1) return failure_;
   return absl::ResourceExhaustedError("the engine's compactions are behind: try again later");
 }
 
-}  // namespace
-
-absl::Status RocksThrottle::Admit(uint64_t bytes, rocksdb::DB* db) {
-  const uint64_t events = events_;
-  if (events == events_when_well_) return absl::OkStatus();
-  if (const std::lock_guard<std::mutex> lock(mutex_); !failure_.ok()) return failure_;
-  uint64_t stopped = 0;
-  db->GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &stopped);
-  if (stopped != 0) return Behind();
-  uint64_t bytes_per_second = 0;
-  db->GetIntProperty(rocksdb::DB::Properties::kActualDelayedWriteRate, &bytes_per_second);
-  if (bytes_per_second == 0) {
-    events_when_well_ = events;
-    return absl::OkStatus();
-  }
-  const uint64_t now_ns = db->GetEnv()->NowNanos();
-  if (paid_at_ns_ > now_ns + kLeadNs) return Behind();
-  paid_at_ns_ = std::max(paid_at_ns_, now_ns) + bytes * 1'000'000'000 / bytes_per_second;
-  return absl::OkStatus();
+EngineDebt RocksThrottle::debt() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return debt_;
 }
 
-void RocksThrottle::OnStallConditionsChanged(const rocksdb::WriteStallInfo& /*info*/) { ++events_; }
+void RocksThrottle::Measure(rocksdb::DB* db) {
+  using Properties = rocksdb::DB::Properties;
+  const std::lock_guard<std::mutex> measuring(measuring_);
+  std::string text;
+  uint64_t tables = 0;
+  uint64_t bytes = 0;
+  db->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &text);
+  db->GetIntProperty(Properties::kEstimatePendingCompactionBytes, &bytes);
+  if (!absl::SimpleAtoi(text, &tables)) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  debt_.level0_tables = tables;
+  debt_.pending_bytes = bytes;
+  debt_.pressure = std::max(tables_.PressureOf(tables), bytes_.PressureOf(bytes));
+}
+
+void RocksThrottle::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) {
+  Measure(db);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  debt_.compacted_bytes += job.stats.total_output_bytes;
+}
 
 void RocksThrottle::OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
                                       rocksdb::Status* error) {
@@ -47,7 +59,6 @@ void RocksThrottle::OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
   if (error->severity() < rocksdb::Status::Severity::kFatalError) return;
   const std::lock_guard<std::mutex> lock(mutex_);
   failure_.Update(ToStatus(*error, "writing to the engine"));
-  ++events_;
 }
 
 }  // namespace rasputin::kv

@@ -1,39 +1,54 @@
-// Refuses writes while RocksDB's compactions are behind or have failed.
+// Follows the debt of RocksDB's compactions, and refuses writes at its limits or after a failure.
 //
 // RocksDB does this for its own writes, but takes ingested files without limit. The throttle
-// applies RocksDB's verdict to the engine's writes instead. It listens for changes of that verdict,
-// so that it need not take the database's mutex while all is well. One thread at a time may call
-// Admit.
+// listens for changes of the tables, so that a write need not take the database's mutex. It is
+// thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_THROTTLE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_THROTTLE_H_
 
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/options.h>
 
-#include <atomic>
 #include <cstdint>
 #include <mutex>
 
 #include "absl/status/status.h"
+#include "kv/engine/engine.h"
 
 namespace rasputin::kv {
 
 class RocksThrottle : public rocksdb::EventListener {
  public:
-  // Returns whether a batch of `bytes` may be written now, with the errors of Engine::Write. The
-  // throttle must be a listener of `db`.
-  absl::Status Admit(uint64_t bytes, rocksdb::DB* db);
+  // Pressure begins at half of where RocksDB would slow writes, and is 1 where it would stop them.
+  explicit RocksThrottle(const rocksdb::Options& options);
 
-  void OnStallConditionsChanged(const rocksdb::WriteStallInfo& info) override;
+  // Returns whether a batch may be written now, with the errors of Engine::Write.
+  absl::Status Admit(rocksdb::DB* db);
+  EngineDebt debt() const;
+  // Call it once after opening, because the database may be behind already.
+  void Measure(rocksdb::DB* db);
+
+  void OnExternalFileIngested(rocksdb::DB* db, const rocksdb::ExternalFileIngestionInfo&) override {
+    Measure(db);
+  }
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override;
 
  private:
-  std::atomic<uint64_t> events_{1};  // Opening counts, because the database may be behind already.
-  uint64_t events_when_well_ = 0;    // The value of `events_` when Admit last found no limit.
-  uint64_t paid_at_ns_ = 0;          // When the rate will have allowed all admitted bytes.
-  std::mutex mutex_;
-  absl::Status failure_;  // Protected by `mutex_`.
+  struct Limits {
+    double PressureOf(uint64_t amount) const;
+    uint64_t from;
+    uint64_t to;
+  };
+
+  const Limits tables_;
+  const Limits bytes_;
+  std::mutex measuring_;      // An older measurement must not replace a newer one.
+  mutable std::mutex mutex_;  // Protects the rest.
+  EngineDebt debt_;
+  absl::Status failure_;
 };
 
 }  // namespace rasputin::kv

@@ -26,6 +26,8 @@ constexpr uint64_t kRangeDeletionsMax = 4096;
 // Overwrites take no memory, but the caller's log grows, and with it the replay after a crash. They
 // therefore count towards a flush, with their size in that log divided by this number.
 constexpr uint64_t kOverwriteDivisor = 8;
+// For large memtables the divisor falls, so that the replay stays about this long.
+constexpr uint64_t kReplayedBytes = 512 << 20;
 constexpr uint64_t kLogBytesPerEdit = 48;
 constexpr std::chrono::milliseconds kStuckCheck(1);
 
@@ -128,7 +130,15 @@ uint64_t WriteBack::BytesAwaitingFlush() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   const Memtable::Counts& counts = active_->counts();
   const uint64_t log_bytes = counts.written_bytes + counts.edits * kLogBytesPerEdit;
-  return std::max(counts.held_bytes, log_bytes / kOverwriteDivisor);
+  const auto divisor = std::clamp<uint64_t>(kReplayedBytes / memtable_bytes_, 2, kOverwriteDivisor);
+  return std::max(counts.held_bytes, log_bytes / divisor);
+}
+
+double WriteBack::Pressure() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const uint64_t bytes = active_->MemoryBytes() + (frozen_ == nullptr ? 0 : frozen_->MemoryBytes());
+  const double memtables = static_cast<double>(bytes) / static_cast<double>(memtable_bytes_);
+  return std::clamp(2 * memtables - 3, 0.0, 1.0);
 }
 
 uint64_t WriteBack::ApproximateBytes(absl::string_view begin, absl::string_view end) const {

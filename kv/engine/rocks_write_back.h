@@ -55,6 +55,8 @@ class WriteBack {
   absl::Status StartFlush();
   uint64_t UnflushedBytes() const;
   uint64_t BytesAwaitingFlush() const;
+  // See EngineDebt. It rises from 0 to 1 while the second half of the second memtable fills.
+  double Pressure() const;
   // Counts only the memtables.
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const;
 

@@ -21,6 +21,7 @@ constexpr uint8_t kHasSession = 1;
 constexpr uint8_t kHasEarlyWrites = 2;
 constexpr uint8_t kIsEarly = 4;
 constexpr uint8_t kIsBounded = 8;
+constexpr uint8_t kIsFrugal = 16;
 // It takes two bits, so that no single flipped bit switches the check off.
 constexpr uint8_t kHasChecksum = 0xc0;
 constexpr size_t kChecksumBegin = 3;
@@ -111,7 +112,7 @@ absl::Cord EncodeCommand(const Command& command) {
   header.push_back(static_cast<char>(
       (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
       (command.early ? kIsEarly : 0) | (command.bounded ? kIsBounded : 0) |
-      (command.has_checksum ? kHasChecksum : 0)));
+      (command.frugal ? kIsFrugal : 0) | (command.has_checksum ? kHasChecksum : 0)));
   if (command.has_checksum) header.resize(kChecksumEnd);
   AppendVarint(command.generation, &header);
   AppendVarint(command.version, &header);
@@ -167,8 +168,8 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
                                                    "; this program knows format ", kFormat,
                                                    ": is it older?"));
   }
-  if (!IsMutation(operation) ||
-      (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly | kIsBounded | kHasChecksum)) != 0) {
+  if (!IsMutation(operation) || (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly | kIsBounded |
+                                           kIsFrugal | kHasChecksum)) != 0) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
                                                    " and flags ", flags,
                                                    ", which this program does not know"));
@@ -189,6 +190,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   }
   command.early = (flags & kIsEarly) != 0;
   command.bounded = (flags & kIsBounded) != 0;
+  command.frugal = (flags & kIsFrugal) != 0;
   if (!ok) return absl::InvalidArgumentError("not a command: its header is cut short");
   command.body = encoded.Subcord(head_size - in.size(), encoded.size());
   return command;

@@ -172,6 +172,8 @@ struct Command {
   uint64_t early_writes = 0;
   uint64_t early_writes_open = 0;
   bool has_checksum = false;  // It needs cluster version 8 [H-25].
+  // No quorum had room, so the command keeps little history [T-64]. It needs cluster version 8.
+  bool frugal = false;
 };
 
 absl::Cord EncodeCommand(const Command& command);

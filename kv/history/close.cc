@@ -22,7 +22,32 @@ namespace {
 
 using storage::v1::Hold;
 
-// A released hold runs out at `version`, and so goes with the others that have run out.
+// A subscriber has this long to come back, and a client to subscribe after its scan.
+constexpr uint64_t kReleasedGraceMs = 10'000;
+// An end of holds is remembered for at least this long, which outlasts any snapshot's promise.
+constexpr uint64_t kEndRememberedMs = 12 * 60'000;
+
+bool MayYield(const Hold& hold, uint64_t version) {
+  return hold.has_readers() && VersionAfter(hold.in_use_until(), kReleasedGraceMs) <= version;
+}
+
+// The holds run out at `version`, and so go with the others that have run out.
+void EndHolds(const storage::v1::CloseCommand& close, uint64_t version, storage::v1::Window* row) {
+  if (close.end_before() > row->ended_before()) {
+    row->set_ended_before(close.end_before());
+    row->set_ended_until(std::max(row->ended_until(), VersionAfter(version, kEndRememberedMs)));
+  }
+  for (Hold& hold : *row->mutable_holds()) {
+    const bool is_ended = hold.from() < close.end_before();
+    if (is_ended) row->set_ended_until(std::max(row->ended_until(), hold.until()));
+    if (is_ended || (close.end_released() && MayYield(hold, version))) hold.set_until(version);
+  }
+  if (row->ended_until() > version) return;
+  row->clear_ended_before();
+  row->clear_ended_until();
+}
+
+// A hold of no duration runs out at `version`, and so goes with the others that have run out.
 void ReplaceHold(const storage::v1::HoldRequest& request, uint64_t floor, uint64_t version,
                  storage::v1::Window* row) {
   auto& holds = *row->mutable_holds();
@@ -35,6 +60,10 @@ void ReplaceHold(const storage::v1::HoldRequest& request, uint64_t floor, uint64
   hold.set_from(std::max(row->since(), request.from() == 0 ? floor : request.from()));
   hold.set_until(VersionAfter(version, request.duration_ms()));
   hold.set_sequence(request.sequence());
+  if (request.has_readers()) {
+    *hold.mutable_readers() = request.readers();
+    hold.set_in_use_until(VersionAfter(version, request.in_use_ms()));
+  }
   std::sort(holds.pointer_begin(), holds.pointer_end(),
             [](const Hold* a, const Hold* b) { return a->holder() < b->holder(); });
 }
@@ -47,6 +76,7 @@ void ChangeWindow(const RangeScope& scope, const storage::v1::CloseCommand& clos
   if (close.has_retention()) row.set_retention_ms(close.retention().duration_ms());
   if (close.has_hold()) ReplaceHold(close.hold(), scope.floor, version, &row);
   auto& holds = *row.mutable_holds();
+  EndHolds(close, version, &row);
   holds.erase(std::remove_if(holds.begin(), holds.end(),
                              [version](const Hold& hold) { return hold.until() <= version; }),
               holds.end());
@@ -113,6 +143,15 @@ absl::Status DeleteGarbage(const RangeScope& scope, const storage::v1::Garbage& 
 
 }  // namespace
 
+absl::Cord CloseForReleasedHolds(const RangeScope& scope, uint64_t clock) {
+  if (scope.window->empty()) return {};
+  const auto& holds = scope.window->state()->row.holds();
+  storage::v1::CloseCommand close;
+  close.set_end_released(std::any_of(holds.begin(), holds.end(),
+                                     [clock](const Hold& hold) { return MayYield(hold, clock); }));
+  return absl::Cord(close.SerializeAsString());
+}
+
 absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& command,
                                    IndexedBatch* batch) {
   CHECK(scope.window != nullptr);
@@ -123,6 +162,7 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
     outcome.message = "the command to close the range does not parse";
     return outcome;
   }
+  if (close.end_before() != 0) scope.window->Edit();
   Window& window = *scope.window;
   const uint64_t floor = std::max(scope.floor, command.version);
   if (!window.empty() || close.hold().duration_ms() != 0 || close.retention().duration_ms() != 0) {

@@ -5,7 +5,10 @@
 #ifndef RASPUTIN_KV_HISTORY_CLOSE_H_
 #define RASPUTIN_KV_HISTORY_CLOSE_H_
 
+#include <cstdint>
+
 #include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
 #include "kv/format/outcome.h"
@@ -17,6 +20,10 @@ namespace rasputin::kv {
 // bounds and a window. An error means an engine failure or damage, and stops the replica [H-18].
 absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& command,
                                    IndexedBatch* batch);
+
+// [T-62] Returns the body of a close that ends the released holds, or nothing if it would end none
+// at the version `clock`.
+absl::Cord CloseForReleasedHolds(const RangeScope& scope, uint64_t clock);
 
 }  // namespace rasputin::kv
 

@@ -122,7 +122,8 @@ bool IsSweepDue(const RangeScope& scope, uint64_t clock) {
   const uint64_t floor = std::max(scope.floor, clock);
   const uint64_t horizon = scope.window->Horizon(floor);
   const storage::v1::Window& row = state->row;
-  // In these two cases the close alone does the work.
+  // In these cases the close alone does the work.
+  if (row.ended_before() != 0 && row.ended_until() <= floor) return true;
   if (!row.holds().empty() && !scope.window->IsOpen(floor)) return true;
   if (row.history_until() != 0 && row.history_until() <= horizon) return true;
   return IsHistoryDue(*state, horizon, floor) || IsDataDue(*state, horizon, floor);

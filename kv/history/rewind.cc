@@ -50,6 +50,8 @@ void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
   WindowState& state = scope.window->Edit();
   state.row.set_since(to);
   state.row.clear_holds();
+  state.row.clear_ended_before();
+  state.row.clear_ended_until();
   state.row.clear_history_until();
   state.row.set_expiring_until(expiring_until);
   state.history.Reset();

@@ -14,6 +14,9 @@
 namespace rasputin::kv {
 namespace {
 
+// The deletions of ordinary clients do not cost a range its history while a disk is briefly full.
+constexpr uint64_t kFrugalBytesMax = 1 << 20;
+
 enum class Space : uint8_t { kHistory, kData };
 
 // Notes a new row that becomes garbage when the horizon reaches `end`. The bound in the window row
@@ -59,7 +62,19 @@ RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedB
       keeps_history_(scope.window != nullptr && scope.window->IsOpen(command_version)),
       horizon_(keeps_history_ ? scope.window->Horizon(command_version) : command_version) {}
 
+void RowWriter::MindFullDisk() {
+  storage::v1::Window& row = scope_.window->Edit().row;
+  if (!scope_.frugal && row.frugal_bytes() == 0) return;
+  row.set_frugal_bytes(scope_.frugal ? row.frugal_bytes() + kept_bytes_ : 0);
+  if (row.frugal_bytes() > kFrugalBytesMax) {
+    horizon_ = std::max(horizon_, command_version_);
+    row.set_since(horizon_);
+  }
+  scope_.window->Save(scope_.range_id, batch_);
+}
+
 RowWriter::~RowWriter() {
+  if (kept_bytes_ > 0) MindFullDisk();
   for (auto& [id, change] : changes_) Finish(id.second, id.first, std::move(change));
 }
 

@@ -63,6 +63,8 @@ class RowWriter {
   absl::Status PutRow(absl::string_view key, const RowHeader& header, std::string row);
   // Records that `key` is about to get the row `after`, or to be deleted if that is empty.
   absl::Status Record(absl::string_view key, uint64_t version, absl::string_view after);
+  // [T-64] Gives up the history if a full disk has no room for what the command would add to it.
+  void MindFullDisk();
   void Finish(absl::string_view key, uint64_t version, NetChange change);
   void Report(absl::string_view key, uint64_t version, absl::string_view after) const;
   void NoteRemoval() const;
@@ -71,7 +73,7 @@ class RowWriter {
   const uint64_t command_version_;
   IndexedBatch* const batch_;
   const bool keeps_history_;
-  const uint64_t horizon_;                                         // The horizon after the command.
+  uint64_t horizon_;                                               // The horizon after the command.
   std::map<std::pair<uint64_t, std::string>, NetChange> changes_;  // By version and key.
   SparingReader reader_{scope_, batch_};
   uint64_t kept_bytes_ = 0;

@@ -33,6 +33,7 @@ void JoinHolds(const storage::v1::Window& from, storage::v1::Window* into) {
     joint.set_from(std::min(joint.from(), hold.from()));
     joint.set_until(std::max(joint.until(), hold.until()));
     joint.set_sequence(std::max(joint.sequence(), hold.sequence()));
+    joint.set_in_use_until(std::max(joint.in_use_until(), hold.in_use_until()));
   }
   into->clear_holds();
   for (const auto& [holder, hold] : holds) *into->add_holds() = hold;
@@ -91,6 +92,7 @@ absl::Cord Window::Describe(uint64_t floor) const {
   result.set_horizon(Horizon(floor));
   result.set_start_version(start_.version);
   result.set_start_cause(static_cast<uint32_t>(start_.cause));
+  if (!empty()) result.set_ended_before(state_->row.ended_before());
   if (IsOpen(floor)) *result.mutable_window() = state_->row;
   return absl::Cord(result.SerializeAsString());
 }
@@ -123,6 +125,8 @@ void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_
     row.set_history_until(std::max(row.history_until(), other.history_until()));
     row.set_expiring_until(std::max(row.expiring_until(), other.expiring_until()));
     JoinHolds(other, &row);
+    row.set_ended_before(std::max(row.ended_before(), other.ended_before()));
+    row.set_ended_until(std::max(row.ended_until(), other.ended_until()));
   }
   state_->history.Reset();
   state_->data.Reset();
@@ -142,7 +146,7 @@ WindowState& Window::Edit() {
 void Window::Save(uint64_t range_id, IndexedBatch* batch) {
   const storage::v1::Window& row = state_->row;
   if (row.retention_ms() == 0 && row.holds().empty() && row.history_until() == 0 &&
-      row.expiring_until() == 0) {
+      row.expiring_until() == 0 && row.ended_before() == 0) {
     Drop(range_id, batch);
   } else {
     WriteRow(range_id, row, batch);

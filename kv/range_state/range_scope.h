@@ -47,6 +47,7 @@ struct RangeScope {
   // For a command, this is the term of its entry. For a read, it is that of the last applied one.
   uint64_t term = 0;
   bool bounded = false;  // For a command, this is Command::bounded.
+  bool frugal = false;   // For a command, this is Command::frugal.
 };
 
 }  // namespace rasputin::kv

@@ -10,8 +10,10 @@
 
 #include "absl/status/status.h"
 #include "kv/engine/value_watch.h"
+#include "kv/history/close.h"
 #include "kv/history/window.h"
 #include "kv/range_state/range_scope.h"
+#include "range/replica/disk_rules.h"
 #include "range/replica/replica.h"
 #include "range/types/readers.h"
 
@@ -93,11 +95,21 @@ void Sweeper::Look(const ClockReading& now) {
     const uint64_t steps = kv::TakeStepsWritten(scope);
     if (!replicas_->Leads(range)) continue;
     steps_written += steps;
-    if (kv::IsSweepDue(scope, clock) && known_.insert(range).second) due_.push_back(range);
+    const bool is_due = kv::IsSweepDue(scope, clock) || !FirstClose(now, *replica).empty();
+    if (is_due && known_.insert(range).second) due_.push_back(range);
   }
   steps_written_per_ms_ =
       steps_written / static_cast<uint64_t>((now.boot - looked_at_) / milliseconds(1) + 1);
   looked_at_ = now.boot;
+}
+
+absl::Cord Sweeper::FirstClose(const ClockReading& now, const Replica& replica) const {
+  const ReplicaContext& context = replicas_->context();
+  absl::Cord body = kv::CloseForReleasedHolds(replica.scope(), context.versions->Now());
+  const bool ends_them =
+      !body.empty() && (IsShortOfSpace(context) ||
+                        FindNeededFullStore(context, now, replica.group().core().configuration()));
+  return ends_them ? body : absl::Cord();
 }
 
 void Sweeper::BeginSweeps(const ClockReading& now) {
@@ -109,7 +121,7 @@ void Sweeper::BeginSweeps(const ClockReading& now) {
     Sweep& sweep = sweeps_.emplace_back();
     sweep.range = due_.front();
     sweep.generation = Generation(replicas_->Find(sweep.range)->descriptor().generation());
-    Close(now, absl::Cord(), &sweep);
+    Close(now, FirstClose(now, *replicas_->Find(sweep.range)), &sweep);
   }
 }
 

@@ -52,6 +52,8 @@ class Sweeper {
   class SliceJob;
 
   void Look(const ClockReading& now);
+  // Returns the body of the close that begins a sweep. It is empty unless holds must yield [T-62].
+  absl::Cord FirstClose(const ClockReading& now, const Replica& replica) const;
   void BeginSweeps(const ClockReading& now);
   // Returns the replica if the sweep may go on, and otherwise null.
   Replica* ReplicaOf(const Sweep& sweep) const;

@@ -42,7 +42,8 @@ LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manif
     : self_(manifest.store_id()),
       log_(log),
       witness_(witness),
-      forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()) {
+      forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()),
+      vitals_(self_, options.lease_duration) {
   const consensus::lease::LeaseOptions lease =
       ToLeaseOptions(options, StoreId(manifest.store_id()));
   consensus::lease::DurableLeases durable = recovered.leases;
@@ -63,18 +64,22 @@ void LeaseDriver::SetPeers(const std::vector<StoreId>& peers) {
 
 void LeaseDriver::Tick(const ClockReading& now) {
   witness_->Tick(now.boot);
+  vitals_.OnTick(now.boot, tick_due_);
   store_leases_->Tick(now);
-  CollectEffects();
+  CollectEffects(now.boot);
+  tick_due_ = std::max(NextDeadline(), now.boot);
 }
 
 void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   if (forgotten_.count(message.from.value()) != 0) return;
+  vitals_.Hear(now.boot, message);
   store_leases_->Step(now, witness_->Admit(message) ? message : WithoutSupport(message));
-  CollectEffects();
+  CollectEffects(now.boot);
 }
 
 bool LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                                consensus::log::Lsn durable) {
+  vitals_.OnSync(now.boot, now.boot - started.boot);
   store_leases_->OnLogWriteCompleted(now, started);
   uint64_t sequence = 0;
   while (!undurable_.empty() && undurable_.front().first <= durable) {
@@ -82,7 +87,7 @@ bool LeaseDriver::OnLogDurable(const ClockReading& now, const consensus::DualIns
     undurable_.pop_front();
   }
   if (sequence != 0) store_leases_->OnPersisted(now, sequence);
-  CollectEffects();
+  CollectEffects(now.boot);
   return sequence != 0;
 }
 
@@ -92,17 +97,18 @@ void LeaseDriver::SetLoopBusySince(std::optional<Instant> since) {
 
 LeaseWithdrawal LeaseDriver::Withdraw(const ClockReading& now, StoreId peer) {
   const consensus::lease::Withdrawal outcome = store_leases_->Withdraw(now, peer);
-  CollectEffects();
+  CollectEffects(now.boot);
   return {outcome, store_leases_->LowestAccepted(peer)};
 }
 
 LeaseOutput LeaseDriver::TakeOutput() { return std::exchange(output_, {}); }
 
 Instant LeaseDriver::NextDeadline() const {
-  return std::min(store_leases_->NextDeadline(), witness_->NextDeadline());
+  return std::min(
+      {store_leases_->NextDeadline(), witness_->NextDeadline(), vitals_.NextDeadline()});
 }
 
-void LeaseDriver::CollectEffects() {
+void LeaseDriver::CollectEffects(Instant now) {
   consensus::lease::LeaseEffects effects = store_leases_->TakeEffects();
   if (effects.persist_sequence != 0) {
     const consensus::log::Lsn lsn = log_->AppendLeases(effects.persist, effects.persist_counter);
@@ -112,6 +118,7 @@ void LeaseDriver::CollectEffects() {
     log_->AppendDiskProbe();
   }
   ApplyStanding(&effects);
+  vitals_.Tell(now, &effects.send);
   for (auto& message : effects.send) {
     witness_->AddStamp(&message);
     output_.send.push_back(std::move(message));

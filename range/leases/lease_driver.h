@@ -1,7 +1,7 @@
 // The lease side of a store: it runs StoreLeases and writes what must be durable to the shared log.
 //
-// It shares only the log and the witness with the rest of the store, so it may run in a thread of
-// its own. It is not thread-safe itself. store.h describes the calls, under "Lease side".
+// It shares only the log, the witness and the vitals with the rest of the store, so it may run in a
+// thread of its own. It is not thread-safe itself. store.h describes the calls, under "Lease side".
 
 #ifndef RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
 #define RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
@@ -16,6 +16,7 @@
 
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
+#include "range/health/vitals_exchange.h"
 #include "range/leases/witness.h"
 #include "range/state/store_options.h"
 #include "range/types/lease_output.h"
@@ -35,6 +36,7 @@ class LeaseDriver {
 
   // Returns P, the length of the promises that this process gives.
   consensus::Duration promise_duration() const { return promise_duration_; }
+  VitalsExchange* vitals() { return &vitals_; }
 
   void SetPeers(const std::vector<StoreId>& peers);
   void Tick(const ClockReading& now);
@@ -47,13 +49,15 @@ class LeaseDriver {
   consensus::Instant NextDeadline() const;
 
  private:
-  void CollectEffects();
+  void CollectEffects(consensus::Instant now);
   void ApplyStanding(consensus::lease::LeaseEffects* effects);
 
   const StoreId self_;
   consensus::log::SharedLog* const log_;
   Witness* const witness_;
   const std::set<uint64_t> forgotten_;  // Messages from these stores are dropped.
+  VitalsExchange vitals_;
+  consensus::Instant tick_due_ = consensus::Instant::max();  // As of the last tick.
   consensus::Duration promise_duration_{};
   std::unique_ptr<consensus::lease::StoreLeases> store_leases_;
   std::vector<StoreId> peers_;

@@ -44,6 +44,14 @@ absl::Status LeaseHandover::TransferLease(const ClockReading& now, RangeId range
           "store ", target.value(), " cannot be reached by the leader (store ",
           replicas_->store().value(), "): nothing was changed; start it, or choose another store"));
     }
+    const Health& health = replicas_->context().health;
+    if (const Fitness fitness = health.OfPeer(target).fitness;
+        IsSick(fitness) && fitness > health.own.fitness) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("store ", target.value(),
+                       " is sick and would hand the range back: nothing was changed; "
+                       "see `rasputin doctor`, or choose another store"));
+    }
     if (!core.TransferLeadership(now, member.replica)) {
       return absl::FailedPreconditionError(
           "a handover of this range to another store is under way already; retry when it has "
@@ -65,8 +73,11 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
     if (IsOnlyVoter(core)) continue;
     const std::vector<consensus::Member>& voters = core.configuration().voters;
     bool handed = false;
-    for (size_t i = 0; i < voters.size() && !handed; ++i) {
+    // The first round leaves out the sick.
+    for (size_t i = 0; i < 2 * voters.size() && !handed; ++i) {
       const consensus::Member& target = voters[(rotation + i) % voters.size()];
+      if (i < voters.size() && IsSick(replicas_->context().health.OfPeer(target.store).fitness))
+        continue;
       handed = target.replica != replica->self() && core.TransferLeadership(now, target.replica);
     }
     ++rotation;

@@ -80,7 +80,8 @@ void PlacementModel::AddStores(const PlacementSnapshot& snapshot) {
     store.leaving = view.state == type::v1::STORE_STATE_DECOMMISSIONING;
     store.draining = store.leaving || view.state == type::v1::STORE_STATE_DRAINING;
     store.active = store.answers && !store.draining;
-    store.steady = store.active && view.back_for >= rules_.store_suspect_after;
+    store.steady = store.active && !view.sick && !view.recovering &&
+                   view.back_for >= rules_.store_suspect_after;
     store.tight = IsTight(view);
     store.domains = domain_table_.Number(view.labels, view.address);
   }

@@ -190,7 +190,7 @@ bool KeepsMajority(const PlacementModel& model, const Range& range, uint32_t fro
 }
 
 bool MayLead(const PlacementModel& model, const Range& range, uint32_t store) {
-  return model.stores()[store].active &&
+  return model.stores()[store].active && !model.stores()[store].view->sick &&
          !std::binary_search(range.lagging.begin(), range.lagging.end(), store);
 }
 

@@ -32,6 +32,9 @@ struct PlacementStore {
   // It answered when it was asked last. One that did not is given nothing, and nothing is begun
   // that needs it, long before it counts as silent.
   bool answers = true;
+  // A sick store gets no leadership, and a recovering one nothing for the sake of balance.
+  bool sick = false;
+  bool recovering = false;
   // For how long it has answered again after it was away; max(): it was not.
   consensus::Duration back_for = consensus::Duration::max();
   uint64_t capacity_bytes = 0;  // Of its disk; 0: not known.

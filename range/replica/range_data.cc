@@ -89,6 +89,7 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
                                              const kv::Command& command, kv::IndexedBatch* batch) {
   scope_.term = term.value();
   scope_.bounded = command.bounded;
+  scope_.frugal = command.frugal;
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());

@@ -10,7 +10,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
-#include "kv/engine/bulk_values.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
@@ -20,6 +19,7 @@
 #include "range/load/figures.h"
 #include "range/load/split_rules.h"
 #include "range/replica/damaged_values.h"
+#include "range/replica/disk_rules.h"
 #include "range/replica/future_versions.h"
 #include "range/replica/integrity_book.h"
 #include "range/replica/lock_queue.h"
@@ -57,37 +57,6 @@ uint64_t VersionToExceed(const Request& request) {
   if (request.operation != kv::Operation::kClose) return 0;
   storage::v1::CloseCommand close;
   return close.ParseFromString(std::string(request.body)) && close.at() > 0 ? close.at() - 1 : 0;
-}
-
-// [C-8] Only what adds data needs room in the engine. All else goes on while the log can be
-// written.
-std::optional<Response> RefuseByDisk(const ReplicaContext& context, const kv::RangeScope& scope,
-                                     const Request& request) {
-  const auto refuse = [&context](absl::string_view state, absl::string_view rest) {
-    return Refuse(
-        Outcome::kOverloaded,
-        absl::StrCat("the disk of store ", context.store.value(), ", which leads the range, ",
-                     state, " are refused until space is freed there or another store leads; ",
-                     rest, "; not executed"));
-  };
-  if (context.log->OutOfSpace()) {
-    return refuse("is full: writes",
-                  request.operation == kv::Operation::kClose
-                      ? "snapshots, subscriptions and reads of expired keys need a write too"
-                      : "reads go on");
-  }
-  const kv::BulkValues* bulk = context.ports->engine->bulk();
-  // Only types with items have pieces.
-  const kv::DiskRoom room =
-      bulk == nullptr ? kv::DiskRoom::kAmple : bulk->Room(scope.item_type != nullptr);
-  const bool full = room == kv::DiskRoom::kFull || context.ports->engine->OutOfSpace();
-  if (!full && room == kv::DiskRoom::kAmple) return std::nullopt;
-  const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
-  if (growth == kv::Growth::kNone) return std::nullopt;
-  if (full) return refuse("is full: writes", "deletions and reads go on");
-  if (growth != kv::Growth::kBulk) return std::nullopt;
-  return refuse("has less room than --bulk-free-bytes-min: large writes",
-                "small writes, deletions and reads go on");
 }
 
 }  // namespace
@@ -345,10 +314,9 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
                                          Instant arrived, Instant waits_until,
                                          std::vector<Answer>* answers) {
   consensus::Core& core = group_->core();
-  if (!core.IsServingLeader(now)) {
-    return NotLeader();
-  }
-  if (auto refusal = RefuseByDisk(*context_, scope(), request)) return refusal;
+  if (!core.IsServingLeader(now)) return NotLeader();
+  const std::optional<StoreId> full = FindNeededFullStore(*context_, now, core.configuration());
+  if (auto refusal = RefuseByDisk(*context_, full, scope(), request)) return refusal;
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {
     return refusal;
   }
@@ -365,6 +333,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
                                 : Outcome::kFailedPrecondition;
     return Refuse(outcome, std::string(command.status().message()));
   }
+  command->frugal = command->bounded && full.has_value();
   const LeaderVersions leader{highest_version_, applied_.term == core.term().value(),
                               applied() < rewinds_until_};
   if (auto refusal = MindFuture(*context_->versions, leader, descriptor_, scope(), &*command))

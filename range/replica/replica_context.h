@@ -22,6 +22,7 @@
 #include "range/replica/read_jobs.h"
 #include "range/replica/row_loader.h"
 #include "range/replica/version_clock.h"
+#include "range/types/health.h"
 #include "range/types/ports.h"
 
 namespace rasputin::range {
@@ -68,6 +69,9 @@ struct ReplicaContext {
   uint64_t follower_reads = 0;
   // Holds KeyspacePermit::shown by collection id. It outlasts permits and replicas.
   std::map<uint64_t, std::shared_ptr<std::atomic<uint64_t>>> shown_directly;
+  Health health;
+  // The engine is stalled and the log is over its limit, so followers take no commands.
+  bool is_log_overgrown = false;
   ReadJobs read_jobs;
   RowLoader loader;
 };

@@ -42,6 +42,8 @@ using consensus::log::Lsn;
 constexpr uint64_t kStagedAtOnceBytes = 512 << 10;
 // A turn may wait for a flush of this share of StoreOptions::flush_bytes.
 constexpr uint64_t kAwaitedFlushDivisor = 32;
+// It never waits for more than this, because a turn of half a lease ends the leases [S-7].
+constexpr uint64_t kAwaitedFlushBytesMax = 64 << 20;
 // Each flush ahead leaves what was written meanwhile. More of them would only add small tables.
 constexpr int kFlushesAheadMax = 3;
 constexpr consensus::Duration kFlushLookInterval = std::chrono::milliseconds(2);
@@ -290,8 +292,9 @@ absl::StatusOr<bool> IncomingSnapshots::AwaitsFlush(const ClockReading& now,
   const uint64_t unflushed = engine_->UnflushedBytes();
   // Only the end of a flush makes the number fall.
   const bool none_runs = unflushed < std::exchange(wait.unflushed_bytes, unflushed);
-  if (now.boot >= wait.until || unflushed <= options_->flush_bytes / kAwaitedFlushDivisor ||
-      (none_runs && wait.flushes == kFlushesAheadMax)) {
+  const bool has_waited = now.boot >= wait.until || (none_runs && wait.flushes >= kFlushesAheadMax);
+  if (unflushed <= options_->flush_bytes / kAwaitedFlushDivisor ||
+      (has_waited && unflushed <= kAwaitedFlushBytesMax)) {
     wait.until = wait.look_at = now.boot;
     return false;
   }

@@ -26,6 +26,7 @@ struct StoreOptions {
   int64_t clock_start_us = 0;
   // An operator wants the ranges that this store leads taken back from the future [T-60].
   bool rewinds_versions = false;
+  bool steps_aside = true;  // A sick store hands its leaderships over.
   // These limit a range's entries that one follower has not acknowledged, and that no quorum has.
   uint64_t in_flight_bytes_max = 16 << 20;
   uint64_t uncommitted_bytes_max = 64 << 20;
@@ -59,8 +60,8 @@ struct StoreOptions {
   uint64_t bulk_beside_keys_bytes = 1 << 20;
   // Leaders look for idle clients this often [H-22].
   consensus::Duration session_sweep_interval = std::chrono::minutes(1);
-  uint64_t session_cache_bytes = 32 << 20;  // The session caches of all replicas share this.
-  uint64_t slice_rows = 1024;               // See kv::kSliceRows.
+  uint64_t session_cache_bytes = 128 << 20;  // The session caches of all replicas share this.
+  uint64_t slice_rows = 1024;                // See kv::kSliceRows.
   // Tests set this to compare each answer of a session cache with the rows.
   bool verifies_sessions = false;
   SplitRules split;

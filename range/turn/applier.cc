@@ -51,7 +51,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   if (in_batch_.empty()) return absl::OkStatus();
   absl::Status committed = batch_->Commit();
   if (absl::IsResourceExhausted(committed)) {
-    pacer_.OnRefused(now.boot, batch_->SizeBytes(), engine_->DelayedBytesPerSecond());
+    pacer_.OnRefused(now.boot);
     return absl::OkStatus();
   }
   const bool had_stalled = pacer_.stalled();

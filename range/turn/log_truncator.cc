@@ -7,10 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "kv/engine/bulk_values.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
 #include "kv/types/survey.h"
+#include "range/replica/disk_rules.h"
 
 namespace rasputin::range {
 namespace {
@@ -91,9 +91,7 @@ absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* re
   if (up_to > start) {
     consensus::Index safe = std::min(up_to, replica->group().core().held_by_all());
     if (safe < up_to) {
-      const uint64_t limit = HasDeadMember(now, replica->descriptor())
-                                 ? options_->log_retain_dead_bytes
-                                 : options_->log_retain_bytes;
+      const uint64_t limit = UsualLogBytes(now, replica->descriptor());
       if (const uint64_t longer = LongerLogBytes(*replica, std::max(safe, start), up_to, limit)) {
         longer_logs_[range] = longer;
       } else {
@@ -119,11 +117,7 @@ uint64_t LogTruncator::LongerLogBytes(const Replica& replica, consensus::Index a
   if (up_to.value() - after.value() > options_->log_live_bytes_max / kLiveBytesPerKeptEntry) {
     return 0;
   }
-  const kv::BulkValues* bulk = engine_->bulk();
-  if (log_->OutOfSpace() || engine_->OutOfSpace() ||
-      (bulk != nullptr && bulk->Room(/*for_piece=*/true) != kv::DiskRoom::kAmple)) {
-    return 0;
-  }
+  if (IsShortOfSpace(replicas_->context())) return 0;
   const kv::KeySpan rows =
       kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()})[0];
   const uint64_t limit =
@@ -135,8 +129,22 @@ uint64_t LogTruncator::LongerLogBytes(const Replica& replica, consensus::Index a
   return fits ? limit : 0;
 }
 
-// A flush would not shorten the longer logs.
+uint64_t LogTruncator::UsualLogBytes(const ClockReading& now,
+                                     const RangeDescriptor& descriptor) const {
+  // [C-34] A full member may lack the room for the entries before a drop, but not for a snapshot.
+  if (descriptor.dropped() && HasFullPeer(replicas_->context())) return 0;
+  return HasDeadMember(now, descriptor) || log_->OutOfSpace() ? options_->log_retain_dead_bytes
+                                                              : options_->log_retain_bytes;
+}
+
 bool LogTruncator::IsLogTooLong() const {
+  // [C-8] Overwrites and deletions can fill a disk with log long before their flush is due.
+  if (log_->stats().bytes_live > options_->log_segment_bytes &&
+      engine_->BytesAwaitingFlush() > options_->log_segment_bytes / 8 &&
+      IsShortOfSpace(replicas_->context())) {
+    return true;
+  }
+  // A flush would not shorten the longer logs.
   uint64_t limit = options_->log_live_bytes_max;
   for (const auto& [range, bytes] : longer_logs_) limit += bytes;
   return log_->stats().bytes_live > limit;

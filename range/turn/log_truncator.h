@@ -50,6 +50,9 @@ class LogTruncator {
   }
   // Call this when NextDeadline() has come.
   absl::Status Run(const ClockReading& now);
+  // Returns how much log any range may keep for a member that lags.
+  uint64_t UsualLogBytes(const ClockReading& now, const RangeDescriptor& descriptor) const;
+  bool IsLogTooLong() const;
 
  private:
   uint64_t item_bytes() const { return replicas_->context().item_bytes_applied; }
@@ -59,7 +62,6 @@ class LogTruncator {
   // `usual_bytes` and holds all entries in (after, up_to]. Returns 0 otherwise.
   uint64_t LongerLogBytes(const Replica& replica, consensus::Index after, consensus::Index up_to,
                           uint64_t usual_bytes) const;
-  bool IsLogTooLong() const;
   bool HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const;
 
   const StoreOptions* const options_;

@@ -10,6 +10,7 @@
 
 #include "consensus/core/prefetch.h"
 #include "kv/format/command.h"
+#include "range/replica/disk_rules.h"
 #include "range/replica/replica.h"
 #include "rasputin/storage/v1/repair.pb.h"
 
@@ -21,9 +22,9 @@ using consensus::Message;
 // The state of so many replicas fits into the processor's first cache.
 constexpr size_t kPrefetchedReplicas = 8;
 
-// On a full disk a follower takes no commands, so that the reserve lasts for votes, bindings and a
-// new leader's first entry. Accepting less than was offered is safe, because the answer vouches
-// only for what was taken.
+// With little of the log's reserve left, a follower takes no commands, so that it lasts for votes,
+// bindings and a new leader's first entry. Accepting less than was offered is safe, because the
+// answer vouches only for what was taken.
 void LeaveOutCommands(Message* message) {
   auto* append = std::get_if<consensus::AppendRequest>(&message->body);
   if (append == nullptr) return;
@@ -110,7 +111,9 @@ void MessageRouter::Step(const ClockReading& now, std::vector<Message> messages)
       outbox_->Post(outbox_->MakeReply(message, ComplaintAbout(*damaged)));
       continue;
     }
-    if (log_->OutOfSpace()) LeaveOutCommands(&message);
+    if (log_->ReserveIsLow() || replicas_->context().is_log_overgrown) LeaveOutCommands(&message);
+    FitAppendToDisk(replicas_->context(), now, replica->group().core().configuration(),
+                    replica->scope(), &message);
     replica->group().core().Step(now, message);
     replicas_->Wake(replica);
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "range/types/descriptor.h"
 
@@ -53,12 +54,26 @@ void ReplicaTimers::LimitCampaign(const ClockReading& now, Replica* replica) {
   if (!core.IsDueToCampaign(now)) return;
   if (replica->halt() != nullptr) return core.PostponeCampaign(now);
   const RangeId range = replica->range();
+  if (core.configuration().voters.size() > 1 && YieldsElection(now.boot, range)) {
+    return core.PostponeCampaign(now);
+  }
   if (range.value() == kMetaRangeId || HasFreePlace() || campaigners_.count(range) != 0) {
     campaigners_.insert(range);
     return;
   }
   core.PostponeCampaign(now);
   if (queued_.insert(range).second) postponed_.push_back(range);
+}
+
+// It must not yield for ever, because it may be the only one that reaches a quorum.
+bool ReplicaTimers::YieldsElection(Instant now, RangeId range) {
+  if (!IsSick(replicas_->context().health.own.fitness)) {
+    yields_.clear();
+    return false;
+  }
+  Yield& yield = yields_[range];
+  if (now >= std::exchange(yield.last, now) + 4 * options_->lease_duration) yield.since = now;
+  return now < yield.since + options_->lease_duration / 2;
 }
 
 void ReplicaTimers::ResumeCampaigns(const ClockReading& now) {

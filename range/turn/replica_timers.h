@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <queue>
 #include <set>
 #include <vector>
@@ -47,6 +48,8 @@ class ReplicaTimers {
   bool HasFreePlace() const { return campaigners_.size() < options_->campaigns_max; }
   bool CanResume() const { return !postponed_.empty() && HasFreePlace(); }
   void ResumeCampaigns(const ClockReading& now);
+  // Returns whether a sick store still leaves the election to the others.
+  bool YieldsElection(consensus::Instant now, RangeId range);
 
   const StoreOptions* const options_;
   ReplicaTable* const replicas_;
@@ -56,6 +59,11 @@ class ReplicaTimers {
   std::set<RangeId> campaigners_;  // The ranges that hold a place.
   std::deque<RangeId> postponed_;  // The ranges that wait for one.
   std::set<RangeId> queued_;       // The same ranges, so that none is queued twice.
+  struct Yield {
+    consensus::Instant since;
+    consensus::Instant last = consensus::Instant::min();
+  };
+  std::map<RangeId, Yield> yields_;
 };
 
 }  // namespace rasputin::range

@@ -4,14 +4,15 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/replica/disk_rules.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
+#include "range/types/paced.h"
 
 namespace rasputin::range {
 
@@ -36,11 +37,13 @@ void RequestIntake::Submit(const ClockReading& now, Request request) {
     outbox_->answers()->push_back({request.completion, replicas_->Mismatch(request)});
     return;
   }
-  if (pacer_->stalled() && kv::IsWrite(request.operation)) {
-    Response response;
-    response.outcome = Outcome::kOverloaded;
-    response.message = "the storage engine of the leader is stalled by compaction; retry later";
-    response.retry_after = std::max(pacer_->retry_at() - now.boot, WritePacer::kPauseMin);
+  if (pacer_->stalled() && kv::IsWrite(request.operation) && replicas_->Leads(request.range)) {
+    Response response = RefusePaced(replicas_->store(), kWaitMax / 3);
+    if (HasFullDisk(replicas_->context())) {
+      response.message = absl::StrCat("the disk of store ", replicas_->store().value(),
+                                      ", which leads the range, is full: writes are refused until "
+                                      "space is freed there or another store leads; not executed");
+    }
     outbox_->answers()->push_back({request.completion, std::move(response)});
     return;
   }

@@ -32,7 +32,7 @@ TEST_F(RequestIntakeTest, RefusesAWrongRangeKeyOrGeneration) {
 
 TEST_F(RequestIntakeTest, AStallRefusesWritesButNotReads) {
   const Replica* leader = AddLoneLeader();
-  pacer.OnRefused(now.boot, 100, 0);
+  pacer.OnRefused(now.boot);
   intake.Submit(now, SetRequest("b"));
   intake.Submit(now, GetRequest("b"));
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOverloaded}));

@@ -1,8 +1,6 @@
 // Decides when to retry a batch that the engine refused, and how large batches may be.
 //
-// An engine that is behind throttles writers to a rate of bytes, so a retry in every turn would be
-// wasted. The retry waits twice the time that the batch takes at that rate, and later batches are
-// smaller. The class is a plain value.
+// Batches are smaller for a while after a stall. The class is a plain value.
 
 #ifndef RASPUTIN_RANGE_TURN_WRITE_PACER_H_
 #define RASPUTIN_RANGE_TURN_WRITE_PACER_H_
@@ -18,8 +16,7 @@ class WritePacer {
  public:
   static constexpr uint64_t kBytesMax = 4 << 20;
   static constexpr uint64_t kBytesMin = 64 << 10;
-  static constexpr consensus::Duration kPauseMin = std::chrono::milliseconds(10);
-  static constexpr consensus::Duration kPauseMax = std::chrono::seconds(10);
+  static constexpr consensus::Duration kPause = std::chrono::milliseconds(10);
 
   // A batch was refused, and is not written yet.
   bool stalled() const { return stalled_; }
@@ -28,17 +25,9 @@ class WritePacer {
   // Returns the size at which a batch is full.
   uint64_t bytes_max() const { return bytes_max_; }
 
-  // The engine refused a batch of `bytes`. `bytes_per_second` is its current rate. A rate of 0
-  // means that it has stopped writes until it catches up, and then a retry costs nothing.
-  void OnRefused(consensus::Instant now, uint64_t bytes, uint64_t bytes_per_second) {
+  void OnRefused(consensus::Instant now) {
     stalled_ = true;
-    retry_at_ = now + kPauseMin;
-    if (bytes_per_second > 0) {
-      const double seconds =
-          2.0 * static_cast<double>(bytes) / static_cast<double>(bytes_per_second);
-      retry_at_ += std::min(kPauseMax, std::chrono::duration_cast<consensus::Duration>(
-                                           std::chrono::duration<double>(std::min(seconds, 60.0))));
-    }
+    retry_at_ = now + kPause;
     bytes_max_ = std::max(bytes_max_ / 4, kBytesMin);
   }
   void OnWritten() {

@@ -18,6 +18,7 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/workers.h"
 #include "range/types/halt.h"
+#include "range/types/health.h"
 #include "range/types/read_permit.h"
 #include "range/types/readers.h"
 #include "range/types/request.h"
@@ -68,6 +69,8 @@ class Observer {
   virtual void OnReadPermit(const std::shared_ptr<const ReadPermit>& /*permit*/) {}
   virtual void OnEarlyLoss(const EarlyLoss& /*loss*/) {}
   virtual void OnHalt(const Halt& /*halt*/) {}
+  // The verdict on this store has changed.
+  virtual void OnHealth(const Health& /*health*/) {}
   // This store has compared the replicas of a range that it leads, and proposes this verdict.
   virtual void OnCompared(RangeId /*range*/, const type::v1::RangeComparison& /*verdict*/) {}
   // A command was applied. The simulator's checkers use this.

@@ -37,6 +37,7 @@
 #include "server/front/calls/collection_founder.h"
 #include "server/front/calls/directory_calls.h"
 #include "server/front/calls/directory_follow_calls.h"
+#include "server/front/calls/hold_calls.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
 #include "server/front/calls/kv_calls.h"
@@ -263,6 +264,7 @@ class FrontEnd::Impl {
   LockCalls lock_calls{&items, &inner_calls, &lease_ranges};
   AuthCalls auth_calls;
   CollectionCalls collection_calls;
+  HoldCalls hold_calls{&calls, &meta, &cluster_version, &closer, &router};
   DirectoryCalls directory_calls;
   DirectoryFollowCalls follow_calls;
   ChangeCalls change_calls;
@@ -298,6 +300,10 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
       return txn_calls.Commit(now, id, call.request, deadline);
     case Method::kSnapshot:
       return snapshot_calls.Start(now, id, call.request, deadline);
+    case Method::kListHolds:
+      return hold_calls.List(now, id, call.request, deadline);
+    case Method::kEndHolds:
+      return hold_calls.End(now, id, call.request, deadline);
     case Method::kSubscribe:
       return change_calls.Subscribe(now, id, call.request, deadline);
     case Method::kWatch:
@@ -515,6 +521,7 @@ void FrontEnd::Run(const ClockReading& now) {
   impl_->upgrader.Run(now);
   impl_->order.Run(now);
   impl_->retention.Run(now);
+  impl_->holds.Run(now);
   bool worked = true;
   while (worked) {
     worked = impl_->pipeline_calls.Run(now);

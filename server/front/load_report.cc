@@ -47,6 +47,8 @@ type::v1::StoreLoad ReportLoad(const ClockReading& now, const FrontOptions& opti
   for (type::v1::RangeLoad& range : store->ListLoads(now, kLoadsMax)) {
     *load.add_ranges() = std::move(range);
   }
+  load.set_sick(range::IsSick(store->OwnFitness()));
+  load.set_recovering(store->OwnFitness() == range::Fitness::kRecovering);
   load.set_replicas(store->CountReplicas(now).replicas);
   load.set_leaders(static_cast<uint64_t>(load.led_range_ids_size()));
   return load;

@@ -115,7 +115,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       metrics_page_(&registry_, &runtime_),
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
-      inspector_(&reporter_, tls_.caller(), &registry_) {
+      inspector_(&reporter_, &clients_, tls_.caller(), &registry_) {
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
   dispatch_.SetRights(&rights_);
@@ -374,6 +374,7 @@ Readiness::Ports Node::ReadinessPorts() {
   ports.retired = [this] { return membership_.RetiredText(); };
   ports.fault = [this] {
     std::string trouble = runtime_.Trouble();
+    if (trouble.empty()) trouble = runtime_.loop()->health_watch().Trouble();
     if (trouble.empty()) trouble = listeners_.Trouble();
     if (trouble.empty()) trouble = rights_keeper_.Trouble();
     if (trouble.empty()) trouble = replacement_.NotReadyText();
@@ -469,14 +470,18 @@ Listeners::Handlers Node::PortHandlers() {
   Listeners::Handlers handlers;
   handlers.catalog = &catalog_;
   handlers.client_calls = &dispatch_;
+  handlers.troubles = clients_.troubles();
   handlers.direct_servers = [this, loop = runtime_.loop()] {
     return std::make_unique<DirectReader>(kv::Limits(), loop->permits()->AddTable(), loop,
                                           ReportToMetrics(&registry_));
   };
   if (!flags_.certs_dir.empty()) {
-    handlers.guard = {&rights_, &audit_, &registry_,
+    handlers.guard = {&rights_,
+                      &audit_,
+                      &registry_,
                       /*admits_plaintext=*/flags_.tls == TlsMode::kOptional,
-                      flags_.rights_age_max_seconds};
+                      flags_.rights_age_max_seconds,
+                      clients_.token_uses()};
   }
   handlers.replication = runtime_.loop();
   handlers.leases = runtime_.lease_thread();
@@ -493,14 +498,14 @@ Listeners::Handlers Node::PortHandlers() {
     return client::HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
   };
   handlers.pages["/readyz"] = [this] { return readiness_.Page(); };
-  handlers.pages["/metrics"] = [this] {
-    inspector_.RefreshProblems();
-    return metrics_page_.Render();
-  };
-  handlers.pages["/metrics/all"] = [this] {
-    inspector_.RefreshProblems();
-    return metrics_page_.RenderAll();
-  };
+  for (const bool all : {false, true}) {
+    handlers.pages[all ? "/metrics/all" : "/metrics"] = [this, all] {
+      inspector_.RefreshProblems();
+      client::HttpResponse page = all ? metrics_page_.RenderAll() : metrics_page_.Render();
+      page.body += clients_.RenderMetrics(Now());
+      return page;
+    };
+  }
   handlers.other_pages = [this](const auto& request, const auto& reply) {
     console_.Handle(request, reply);
   };

@@ -50,6 +50,7 @@
 #include "server/status/health/isolation.h"
 #include "server/status/health/metrics_page.h"
 #include "server/status/health/readiness.h"
+#include "server/status/inspection/client_monitor.h"
 #include "server/status/inspection/inspector.h"
 #include "server/status/inspection/node_reporter.h"
 #include "server/telemetry/audit/node_audit.h"
@@ -115,6 +116,7 @@ class Node {
   FreePageTrimmer free_pages_;
   RightsHolder rights_;
   RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
+  ClientMonitor clients_{&registry_, &rights_};
 
   NodeTls tls_;
   NodeAudit audit_;

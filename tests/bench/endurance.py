@@ -1,10 +1,14 @@
 #!/usr/bin/python3
-"""Checks that three nodes endure more data than memory. It needs root for its control groups.
+"""Checks that nodes endure more data than memory. It needs root for its control groups.
 
 cold:    Each node has ten times its memory in data, and each read of a table takes a millisecond.
          No call may fail, no lease may be lost, and no leader may change.
 growth:  Writes at full speed fill a collection, on nodes with 512 MiB, 2 GiB and no limit. No
          second may pass without a write, and there must be splits and compactions.
+overload: Equal nodes with a quarter of a core each get more writes than they can take, for ten
+         minutes. None may hand over a leadership for sickness.
+rewrite: One node with 4 million keys takes random sets, and is killed. The load prints the bytes
+         written for a user's byte, and the time until the node serves again.
 
 The exit code is 0 if that holds and no node was killed, 1 if not, and 2 if the load cannot run.
 """
@@ -34,6 +38,8 @@ _GROWTH_LOOPS = 60
 # This is what a key takes in the tables, with the older values that await a compaction.
 _GROWTH_BYTES_PER_KEY = 440
 _NAMED_GAP_SECONDS = 0.8
+_REWRITTEN_KEYS = 4_000_000
+_SET_BYTES = 16 + 256  # These are a key and its value.
 _SETS = 'rasputin_requests_total{method="KvService/Set",code="0"}'
 _LOSSES = ("lease-ended", "support-lost", "abdicated", "stepped-down")
 
@@ -51,9 +57,9 @@ def _last_ranges(result: Json) -> int:
 class Trial:
     """Runs loops on a cluster while it watches the nodes, and collects what went wrong."""
 
-    def __init__(self, runner: Runner) -> None:
+    def __init__(self, runner: Runner, nodes: int = 3) -> None:
         self.runner = runner
-        self.cluster: Rasputin = runner.rasputin()
+        self.cluster: Rasputin = runner.rasputin(nodes=nodes)
         self.faults: list[str] = []
         self.progress: list[float] = []  # At these times, more sets had been answered.
         self.compactions = 0  # Those that end between two samples of a node count as one.
@@ -185,6 +191,7 @@ def _growth(trial: Trial, scale: float) -> None:
                 print(f"At {earlier - began:.0f} s, no set was seen for {later - earlier:.1f} s.")
         print(f"There were {ranges - 1} splits, {trial.compactions} compactions or more, and "
               f"{seconds} s without progress. The longest gap seen was {longest:.1f} s.")
+        _print_sickness(cluster)
         if seconds:
             trial.faults.append(f"{seconds} s without progress")
         if ranges == 1 or not trial.compactions:
@@ -192,8 +199,54 @@ def _growth(trial: Trial, scale: float) -> None:
         trial.judge_nodes()
 
 
+def _overload(trial: Trial, scale: float) -> None:
+    cluster = trial.cluster
+    trial.reserve(_REWRITTEN_KEYS * _GROWTH_BYTES_PER_KEY)
+    cluster.cores = 0.25
+    cluster.memory_bytes = dict.fromkeys(cluster.nodes, _GIB)
+    with cluster:
+        trial.loop("all", f"{LOADS['pipelined set']} --keys {_REWRITTEN_KEYS}",
+                   math.ceil(scale * _GROWTH_LOOPS))
+        if _print_sickness(cluster):
+            trial.faults.append("an overloaded node counted as sick")
+        trial.judge_nodes()
+
+
+def _print_sickness(cluster: Rasputin) -> float:
+    """Returns the number of handovers."""
+    metrics = cluster.metrics()
+    handovers = metrics.get("rasputin_sick_handovers_total", 0)
+    print(f"There were {handovers:.0f} handovers for sickness, and writes were paced for "
+          f"{metrics.get('rasputin_debt_paced_seconds_total', 0):.0f} s.")
+    return handovers
+
+
+def _written_bytes(pid: int) -> int:
+    return int(pathlib.Path(f"/proc/{pid}/io").read_text().partition("wchar:")[2].split()[0])
+
+
+def _rewrite(trial: Trial, scale: float) -> None:
+    runner, cluster = trial.runner, trial.cluster
+    data = f"--keys {math.ceil(scale * _REWRITTEN_KEYS)}"
+    with cluster:
+        runner.fill(cluster, f"--pipeline {data}")
+        runner.await_compactions()
+        written, sets = _written_bytes(cluster.pids[0]), cluster.metrics().get(_SETS, 0)
+        trial.loop("all", f"{LOADS['pipelined set']} {data}", 6)
+        runner.await_compactions()  # So postponed work counts too.
+        written = _written_bytes(cluster.pids[0]) - written
+        user_bytes = (cluster.metrics()[_SETS] - sets) * _SET_BYTES
+        cluster.kill(0)
+        began = time.monotonic()
+        cluster.start(0)
+        cluster.await_readiness()
+        cluster.cli("kv", "set", "bench-0", "again")
+        print(f"The node wrote {written / user_bytes:.1f} bytes for a user's byte, and served "
+              f"{time.monotonic() - began:.1f} s after its start.")
+
+
 def main() -> int:
-    loads = {"cold": _cold, "growth": _growth}
+    loads = {"cold": _cold, "growth": _growth, "overload": _overload, "rewrite": _rewrite}
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
@@ -209,7 +262,8 @@ def main() -> int:
         parser.error("--seconds and --scale must be numbers above 0")
     options.programs = options.programs or builds.rasputin()
     folder = new_folder(options.folder)
-    trial = Trial(Runner(options, folder, Results(folder / "results.jsonl")))
+    trial = Trial(Runner(options, folder, Results(folder / "results.jsonl")),
+                  nodes=1 if options.load == "rewrite" else 3)
     loads[options.load](trial, options.scale)
     print(f"FAILED: {'; '.join(trial.faults)}" if trial.faults else "PASSED")
     return int(bool(trial.faults))

@@ -4,7 +4,9 @@ Today's programs are in $RASPUTIN_BIN, or else in the runfiles of a test, or els
 $RASPUTIN_SERVER replaces the server alone, for example by one with a sanitizer.
 """
 
+import functools
 import os
+import subprocess
 from typing import NamedTuple, Union
 
 Path = Union[str, "os.PathLike[str]"]
@@ -29,6 +31,13 @@ def bin_folder() -> str:
     """Returns the folder in which today's programs lie as in bazel-bin."""
     return os.path.abspath(os.environ.get("RASPUTIN_BIN") or
                            ("." if "TEST_TMPDIR" in os.environ else "bazel-bin"))
+
+
+@functools.cache
+def released(commit: str = "055c51e") -> Programs:
+    """Returns those of a release, by default of the last one. The first use builds them."""
+    script = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../released/programs.sh")
+    return Programs.of(subprocess.check_output([script, commit], text=True).strip())
 
 
 TODAY = Programs.of(bin_folder())

@@ -157,6 +157,13 @@ void Retention(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->retention = true;
 }
 
+void EndedHolds(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.writes = load->mix.old_reads = 1;
+  load->subscribers = 1;
+  load->ends_holds = true;
+}
+
 // Subscribers fall out of a tiny ring, and get one change in each response.
 void Streams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Locks(cluster, load, plan);
@@ -219,15 +226,25 @@ void Upgrade(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 constexpr Focus kFocuses[] = {
-    {"finishers", Finishers},  {"lost-votes", LostVotes},
-    {"repeats", Repeats},      {"locks", Locks},
-    {"expiry", Expiry},        {"late-votes", LateVotes},
-    {"slow-reads", SlowReads}, {"snapshots", Snapshots},
-    {"handovers", Handovers},  {"real-time", RealTimeOrder},
-    {"retention", Retention},  {"streams", Streams},
-    {"splits", Splits},        {"merges", Merges},
-    {"intervals", Intervals},  {"client-leases", ClientLeases},
-    {"upgrade", Upgrade},      {"late-resolves", LateResolves},
+    {"finishers", Finishers},
+    {"lost-votes", LostVotes},
+    {"repeats", Repeats},
+    {"locks", Locks},
+    {"expiry", Expiry},
+    {"late-votes", LateVotes},
+    {"slow-reads", SlowReads},
+    {"snapshots", Snapshots},
+    {"handovers", Handovers},
+    {"real-time", RealTimeOrder},
+    {"retention", Retention},
+    {"ended holds", EndedHolds},
+    {"streams", Streams},
+    {"splits", Splits},
+    {"merges", Merges},
+    {"intervals", Intervals},
+    {"client-leases", ClientLeases},
+    {"upgrade", Upgrade},
+    {"late-resolves", LateResolves},
 };
 
 }  // namespace

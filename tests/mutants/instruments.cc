@@ -21,6 +21,7 @@
 #include "tests/sim/compare/scenarios.h"
 #include "tests/sim/founding_run.h"
 #include "tests/sim/recovery_run.h"
+#include "tests/sim/sickness_run.h"
 #include "tests/sim/simulation.h"
 #include "tests/sim/upgrade_run.h"
 
@@ -125,6 +126,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return sim::RunRecovery(seed, /*trace=*/false, /*keyspace=*/*hunt.with != '\0').violation;
     case Instrument::kFoundings:
       return sim::RunFoundings(seed).violation;
+    case Instrument::kSickness:
+      return sim::RunSickness(seed).violation;
     case Instrument::kClocks:
       return sim::RunWrongClocks(seed).violation;
     case Instrument::kCores:

@@ -214,6 +214,8 @@ constexpr MutantInfo kMutants[] = {
     // window row.
     {157, "garbage is deleted by a horizon that is only in memory", {kTxn, "retention", 200, true}},
     {158, "a retention that grows does not raise `since`", {kTxn, "retention", 200, true}},
+    {430, "an operator's end spares the holds in use", {kTxn, "ended holds", 200, false}},
+    {431, "an operator's end also ends later holds", {kTxn, "ended holds", 200, false}},
     {159, "a split loses the window", {kTxn, "splits", 200, false}},
     {160, "a merge loses the window", {kTxn, "merges", 200, false}},
     {161, "a row expires by the leader's clock alone", {kTxn, "expiry", 200, false}},
@@ -318,6 +320,10 @@ constexpr MutantInfo kMutants[] = {
     {400, "a store that went back takes part", {kSim, "rollbacks", 100, false}},
     {401, "only forgotten starts count, not writes", {kSim, "rollbacks", 100, false}},
     {402, "a stamp tells of a write under way", {kSim, "rollbacks", 300, false}},
+    {420, "a stalled leader awaits a handover", {Instrument::kSickness, "", 24, false}},
+    {421, "a slow disk is sick among slow ones", {Instrument::kSickness, "", 24, false}},
+    {422, "a store is well without recovering", {Instrument::kSickness, "", 24, false}},
+    {423, "pacing ignores the followers", {Instrument::kSickness, "", 24, false}},
     {360, "a new collection keeps too few replicas", {Instrument::kFoundings, "", 100, true}},
     {361, "a new collection stays on forbidden stores", {Instrument::kFoundings, "", 100, true}},
     {362, "a creation needs the newest collection", {Instrument::kFoundings, "", 100, true}},
@@ -342,6 +348,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, upgrades";
     case Instrument::kRecoveries:
       return "simulator, recoveries";
+    case Instrument::kSickness:
+      return "simulator, gray failures";
     case Instrument::kFoundings:
       return "simulator, new collections";
     case Instrument::kClocks:

@@ -185,6 +185,95 @@ TEST_F(ChangeCalls, SubscribersShareOneFeedAndALaggardRejoinsIt) {
   EXPECT_EQ(counters().open + counters().feeds + counters().bytes, 0u);
 }
 
+class HoldsOfReaders : public ChangeCalls {
+ protected:
+  HoldsOfReaders() { Boot(); }
+
+  admin::v1::ListHoldsResponse List() {
+    Run(2 * kSecond);
+    return Call(Method::kListHolds, admin::v1::ListHoldsRequest())
+        .As<admin::v1::ListHoldsResponse>();
+  }
+  uint64_t Snapshot(uint64_t hold_ms) {
+    txn::v1::SnapshotRequest request;
+    request.add_intervals();
+    request.set_hold_ms(hold_ms);
+    return Call(Method::kSnapshot, request).As<txn::v1::SnapshotResponse>().version();
+  }
+  bool IsReadable(uint64_t version) {
+    kv::v1::GetRequest request;
+    request.set_key("a");
+    request.set_at(version);
+    return Call(Method::kGet, request).code() == StatusCode::kOk;
+  }
+  void FillEngines() {
+    for (int node = 0; node < 3; ++node) cluster_->node(node).mutable_engine()->SetOutOfSpace(true);
+  }
+};
+
+TEST_F(HoldsOfReaders, AReleasedHoldLastsOnlyWhileThereIsRoom) {
+  const Receiver& reader = Subscribe();
+  ASSERT_EQ(List().holds_size(), 1);
+  EXPECT_EQ(List().holds(0).subscriptions(), 1u);
+  EXPECT_EQ(List().holds(0).store_id(), node_ + 1u);
+  reader.stream->cancelled = true;
+  EXPECT_TRUE(List().holds(0).released());
+  Run(16 * kSecond);
+  EXPECT_TRUE(IsReadable(reader.mark));
+  FillEngines();
+  Run(6 * kSecond);
+  EXPECT_EQ(List().holds_size(), 0);
+}
+
+TEST_F(HoldsOfReaders, ThoseInUseOutlastAFullDisk) {
+  const Receiver& reader = Subscribe();
+  const uint64_t version = Snapshot(600'000);
+  FillEngines();
+  Run(60 * kSecond);
+  EXPECT_TRUE(IsReadable(version));
+  Run(60 * kSecond);
+  EXPECT_FALSE(IsReadable(version));
+  EXPECT_FALSE(reader.result.has_value());
+}
+
+TEST_F(HoldsOfReaders, ALaterReaderDoesNotBringAnEndedHoldBack) {
+  Split("m");
+  const uint64_t version = Snapshot(600'000);
+  ASSERT_EQ(Call(Method::kEndHolds, admin::v1::EndHoldsRequest()).code(), StatusCode::kOk);
+  EXPECT_FALSE(IsReadable(version));
+  const uint64_t later = Snapshot(3000);
+  EXPECT_EQ(List().holds_size(), 1);
+  EXPECT_TRUE(IsReadable(later));
+  Run(3 * kSecond);
+  EXPECT_EQ(List().holds_size(), 0);
+}
+
+TEST_F(HoldsOfReaders, OnlyLargeDeletionsOnFullDisksCostTheHistory) {
+  const auto remove = [this](int from, int to) {
+    kv::v1::DeleteRequest request;
+    for (int i = from; i < to; ++i) {
+      request.set_key(std::to_string(i));
+      ASSERT_EQ(Call(Method::kDelete, request).code(), StatusCode::kOk);
+    }
+  };
+  kv::v1::SetRequest set;
+  set.set_value(std::string(100'000, 'v'));
+  for (int i = 0; i < 31; ++i) {
+    set.set_key(std::to_string(i));
+    ASSERT_EQ(Call(Method::kSet, set).code(), StatusCode::kOk);
+  }
+  const uint64_t version = Snapshot(600'000);
+  remove(0, 20);
+  FillEngines();
+  Run(3 * kSecond);
+  remove(20, 30);
+  Run();
+  EXPECT_TRUE(IsReadable(version));
+  remove(30, 31);
+  Run();
+  EXPECT_FALSE(IsReadable(version));
+}
+
 TEST_F(ChangeCalls, AStreamClosesSilentRangesAndFollowsSplitsAndMerges) {
   Boot();
   SubscribeRequest keys;

@@ -20,6 +20,7 @@
 #include "client/backup/keyspace_client.h"
 #include "client/cli/collections/collection_flags.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/load_text.h"
 #include "client/cli/context/time_flags.h"
 #include "client/output/output.h"
 #include "client/status.h"
@@ -229,6 +230,23 @@ void NoteRolesThatName(const Context& context, const std::string& collection, Js
                             absl::StrJoin(names, ", "), "; see `rasputin role update --help`"));
 }
 
+std::string ReadersText(const admin::v1::HistoryHold& hold) {
+  if (hold.released()) return "released";
+  if (hold.store_id() == 0) return "unknown";
+  std::vector<std::string> readers;
+  if (hold.subscriptions() > 0) readers.push_back(Counted(hold.subscriptions(), "subscription"));
+  if (hold.scans() > 0) readers.push_back(Counted(hold.scans(), "scan"));
+  return readers.empty() ? "snapshot" : absl::StrJoin(readers, ", ");
+}
+
+int FailForHolds(const Context& context, const absl::Status& status, bool writes) {
+  if (!absl::IsUnimplemented(status)) return context.Fail(status, writes);
+  return context.Fail(
+      absl::UnimplementedError(absl::StrCat(
+          status.message(), ", or its program is too old to list and end holds: upgrade it")),
+      writes);
+}
+
 }  // namespace
 
 int CollectionCreate(const Context& context) {
@@ -330,6 +348,52 @@ int CollectionDrop(const Context& context) {
   NoteRolesThatName(context, name, &json);
   context.Write(json, absl::StrCat("collection ", name, " is dropped, ",
                                    Counted(response->ranges_emptied(), "range"), " emptied\n"));
+  return kDone;
+}
+
+int CollectionHolds(const Context& context) {
+  Admin admin(context.options);
+  std::vector<std::string> names = context.line.operands();
+  if (names.empty()) {
+    const auto all = admin.ListCollections();
+    if (!all.ok()) return context.Fail(all.status(), false);
+    for (const Collection& one : all->collections()) names.push_back(one.name());
+  }
+  Json json = Json::array();
+  std::vector<std::vector<std::string>> rows = {
+      {"COLLECTION", "STORE", "READERS", "AGE", "ENDS IN"}};
+  for (const std::string& name : names) {
+    const auto listed = admin.ListHolds(name);
+    if (absl::IsNotFound(listed.status()) && context.line.operands().empty()) continue;
+    if (!listed.ok()) return FailForHolds(context, listed.status(), false);
+    for (const admin::v1::HistoryHold& hold : listed->holds()) {
+      json.push_back({{"collection", name},
+                      {"store_id", hold.store_id()},
+                      {"from_version", absl::StrCat(hold.from_version())},
+                      {"age_ms", hold.age_ms()},
+                      {"remaining_ms", hold.remaining_ms()},
+                      {"released", hold.released()},
+                      {"subscriptions", hold.subscriptions()},
+                      {"scans", hold.scans()}});
+      rows.push_back({name, hold.store_id() == 0 ? "-" : absl::StrCat(hold.store_id()),
+                      ReadersText(hold), TimeText(hold.age_ms() / 1000),
+                      TimeText(hold.remaining_ms() / 1000)});
+    }
+  }
+  context.Write(json, json.empty() ? "no reader holds old values\n" : AlignedTable(rows));
+  return kDone;
+}
+
+int CollectionEndHolds(const Context& context) {
+  const std::string name = context.line.Operand(0);
+  if (!context.line.Has("yes")) {
+    return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
+        "this may break off the snapshots, subscriptions and backups of ", name, ": say --yes")));
+  }
+  const auto ended = Admin(context.options).EndHolds(name);
+  if (!ended.ok()) return FailForHolds(context, ended.status(), true);
+  const auto count = static_cast<uint64_t>(ended->holds_size());
+  context.Write({{"holds_ended", count}}, absl::StrCat(Counted(count, "hold"), " ended\n"));
   return kDone;
 }
 

@@ -239,6 +239,16 @@ std::vector<CommandRow> CollectionCommands() {
        "NAME",
        "Removes a collection with all its keys, for good. If it breaks off, repeat it.",
        {kYes}},
+      {"collection holds",
+       "[NAME]",
+       "Lists who keeps old values of a collection, or of all. A released hold ends by itself if "
+       "disk space is short.",
+       {}},
+      {"collection end-holds",
+       "NAME",
+       "Frees the old values that readers keep. Snapshots, scans, subscriptions and backups that "
+       "still need them fail. The collection's --history stays.",
+       {kYes}},
   };
 }
 

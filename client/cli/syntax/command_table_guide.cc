@@ -178,6 +178,8 @@ std::vector<std::string> DataExamples() {
       "collection create events --type log --partitions 8 --retention 2w",
       "collection update orders --replicas 5",
       "collection drop orders --yes",
+      "collection holds",
+      "collection end-holds orders --yes",
       "log append clicks home --collection events --key user7",
       "log read clicks --collection events --group billing --follow",
       "log read clicks --collection events --from-time 2026-03-01",

@@ -217,7 +217,22 @@ void MemoryEngine::RemoveRange(absl::string_view begin, absl::string_view end) {
   }
 }
 
+void MemoryEngine::LimitDebt(uint64_t bytes_max) {
+  debt_bytes_max_ = bytes_max;
+  debt_bytes_ = std::min(debt_bytes_, bytes_max);
+}
+
+EngineDebt MemoryEngine::Debt() const {
+  if (debt_bytes_max_ == 0) return {};
+  const double share = static_cast<double>(debt_bytes_) / static_cast<double>(debt_bytes_max_);
+  return {std::clamp(2 * share - 1, 0.0, 1.0), 0, debt_bytes_, 0};
+}
+
 absl::Status MemoryEngine::Write(const EngineBatch& batch) {
+  if (debt_bytes_max_ != 0 && write_failure_.ok() && !batch.Empty()) {
+    if (debt_bytes_ >= debt_bytes_max_) return absl::ResourceExhaustedError("too much debt");
+    debt_bytes_ += batch.SizeBytes();
+  }
   if (!write_failure_.ok()) return write_failure_;
   ++sequence_;
   for (const EngineBatch::Edit& edit : batch.edits()) {

@@ -8,6 +8,7 @@
 #ifndef RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_TESTING_MEMORY_ENGINE_H_
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -44,6 +45,7 @@ class MemoryEngine : public Engine {
   absl::StatusOr<std::optional<std::string>> GetPersisted(absl::string_view key) const override;
   uint64_t UnflushedBytes() const override;
   bool OutOfSpace() const override { return out_of_space_; }
+  EngineDebt Debt() const override;
   absl::StatusOr<std::unique_ptr<EngineIngest>> NewIngest(std::vector<KeySpan> spans) override;
   // Also completes a running flush.
   absl::Status Ingest(EngineIngest* staged) override;
@@ -69,6 +71,10 @@ class MemoryEngine : public Engine {
   size_t DamagedRows() const;
   // Sets the result of OutOfSpace. While it is true, staging and ingesting fail.
   void SetOutOfSpace(bool out_of_space) { out_of_space_ = out_of_space; }
+  // From now on, written bytes are a debt until Drain pays it, and writes stall at `bytes_max`. A
+  // limit of 0 ends that.
+  void LimitDebt(uint64_t bytes_max);
+  void Drain(uint64_t bytes) { debt_bytes_ -= std::min(debt_bytes_, bytes); }
   // Makes one in `one_in` keys *cold*, as `seed` picks them, or none if that is 0. Under NoWait, a
   // get of a cold key is refused, and so is an iterator that seeks it or comes to it. A read that
   // may wait loads the key, which goes cold again after some hundred reads under NoWait.
@@ -108,6 +114,8 @@ class MemoryEngine : public Engine {
   std::function<absl::Status()> before_flush_;
   absl::Status write_failure_;
   bool out_of_space_ = false;
+  uint64_t debt_bytes_ = 0;
+  uint64_t debt_bytes_max_ = 0;
   uint64_t cold_seed_ = 0;
   uint32_t cold_one_in_ = 0;
   mutable uint64_t tries_ = 0;  // Counts the reads under NoWait.

@@ -59,6 +59,11 @@ absl::Status NoCopyOfRights() {
       "belongs to no cluster; not executed, ask another node");
 }
 
+absl::Status TokenHasExpired() {
+  return absl::UnauthenticatedError(
+      "the token has expired; get a new one with `rasputin token create`");
+}
+
 absl::Status KeyIsRefused() {
   return absl::UnauthenticatedError(
       "the key of the certificate is refused by this cluster; get a new one with `rasputin certs`");
@@ -145,8 +150,7 @@ Authenticator::Result Authenticator::ByToken(absl::string_view text, int64_t now
       known != by_token_id_.end() && client::EqualInConstantTime(known->second.text, text);
   Result holder = same ? Result(known->second.principal) : VerifyToken(text);
   if (holder.ok() && static_cast<uint64_t>(now_seconds) >= (*holder)->caller().expires_at_seconds) {
-    return absl::UnauthenticatedError(
-        "the token has expired; get a new one with `rasputin token create`");
+    return TokenHasExpired();
   }
   return holder;
 }

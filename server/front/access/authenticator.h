@@ -36,6 +36,8 @@ absl::string_view TokenIdOf(const CallCredentials& credentials);
 // These two return errors of Authenticate.
 absl::Status NoCopyOfRights();
 absl::Status KeyIsRefused();
+// Only a caller who has shown the secret of the token gets this error.
+absl::Status TokenHasExpired();
 
 class Authenticator {
  public:

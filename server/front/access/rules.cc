@@ -66,6 +66,8 @@ constexpr std::pair<Rpc, Rule> kRules[] = {
     {Rpc::kDirectoryLookupRange, {Demand::kLookupRange, Effect::kNone}},
     {Rpc::kDirectoryFollowRanges, {Demand::kAnyKeys, Effect::kNone}},
     {Rpc::kDirectoryListRanges, {Demand::kInspect, Effect::kNone}},
+    {Rpc::kCollectionListHolds, {Demand::kInspect, Effect::kNone}},
+    {Rpc::kCollectionEndHolds, {Demand::kOperate, Effect::kCluster}},
     {Rpc::kClusterGetStatus, {Demand::kInspect, Effect::kNone}},
     {Rpc::kClusterListStores, {Demand::kInspect, Effect::kNone}},
     {Rpc::kClusterDescribeRange, {Demand::kInspect, Effect::kNone}},

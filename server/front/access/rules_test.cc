@@ -145,6 +145,8 @@ const Fields kJudged = {
     {"GetCollectionRequest", "name"},
     {"UpdateCollectionRequest", "name options"},
     {"DropCollectionRequest", "name"},
+    {"ListHoldsRequest", "name"},
+    {"EndHoldsRequest", "name"},
     {"LookupRangeRequest", "collection key"},
     {"ListRangesRequest", "collection from_key limit"},
     {"DescribeRangeRequest", "range_id"},

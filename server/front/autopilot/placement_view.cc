@@ -162,6 +162,7 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
                   before->second.led_range_ids().begin(), before->second.led_range_ids().end()) ||
       load.lagging_range_ids_size() > 0 || before->second.lagging_range_ids_size() > 0;
   if (before != loads_.end()) {
+    changed_ |= before->second.sick() || before->second.recovering();
     for (const uint64_t range : before->second.led_range_ids()) {
       const auto leader = leaders_.find(range);
       if (leader == leaders_.end() || leader->second != store) continue;
@@ -261,6 +262,8 @@ PlacementStore PlacementView::StoreOf(const ClockReading& now,
     store.back_for = back->second == Instant::max() ? Duration::zero() : now.boot - back->second;
   }
   if (const auto load = loads_.find(id); load != loads_.end()) {
+    store.sick = load->second.sick();
+    store.recovering = load->second.recovering();
     store.capacity_bytes = load->second.capacity_bytes();
     store.available_bytes = load->second.available_bytes();
     if (load->second.has_processor()) store.processor = load->second.processor();

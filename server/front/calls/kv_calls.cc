@@ -233,8 +233,8 @@ void KvCalls::HoldScan(const ClockReading& now, CallId id) {
   constexpr uint64_t kUnheldRowsMax = 1000;
   if (!scan.request.snapshot() && scan.rows_left != 0 && scan.rows_left <= kUnheldRowsMax) return;
   scan.hold = holds_->Take(
-      now, {{scan.collection, scan.request.start(), scan.request.end()}}, scan.request.at(),
-      snapshot_hold_, std::min(scan.deadline, now.boot + page_wait_),
+      now, HoldFor::kScan, {{scan.collection, scan.request.start(), scan.request.end()}},
+      scan.request.at(), snapshot_hold_, std::min(scan.deadline, now.boot + page_wait_),
       [this, id](const ClockReading& when, const RangeAnswer& answer, uint64_t version) {
         Scan& held = *scans_.at(id);
         const bool ok = answer.response.outcome == Outcome::kOk;

@@ -145,7 +145,7 @@ void SnapshotCalls::Take(const ClockReading& now, const std::shared_ptr<Call>& c
     }
   }
   call->hold = holds_->Take(
-      now, std::move(call->intervals), at, lasts, call->deadline,
+      now, HoldFor::kSnapshot, std::move(call->intervals), at, lasts, call->deadline,
       [this, call](const ClockReading& when, const RangeAnswer& answer, uint64_t version) {
         if (answer.response.outcome != Outcome::kOk) {
           return calls_->Finish(call->id, ToCallResult(answer, *router_));

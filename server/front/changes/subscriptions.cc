@@ -104,8 +104,8 @@ void Subscriptions::Start(const ClockReading& now, CallId id, Request request, I
     End(subscriber, answer);
   };
   subscriber->hold = context_->holds->Take(
-      now, {subscriber->request.interval}, subscriber->request.after, context_->hold(),
-      std::min(deadline, now.boot + options.unavailable_after), std::move(done));
+      now, HoldFor::kSubscription, {subscriber->request.interval}, subscriber->request.after,
+      context_->hold(), std::min(deadline, now.boot + options.unavailable_after), std::move(done));
 }
 
 void Subscriptions::OnHeld(const ClockReading& now, Subscriber* subscriber, uint64_t mark) {

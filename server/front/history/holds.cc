@@ -26,6 +26,8 @@ constexpr Duration kLastsMin = std::chrono::milliseconds(300);
 constexpr Duration kSendDurationMin = std::chrono::seconds(10);
 // The ends of promises are rounded up to this fraction of the renewal period.
 constexpr int kEndsPerPeriod = 60;
+// Readers that finish within this time share their commands.
+constexpr Duration kReleasePause = std::chrono::seconds(1);
 // No version of a range is further ahead of a store's clock [T-2].
 constexpr Duration kAheadMax = std::chrono::seconds(60);
 // A subscription or a watch may begin this far in the future.
@@ -59,6 +61,9 @@ bool IsDisowned(uint64_t position, const RangeCloser::Result& closed) {
 }  // namespace
 
 struct Holds::Hold {
+  HoldFor reader = HoldFor::kSnapshot;
+  bool running = false;  // Its books count the reader.
+  bool ended = false;    // An operator has ended it.
   std::vector<CollectionInterval> intervals;
   uint64_t from = 0;
   bool is_snapshot = false;
@@ -81,6 +86,9 @@ struct Holds::Book {
   // The holds that are being taken. They become promises only if they succeed.
   std::multiset<uint64_t> wished_from;
   std::multiset<Duration> wished_durations;
+  std::map<HoldFor, uint64_t> running;      // Counts the readers, and has no zeros.
+  Instant snapshot_until = Instant::min();  // A client may be reading a snapshot until then.
+  uint64_t ended_before = 0;
 };
 
 Holds::Holds(const FrontOptions* options, StorePort* store, ClusterVersion* cluster_version,
@@ -113,12 +121,14 @@ bool Holds::IsTooOld(const ClockReading& now, uint64_t version) const {
   return AgeOf(now, version) > options_.hold_age_max;
 }
 
-HoldId Holds::Take(const ClockReading& now, std::vector<CollectionInterval> intervals,
-                   uint64_t from, Duration lasts, Instant deadline, Done done) {
+HoldId Holds::Take(const ClockReading& now, HoldFor reader,
+                   std::vector<CollectionInterval> intervals, uint64_t from, Duration lasts,
+                   Instant deadline, Done done) {
   const HoldId id = next_id_++;
   Hold& hold = *(holds_[id] = std::make_unique<Hold>());
   hold.intervals = std::move(intervals);
   hold.from = from;
+  hold.reader = reader;
   hold.is_snapshot = from == 0;
   lasts = std::max(lasts, kLastsMin);
   hold.period = std::min(options_.renewal_period, lasts / 3);
@@ -141,6 +151,7 @@ void Holds::Begin(const ClockReading& now, HoldId id, Instant deadline) {
   if (hold.is_snapshot) hold.from = store_->ClockVersion(now);
   // A version that is too old for a hold may still lie within the retention.
   SetWished(&hold, !IsTooOld(now, hold.from));
+  SetRunning(&hold, true);
   hold.renew_at = now.boot + hold.period;
   renewals_.emplace(hold.renew_at, id);
   WatchRenewals(now);
@@ -154,6 +165,7 @@ void Holds::Begin(const ClockReading& now, HoldId id, Instant deadline) {
       [this, id](const ClockReading& when, RangeAnswer answer, RangeCloser::Result result) {
         if (Find(id) == nullptr) return;
         if (answer.response.outcome != Outcome::kOk) return Fail(when, id, std::move(answer));
+        if (LearnEnds(when, result.ended_before)) Send(when, Find(id)->intervals, 0);
         if (const Hold& taken = *Find(id); !taken.is_snapshot && IsDisowned(taken.from, result)) {
           const kv::Outcome gone = result.start.Refuse(taken.from, result.horizon);
           return Refuse(when, id, HistoryGone(gone.version, gone.message));
@@ -217,12 +229,54 @@ void Holds::SetWished(Hold* hold, bool wished) {
   }
 }
 
+void Holds::SetRunning(Hold* hold, bool running) {
+  if (std::exchange(hold->running, running) == running) return;
+  for (const CollectionInterval& interval : hold->intervals) {
+    std::map<HoldFor, uint64_t>& counts = BookOf(interval.collection).running;
+    if (running) {
+      ++counts[hold->reader];
+    } else if (--counts.at(hold->reader) == 0) {
+      counts.erase(hold->reader);
+    }
+  }
+}
+
+bool Holds::LearnEnds(const ClockReading& now, const std::map<uint64_t, uint64_t>& ended_before) {
+  bool is_news = false;
+  for (const auto& [collection, before] : ended_before) {
+    const auto book = books_.find(collection);
+    if (book == books_.end() || before == book->second->ended_before) continue;
+    // After a rewind [T-60], a later end has a lower version.
+    const uint64_t known = book->second->ended_before;
+    if (before < known && CheckNotAhead(now, known).ok()) continue;
+    is_news = true;
+    book->second->ended_before = before;
+    auto& promises = book->second->promises;
+    for (auto promise = promises.begin(); promise != promises.end();) {
+      promise = promise->second < before ? promises.erase(promise) : std::next(promise);
+    }
+    if (promises.empty()) book->second->snapshot_until = Instant::min();
+    for (const auto& [id, hold] : holds_) {
+      // Only snapshots have several intervals, and they are not renewed.
+      if (hold->done != nullptr || hold->intervals[0].collection != collection) continue;
+      if (hold->from >= before) continue;
+      hold->ended = true;
+      SetRunning(hold.get(), false);
+    }
+  }
+  return is_news;
+}
+
 void Holds::Promise(const ClockReading& now, const Hold& hold) {
   const Duration step = options_.renewal_period / kEndsPerPeriod;
   Instant end = now.boot + hold.duration + step;
   end -= end.time_since_epoch() % step;
   for (const CollectionInterval& interval : hold.intervals) {
-    uint64_t& from = BookOf(interval.collection).promises.try_emplace(end, hold.from).first->second;
+    Book& book = BookOf(interval.collection);
+    if (hold.reader == HoldFor::kSnapshot) {
+      book.snapshot_until = std::max(book.snapshot_until, std::min(end, now.boot + UseDuration()));
+    }
+    uint64_t& from = book.promises.try_emplace(end, hold.from).first->second;
     from = std::min(from, hold.from);
   }
 }
@@ -242,6 +296,15 @@ storage::v1::HoldRequest Holds::JointHold(const ClockReading& now, uint64_t coll
   request.set_sequence(next_sequence_++);
   request.set_from(from);
   request.set_duration_ms(WholeMs(duration));
+  if (cluster_version_->in_force() < range::kIntegrityClusterVersion) return request;
+  storage::v1::HoldReaders& readers = *request.mutable_readers();
+  readers.set_store_id(dispatcher_->self().value());
+  for (const auto& [reader, count] : book.running) {
+    if (reader == HoldFor::kScan) readers.set_scans(count);
+    if (reader == HoldFor::kSubscription) readers.set_subscriptions(count);
+  }
+  const Duration of_snapshots = std::max(book.snapshot_until, now.boot) - now.boot;
+  request.set_in_use_ms(WholeMs(book.running.empty() ? of_snapshots : UseDuration()));
   return request;
 }
 
@@ -251,7 +314,11 @@ void Holds::Send(const ClockReading& now, const std::vector<CollectionInterval>&
   request.at = at;
   request.hold = [this](const ClockReading& when, uint64_t of) { return JointHold(when, of); };
   closer_->Close(now, intervals, std::move(request),
-                 now.boot + std::max(kSendDurationMin, options_.renewal_period), nullptr);
+                 now.boot + std::max(kSendDurationMin, options_.renewal_period),
+                 [this, intervals](const ClockReading& when, const RangeAnswer&,
+                                   const RangeCloser::Result& result) {
+                   if (LearnEnds(when, result.ended_before)) Send(when, intervals, 0);
+                 });
 }
 
 void Holds::WatchRenewals(const ClockReading& now) {
@@ -263,7 +330,7 @@ void Holds::WatchRenewals(const ClockReading& now) {
     if (!renewals_.empty() && renewals_.begin()->first <= when.boot) Renew(when);
     for (auto book = books_.begin(); book != books_.end();) {
       book->second->Expire(when.boot);
-      const bool used = !book->second->promises.empty() || !book->second->wished_from.empty();
+      const bool used = !book->second->promises.empty() || !book->second->running.empty();
       book = used ? std::next(book) : books_.erase(book);
     }
     WatchRenewals(when);
@@ -285,7 +352,7 @@ void Holds::Renew(const ClockReading& now) {
     const bool stalled =
         now.boot - hold.stalled_since.value_or(now.boot) > options_.subscription_hold;
     hold.lapsed |= stalled;
-    if (stalled || IsTooOld(now, hold.from)) continue;
+    if (stalled || hold.ended || IsTooOld(now, hold.from)) continue;
     if (hold.done == nullptr) Promise(now, hold);
     intervals.insert(intervals.end(), hold.intervals.begin(), hold.intervals.end());
   }
@@ -294,7 +361,11 @@ void Holds::Renew(const ClockReading& now) {
 
 void Holds::Advance(HoldId id, uint64_t from) {
   Hold* hold = Find(id);
-  if (hold != nullptr && hold->done == nullptr) hold->from = std::max(hold->from, from);
+  if (hold == nullptr || hold->done != nullptr || from <= hold->from) return;
+  hold->from = from;
+  // A subscriber that gets on has not needed what an operator has ended.
+  hold->ended = false;
+  SetRunning(hold, true);
 }
 
 void Holds::SetStalled(const ClockReading& now, HoldId id, bool stalled) {
@@ -307,8 +378,19 @@ void Holds::Release(HoldId id) {
   Hold* hold = Find(id);
   if (hold == nullptr) return;
   SetWished(hold, false);
+  if (hold->running && hold->reader != HoldFor::kSnapshot) {
+    released_.insert(released_.end(), hold->intervals.begin(), hold->intervals.end());
+  }
+  SetRunning(hold, false);
   renewals_.erase({hold->renew_at, id});
   holds_.erase(id);
+}
+
+void Holds::Run(const ClockReading& now) {
+  if (released_.empty() || now.boot < next_release_) return;
+  next_release_ = now.boot + kReleasePause;
+  const std::vector<CollectionInterval> intervals = std::exchange(released_, {});
+  if (cluster_version_->in_force() >= range::kIntegrityClusterVersion) Send(now, intervals, 0);
 }
 
 void Holds::Close(const ClockReading& now, CollectionInterval interval, uint64_t at,
@@ -387,18 +469,23 @@ void Holds::Explain(const ClockReading& now, HoldId id, uint64_t version,
   if (kv::HistoryStart::IsRefusal(answer->response.message)) return;
   const Hold* hold = Find(id);
   std::string why;
-  if (hold != nullptr && hold->lapsed) {
+  if (hold != nullptr && hold->ended) {
+    why = "an operator has ended its hold";
+  } else if (hold != nullptr && hold->lapsed) {
     why = absl::StrCat("the client took nothing for more than ",
                        Seconds(options_.subscription_hold), " (--subscription-hold-seconds)");
   } else if (IsTooOld(now, version)) {
     why = absl::StrCat("no snapshot or subscription may lag by more than ",
                        Seconds(options_.hold_age_max), " (--history-age-max-seconds)");
   } else if (hold != nullptr && hold->done == nullptr) {
-    why = "its hold could not be renewed in time, or ranges merged as it was taken";
+    why =
+        "its hold could not be renewed in time, or ranges merged as it was taken, or an operator "
+        "or a full disk has ended it";
   } else {
     why = absl::StrCat("it is kept for ", Seconds(options_.snapshot_hold),
                        " after a snapshot, and for ", Seconds(options_.subscription_hold),
-                       " after a subscriber has left, and none is older than its collection");
+                       " after a subscriber has left, unless an operator or a lack of disk space "
+                       "ends that, and none is older than its collection");
   }
   answer->response.message =
       absl::StrCat("the history at version ", version, ", ", Seconds(AgeOf(now, version)),

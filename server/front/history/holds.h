@@ -31,6 +31,8 @@ class RangeCloser;
 
 using HoldId = uint64_t;  // No hold has the id 0. Unknown ids are ignored.
 
+enum class HoldFor : uint8_t { kSnapshot, kScan, kSubscription };
+
 class Holds {
  public:
   // `version` is valid if the outcome is kOk.
@@ -45,8 +47,8 @@ class Holds {
   // death of this node. With `from` 0 it takes a snapshot and holds that. `done` gets the version
   // that is held. Among the failures are kHistoryGone and that of ClusterVersion::Require. A hold
   // that has failed needs no Release.
-  HoldId Take(const ClockReading& now, std::vector<CollectionInterval> intervals, uint64_t from,
-              Duration lasts, Instant deadline, Done done);
+  HoldId Take(const ClockReading& now, HoldFor reader, std::vector<CollectionInterval> intervals,
+              uint64_t from, Duration lasts, Instant deadline, Done done);
   // Moves the hold up to `from`, and sends nothing. The former position stays readable for `lasts`,
   // because the client may never receive what was sent to it.
   void Advance(HoldId id, uint64_t from);
@@ -55,6 +57,8 @@ class Holds {
   void SetStalled(const ClockReading& now, HoldId id, bool stalled);
   // Ends the renewals. If Take has not answered yet, its `done` is not called.
   void Release(HoldId id);
+  // Tells the ranges of the readers that have finished [T-62]. Call it in each turn.
+  void Run(const ClockReading& now);
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
   // It needs cluster version 3, which a successful Take proves.
@@ -86,6 +90,8 @@ class Holds {
 
   Hold* Find(HoldId id) const;
   Book& BookOf(uint64_t collection);
+  // A hold is in use for this long after a renewal, which is time enough for the next.
+  Duration UseDuration() const { return options_.renewal_period * 3 / 2; }
   bool IsTooOld(const ClockReading& now, uint64_t version) const;
   // These are the steps of Take.
   void Begin(const ClockReading& now, HoldId id, Instant deadline);
@@ -94,6 +100,10 @@ class Holds {
   // Fails after the ranges have got the hold, and takes it back.
   void Refuse(const ClockReading& now, HoldId id, RangeAnswer answer);
   void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
+  void SetRunning(Hold* hold, bool running);
+  // [T-63] Takes back what an operator has ended. The key is the collection id. Returns whether any
+  // of it was news.
+  bool LearnEnds(const ClockReading& now, const std::map<uint64_t, uint64_t>& ended_before);
   void SetWished(Hold* hold, bool wished);
   void Promise(const ClockReading& now, const Hold& hold);
   // Returns the one hold that covers all wishes and promises for the collection.
@@ -114,6 +124,8 @@ class Holds {
   std::map<HoldId, std::unique_ptr<Hold>> holds_;
   std::map<uint64_t, std::unique_ptr<Book>> books_;  // The key is the collection id.
   std::set<std::pair<Instant, HoldId>> renewals_;
+  std::vector<CollectionInterval> released_;  // Their ranges still count a reader that has gone.
+  Instant next_release_ = Instant::min();
   Instant timer_at_ = Instant::max();
 };
 

@@ -25,6 +25,16 @@ constexpr size_t kUnderWayMax = 256;
 // A job ends this long after its deadline, so that the dispatcher's better message comes first.
 constexpr Duration kGrace = std::chrono::microseconds(100);
 
+void GatherHolds(const storage::v1::Window& window, std::map<uint64_t, storage::v1::Hold>* holds) {
+  for (storage::v1::Hold hold : window.holds()) {
+    hold.set_from(std::max(hold.from(), window.since()));
+    storage::v1::Hold& joint = holds->emplace(hold.holder(), hold).first->second;
+    if (hold.sequence() > joint.sequence()) joint.Swap(&hold);  // The newest knows the readers.
+    joint.set_from(std::min(joint.from(), hold.from()));
+    joint.set_until(std::max(joint.until(), hold.until()));
+  }
+}
+
 }  // namespace
 
 RangeCall CloseCall(const storage::v1::CloseCommand& command, std::string full_key,
@@ -157,7 +167,8 @@ void RangeCloser::Enqueue(const ClockReading& now, const std::shared_ptr<Job>& j
   ++job->under_way;
   const Request& request = job->request;
   const Lane lane = {collection,          range.range_id(),        request.at != 0,
-                     request.await_locks, request.hold != nullptr, request.retention_ms};
+                     request.await_locks, request.hold != nullptr, request.retention_ms,
+                     request.end_before};
   const auto [place, was_idle] = lanes_.try_emplace(lane);
   place->second.push_back({job, std::move(span)});
   if (!was_idle) return;
@@ -184,6 +195,7 @@ void RangeCloser::SendNext(const ClockReading& now, const Lane& lane) {
   const Request request = waiters[0].job.lock()->request;
   const std::string& key = waiters[0].span.start;
   command.set_await_locks(request.await_locks);
+  command.set_end_before(request.end_before);
   if (request.retention_ms) command.mutable_retention()->set_duration_ms(*request.retention_ms);
   if (request.hold) *command.mutable_hold() = request.hold(now, client::CollectionOf(key));
   RangeCall call = CloseCall(command, key, deadline);
@@ -214,6 +226,11 @@ void RangeCloser::OnAnswer(const ClockReading& now, const std::vector<Waiter>& w
       result.horizon = std::max(result.horizon, closed.horizon());
       if (closed.start_version() > result.start.version) {
         result.start = kv::HistoryStart::Of(closed.start_cause(), closed.start_version());
+      }
+      if (job->request.hold == nullptr) GatherHolds(closed.window(), &result.holds);
+      if (closed.ended_before() != 0) {
+        uint64_t& ended_before = result.ended_before[client::CollectionOf(span.start)];
+        ended_before = std::max(ended_before, closed.ended_before());
       }
       if (!end.empty() && end < span.end) job->waiting.push_back({end, span.end});
     }

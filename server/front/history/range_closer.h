@@ -40,12 +40,16 @@ class RangeCloser {
     std::optional<uint64_t> retention_ms;
     // Gives this node's hold when a command leaves. It is null or the same for all callers.
     std::function<storage::v1::HoldRequest(const ClockReading& now, uint64_t collection)> hold;
+    uint64_t end_before = 0;
   };
   struct Result {
     uint64_t floor = 0;      // The highest of all ranges.
     uint64_t horizon = 0;    // The highest of all ranges.
     kv::HistoryStart start;  // The latest of all ranges.
     bool floors_differ = false;
+    // Has one hold for each holder that covers all of his, unless the request has a hold itself.
+    std::map<uint64_t, storage::v1::Hold> holds;
+    std::map<uint64_t, uint64_t> ended_before;  // The key is the collection id [T-63].
   };
   // After a failure, `answer` is the first one. The other ranges were still tried.
   using Done = std::function<void(const ClockReading& now, RangeAnswer answer, Result result)>;
@@ -66,7 +70,7 @@ class RangeCloser {
   using Jobs = std::multimap<Instant, std::shared_ptr<Job>>;
   // Commands are shared within a lane: collection, range, and the kind of request. So neither a
   // lock nor a version that is ahead delays the renewal of a hold.
-  using Lane = std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>>;
+  using Lane = std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>, uint64_t>;
 
   // Divides the job's spans among lanes, and ends the job when nothing is left.
   void Continue(const ClockReading& now, const std::shared_ptr<Job>& job);

@@ -19,9 +19,11 @@
 #include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
 #include "range/load/review.h"
+#include "range/types/health.h"
 #include "range/types/request.h"
 #include "range/types/store_summary.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/ports/method.h"
 
 namespace rasputin::server {
 
@@ -32,123 +34,6 @@ using consensus::RangeId;
 using consensus::StoreId;
 using range::LedRange;
 using range::ReplicaCounts;
-
-// The calls that the front end serves, named as in api/. Init, health checks and reflection are not
-// among them, because they must work before the node has a store.
-enum class Method : uint8_t {
-  kGet = 1,
-  kSet = 2,
-  kCas = 3,
-  kDelete = 4,
-  kScan = 5,
-  kBatch = 6,
-  kPipeline = 7,  // One message of the stream. Its results are pages.
-  kCommit = 8,
-  kSnapshot = 9,
-  kSubscribe = 10,
-  kWatch = 11,
-  kGrantClientLease = 12,
-  kKeepClientLeaseAlive = 13,
-  kRevokeClientLease = 14,
-  kGetClientLease = 15,
-  kCreateCollection = 16,
-  kGetCollection = 17,
-  kListCollections = 18,
-  kUpdateCollection = 19,
-  kDropCollection = 20,
-  kLookupRange = 24,
-  kListRanges = 25,
-  kFollowRanges = 26,
-  kGetStatus = 32,
-  kListStores = 33,
-  kDescribeRange = 34,
-  kSplitRange = 35,
-  kTransferLease = 36,
-  kChangeReplicas = 37,
-  kDecommissionStore = 38,
-  kGetPlan = 39,
-  kSetPlacement = 40,
-  kDrainStore = 41,
-  kFinishUpgrade = 42,
-  kMergeRanges = 43,
-  kListLoads = 44,
-  kHoldUpgrade = 45,
-  kVerifyRange = 46,
-  kListClientLeases = 50,
-  kLockAcquire = 51,
-  kLockRelease = 52,
-  kJoin = 64,
-  kPutRole = 80,
-  kDeleteRole = 81,
-  kListRoles = 82,
-  kPutUser = 83,
-  kDeleteUser = 84,
-  kListUsers = 85,
-  kCreateToken = 86,
-  kDeleteToken = 87,
-  kListTokens = 88,
-  kRefuseCertificate = 89,
-  kListRefusedCertificates = 90,
-  kLogAppend = 100,
-  kLogRead = 101,
-  kLogTrim = 102,
-  kLogDescribe = 103,
-  kLogList = 104,
-  kLogSetPosition = 105,
-  kLogJoin = 106,
-  kLogClaim = 107,
-  kLogRelease = 108,
-  kLogProduce = 109,
-  kLogPoll = 110,
-  kObjectPut = 120,  // The request is the first message; see CallCompletion::TakeInput.
-  kObjectGet = 121,
-  kObjectStat = 122,
-  kObjectDelete = 123,
-  kObjectList = 124,
-  kObjectBeginUpload = 125,
-  kObjectPutPiece = 126,
-  kObjectProlongUpload = 127,
-  kObjectPublish = 128,
-  kObjectAbortUpload = 129,
-  kTimeseriesRecord = 140,
-  kTimeseriesQuery = 141,
-  kTimeseriesScan = 142,
-  kTimeseriesListMetrics = 143,
-  kOtlpExport = 144,  // See third_party/otlp/otlp.proto.
-  kTimeseriesDeleteSeries = 145,
-  // See third_party/prometheus/remote.proto for these two.
-  kPrometheusWrite = 146,
-  kPrometheusRead = 147,
-  // These are the calls of etcd's API; see third_party/etcd. Each service has a block of ten.
-  kEtcdRange = 160,
-  kEtcdRangeStream = 161,
-  kEtcdPut = 162,
-  kEtcdDeleteRange = 163,
-  kEtcdTxn = 164,
-  kEtcdCompact = 165,
-  kEtcdWatch = 170,
-  kEtcdLeaseGrant = 180,
-  kEtcdLeaseRevoke = 181,
-  kEtcdLeaseKeepAlive = 182,
-  kEtcdLeaseTimeToLive = 183,
-  kEtcdLeaseLeases = 184,
-  kEtcdMemberList = 190,
-  kEtcdStatus = 191,
-  kEtcdAlarm = 192,
-  kEtcdDefragment = 193,
-  kEtcdLock = 200,
-  kEtcdUnlock = 201,
-  kEtcdCampaign = 202,
-  kEtcdProclaim = 203,
-  kEtcdLeader = 204,
-  kEtcdObserve = 205,
-  kEtcdResign = 206,
-  kKeyspaceDescribe = 210,
-  kKeyspaceDump = 211,
-  kKeyspaceListChanges = 212,
-  kKeyspaceLoad = 213,
-  kKeyspaceDeletePrefix = 214,
-};
 
 // How a call ended, in gRPC's terms.
 struct CallResult {
@@ -291,6 +176,7 @@ class StorePort {
   virtual uint64_t ShownDirectly(uint64_t /*keyspace*/) const { return 0; }
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
+  virtual range::Fitness OwnFitness() const { return range::Fitness::kWell; }
   // See range::Store::ListSupporting.
   virtual std::vector<StoreId> ListSupporting(const ClockReading& now) const = 0;
   // See range::Store::ClockVersion, TakeStaleLocks and StaleLocksDue.

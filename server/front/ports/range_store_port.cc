@@ -99,6 +99,8 @@ std::vector<LedRange> RangeStorePort::ListLed(const ClockReading& now) const {
   return store_->ListLed(now);
 }
 
+range::Fitness RangeStorePort::OwnFitness() const { return store_->health().own.fitness; }
+
 std::vector<StoreId> RangeStorePort::ListSupporting(const ClockReading& now) const {
   return store_->ListSupporting(now);
 }

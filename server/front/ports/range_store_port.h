@@ -38,6 +38,7 @@ class RangeStorePort final : public StorePort {
   std::vector<range::RangeTally>* Tallies() override;
   uint64_t ShownDirectly(uint64_t id) const override { return store_->ShownDirectly(id); }
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
+  range::Fitness OwnFitness() const override;
   std::vector<StoreId> ListSupporting(const ClockReading& now) const override;
   uint64_t ClockVersion(const ClockReading& now) override;
   std::vector<range::StaleLock> TakeStaleLocks(const ClockReading& now) override;

@@ -12,6 +12,7 @@
 #include <chrono>
 
 #include "client/route/full_key.h"
+#include "range/types/paced.h"
 #include "server/front/routing/dispatcher_internal.h"
 
 namespace rasputin::server {
@@ -346,6 +347,7 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     case Outcome::kRangeMismatch:
       return OnMismatch(now, pending, std::move(response));
     case Outcome::kOverloaded:
+      if (range::IsPaced(response)) return OnHeldUp(now, pending, std::move(response));
       return OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
     case Outcome::kOutcomeUnknown:
       return OnFailure(now, pending, Failure::kOutcomeUnknown, false, std::move(response));
@@ -403,7 +405,7 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
-  if (pending->call.waits_once || stopping_ ||
+  if ((pending->call.waits_once && !range::IsPaced(response)) || stopping_ ||
       pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
     return Finish(pending, std::move(response));
   }

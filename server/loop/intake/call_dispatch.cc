@@ -91,6 +91,8 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},
     {"/rasputin.admin.v1.CollectionService/UpdateCollection", Method::kUpdateCollection},
     {"/rasputin.admin.v1.CollectionService/DropCollection", Method::kDropCollection},
+    {"/rasputin.admin.v1.CollectionService/ListHolds", Method::kListHolds},
+    {"/rasputin.admin.v1.CollectionService/EndHolds", Method::kEndHolds},
     {"/rasputin.admin.v1.DirectoryService/LookupRange", Method::kLookupRange},
     {"/rasputin.admin.v1.DirectoryService/ListRanges", Method::kListRanges},
     {"/rasputin.admin.v1.DirectoryService/FollowRanges", Method::kFollowRanges},

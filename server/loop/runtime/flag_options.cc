@@ -11,6 +11,7 @@
 #include "client/identity/token.h"
 #include "consensus/core/types.h"
 #include "range/load/split_rules.h"
+#include "server/loop/runtime/executor_count.h"
 #include "server/loop/runtime/memory_options.h"
 #include "server/net/accept/descriptor_limit.h"
 #include "server/os/processor/processor_gauge.h"
@@ -130,7 +131,15 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   rocks.block_cache_bytes = flags.block_cache_bytes;
   rocks.table_bytes = flags.table_bytes;
   rocks.open_tables_max = OpenTablesMax(RaiseDescriptorLimit());
-  FitToMemory(flags.memory_bytes, &rocks);
+  rocks.memtable_bytes = MemtableBytes(flags);
+  // Each thread has buffers, which a small memory on a large machine could not hold.
+  const uint64_t affordable = flags.memory_bytes >> 28;
+  const uint64_t threads =
+      flags.compaction_threads != 0
+          ? flags.compaction_threads
+          : std::max<uint64_t>(std::min(static_cast<uint64_t>(UsableCores() / 2), affordable), 2);
+  rocks.compaction_threads = static_cast<int>(threads);
+  rocks.subcompactions = static_cast<uint32_t>(std::clamp<uint64_t>(threads / 2, 1, 8));
   return rocks;
 }
 
@@ -153,6 +162,10 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.log_cache_bytes = flags.log_cache_bytes;
   options.changes.ring_bytes = flags.change_ring_bytes;
   options.flush_bytes = flags.flush_bytes;
+  if (flags.flush_bytes == Flags().flush_bytes) {
+    options.flush_bytes = std::max(flags.flush_bytes, MemtableBytes(flags) / 3 * 2);
+  }
+  options.steps_aside = flags.step_aside;
   options.async_window = std::chrono::milliseconds(flags.async_window_ms);
   options.bulk_beside_keys_bytes = flags.object_piece_bytes;
   options.async_window_bytes = flags.async_window_bytes;

@@ -30,7 +30,7 @@ constexpr consensus::Duration kGraceForCutOff = std::chrono::milliseconds(250);
 constexpr consensus::Duration kShutdownWaitMax = std::chrono::seconds(1);
 
 PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares,
-                              AcceptLoop* accept_loop, Handshaker* handshaker) {
+                              AcceptLoop* accept_loop, const Listeners::Handlers& handlers) {
   PortOptions options;
   options.host = flags.listen_host;
   options.port = flags.cli_port;
@@ -39,7 +39,8 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
   options.memory_bytes = flags.client_memory_bytes;
   options.streams_max = flags.connection_streams_max;
   options.accept_loop = accept_loop;
-  options.handshaker = handshaker;
+  options.handshaker = handlers.handshaker;
+  options.troubles = handlers.troubles;
   options.name = "clients";
   options.connections_max = shares.clients;
   options.connections_advice =
@@ -48,8 +49,8 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
 }
 
 PortOptions PeerPortOptions(const Flags& flags, const ConnectionShares& shares,
-                            AcceptLoop* accept_loop, Handshaker* handshaker) {
-  PortOptions options = ClientPortOptions(flags, shares, accept_loop, handshaker);
+                            AcceptLoop* accept_loop, const Listeners::Handlers& handlers) {
+  PortOptions options = ClientPortOptions(flags, shares, accept_loop, handlers);
   options.port = flags.peer_port;
   options.port_flag = "--peer-port";
   options.memory_bytes = flags.peer_memory_bytes;
@@ -70,7 +71,7 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
       << "This node may open too few files: " << shortage << ". event=too-few-files";
   const size_t executors = flags.executors != 0 ? flags.executors : ExecutorsFor(UsableCores());
   absl::StatusOr<std::unique_ptr<ClientPort>> client_port =
-      ClientPort::Listen(ClientPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
+      ClientPort::Listen(ClientPortOptions(flags, shares, &accept_loop_, handlers),
                          {handlers.catalog->frequent(), handlers.catalog->others(),
                           Catalog::endless(), handlers.catalog->of_etcd()},
                          handlers.client_calls, executors, handlers.direct_servers, handlers.guard);
@@ -78,7 +79,7 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   client_port_ = *std::move(client_port);
 
   absl::StatusOr<std::unique_ptr<PeerListener>> listener =
-      PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_, handlers.handshaker),
+      PeerListener::Listen(PeerPortOptions(flags, shares, &accept_loop_, handlers),
                            {{kReplicatePath, handlers.replication, client_queues().front()},
                             {kLeasesPath, handlers.leases, nullptr}},
                            std::move(handlers.peer_calls), std::move(handlers.peer_claims),

@@ -30,6 +30,7 @@ namespace rasputin::server {
 
 class EventQueue;
 class Handshaker;
+class TroubleTally;
 
 class Listeners {
  public:
@@ -39,6 +40,7 @@ class Listeners {
     CallSink* client_calls = nullptr;
     DirectServerFactory direct_servers;  // It may be empty.
     std::optional<GuardOptions> guard;   // Without it, no rights are checked.
+    TroubleTally* troubles = nullptr;    // It may be null.
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;

@@ -2,6 +2,10 @@
 
 #include "server/loop/runtime/memory_options.h"
 
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+
 #include "absl/strings/str_cat.h"
 #include "server/loop/turn/replicate_link.h"
 #include "server/os/flags/memory_share.h"
@@ -15,8 +19,22 @@ void LowerToShare(uint64_t memory_bytes, MemoryShare share, uint64_t* bytes) {
 
 }  // namespace
 
-void FitToMemory(uint64_t memory_bytes, kv::RocksOptions* rocks) {
-  LowerToShare(memory_bytes, {24, 8}, &rocks->memtable_bytes);
+// Level 0 and the log grow with the memtable, so a small disk keeps it small too.
+uint64_t MemtableBytes(const Flags& flags) {
+  constexpr uint64_t kBytesMin = 1 << 20;
+  constexpr uint64_t kBytesMax = 256 << 20;
+  constexpr uint64_t kMemtablesPerDisk = 400;
+  if (flags.memtable_bytes != 0) return std::max(flags.memtable_bytes, kBytesMin);
+  const uint64_t usual = kv::RocksOptions().memtable_bytes;
+  if (flags.memory_bytes == 0) return usual;
+  std::error_code error;
+  std::filesystem::path folder = std::filesystem::absolute(flags.storage_dir, error);
+  while (folder.has_relative_path() && !std::filesystem::exists(folder, error)) {
+    folder = folder.parent_path();
+  }
+  const uint64_t disk_bytes = std::filesystem::space(folder, error).capacity;
+  return MemoryShare{24, 8}.Of(flags.memory_bytes,
+                               std::clamp(disk_bytes / kMemtablesPerDisk, usual, kBytesMax));
 }
 
 void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk) {
@@ -47,11 +65,9 @@ uint64_t FreePageBytesMax(uint64_t memory_bytes) {
 }
 
 std::string DescribeMemory(const Flags& flags) {
-  kv::RocksOptions rocks;
-  FitToMemory(flags.memory_bytes, &rocks);
   return absl::StrCat("The node plans with ", flags.memory_bytes >> 20,
                       " MiB of memory: ", flags.block_cache_bytes >> 20, " for blocks and rows, ",
-                      2 * rocks.memtable_bytes >> 20, " for memtables, ",
+                      2 * MemtableBytes(flags) >> 20, " for memtables, ",
                       flags.log_cache_bytes >> 20, " for the log, ",
                       flags.client_memory_bytes >> 20, " for clients, ",
                       flags.peer_memory_bytes >> 20, " for other nodes and ",

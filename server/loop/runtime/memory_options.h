@@ -18,13 +18,14 @@
 namespace rasputin::server {
 
 // Each lowers the defaults in the options. A `memory_bytes` of 0 is unknown, and changes nothing.
-void FitToMemory(uint64_t memory_bytes, kv::RocksOptions* rocks);
 void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk);
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store);
 void FitToMemory(uint64_t memory_bytes, FrontOptions* front);
 
 // Returns the limit of each queue to another store.
 uint64_t PeerQueueBytes(uint64_t memory_bytes);
+// Returns the size of one memtable. Its default also looks at the size of the disk.
+uint64_t MemtableBytes(const Flags& flags);
 // Returns how much free memory the allocator may keep. That includes a flushed memtable.
 uint64_t FreePageBytesMax(uint64_t memory_bytes);
 

@@ -40,7 +40,7 @@ TEST(MemoryOptions, OnlyASmallMemoryLowersTheOptions) {
   EXPECT_EQ(FrontOptionsOf(small, 1).subscriptions.memory_bytes, 32 * kMebibyte);
   EXPECT_THAT(DescribeMemory(small), testing::HasSubstr("512 MiB of memory: 128 for blocks"));
   for (const Flags& flags : {Flags(), *ParseFlags({}, 16384 * kMebibyte)}) {
-    EXPECT_EQ(RocksOptionsOf(flags, "").memtable_bytes, kv::RocksOptions().memtable_bytes);
+    EXPECT_GE(RocksOptionsOf(flags, "").memtable_bytes, kv::RocksOptions().memtable_bytes);
     EXPECT_EQ(FrontOptionsOf(flags, 1).subscriptions.memory_bytes,
               SubscriptionOptions().memory_bytes);
   }

@@ -31,6 +31,7 @@
 #include "server/loop/direct/permit_exchange.h"
 #include "server/loop/turn/arrival.h"
 #include "server/loop/turn/greeting.h"
+#include "server/loop/turn/health_watch.h"
 #include "server/loop/turn/replicate_link.h"
 #include "server/loop/turn/turnstile.h"
 #include "server/loop/turn/write_gate.h"
@@ -82,6 +83,7 @@ class EventLoop final : public range::Transport,
   // Since when the thread inside has been in its present turn, or in what feeds it; nullopt: nobody
   // is inside. Any thread, waits for nobody: a turn may hang [S-7].
   std::optional<consensus::Instant> BusySince() const;
+  const HealthWatch& health_watch() const { return health_watch_; }
 
   // What the event loop tells its node; all are called inside.
   struct Hooks {
@@ -137,6 +139,7 @@ class EventLoop final : public range::Transport,
   void OnInstalled(RangeId range, consensus::LogPosition position) override;
   void OnEarlyLoss(const range::EarlyLoss& loss) override;
   void OnHalt(const range::Halt& halt) override;
+  void OnHealth(const range::Health& health) override { health_watch_.OnHealth(health); }
   void OnCompared(RangeId range, const type::v1::RangeComparison& verdict) override;
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
   ClockReading Now() override;
@@ -170,6 +173,7 @@ class EventLoop final : public range::Transport,
   Counter* const snapshots_;
   Counter* const comparisons_;
   Counter* const halts_;
+  HealthWatch health_watch_;
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;
 

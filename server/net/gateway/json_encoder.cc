@@ -31,8 +31,13 @@ ResponsePart LineOfStream(int status, absl::string_view field, absl::string_view
 }  // namespace
 
 ResponsePart JsonEncoder::Encode(const absl::Cord& message) {
+  const auto fail = [this](const absl::Status& why) {
+    ResponsePart part = End(why);
+    part.failure = std::string(why.message());
+    return part;
+  };
   if (!many_ && message.size() > kAnswerBytesMax) {
-    return End(absl::ResourceExhaustedError(absl::StrCat(
+    return fail(absl::ResourceExhaustedError(absl::StrCat(
         "the call was executed, but its answer has ", message.size(),
         " bytes, and JSON carries at most ", kAnswerBytesMax, "; set a limit or use gRPC")));
   }
@@ -44,7 +49,7 @@ ResponsePart JsonEncoder::Encode(const absl::Cord& message) {
   std::string json;
   if (!parsed->ParseFromString(std::string(message)) ||
       !google::protobuf::util::MessageToJsonString(*parsed, &json, options).ok()) {
-    return End(absl::InternalError("the answer cannot be written as JSON; use gRPC"));
+    return fail(absl::InternalError("the answer cannot be written as JSON; use gRPC"));
   }
   return many_ ? LineOfStream(200, "result", json) : WholeResponse(200, kJsonType, std::move(json));
 }

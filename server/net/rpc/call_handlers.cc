@@ -21,6 +21,7 @@
 #include "server/net/rpc/etcd_login.h"
 #include "server/net/rpc/etcd_refusals.h"
 #include "server/net/rpc/stream_guard.h"
+#include "server/os/clock/clock.h"
 
 namespace rasputin::server {
 namespace {
@@ -102,6 +103,17 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     if (has_heartbeats_) stream_->ReviewEverySecond();
   }
 
+  void OnReview() final {
+    UpdateWatch();
+    watch_.Review(Now());
+    ReviewCaller();
+  }
+  void OnGone() final {
+    UpdateWatch();
+    watch_.OnGone(Now(), stream_->deadline());
+    Abandon();
+  }
+
   // Authenticates the caller. Returns false if that has finished the stream.
   bool Admit(ExecutorGuard* executor) {
     refusal_ = guard_.emplace(executor, stream_, *method_.rpc).Review();
@@ -114,6 +126,13 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   }
 
  protected:
+  // Ends the stream if its caller has lost his right, and keeps it alive otherwise.
+  virtual void ReviewCaller() = 0;
+  // Gives up the calls that the event loop has.
+  virtual void Abandon() = 0;
+  // Tells the watch what the client waits for, unless it is told of each change.
+  virtual void UpdateWatch() {}
+
   bool refused() const { return !refusal_.ok(); }
   CallResult Refusal() const {
     return method_.of_etcd ? WordAccessForEtcd(refusal_, guard_->credentials())
@@ -153,22 +172,27 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   }
   void Start(RelayedCall* call, absl::Cord request) {
     if (guard_.has_value()) guard_->Prepare(request, call);
+    watch_.ReadCollection(request);
+    watch_.BeginWait(call->started());
+    if (!method_.watched.waits_on_purpose()) stream_->ReviewEverySecond();
     call->cluster_id = stream_->headers().cluster_id;
     if (method_.of_etcd) {
+      watch_.SetCollection(stream_->remote().door->name);
       call->keyspace = stream_->remote().door->keyspace;
       call->needs_leader = stream_->headers().needs_leader;
     }
     call->Start(std::move(request), stream_->deadline(), this);
   }
-  // Ends the stream without waiting for the event loop.
+  // Ends the stream without waiting for the event loop. That is no trouble: the caller is at fault,
+  // or is asked to call again.
   void CutOff(CallResult result) {
-    OnGone();
-    Finish(std::move(result));
+    Abandon();
+    End(std::move(result));
   }
   // Ends an endless stream because its connection drains.
   void SendAway() {
     if (method_.of_etcd) return CutOff(EtcdRefusal(EtcdError::kStopped));
-    OnGone();
+    Abandon();
     stream_->Finish(NodeStops());
   }
   // Must be told of the result that the event loop has for the only call of the stream.
@@ -195,11 +219,16 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
                                          stream_number);
   }
   void Finish(CallResult result) {
+    if (result.code != absl::StatusCode::kOk) watch_.OnError(Now(), result);
+    End(std::move(result));
+  }
+  void End(CallResult result) {
     stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
   }
 
   ServerStream* const stream_;
   const MethodTraits& method_;
+  CallWatch watch_{method_.watched};
   std::optional<StreamGuard> guard_;
   absl::Status refusal_;    // Once it is an error, no further request is taken.
   bool withdrawn_ = false;  // The calls under way have until the next review to end.
@@ -226,9 +255,10 @@ class OneRequestHandler final : public CallHandler {
   }
   void OnWritten() override {
     silent_seconds_ = 0;
+    watch_.BeginWait(Now());
     call_->ReportPageWritten();
   }
-  void OnReview() override {
+  void ReviewCaller() override {
     if (Review()) {
       if (call_ != nullptr) BeatIfSilent();
       return;
@@ -239,13 +269,14 @@ class OneRequestHandler final : public CallHandler {
     // Whoever revokes his own token or role must still learn that he has done so.
     if (guard_->effect() != Effect::kRights) CutOff(LostOutcome());
   }
-  void OnGone() override {
+  void Abandon() override {
     if (guard_.has_value()) guard_->OnEnded();
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
     if (!Review()) return CutOff(Refusal());
     stream_->WatchRelease(page);
+    watch_.EndWait();
     stream_->Send(std::move(page));
   }
   void OnDone(RelayedCall*, CallResult result) override {
@@ -253,6 +284,7 @@ class OneRequestHandler final : public CallHandler {
     if (method_.shape != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
       return Finish(std::move(result));
     }
+    if (method_.rpc == Rpc::kKvBatch) watch_.OnBatchResponse(Now(), result.body);
     stream_->WatchRelease(result.body);
     stream_->Answer(std::move(result.body));
   }
@@ -306,16 +338,17 @@ class ClientStreamHandler : public CallHandler {
   }
   void OnInputWanted() override {
     wanted_ = true;
+    watch_.EndWait();
     stream_->Resume();
   }
-  void OnReview() override {
+  void ReviewCaller() override {
     if (Review()) return;
     if (call_ == nullptr) return Refuse();
     if (!ended_) return CutOff(Refusal());
     if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
     CutOff(LostOutcome());
   }
-  void OnGone() override {
+  void Abandon() override {
     if (guard_.has_value()) guard_->OnEnded();
     // A call that has all its messages counts against the sink's limits until it ends.
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!ended_);
@@ -360,6 +393,7 @@ class ClientStreamHandler : public CallHandler {
     input.ended = ended_ = stream_->input().AtEnd();
     if (input.messages.empty() && !ended_) return;
     wanted_ = false;
+    watch_.BeginWait(Now());
     call_->Feed(std::move(input));
   }
 
@@ -388,12 +422,12 @@ class DuplexHandler final : public ClientStreamHandler {
     if (unreported_cost_ < kDuplexCostMax / 2) return;
     call_->ReportPagesWritten(std::exchange(unreported_cost_, 0));
   }
-  void OnReview() override {
+  void ReviewCaller() override {
     if (Review()) return;
     if (call_ == nullptr) return Refuse();
     CutOff(Refusal());
   }
-  void OnGone() override {
+  void Abandon() override {
     if (guard_.has_value()) guard_->OnEnded();
     if (call_ != nullptr) call_->Abandon(/*cancel=*/true);
   }
@@ -402,6 +436,7 @@ class DuplexHandler final : public ClientStreamHandler {
     if (guard_.has_value() && method_.rpc == Rpc::kEtcdWatch && IsDeniedEtcdWatch(page)) {
       guard_->OnDenied();
     }
+    if (method_.rpc == Rpc::kEtcdWatch) watch_.OnEtcdWatchResponse(page);
     unreported_cost_ += CostOfPage(page);
     stream_->WatchRelease(page);
     stream_->Send(std::move(page));
@@ -430,13 +465,13 @@ class ManyRequestsHandler final : public CallHandler {
     silent_seconds_ = 0;
     ResumeIfPossible();
   }
-  void OnReview() override {
+  void ReviewCaller() override {
     if (Review()) return BeatIfSilent();
     if (unanswered_.empty()) return FinishIfOver();
     if (std::exchange(withdrawn_, true)) return CutOff(LostOutcome());
     for (const Message& message : unanswered_) message.call->Withdraw(Refusal());
   }
-  void OnGone() override {
+  void Abandon() override {
     // Operations hold memory until they end, so they must count against the sink's limits so long.
     const bool cancel = method_.shape != CallShape::kPipeline;
     for (const Message& message : unanswered_) message.call->Abandon(cancel);
@@ -444,6 +479,10 @@ class ManyRequestsHandler final : public CallHandler {
   void OnPage(RelayedCall* call, absl::Cord page) override {
     if (method_.shape == CallShape::kDialogue) return stream_->Send(std::move(page));
     const auto message = Find(call);
+    if (call->has_failed_operations()) {
+      WatchWaitOf(*message);
+      watch_.OnPipelinePage(Now(), page, message->request.Flatten());
+    }
     const size_t answered = std::min(message->operations, CountEntries(page));
     message->operations -= answered;
     unanswered_operations_ -= answered;
@@ -453,7 +492,7 @@ class ManyRequestsHandler final : public CallHandler {
   }
   void OnDone(RelayedCall* call, CallResult result) override {
     const auto message = Find(call);
-    unanswered_bytes_ -= message->bytes;
+    unanswered_bytes_ -= message->request.size();
     unanswered_operations_ -= message->operations;
     unanswered_.erase(message);
     if (DoubtOf(result) > DoubtOf(error_)) error_ = std::move(result);
@@ -464,13 +503,23 @@ class ManyRequestsHandler final : public CallHandler {
  private:
   struct Message {
     std::shared_ptr<RelayedCall> call;
-    size_t bytes = 0;
+    absl::Cord request;
     size_t operations = 0;  // Those that have no result yet.
   };
 
   std::vector<Message>::iterator Find(const RelayedCall* call) {
     return std::find_if(unanswered_.begin(), unanswered_.end(),
                         [call](const Message& message) { return message.call.get() == call; });
+  }
+  void UpdateWatch() override {
+    if (unanswered_.empty()) return watch_.EndWait();
+    WatchWaitOf(unanswered_.front());
+    watch_.ReadCollectionOfPipeline(unanswered_.front().request.Flatten());
+  }
+  // A client that leaves many results unread holds its own operations up.
+  void WatchWaitOf(const Message& message) {
+    if (stream_->unsent_bytes() >= kPipelineUnsentBytesMax) return watch_.EndWait();
+    watch_.BeginWait(message.call->started());
   }
   bool failed() const { return error_.code != absl::StatusCode::kOk; }
   bool MayTake() const {
@@ -495,9 +544,10 @@ class ManyRequestsHandler final : public CallHandler {
     const bool served = ServeDirectly(&*request, &response);
     if (!response.empty()) stream_->SendJoinable(std::move(response));
     if (served) return;
-    unanswered_.push_back({NewCall(number_), request->size(), CountEntries(*request)});
+    request->Flatten();  // The event loop would do so too, and now shares these bytes.
+    unanswered_.push_back({NewCall(number_), *request, CountEntries(*request)});
     const Message& message = unanswered_.back();
-    unanswered_bytes_ += message.bytes;
+    unanswered_bytes_ += message.request.size();
     unanswered_operations_ += message.operations;
     Start(message.call.get(), *std::move(request));
   }

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "server/front/access/rpc.h"
+#include "server/net/rpc/call_watch.h"
 #include "server/net/rpc/relayed_call.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/transport/server_connection.h"
@@ -37,6 +38,7 @@ struct MethodTraits {
   bool frequent = false;
   bool endless = false;
   bool of_etcd = false;  // It is served only at the ports of keyspaces.
+  WatchedMethod watched = {};
 };
 
 // `method` must outlive the handler. `direct` and `guard` may be null. If the guard does not know

@@ -1,6 +1,6 @@
 // What the client port needs to check the rights of its callers.
 //
-// The objects must outlive the port. Only `audit` may be null.
+// The objects must outlive the port. Only `audit` and `token_uses` may be null.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_GUARD_OPTIONS_H_
 #define RASPUTIN_SERVER_NET_RPC_GUARD_OPTIONS_H_
@@ -12,6 +12,7 @@ namespace rasputin::server {
 class Audit;
 class MetricsRegistry;
 class RightsHolder;
+class TokenUses;
 
 struct GuardOptions {
   const RightsHolder* rights = nullptr;
@@ -19,6 +20,7 @@ struct GuardOptions {
   MetricsRegistry* registry = nullptr;
   bool admits_plaintext = false;
   uint64_t rights_age_max_seconds = 0;
+  TokenUses* token_uses = nullptr;
 };
 
 }  // namespace rasputin::server

@@ -13,6 +13,7 @@ namespace rasputin::server {
 
 class AcceptLoop;
 class Handshaker;
+class TroubleTally;
 
 struct PortOptions {
   std::string host;
@@ -28,6 +29,9 @@ struct PortOptions {
   uint64_t connections_max = 16384;
   std::string connections_advice;    // Tells the log's reader how to have more connections.
   Handshaker* handshaker = nullptr;  // It outlives the port. With null, there is no TLS.
+  TroubleTally* troubles = nullptr;  // It outlives the port, and may be null.
+  // A client's new connection waits at most so long for memory; see NewcomerLine.
+  std::chrono::milliseconds newcomer_wait_max = std::chrono::seconds(10);
 };
 
 }  // namespace rasputin::server

@@ -2,11 +2,12 @@
 // back.
 //
 // Both sides share the call, because either may give it up while a task of the other is on its way.
-// Each member belongs to one side, so no lock is needed.
+// Each member belongs to one side or is atomic, so no lock is needed.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_RELAYED_CALL_H_
 #define RASPUTIN_SERVER_NET_RPC_RELAYED_CALL_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -84,11 +85,16 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   void Withdraw(CallResult refusal);
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
+  // Returns false if no page of this pipeline's message holds an error so far.
+  bool has_failed_operations() const { return has_failed_operations_; }
 
   // These are called inside the event loop.
   CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
   bool IsPageWaiting() const override { return page_waiting_; }
+  void OnOperations(Method, absl::StatusCode code, uint32_t) override {
+    if (code != absl::StatusCode::kOk) has_failed_operations_ = true;
+  }
   void Done(CallResult result) override;
 
  private:
@@ -98,6 +104,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   OpenCalls* const calls_;
   EventQueue* const queue_;
   const uint64_t stream_number_;
+  std::atomic<bool> has_failed_operations_{false};
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.
   // These belong to the event loop. Done hands `result_` to the socket side.
   bool open_ = false;

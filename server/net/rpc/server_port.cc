@@ -17,18 +17,23 @@
 #include "server/net/accept/listen.h"
 #include "server/net/accept/places.h"
 #include "server/net/gateway/either_version.h"
+#include "server/net/rpc/newcomer_line.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/connection_limit.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/socket.h"
 #include "server/os/clock/clock.h"
+#include "server/telemetry/troubles/trouble_tally.h"
 
 namespace rasputin::server {
 namespace {
 
+constexpr size_t kShownPathBytesMax = 64;
 constexpr size_t kLaneStrangerBytesMin = 1 << 20;
 constexpr int64_t kSimilarBytes = 160 << 10;
+// No client needs so much before its first call.
+constexpr int64_t kGreedyStrangerBytes = 192 << 10;
 // This is less than Session::kDistrustGrace, after which the socket fails.
 constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
 // The calls at a door that closes have so long to end. A keyspace that has only moved answers them.
@@ -61,6 +66,20 @@ class ServerPort::Lane final : public ServerConnection::Owner {
 
   EventQueue* queue() { return &queue_; }
 
+  // It runs on the socket side. Other nodes never wait, because their leases could lapse.
+  void Take(Socket socket) {
+    if (port_->between_nodes_) return Enter(std::move(socket));
+    if (line_ == nullptr) {
+      auto line = std::make_unique<NewcomerLine>(
+          port_->options_.newcomer_wait_max, StrangerBytesMax(),
+          NewcomerLine::Hooks{[this] { return HasRoom(); }, [this] { MakeRoom(); },
+                              [this](Socket next) { Enter(std::move(next)); }});
+      line_ = line.get();
+      queue_.Add(std::move(line));
+    }
+    line_->Add(std::move(socket));
+  }
+
   // A connection may have been between two queues when the shutdown began.
   void OnAdded(ServerConnection* connection) override {
     const consensus::Instant closes_at = port_->closes_at_;
@@ -91,11 +110,23 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   void OnLimit(ConnectionLimit limit, const Remote& remote) override {
     port_->tally_->Count(static_cast<size_t>(limit), remote.address);
   }
+  void OnTrouble(const Remote& remote, absl::string_view path, absl::string_view text,
+                 uint64_t count) override {
+    if (port_->options_.troubles == nullptr) return;
+    path = path.substr(0, path.find('?'));
+    Trouble trouble{"limit", std::string(text),
+                    std::string(path.substr(path.rfind('.') + 1, kShownPathBytesMax))};
+    if (remote.door != nullptr) trouble.collection = remote.door->name;
+    port_->options_.troubles->Note(Now(), std::move(trouble), count);
+  }
   void OnStrangerBytes(size_t before, size_t now) override {
     port_->tally_->OnStrangerBytes(before, now);
     stranger_bytes_ += now - before;
     if (stranger_bytes_ <= StrangerBytesMax() || std::exchange(expulsion_posted_, true)) return;
-    queue_.Post([this] { ExpelStrangers(); });
+    queue_.Post([this] {
+      ExpelStrangers(StrangerBytesMax(), consensus::Instant::max());
+      expulsion_posted_ = false;
+    });
     queue_.Interrupt();
   }
   void OnBufferedBytes(size_t before, size_t now) override { port_->OnBufferedBytes(before, now); }
@@ -110,25 +141,46 @@ class ServerPort::Lane final : public ServerConnection::Owner {
                             kLaneStrangerBytesMin);
   }
 
+  // The rest is left for those who have entered, which grow when their first call arrives.
+  size_t EntryBytesMax() const { return StrangerBytesMax() - StrangerBytesMax() / 8; }
+  bool HasRoom() const {
+    return stranger_bytes_ < EntryBytesMax() ||
+           port_->closes_at_.load() != consensus::Instant::max();
+  }
+  void MakeRoom() { ExpelStrangers(EntryBytesMax(), Now() - port_->options_.newcomer_wait_max); }
+  void Enter(Socket socket) {
+    const PortOptions& limits = port_->options_;
+    const ServerConnection::Options options{/*is_server=*/true, port_->between_nodes_,
+                                            static_cast<uint32_t>(limits.streams_max)};
+    auto connection = std::make_unique<ServerConnection>(std::move(socket), options,
+                                                         limits.message_bytes_max, this);
+    if (!port_->between_nodes_ && connection->remote().encrypted) {
+      LimitAge(limits.tls_age_max, connection.get());
+    }
+    queue_.Add(std::move(connection));
+  }
+
   // Ends the largest strangers, and among similar ones the oldest. It frees a little more than it
-  // must, so that one pass over the connections serves many newcomers.
-  void ExpelStrangers() {
+  // must, so that one pass over the connections serves many newcomers. Those of a usual size
+  // stay if they came after `spared_since`.
+  void ExpelStrangers(size_t bytes_max, consensus::Instant spared_since) {
     std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> strangers;
     for (ServerConnection* connection : port_->ConnectionsOf(&queue_)) {
       const auto bytes = static_cast<int64_t>(connection->stranger_bytes());
+      if (bytes < kGreedyStrangerBytes && connection->visitor().since > spared_since) continue;
       if (bytes > 0) strangers.emplace_back(-bytes / kSimilarBytes, connection->id(), connection);
     }
     std::sort(strangers.begin(), strangers.end());
     for (const auto& [size, id, connection] : strangers) {
-      if (stranger_bytes_ <= StrangerBytesMax() - StrangerBytesMax() / 32) break;
+      if (stranger_bytes_ <= bytes_max - bytes_max / 32) break;
       connection->Expel(ConnectionLimit::kStrangerMemory);
     }
-    expulsion_posted_ = false;
   }
 
   ServerPort* const port_;
   const size_t index_;
-  // These two belong to the socket side of `queue_`, which a stranger never leaves.
+  // These three belong to the socket side of `queue_`, which a stranger never leaves.
+  NewcomerLine* line_ = nullptr;  // The queue owns it.
   size_t stranger_bytes_ = 0;
   bool expulsion_posted_ = false;
   EventQueue queue_;
@@ -241,15 +293,8 @@ void ServerPort::Accept(Socket socket) {
     ++*fewest;
     lane = lanes_[fewest - connections_.begin()].get();
   }
-  const ServerConnection::Options options{/*is_server=*/true, between_nodes_,
-                                          static_cast<uint32_t>(options_.streams_max)};
-  auto connection = std::make_unique<ServerConnection>(std::move(socket), options,
-                                                       options_.message_bytes_max, lane);
-  if (!between_nodes_ && connection->remote().encrypted) {
-    LimitAge(options_.tls_age_max, connection.get());
-  }
   EventQueue* queue = lane->queue();
-  queue->Post([queue, added = std::move(connection)]() mutable { queue->Add(std::move(added)); });
+  queue->Post([lane, taken = std::move(socket)]() mutable { lane->Take(std::move(taken)); });
   queue->Interrupt();
 }
 

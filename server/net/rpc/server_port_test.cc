@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <future>
 #include <list>
 #include <optional>
 #include <thread>
@@ -64,8 +65,9 @@ class Echo final : public StreamHandler {
 // The service refuses the path "/refused". Connections move to `home_` when they are admitted.
 class ServerPortTest : public ::testing::Test, public ServerPort::Service {
  protected:
-  ServerPortTest() {
+  explicit ServerPortTest(std::chrono::milliseconds newcomer_wait_max = {}) {
     PortOptions options;
+    options.newcomer_wait_max = newcomer_wait_max;
     options.host = "127.0.0.1";
     options.accept_loop = &accept_loop_;
     options.message_bytes_max = 2 << 20;
@@ -170,6 +172,43 @@ TEST_F(ServerPortTest, BeyondTheirMemoryTheLargestStrangerEndsAndThenTheOldest) 
   for (int i = 0; i < 30; ++i) others.emplace_back(port());
   EXPECT_EQ(AwaitExpulsion(&oldest), "stranger_memory");
   for (RawClient* client : {&admitted, &others.back()}) EXPECT_EQ(Ask(client, "/echo"), "0");
+}
+
+class PatientPortTest : public ServerPortTest {
+ protected:
+  PatientPortTest() : ServerPortTest(std::chrono::hours(1)) {}
+};
+
+TEST_F(PatientPortTest, ABurstBeyondTheMemoryForStrangersWaitsAndLosesNobody) {
+  Run(&home_);
+  std::promise<void> all_have_come;
+  std::vector<std::thread> burst(200);
+  const auto connect_and_call = [this, may_call = all_have_come.get_future().share()] {
+    RawClient client(port());
+    may_call.wait();
+    EXPECT_EQ(Ask(&client, "/echo"), "0");
+  };
+  for (std::thread& client : burst) client = std::thread(connect_and_call);
+  const auto accepted = registry_.ListCounters("rasputin_connections_accepted_total");
+  while (accepted.begin()->second->value() < burst.size()) std::this_thread::yield();
+  port_->ListClients(kPatience);  // The port has taken the sockets when this returns.
+  all_have_come.set_value();
+  for (std::thread& client : burst) client.join();
+  EXPECT_NE(registry_.Render().find("stranger_memory\"} 0"), std::string::npos);
+}
+
+class HastyPortTest : public ServerPortTest {
+ protected:
+  HastyPortTest() : ServerPortTest(std::chrono::seconds(1)) {}
+};
+
+TEST_F(HastyPortTest, StrangersThatNeverCallKeepNoClientOut) {
+  Run(&home_);
+  std::list<RawClient> idle;
+  for (int i = 0; i < 120; ++i) idle.emplace_back(port());
+  RawClient client(port());
+  EXPECT_EQ(Ask(&client, "/echo"), "0");
+  EXPECT_EQ(AwaitExpulsion(&idle.front()), "stranger_memory");
 }
 
 TEST_F(ServerPortTest, AnIdleStreamIsReviewedAgainAndAgain) {

@@ -5,6 +5,7 @@
 #include <ctime>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/identity/identity.h"
@@ -12,6 +13,7 @@
 #include "server/front/ports/ports.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/transport/remote.h"
+#include "server/telemetry/troubles/token_uses.h"
 
 namespace rasputin::server {
 namespace {
@@ -53,7 +55,14 @@ ExecutorGuard::ExecutorGuard(const GuardOptions& options)
       audit_(options.audit),
       unauthenticated_(AddRefusals(options.registry, "unauthenticated")),
       denied_(AddRefusals(options.registry, "denied")),
-      unavailable_(AddRefusals(options.registry, "unavailable")) {}
+      unavailable_(AddRefusals(options.registry, "unavailable")),
+      token_uses_(options.token_uses) {}
+
+void ExecutorGuard::NoteToken(absl::string_view id, int64_t now_seconds) {
+  if (token_uses_ == nullptr) return;
+  if (std::exchange(noted_at_seconds_, now_seconds) != now_seconds) noted_tokens_.clear();
+  if (noted_tokens_.emplace(id).second) token_uses_->Note(id, now_seconds);
+}
 
 absl::Status ExecutorGuard::LogIn(const Remote& remote, const std::string& user,
                                   const std::string& password) {
@@ -61,6 +70,7 @@ absl::Status ExecutorGuard::LogIn(const Remote& remote, const std::string& user,
   credentials.authorization = password;
   const Authenticator::Result found = authenticator_.Authenticate(credentials, std::time(nullptr));
   absl::Status status = found.status();
+  if (status == TokenHasExpired()) NoteToken(TokenIdOf(credentials), std::time(nullptr));
   if (found.ok() && (*found)->caller().user != user) {
     status = absl::UnauthenticatedError("the token belongs to another user; give his name");
   }
@@ -89,7 +99,11 @@ absl::Status StreamGuard::Review() {
   if (!status.ok()) {
     Report(status, denials);
   } else if (check_.principal()->is_user()) {
-    stream_->SetUser(check_.principal()->caller().user);
+    const Principal& principal = *check_.principal();
+    stream_->SetUser(principal.caller().user);
+    if (principal.proof() == Principal::Proof::kToken) {
+      executor_->NoteToken(principal.caller().credential_id, now_seconds);
+    }
   }
   return status;
 }
@@ -141,6 +155,9 @@ AuditedCall StreamGuard::Describe() const {
 }
 
 void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
+  if (status == TokenHasExpired()) {
+    executor_->NoteToken(TokenIdOf(check_.credentials()), std::time(nullptr));
+  }
   if (absl::IsUnavailable(status)) executor_->unavailable_->Increment();
   if (absl::IsUnauthenticated(status)) executor_->unauthenticated_->Increment();
   executor_->denied_->Add(denials.count);

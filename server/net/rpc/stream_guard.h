@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
@@ -36,11 +37,17 @@ class ExecutorGuard {
  private:
   friend class StreamGuard;
 
+  // Passes the use of a token on, at most once a second.
+  void NoteToken(absl::string_view id, int64_t now_seconds);
+
   Authenticator authenticator_;
   Audit* const audit_;
   Counter* const unauthenticated_;
   Counter* const denied_;
   Counter* const unavailable_;
+  TokenUses* const token_uses_;
+  int64_t noted_at_seconds_ = 0;
+  absl::flat_hash_set<std::string> noted_tokens_;  // These were used in that second.
 };
 
 class StreamGuard {

@@ -5,6 +5,7 @@
 #include <sched.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -27,8 +28,11 @@ namespace rasputin::server {
 namespace {
 
 constexpr int kHandshakesPerSecond = 500;
-// With more under way, the oldest one ends. At the full rate it has had a second by then.
+// With so many under way, further ones wait. If none of the older half succeeds within
+// kStuckTimeMax, this is a flood and no burst. Each new one then ends the oldest, which has had at
+// least a second.
 constexpr size_t kRunningMax = 576;
+constexpr consensus::Duration kStuckTimeMax = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -60,6 +64,11 @@ class Handshaker::Door final : public Watcher {
     };
     hooks.done = [this](uint64_t id, Socket done, const absl::Status& status) {
       line_.Remove(id);
+      const size_t place = std::find(running_.begin(), running_.end(), id) - running_.begin();
+      if ((status.ok() ? place : running_.size()) < kRunningMax / 2) {
+        stuck_since_ = consensus::Instant::max();
+      }
+      Schedule();
       running_.erase(std::remove(running_.begin(), running_.end(), id), running_.end());
       OnDone(std::move(done), status);
     };
@@ -73,6 +82,11 @@ class Handshaker::Door final : public Watcher {
 
   // It begins one handshake in a turn, so a busy thread finishes the others first.
   void OnReady(uint32_t) override {
+    // Other nodes never wait here, because their leases could lapse.
+    if (running_.size() == kRunningMax && !urgent()) {
+      stuck_since_ = std::min(stuck_since_, Now());
+      if (Now() < stuck_since_ + kStuckTimeMax) return WakeAt(stuck_since_ + kStuckTimeMax);
+    }
     const std::optional<uint64_t> id = line_.Take(Now());
     if (!id.has_value()) return WakeAt(line_.due());
     if (running_.size() == kRunningMax) {
@@ -106,6 +120,7 @@ class Handshaker::Door final : public Watcher {
   HandshakeLog log_;
   HandshakeLine line_{kHandshakesPerSecond};
   std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
+  consensus::Instant stuck_since_ = consensus::Instant::max();
 };
 
 Handshaker::Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry)

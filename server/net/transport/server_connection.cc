@@ -31,6 +31,9 @@ using consensus::Instant;
 // record in each direction. A stranger's stream has the text of its refusal.
 constexpr size_t kCipherBytes = 96 << 10;
 constexpr size_t kRefusalBytes = 512;
+// A client with a valid certificate may connect long before its first call, as pools do. As with an
+// admitted connection, only the port's places bound the memory that it needs for being there.
+constexpr size_t kIdleConnectionBytes = kCipherBytes + (32 << 10);
 
 // The last answers of a retired connection may still be in the socket, on a slow link.
 constexpr Duration kRetiredLingerTime = std::chrono::seconds(30);
@@ -52,6 +55,9 @@ constexpr Duration kTranslatedBodyTime = std::chrono::seconds(30);
 constexpr Duration kTranslatedIdleTime = std::chrono::minutes(5);
 
 constexpr absl::string_view kClientEncodings = "identity,deflate,gzip";
+constexpr absl::string_view kBuffersFull =
+    "the buffers of this port are full; send less at a time, or raise "
+    "--client-memory-bytes or --peer-memory-bytes";
 
 }  // namespace
 
@@ -89,6 +95,8 @@ void ServerStream::Translate(Translation translation) {
 }
 
 void ServerStream::SendPart(const ResponsePart& part) {
+  if (!part.failure.empty())
+    connection_->owner_->OnTrouble(remote(), headers_.path, part.failure, 1);
   if (!std::exchange(responding_, true)) {
     const std::string status = absl::StrCat(part.status);
     std::vector<nghttp2_nv> fields = {ServerConnection::Header(":status", status)};
@@ -138,9 +146,7 @@ void ServerStream::Resume() {
 
 void ServerStream::ReviewEverySecond() {
   reviewed_ = true;
-  if (connection_->reviews_at_ != Instant::max()) return;
-  connection_->reviews_at_ = Now() + kReviewInterval;
-  connection_->WakeAt(connection_->reviews_at_);
+  connection_->ReviewSoon();
 }
 
 void ServerStream::BeginResponse() {
@@ -266,6 +272,7 @@ ServerConnection::ServerConnection(Socket socket, const Options& options, size_t
                                    Owner* owner)
     : Connection(std::move(socket), options),
       message_bytes_max_(message_bytes_max),
+      streams_max_(options.streams_max),
       owner_(owner),
       conduct_(message_bytes_max, heard_at()) {
   set_yields(true);
@@ -356,6 +363,8 @@ void ServerConnection::Open(ServerStream* stream) {
   if (stream->probe_) return conduct_.OnProbe(stream->block_bytes);
   conduct_.OnAdmitted(stream->block_bytes);
   ++visitor_.calls;
+  full_reviews_ = 0;
+  if (open_calls() >= streams_max_) ReviewSoon();
   if (!was_stranger) return;
   set_yields(false);
   session_memory().StopCounting();
@@ -499,9 +508,11 @@ size_t ServerConnection::MeasureStranger() {
   const size_t streams = ready_.size() + waiting_.size();
   // Only one stream at a time can be receiving its headers.
   const size_t metadata_bytes = streams > 0 ? kMetadataBytesMax : 0;
-  return sizeof(*this) + (remote().encrypted ? kCipherBytes : 0) + session_memory().bytes() +
-         socket().held_bytes() + buffered_bytes() + metadata_bytes +
-         streams * (sizeof(ServerStream) + kRefusalBytes);
+  const size_t bytes = sizeof(*this) + (remote().encrypted ? kCipherBytes : 0) +
+                       session_memory().bytes() + socket().held_bytes() + buffered_bytes() +
+                       metadata_bytes + streams * (sizeof(ServerStream) + kRefusalBytes);
+  const bool is_certified = remote().identity.has_value() && !between_nodes();
+  return is_certified ? bytes - std::min(bytes, kIdleConnectionBytes) : bytes;
 }
 
 void ServerConnection::OnTimer(Instant now) {
@@ -542,8 +553,25 @@ void ServerConnection::DrainIfIdle(Instant now) {
   if (open_calls() == 0) Drain(now + kTranslatedBodyTime);
 }
 
+void ServerConnection::ReviewSoon() {
+  if (reviews_at_ == Instant::max()) WakeAt(reviews_at_ = Now() + kReviewInterval);
+}
+
+void ServerConnection::ReviewStreamLimit() {
+  if (open_calls() < streams_max_ || conduct_.stranger()) return;
+  ReviewSoon();
+  if (++full_reviews_ < 2) return;
+  owner_->OnTrouble(
+      remote(), "",
+      absl::StrCat("a connection from ", remote().address, " has all its ", streams_max_,
+                   " streams open, so further calls wait in the client: use more connections, or "
+                   "raise --connection-streams-max"),
+      full_reviews_ == 2 ? 1 : 0);
+}
+
 void ServerConnection::ReviewStreams() {
   reviews_at_ = Instant::max();
+  ReviewStreamLimit();
   // A handler may move its stream to the other list.
   std::vector<ServerStream*> due;
   for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
@@ -616,12 +644,13 @@ void ServerConnection::Shed(size_t bytes) {
   });
   for (ServerStream* stream : holders) {
     if (buffered_bytes() <= kept_max) break;
-    stream->Abort(absl::ResourceExhaustedError(
-                      "the buffers of this port are full; send less at a time, or raise "
-                      "--client-memory-bytes or --peer-memory-bytes"),
-                  NGHTTP2_ENHANCE_YOUR_CALM);
+    owner_->OnTrouble(remote(), stream->headers_.path, kBuffersFull, 1);
+    stream->Abort(absl::ResourceExhaustedError(kBuffersFull), NGHTTP2_ENHANCE_YOUR_CALM);
   }
-  if (buffered_bytes() > kept_max) Close("the buffers of the port are full");
+  if (buffered_bytes() > kept_max) {
+    owner_->OnTrouble(remote(), "", kBuffersFull, 1);
+    Close("the buffers of the port are full");
+  }
   ReportBufferedBytes();
 }
 

@@ -170,6 +170,10 @@ class ServerConnection final : public Connection {
     virtual void OnAdmitted(int fd) = 0;
     // A connection reports each limit at most once.
     virtual void OnLimit(ConnectionLimit limit, const Remote& remote) = 0;
+    // A limit of the transport has failed a call with this path. With an empty path it concerns the
+    // whole connection. `count` is 0 if the trouble was reported before, and goes on.
+    virtual void OnTrouble(const Remote& remote, absl::string_view path, absl::string_view text,
+                           uint64_t count) = 0;
     // A stranger reports all of its memory, and any other connection the size of its messages.
     virtual void OnStrangerBytes(size_t before, size_t now) = 0;
     virtual void OnBufferedBytes(size_t before, size_t now) = 0;
@@ -230,11 +234,15 @@ class ServerConnection final : public Connection {
   void BeginDraining();
   void RetireIfDue(consensus::Instant now);
   void DrainIfIdle(consensus::Instant now);
+  void ReviewSoon();
   void ReviewStreams();
+  // A client whose streams are all taken queues further calls, and the server never sees them.
+  void ReviewStreamLimit();
   void ReportBufferedBytes();
   size_t MeasureStranger();
 
   const size_t message_bytes_max_;
+  const size_t streams_max_;
   Owner* const owner_;
   std::unique_ptr<ConnectionMemo> memo_;
   Visitor visitor_;
@@ -255,6 +263,7 @@ class ServerConnection final : public Connection {
   bool takes_calls_ = true;
   consensus::Instant idles_at_ = consensus::Instant::max();  // A translated stream sets it.
   consensus::Instant reviews_at_ = consensus::Instant::max();
+  int full_reviews_ = 0;  // So many in a row have found all streams taken, and no new call.
   bool draining_ = false;
   consensus::Instant drains_at_ = consensus::Instant::max();
   consensus::Instant closes_at_ = consensus::Instant::max();

@@ -39,6 +39,7 @@ struct ResponsePart {
   int status = 200;
   std::vector<std::pair<std::string, std::string>> headers;  // The names are in lower case.
   std::string body;
+  std::string failure = {};  // Says why an error stands in place of an answer that the call had.
 };
 
 class ResponseEncoder {

@@ -8,8 +8,12 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -28,8 +32,22 @@ struct DiskEngine {
   std::unique_ptr<kv::BulkEngine> engine;  // A store uses this one.
 };
 
+// [C-8] The reserve of a small disk is an eighth of it, and must have room for two flushes and a
+// purge.
+inline void FitToDisk(kv::RocksOptions* rocks, kv::BulkOptions* bulk) {
+  std::error_code error;
+  const uint64_t bytes =
+      std::filesystem::space(std::filesystem::path(rocks->path).parent_path(), error).capacity;
+  if (error || bytes == 0) return;
+  const uint64_t part = std::max<uint64_t>(bytes / 64, 2 << 20);
+  rocks->memtable_bytes = std::min(rocks->memtable_bytes, part);
+  rocks->table_bytes = std::min(rocks->table_bytes, part);
+  rocks->staging_leaves_free_bytes = std::min(rocks->staging_leaves_free_bytes, bytes / 16);
+  bulk->staging_leaves_free_bytes = std::min(bulk->staging_leaves_free_bytes, bytes / 16);
+}
+
 // Errors are those of kv::OpenRocksEngine. The caller holds the lock of the storage directory.
-inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::RocksOptions& rocks,
+inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(kv::RocksOptions rocks,
                                                                   kv::BulkOptions bulk) {
   kv::ListenToGlitches([](const std::string& path) {
     LOG(WARNING) << "The disk has transferred wrong bytes of " << path
@@ -37,6 +55,7 @@ inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(const kv::Rock
   });
   auto disk = std::make_unique<DiskEngine>();
   disk->files = PosixBulkFiles::At(rocks.path + "/bulk");
+  FitToDisk(&rocks, &bulk);
   absl::StatusOr<std::unique_ptr<kv::Engine>> tables = kv::OpenRocksEngine(rocks);
   if (absl::IsResourceExhausted(tables.status()) && disk->files->ReserveBytes() > 0) {
     bulk.reserve_spent_bytes = disk->files->ReserveBytes();

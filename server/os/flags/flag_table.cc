@@ -325,7 +325,13 @@ std::vector<Flag> SizeFlags() {
       Number("log-live-bytes-max", "BYTES", &Flags::log_live_bytes_max, 64 << 20, uint64_t{1} << 42,
              "Size of the log beyond which state is flushed so that the log can be cut."),
       Number("flush-bytes", "BYTES", &Flags::flush_bytes, 1 << 20, uint64_t{1} << 36,
-             "Unflushed state beyond which it is flushed; overwrites count an eighth."),
+             "Unflushed state beyond which it is flushed; overwrites count less. If left at its "
+             "default, it grows to two thirds of a memtable."),
+      Number(
+          "memtable-bytes", "BYTES", &Flags::memtable_bytes, 0, uint64_t{1} << 32,
+          "Memory for each of two memtables; 0: a 24th of the node's memory, from 8 to 256 MiB."),
+      Number("compaction-threads", "COUNT", &Flags::compaction_threads, 0, 256,
+             "Compactions at once; 0: half of the usable cores, and at least 2."),
       Number("bulk-free-bytes-min", "BYTES", &Flags::bulk_free_bytes_min, 0, uint64_t{1} << 60,
              "Free space that logs and objects leave; by default at most a tenth of the disk."),
       Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
@@ -413,6 +419,9 @@ std::vector<Flag> SplitFlags() {
 
 std::vector<Flag> PlacementFlags() {
   return {
+      Switch("step-aside", &Flags::step_aside,
+             "While this node's store is much slower than its peers or cannot write, it hands its "
+             "leaderships over and is not ready (default: true)."),
       Switch("placement", &Flags::placement,
              "While this node's store leads the meta range, it moves replicas and leaderships to "
              "where they belong (default: true). To stop that for a while in the whole cluster: "

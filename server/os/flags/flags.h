@@ -82,6 +82,9 @@ struct Flags {
   uint64_t log_cache_bytes = 64 << 20;
   uint64_t log_live_bytes_max = 1 << 30;
   uint64_t flush_bytes = 32 << 20;
+  uint64_t memtable_bytes = 0;
+  uint64_t compaction_threads = 0;
+  bool step_aside = true;
   uint64_t async_window_ms = 1000;
   uint64_t async_window_bytes = 8 << 20;
   uint64_t bulk_free_bytes_min = 1 << 30;

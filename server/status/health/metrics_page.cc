@@ -2,6 +2,7 @@
 
 #include "server/status/health/metrics_page.h"
 
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -22,6 +23,7 @@ namespace rasputin::server {
 void MetricsPage::AddStoreMetrics() {
   AddReplicaCounters();
   AddDiskSpace();
+  AddSicknessAndDebt();
   AddBulkMetrics(runtime_->disk(), registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
@@ -69,6 +71,33 @@ void MetricsPage::AddStoreMetrics() {
       });
   registry_->AddGauge("rasputin_engine_unflushed_bytes", "State that is not flushed yet.",
                       [this] { return static_cast<double>(runtime_->engine()->UnflushedBytes()); });
+}
+
+void MetricsPage::AddSicknessAndDebt() {
+  registry_->AddGauge("rasputin_sick",
+                      "1 while this store is much slower than its peers or cannot write.",
+                      [this] { return is_sick_ ? 1.0 : 0.0; });
+  registry_->AddCounterSource("rasputin_sick_handovers_total",
+                              "Handovers of leaderships that this store began because it was sick.",
+                              [this] { return static_cast<double>(sick_handovers_.load()); });
+  const auto debt = [this] { return runtime_->engine()->Debt(); };
+  registry_->AddGauge("rasputin_debt_pressure_ratio",
+                      "How far the engine is behind: above 0 writes are paced, and at 1 they stop.",
+                      [debt] { return debt().pressure; });
+  registry_->AddGauge("rasputin_debt_tables", "Tables in level 0, which await a compaction.",
+                      [debt] { return static_cast<double>(debt().level0_tables); });
+  registry_->AddGauge("rasputin_debt_bytes",
+                      "Estimated bytes that compactions have yet to rewrite.",
+                      [debt] { return static_cast<double>(debt().pending_bytes); });
+  registry_->AddCounterSource("rasputin_debt_compacted_bytes_total",
+                              "Bytes that compactions wrote.",
+                              [debt] { return static_cast<double>(debt().compacted_bytes); });
+  registry_->AddCounterSource("rasputin_debt_paced_seconds_total",
+                              "Time in which writes that are led here waited for an engine.",
+                              [this] { return paced_seconds_.load(); });
+  registry_->AddGauge("rasputin_debt_unapplied_entries",
+                      "Committed log entries that wait for an engine that is behind.",
+                      [this] { return static_cast<double>(unapplied_entries_.load()); });
 }
 
 void MetricsPage::AddDiskSpace() {
@@ -132,6 +161,10 @@ void MetricsPage::Sample() {
   follower_reads_ = counters.follower_reads;
   read_jobs_ = counters.read_jobs;
   load_jobs_ = counters.load_jobs;
+  is_sick_ = range::IsSick(store->health().own.fitness);
+  sick_handovers_ = counters.sick_handovers;
+  paced_seconds_ = std::chrono::duration<double>(counters.paced_time).count();
+  unapplied_entries_ = store->health().own.pressure > 0 ? store->CountUnapplied() : 0;
   directory_reads_ = loop->front()->counters().directory_reads;
   logs_.Update(loop->front()->counters());
   client_leases_.Update(loop->front()->counters());

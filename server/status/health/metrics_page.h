@@ -39,6 +39,7 @@ class MetricsPage {
 
  private:
   void AddDiskSpace();
+  void AddSicknessAndDebt();
   void AddReplicaCounters();
   // Updates the fields below. It runs inside the event loop.
   void Sample();
@@ -52,6 +53,10 @@ class MetricsPage {
   std::atomic<uint64_t> follower_reads_{0};
   std::atomic<uint64_t> read_jobs_{0};
   std::atomic<uint64_t> load_jobs_{0};
+  std::atomic<bool> is_sick_{false};
+  std::atomic<uint64_t> sick_handovers_{0};
+  std::atomic<double> paced_seconds_{0};
+  std::atomic<uint64_t> unapplied_entries_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
   std::string activity_text_;  // It shows the store's load, busiest ranges and keyspaces.

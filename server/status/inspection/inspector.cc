@@ -8,12 +8,15 @@
 #include <set>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
+#include "client/route/router.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/strict_request.h"
 #include "server/front/heat/directory_sample.h"
 #include "server/front/heat/heat_map.h"
+#include "server/front/ports/wait_tally.h"
 #include "server/loop/intake/call_result.h"
 #include "server/os/clock/clock.h"
 #include "server/status/inspection/call_figures.h"
@@ -63,10 +66,29 @@ void MarkSilentStores(const Survey& survey, admin::v1::HeatColumn* last) {
   last->mutable_unknown_store_ids()->Assign(unknown.begin(), unknown.end());
 }
 
+void FindClues(const ClockReading& now, const FrontEnd& front, ClientMonitor::Clues* clues) {
+  WaitTally tally;
+  front.CountWaits(now, &tally);
+  const std::vector<admin::v1::Wait> waits = tally.Worst(kOverviewEntriesMax);
+  for (auto& [name, clue] : *clues) {
+    const type::v1::Collection* collection = front.router().FindCollection(name);
+    if (collection != nullptr) clue.collection_id = collection->id();
+    for (const admin::v1::Wait& wait : waits) {
+      if (wait.idle() || wait.collection_id() == 0) continue;
+      if (!name.empty() && wait.collection_id() != clue.collection_id) continue;
+      clue = {wait.collection_id(), wait.range_id(), front.router().Leader(wait.range_id()),
+              wait.waits_for()};
+      break;
+    }
+  }
+}
+
 }  // namespace
 
-Inspector::Inspector(NodeReporter* reporter, PeerCaller call_peer, MetricsRegistry* registry)
+Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller call_peer,
+                     MetricsRegistry* registry)
     : reporter_(reporter),
+      clients_(clients),
       calls_(registry, WallMs()),
       surveyor_(SurveyorPorts(
           reporter, [this](const InspectRequest& request) { return Report(request); },
@@ -77,6 +99,18 @@ Inspector::Inspector(NodeReporter* reporter, PeerCaller call_peer, MetricsRegist
   finder_.AddMetrics(registry);
   KeepSamplingCalls();
   KeepRememberingHeat();
+  KeepReviewingClients();
+}
+
+void Inspector::KeepReviewingClients() {
+  reviews_.AddAfter(std::chrono::seconds(1), [this] {
+    clients_->Review(ReadClocks(), [this](ClientMonitor::Clues* clues) {
+      reporter_->ReadLoop([clues](const ClockReading& now, EventLoop* loop) {
+        FindClues(now, *loop->front(), clues);
+      });
+    });
+    KeepReviewingClients();
+  });
 }
 
 void Inspector::KeepSamplingCalls() {
@@ -95,6 +129,7 @@ void Inspector::KeepRememberingHeat() {
 
 inspection::v1::InspectResponse Inspector::Report(const InspectRequest& request) {
   inspection::v1::InspectResponse response = reporter_->Report(request);
+  if (response.has_health()) clients_->Report(Now(), response.mutable_health());
   if (request.has_heat() && request.cluster_id() == response.cluster_id()) {
     *response.mutable_calls() = calls_.Report(request.heat(), request.now_ms(), WallMs());
   }

@@ -17,6 +17,7 @@
 #include "server/net/peer/peer_listener.h"
 #include "server/os/background/slow_work.h"
 #include "server/status/inspection/call_history.h"
+#include "server/status/inspection/client_monitor.h"
 #include "server/status/inspection/heat_memory.h"
 #include "server/status/inspection/node_reporter.h"
 #include "server/status/inspection/problem_finder.h"
@@ -30,8 +31,9 @@ class Inspector {
  public:
   using Done = std::function<void(CallResult)>;
 
-  // The reporter and the registry must outlive this object.
-  Inspector(NodeReporter* reporter, PeerCaller call_peer, MetricsRegistry* registry);
+  // The reporter, the monitor and the registry must outlive this object.
+  Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller call_peer,
+            MetricsRegistry* registry);
 
   // Returns whether `path` names one of the three calls of ClusterService.
   static bool Serves(absl::string_view path);
@@ -47,11 +49,13 @@ class Inspector {
   inspection::v1::InspectResponse Report(const inspection::v1::InspectRequest& request);
   CallResult MapHeat(const absl::Cord& request);
   Survey SurveyHeat(const admin::v1::GetHeatMapRequest& request);
-  // These two go on for as long as the process runs.
+  // These three go on for as long as the process runs.
   void KeepSamplingCalls();
   void KeepRememberingHeat();
+  void KeepReviewingClients();
 
   NodeReporter* const reporter_;
+  ClientMonitor* const clients_;
   CallHistory calls_;
   HeatMemory heat_memory_;  // Only the thread of `heat_maps_` uses it.
   // Other nodes must get their answers while this one waits for theirs. An answer runs a turn,
@@ -59,6 +63,7 @@ class Inspector {
   SlowWork answers_{"inspected", 2};
   SlowWork surveys_{"survey", 2};  // Each shared answer needs one thread.
   SlowWork heat_maps_{"heat-map", 1};
+  SlowWork reviews_{"clients", 1};
   const Surveyor surveyor_;
   ProblemFinder finder_;
   SharedAnswer problems_;

@@ -26,6 +26,7 @@
 #include "server/os/flags/text.h"
 #include "server/status/inspection/integrity_problems.h"
 #include "server/status/inspection/overview.h"
+#include "server/status/inspection/sickness_problems.h"
 #include "server/telemetry/metrics/keyspace_uses.h"
 
 namespace rasputin::server {
@@ -293,6 +294,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_damaged_values(census.damaged_values);
   health.set_lost_values(census.lost_values);
   ReportIntegrity(census, &health);
+  ReportSickness(store->health(), runtime_->engine()->Debt(), &health);
   health.mutable_ahead_range_ids()->Add(census.ahead_range_ids.begin(),
                                         census.ahead_range_ids.end());
   health.set_ahead_ms(census.ahead_ms);

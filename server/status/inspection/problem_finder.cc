@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "server/status/inspection/client_problems.h"
 #include "server/status/inspection/clock_problems.h"
 #include "server/status/inspection/cluster_problems.h"
 #include "server/status/inspection/collection_problems.h"
@@ -79,6 +80,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindSeriesProblems(survey, &problems);
   FindRefusedMetrics(survey, &problems);
   FindLogProblems(survey, &problems);
+  FindClientProblems(survey, &problems);
   std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {
     return IndexOfProblem(one.id()) < IndexOfProblem(other.id());
   });

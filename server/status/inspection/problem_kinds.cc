@@ -53,6 +53,16 @@ std::string NameIds(absl::string_view noun, const std::set<uint64_t>& ids) {
   return text;
 }
 
+std::string ExpiryText(int64_t seconds_left) {
+  constexpr int64_t kDaySeconds = 86400;
+  if (seconds_left <= 0) return "has expired";
+  if (seconds_left < 2 * kDaySeconds) {
+    return seconds_left < 7200 ? "expires within two hours"
+                               : absl::StrCat("expires in ", seconds_left / 3600, " hours");
+  }
+  return absl::StrCat("expires in ", seconds_left / kDaySeconds, " days");
+}
+
 std::string AsSentence(absl::string_view phrase) {
   std::string sentence(phrase);
   if (sentence.empty()) return sentence;

@@ -33,6 +33,9 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"range-without-leader", true},
     {"clock-unconfirmed", true},
     {"range-in-the-future", true},
+    {"store-sick", false},
+    {"compactions-behind", false},
+    {"clients-suffer", true},
     {"requirement-unmet", false},
     {"range-short-of-replicas", false},
     {"range-badly-spread", false},
@@ -52,6 +55,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"flags-differ", false},
     {"clock-differs", false},
     {"certificate-expires", false},
+    {"token-expires", false},
     {"open-to-network", false},
     {"too-few-files", false},
     {"placement-paused", false},
@@ -70,6 +74,8 @@ void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem);
 
 // Returns "store 3" or "stores 1, 2 and 3" for the noun "store". It names at most ten ids.
 std::string NameIds(absl::string_view noun, const std::set<uint64_t>& ids);
+// Returns a phrase such as "expires in 3 days".
+std::string ExpiryText(int64_t seconds_left);
 // Makes a sentence of a phrase, with a capital and a full stop.
 std::string AsSentence(absl::string_view phrase);
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "api/text/amounts.h"
 #include "range/types/rollback.h"
+#include "server/status/inspection/sickness_problems.h"
 
 namespace rasputin::server {
 namespace {
@@ -51,9 +52,9 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
         "disk-full", id,
         absl::StrCat("The disk of store ", id,
                      " is full. Writes to the ranges that it leads are refused."),
-        "Free space or enlarge the disk, but delete nothing in the storage folder. To get writes "
-        "going at once, move the leaderships away until then:",
-        absl::StrCat("rasputin store drain ", id)));
+        "Enlarge the disk, or delete keys or collections, but no file in the storage folder. "
+        "Readers may keep the space of deleted data; this lists them:",
+        "rasputin collection holds"));
   } else if (IsNearlyFull(store)) {
     problems->push_back(MakeProblem(
         "disk-nearly-full", id,
@@ -102,16 +103,6 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
   }
 }
 
-std::string ExpiryText(int64_t seconds_left) {
-  constexpr int64_t kDaySeconds = 86400;
-  if (seconds_left <= 0) return "has expired";
-  if (seconds_left < 2 * kDaySeconds) {
-    return seconds_left < 7200 ? "expires within two hours"
-                               : absl::StrCat("expires in ", seconds_left / 3600, " hours");
-  }
-  return absl::StrCat("expires in ", seconds_left / kDaySeconds, " days");
-}
-
 void FindPortProblems(uint64_t id, const std::string& name, const Health& health, uint64_t now_ms,
                       Problems* problems) {
   for (const auto& certificate : health.expiring_certificates()) {
@@ -150,6 +141,7 @@ void FindStoreProblems(const SurveyedStore& store, uint64_t now_ms, Problems* pr
   const Health& health = store.answer.health();
   const std::string name = store.id() == 0 ? "This node" : absl::StrCat("Store ", store.id());
   FindDiskProblems(store.id(), health, problems);
+  FindSicknessProblems(store.id(), health.store(), problems);
   FindDamage(store.id(), name, health, problems);
   FindPortProblems(store.id(), name, health, now_ms, problems);
 }

@@ -29,6 +29,8 @@ constexpr Topic kTopics[] = {
     {{"leases-suspended"}, 6},
     {{"clock-suspect"}, 6},
     {{"disk-stalled", "disk-recovered"}, 12},
+    {{"store-sick", "store-well"}, 12},
+    {{"compactions-behind", "compactions-caught-up"}, 12},
     {{"shard-hung", "shard-recovered"}, 12},
     {{"disk-full", "disk-has-space"}, 6},
     {{"log-write-refused"}, 6},

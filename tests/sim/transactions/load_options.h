@@ -44,7 +44,8 @@ struct LoadOptions {
   double aimed = 0;      // This share of the prepares is followed by a blow to their coordinator.
   double held_back = 0;  // This share of the new requests between nodes comes late.
   RealTime held_back_mean = 100 * kMillisecond;
-  bool retention = false;  // The operator keeps changing the retention.
+  bool retention = false;   // The operator keeps changing the retention.
+  bool ends_holds = false;  // The operator keeps ending all holds.
   bool real_time_order = false;
   bool upgrade = false;        // The cluster begins at version 2.
   bool drop = false;           // A second collection takes part in commits, and is dropped.

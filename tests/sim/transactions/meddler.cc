@@ -9,6 +9,7 @@
 
 #include "client/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/transactions/replica_rows.h"
 
 namespace rasputin::sim::transactions {
@@ -24,6 +25,9 @@ void Meddler::Start() {
   if (plan_.wall_steps) {
     Repeat(stage_->load.clock_step_interval_mean,
            [this] { stage_->clocks.Step(stage_->SomeNode()); });
+  }
+  if (stage_->load.ends_holds && !stage_->load.retention) {
+    Repeat(400 * kMillisecond, [this] { EndHolds(); });
   }
   if (!stage_->load.retention) return;
   const auto change = [this] {
@@ -127,6 +131,26 @@ void Meddler::Drop(range::RangeId locked) {
         stage_->dropped_collection_id = 0;
       },
       2 * kSecond);
+}
+
+// [T-63] No version that was held before can be held afterwards.
+void Meddler::EndHolds() {
+  admin::v1::EndHoldsRequest request;
+  request.set_name(stage_->collection);
+  promises_->OnEndAsked();
+  const auto ended = [this](const Reply& reply) {
+    if (!reply.ok()) return;
+    promises_->OnEnded();
+    const auto response = Parse<admin::v1::EndHoldsResponse>(reply.body);
+    if (response.holds().empty() || response.holds(0).age_ms() == 0) return;
+    txn::v1::SnapshotRequest prolong;
+    prolong.add_intervals()->set_collection(stage_->collection);
+    prolong.set_at(response.holds(0).from_version());
+    stage_->Call(Method::kSnapshot, prolong, [this](const Reply& held) {
+      if (held.ok()) stage_->Violate("Kept History", "a hold has outlasted its end");
+    });
+  };
+  stage_->Call(Method::kEndHolds, request, ended, 2 * kSecond);
 }
 
 void Meddler::SetRetention(RealTime retention, const Stage::Replied& replied) {

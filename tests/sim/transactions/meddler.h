@@ -32,6 +32,7 @@ class Meddler {
   void Strike(int number);
   void Change(range::RangeId id);
   void Merge(const range::RangeDescriptor& range);
+  void EndHolds();
   void Drop(range::RangeId locked);
 
   Stage* const stage_;

@@ -54,6 +54,7 @@ void Promises::Check(const Reply& reply, const Span& span, uint64_t version, Rea
     violate(absl::StrCat("a retention of ", retention_ / kMillisecond, " ms"));
   }
   for (const Hold& hold : holds_) {
+    if (open_ends_ > 0 || hold.asked < ended_at_) continue;
     if (!hold.span.Covers(span) || version < hold.from || asked < hold.given ||
         stage_->newest >= hold.until || MayBeCut(hold))
       continue;

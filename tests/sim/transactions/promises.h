@@ -31,6 +31,12 @@ class Promises {
   // Promises a retention for the versions from now on. 0 ends the promise.
   void SetRetention(RealTime retention);
   void OnMergeAsked(uint64_t left_range) { merges_asked_.emplace(left_range, stage_->now()); }
+  // An end of holds voids the promises that were asked for before it is known to be done.
+  void OnEndAsked() { ++open_ends_; }
+  void OnEnded() {
+    --open_ends_;
+    ended_at_ = stage_->now();
+  }
   // Takes the reply to a call that began at `asked` and needed the span at `version`.
   void Check(const Reply& reply, const Span& span, uint64_t version, RealTime asked);
 
@@ -46,6 +52,8 @@ class Promises {
 
   Stage* const stage_;
   std::vector<Hold> holds_;
+  int open_ends_ = 0;
+  RealTime ended_at_ = 0;
   RealTime retention_ = 0;
   uint64_t retained_from_ = 0;
   std::map<uint64_t, RealTime> merges_asked_;  // The key is the id of the left range.

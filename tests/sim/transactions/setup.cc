@@ -32,6 +32,7 @@ LoadOptions DrawLoad(Random* random) {
   load.held_back = random->Chance(0.6) ? 0.15 * random->Unit() : 0;
   load.held_back_mean = kMillisecond << random->Between(2, 9);
   load.retention = random->Chance(0.4);
+  load.ends_holds = !load.retention && random->Chance(0.25);
   load.upgrade = random->Chance(0.1);
   load.real_time_order = random->Chance(0.1);
   load.drop = random->Chance(0.1);
@@ -54,6 +55,7 @@ void LeaveOut(const SimulationOptions& options, Setup* setup) {
   consider("aimed", &load.aimed);
   consider("held_back", &load.held_back);
   consider("retention", &load.retention);
+  consider("ends_holds", &load.ends_holds);
   consider("real_time_order", &load.real_time_order);
   consider("upgrade", &load.upgrade);
   consider("drop", &load.drop);

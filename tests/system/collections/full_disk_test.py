@@ -23,8 +23,6 @@ from tests.system.collections.cluster import Cluster
 
 FLAGS = ("--log-segment-bytes=4194304", "--log-reserve-bytes=8388608", "--flush-bytes=4194304")
 DISK_MIB = 96
-# Small sets can fill a whole memtable between two flushes, and the reserve must have room for it.
-SMALL_SETS_DISK_MIB = 1024
 
 
 @contextlib.contextmanager
@@ -49,8 +47,7 @@ class FullDiskTest(unittest.TestCase):
         network.require_own_mounts()
         kinds = os.environ.get("RASPUTIN_KINDS", "large-append,upload")
         for kind in writes.KINDS if kinds == "all" else kinds.split(","):
-            mib = SMALL_SETS_DISK_MIB if kind in ("small-set", "async-set") else DISK_MIB
-            with self.subTest(kind), small_disks(mib) as folder:
+            with self.subTest(kind), small_disks(DISK_MIB) as folder:
                 with Cluster(bin_folder(), folder, FLAGS) as cluster:
                     try:
                         self.fill_and_empty(cluster, writes.create(cluster, kind))

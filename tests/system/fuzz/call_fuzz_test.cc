@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "client/route/full_key.h"
@@ -164,6 +165,23 @@ TEST(FuzzCalls, VerifyRange) {
   Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(
       Method::kVerifyRange,
       [](server::FakeCluster* cluster) { RaiseVersion(cluster, range::kIntegrityClusterVersion); });
+}
+
+// The fake ranges have no windows, so they answer each close like a range without holds.
+void AllowHolds(server::FakeCluster* cluster) {
+  RaiseVersion(cluster, range::kIntegrityClusterVersion);
+  cluster->intercept = [](consensus::StoreId, const range::Request& request) {
+    return request.operation == kv::Operation::kClose ? std::optional(range::Response())
+                                                      : std::nullopt;
+  };
+}
+
+TEST(FuzzCalls, ListHolds) {
+  Fuzz<admin::v1::ListHoldsRequest, admin::v1::ListHoldsResponse>(Method::kListHolds, AllowHolds);
+}
+
+TEST(FuzzCalls, EndHolds) {
+  Fuzz<admin::v1::EndHoldsRequest, admin::v1::EndHoldsResponse>(Method::kEndHolds, AllowHolds);
 }
 
 #define RASPUTIN_ADMIN_CALL(name)                                               \

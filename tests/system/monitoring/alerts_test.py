@@ -23,14 +23,15 @@ RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
 NODES = ("a", "b", "c")
 CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung",
                 "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future",
-                "replica-halted", "replicas-differ")
+                "replica-halted", "replicas-differ", "clients-suffer")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "range-badly-spread": 30, "requirement-unmet": 30,
          "flags-differ": 60, "clock-differs": 10, "open-to-network": 15, "too-few-files": 15,
          "certificate-expires": 15, "placement-paused": 4 * 60, "versions-differ": 12 * 60,
          "upgrade-not-finished": 26 * 60, "store-quarantined": 15, "collection-over-quota": 15,
-         "replica-replaced": 15, "messages-damaged": 5,
+         "replica-replaced": 15, "messages-damaged": 5, "clients-suffer": 0,
+         "store-sick": 5, "compactions-behind": 5,
          "metric-at-series-limit": 5, "metric-many-series": 15,
          "log-group-stuck": 5, "log-group-behind": 5, "metrics-refused": 15,
          "collection-near-quota": 15, "etcd-not-compacted": 15, "etcd-port-closed": 5}
@@ -80,7 +81,8 @@ def problem_cases():
         if id_ in OWN_GAUGES:
             yield Case(f"{id_} of an older program", {of(OWN_GAUGES[id_]): ones(wait + 2)}, firing)
     yield Case("problems that pass by themselves",
-               {of("problem", id=id_): ones(1) for id_ in PROBLEM_IDS}, {2: [], 3: [], 4: []})
+               {of("problem", id=id_): ones(1) for id_ in PROBLEM_IDS if WAITS.get(id_, 1)},
+               {2: [], 3: [], 4: []})
     yield Case("a node's gauge and the problem are one alert",
                {of("problem", id="disk-full"): ones(3), of("disk_full", "b"): ones(3)},
                during(alert("DiskFull"), 3, 5))
@@ -212,6 +214,7 @@ CASES = [*problem_cases(), rolling_upgrade(), *node_cases(), *loss_cases(), *cal
 
 def expected_alert(name, labels):
     def fill(text):
+        text = text.partition(" {{- range")[0]  # The scene of clients-suffer checks that list.
         text = text.replace('{{ or $labels.job "Rasputin" }}', labels.get("job", "Rasputin"))
         return re.sub(r"{{ \$labels\.(\w+) }}", lambda match: labels[match[1]], text)
 

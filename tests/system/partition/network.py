@@ -26,6 +26,7 @@ table bridge partition {
     ip saddr . ip daddr @cut counter drop
     ip saddr . ip daddr @mute ip protocol tcp ip length > 80 counter drop
   }
+  chain loss { type filter hook forward priority 1; policy accept; }
 }
 """
 
@@ -121,6 +122,13 @@ class Network:
                 script += "add element bridge partition %s { %s }\n" % (name, ", ".join(
                     "%s . %s" % (address(one), address(other)) for one, other in sorted(pairs)))
         run("nft", "-f", "-", input=script)
+
+    @staticmethod
+    def lose(nodes=(), percent=0):
+        """From now on, only the links of these nodes to others lose so many packets at random."""
+        run("nft", "-f", "-", input="flush chain bridge partition loss\n" + "".join(
+            "add rule bridge partition loss ip %s %s numgen random mod 100 < %d drop\n" %
+            (end, address(node), percent) for node in nodes for end in ("saddr", "daddr")))
 
     def close(self):
         """Removes the bridge; the nodes' processes must have ended."""

@@ -1,11 +1,12 @@
-// A library to be preloaded: gives a process a wrong clock, a hanging disk, flipped bits or
-// crashes.
+// A library to be preloaded: gives a process a wrong clock, a slow or hanging disk, flipped bits
+// or crashes.
 //
 // The file named by RASPUTIN_TEST_FAULTS holds the struct Faults, which is read at every call.
 // Missing numbers are 0. A hanging call goes on when its number is 0 again. The functions are
 // thread-safe.
 
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -16,8 +17,10 @@
 #include <atomic>
 #include <csignal>
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <initializer_list>
 
 namespace {
 
@@ -30,6 +33,14 @@ struct Faults {
   // The process is killed when it notes in log/APPLYING that it applies this entry.
   std::atomic<int64_t> fatal_range;
   std::atomic<int64_t> fatal_index;
+  std::atomic<int64_t> sync_delay_ms;
+  // Flushes and compactions hang when they sync their tables, while the log works.
+  std::atomic<int64_t> tables_hang;
+  // Each new number flips one bit, which it chooses, in the next read of a file.
+  std::atomic<int64_t> misread;
+  // The same for the next large read of a connection at one of ten ports from `garbled_port` on.
+  std::atomic<int64_t> garble;
+  std::atomic<int64_t> garbled_port;
 };
 
 const Faults& MapFaults() {
@@ -50,6 +61,42 @@ void HangWhile(const std::atomic<int64_t>& fault) {
   while (fault.load() != 0) usleep(20'000);
 }
 
+bool IsTable(int file) {
+  char link[32];
+  char path[4096] = {};
+  std::snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+  return readlink(link, path, sizeof path - 1) > 0 && std::strstr(path, ".sst") != nullptr;
+}
+
+void DelaySync(int file) {
+  if (faults().tables_hang.load() != 0 && IsTable(file)) HangWhile(faults().tables_hang);
+  if (const int64_t delay_ms = faults().sync_delay_ms.load()) usleep(delay_ms * 1000);
+}
+
+void FlipOnce(int64_t number, std::atomic<int64_t>& used, void* data, ssize_t size) {
+  if (number == 0 || size <= 0 || used.exchange(number) == number) return;
+  static_cast<unsigned char*>(data)[number / 8 % size] ^= 1U << (number % 8);
+}
+
+ssize_t AfterRead(void* data, ssize_t count) {
+  static std::atomic<int64_t> used{0};
+  FlipOnce(faults().misread.load(), used, data, count);
+  return count;
+}
+
+void Garble(int socket, void* data, ssize_t count) {
+  static std::atomic<int64_t> used{0};
+  const int64_t number = faults().garble.load();
+  if (count < 256 || number == 0 || number == used.load()) return;
+  for (const auto name_of : {getsockname, getpeername}) {
+    sockaddr_in address = {};
+    socklen_t size = sizeof address;
+    name_of(socket, reinterpret_cast<sockaddr*>(&address), &size);
+    const int64_t place = ntohs(address.sin_port) - faults().garbled_port.load();
+    if (place >= 0 && place < 10) FlipOnce(number, used, data, count);
+  }
+}
+
 }  // namespace
 
 // The C library's headers name the parameters with reserved words.
@@ -64,12 +111,18 @@ int clock_gettime(clockid_t clock, timespec* time) noexcept {
 
 int fdatasync(int file) {
   HangWhile(faults().syncs_hang);
+  DelaySync(file);
   return static_cast<int>(syscall(SYS_fdatasync, file));
+}
+
+int fsync(int file) {
+  DelaySync(file);
+  return static_cast<int>(syscall(SYS_fsync, file));
 }
 
 ssize_t pread(int file, void* data, size_t size, off_t offset) {
   HangWhile(faults().reads_hang);
-  return syscall(SYS_pread64, file, data, size, offset);
+  return AfterRead(data, syscall(SYS_pread64, file, data, size, offset));
 }
 
 ssize_t pread64(int file, void* data, size_t size, off64_t offset) {
@@ -79,12 +132,14 @@ ssize_t pread64(int file, void* data, size_t size, off64_t offset) {
 // A read that must not wait hangs too, because a test needs a turn that is stuck.
 ssize_t preadv2(int file, const iovec* parts, int count, off_t offset, int flags) {
   HangWhile(faults().reads_hang);
-  return syscall(SYS_preadv2, file, parts, count, offset, 0L, flags);
+  const ssize_t got = syscall(SYS_preadv2, file, parts, count, offset, 0L, flags);
+  return count == 1 ? AfterRead(parts->iov_base, got) : got;
 }
 
 ssize_t recv(int socket, void* data, size_t size, int flags) {
   static std::atomic<int64_t> flipped{0};
   const ssize_t count = syscall(SYS_recvfrom, socket, data, size, flags, nullptr, nullptr);
+  Garble(socket, data, count);
   if (count <= 0 || flipped.load() >= faults().flips.load()) return count;
   if (auto* found = static_cast<char*>(memmem(data, count, "balance=100", 11))) {
     found[8] = '9';

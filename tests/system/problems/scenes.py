@@ -21,7 +21,9 @@ import urllib.request
 from typing import Callable, Dict, List, NamedTuple, Sequence
 
 from tests.harness import nodes
+from tests.harness.callers import Caller
 from tests.harness.waiting import until
+from tests.system.problems.repeating import repeating
 from tests.system.problems.stage import DISK_MIB, YEAR_SECONDS, Stage, confirm_date
 from tests.system.problems.watch import Problem, Watch
 
@@ -126,10 +128,11 @@ def _disk_full(stage: Stage, watch: Watch) -> None:
     value.write_bytes(os.urandom(500_000))
     _lead(stage, "default", 2)
 
-    def refused() -> bool:
+    def is_full() -> bool:
         _fill(stage, 1, left_bytes=0)
-        return stage.attempt(f"kv set key --file {value}", timeout="2s").returncode == 4
-    until(refused, lambda: "a refused write")
+        stage.attempt(f"kv set key --file {value}", timeout="2s")
+        return stage.metrics(1).get("rasputin_disk_full") == 1
+    until(is_full, lambda: "a full disk")
     watch.see("disk-full", "disk of store 2 is full", store=2)
     stage.resize_disk(1, DISK_MIB)
     watch.see_end("disk-full")
@@ -143,6 +146,28 @@ def _disk_stalled(stage: Stage, watch: Watch) -> None:
     watch.see("disk-stalled", "disk of store 3", store=3, also=[SHORT])
     stage.set_faults(2)
     watch.see_end("disk-stalled")
+
+
+@scene("store-sick")
+def _store_sick(stage: Stage, watch: Watch) -> None:
+    _lead(stage, "default", 3)
+    stage.set_faults(2, sync_delay_ms=200)
+    watch.see("store-sick", "Store 3 is sick: a write to its disk takes", store=3)
+    until(lambda: stage.ranges()[0]["leader_store_id"] in (1, 2), lambda: "another leader")
+    stage.set_faults(2)
+    watch.see_end("store-sick")
+
+
+@scene("compactions-behind")
+def _compactions_behind(stage: Stage, watch: Watch) -> None:
+    _lead(stage, "default", 2)
+    stage.set_faults(1, tables_hang=True)
+    stage.do("bench --operations set --outstanding 64 --request-ids --keys 20000 --seconds 0.1 "
+             "--warmup 0 --collection default")
+    watch.see("compactions-behind", "store 2 are behind", store=2, also=["store-sick"])
+    stage.do("kv set key value")
+    stage.set_faults(1)
+    watch.see_end("compactions-behind")
 
 
 @scene("shard-hung")
@@ -205,6 +230,7 @@ def _messages_damaged(stage: Stage, watch: Watch) -> None:
 @scene("replicas-differ")
 def _replicas_differ(stage: Stage, watch: Watch) -> None:
     stage.falsify(1, "change")
+    stage.falsify(2, "add", catch_up=False)
     until(lambda: b"no majority" in stage.attempt("range verify").stdout, "a dispute")
     watch.see("replicas-differ", "range 2 differ")
     stage.do("range verify 2 --trust-store 1")
@@ -215,14 +241,15 @@ def _replicas_differ(stage: Stage, watch: Watch) -> None:
 def _replica_replaced(stage: Stage, watch: Watch) -> None:
     """This scene goes on where that of replicas-differ ends."""
     watch.see("replica-replaced", "evidence/range-2-", store=2)
-    shutil.rmtree(stage.storage(1) / "evidence")
+    for node in (1, 2):
+        shutil.rmtree(stage.storage(node) / "evidence")
     watch.see_end("replica-replaced")
 
 
 @scene("replica-halted")
 def _replica_halted(stage: Stage, watch: Watch) -> None:
     entry = stage.poison("account")
-    watch.see("replica-halted", "Range 2 has halted .* stores 1 and 2")
+    watch.see("replica-halted", "Range 2 has halted .* stores 1, 2 and 3")
     stage.restart(1, "--skip-entries=" + entry)
     watch.see_end("replica-halted", remaining=["replica-replaced"])
 
@@ -292,6 +319,34 @@ def _certificate_expires(stage: Stage, watch: Watch) -> None:
     watch.see("certificate-expires", "Store 3 .* expires in [23] days", store=3)
     renew(days=400)
     watch.see_end("certificate-expires")
+
+
+@scene("clients-suffer")
+def _clients_suffer(stage: Stage, watch: Watch) -> None:
+    stage.restart(1, "--calls-max=8")
+    caller = Caller(stage.endpoint(1), pathlib.Path(stage.folder, "certs/root"))
+    sets = [{"id": number, "set": {"key": b"key"}} for number in range(20)]
+    with repeating(lambda: caller.call("KvService/Pipeline", operations=sets)):
+        watch.see("clients-suffer", "collection 2 at store 2 .*meet a limit", store=2)
+        watch.await_alert_text("clients-suffer",
+                               f"At {stage.http_address(1)}: limit, collection 2, see --calls-max")
+        stage.restart(1)
+        watch.see_end("clients-suffer")
+
+
+@scene("token-expires")
+def _token_expires(stage: Stage, watch: Watch) -> None:
+    certs = pathlib.Path(stage.folder, "certs")
+    stage.do("user create web")
+    made = Caller(stage.endpoint(0), certs / "root").ok("AuthService/CreateToken", user="web",
+                                                        lifetime_seconds=5)
+    caller = Caller(stage.endpoint(2), certs / "public", made.text)
+    with repeating(lambda: caller.call("AuthService/WhoAmI")):
+        problem = watch.see("token-expires", "a token that has expired")
+        assert problem["details"] == [f"the token {made.token.id} of user web has expired"], problem
+        until(lambda: "event=token-expires" in stage.said(2), stage.log_tails)
+        stage.do(f"token revoke {made.token.id}")
+        watch.see_end("token-expires")
 
 
 @scene("collection-over-quota")
@@ -535,10 +590,13 @@ PLAYS = {
                     ["requirement-unmet", "range-badly-spread"], node_count=4),
     "disks": Play(26200, _plain("--placement=false"),
                   ["disk-nearly-full", "disk-stalled", "shard-hung", "disk-full"]),
+    "sickness": Play(27650, _plain("--placement=false", "--memtable-bytes=1048576"),
+                     ["store-sick", "compactions-behind"]),
     "flags": Play(26300, _plain(),
                   ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
     "tls": Play(26400, _with_tls,
                 ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
+    "clients": Play(26450, _with_tls, ["clients-suffer", "token-expires"]),
     "keyspaces": Play(26600, _with_etcd_ports,
                       ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted"]),
     "logs": Play(26700, _plain(), ["log-group-behind", "log-group-stuck", "metrics-refused"]),
@@ -546,8 +604,8 @@ PLAYS = {
                    ["metric-many-series", "metric-at-series-limit"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
     "integrity": Play(27500, _plain("--placement=false"),
-                      ["messages-damaged", "replicas-differ", "replica-replaced", "replica-halted"],
-                      node_count=2),
+                      ["messages-damaged", "replicas-differ", "replica-replaced",
+                       "replica-halted"]),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
     "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),
 }

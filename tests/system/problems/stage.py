@@ -19,7 +19,7 @@ DISK_MIB = 2048
 YEAR_SECONDS = 365 * 86400
 
 _FLAGS = (*nodes.FLAGS, "--bulk-reserve-bytes=4194304", "--connections-max=512")
-_FAULTS = struct.Struct("6q")
+_FAULTS = struct.Struct("8q")
 
 
 def confirm_date(clock_ahead_seconds: int = 0) -> str:
@@ -52,11 +52,13 @@ class Stage(nodes.Nodes):
 
     def set_faults(self, node: int, clock_ahead_seconds: int = 0, syncs_hang: bool = False,
                    reads_hang: bool = False, flips: int = 0,
-                   fatal_entry: Sequence[int] = (0, 0)) -> None:
+                   fatal_entry: Sequence[int] = (0, 0), sync_delay_ms: int = 0,
+                   tables_hang: bool = False) -> None:
         """Replaces the faults of a node, which may be running."""
         with open(self._faults(node), "r+b") as faults:
             faults.write(
-                _FAULTS.pack(clock_ahead_seconds, syncs_hang, reads_hang, flips, *fatal_entry))
+                _FAULTS.pack(clock_ahead_seconds, syncs_hang, reads_hang, flips, *fatal_entry,
+                             sync_delay_ms, tables_hang))
 
     def resize_disk(self, node: int, mib: int) -> None:
         """Changes the size of the disk under the running node."""
@@ -70,9 +72,10 @@ class Stage(nodes.Nodes):
         shim = ["env", f"LD_PRELOAD={self._shim}", f"RASPUTIN_TEST_FAULTS={self._faults(node)}"]
         self.start(node, programs, flags, [*prefix, *shim])
 
-    def falsify(self, node: int, edit: str, collection_id: int = 2) -> None:
+    def falsify(self, node: int, edit: str, collection_id: int = 2, catch_up: bool = True) -> None:
         """Restarts the node with a wrong row; see edit_rows.cc."""
-        self.attempt("range verify")  # Afterwards, the node has applied all earlier writes.
+        if catch_up:
+            self.attempt("range verify")  # Afterwards, the node has applied all earlier writes.
         self.stop(node)
         subprocess.run([self._edit_rows, self.storage(node), edit, str(collection_id)], check=True)
         self.restart(node)

@@ -58,6 +58,12 @@ class Watch:
             until(agrees, lambda: f"{sorted(ids)} in the {name}, which shows {shown[name]}")
         return shown
 
+    def await_alert_text(self, name: str, pattern: str) -> None:
+        """Waits until the description of the problem's alert matches."""
+        until(lambda: any(re.search(pattern, alert["annotations"]["description"])
+                          for alert in self._prometheus.firing(name)),
+              lambda: f"'{pattern}' in {self._prometheus.firing(name)}")
+
     def await_health(self) -> None:
         """Waits until no view shows a problem."""
         self._await_exactly(set())

@@ -191,7 +191,9 @@ class FullDiskTest : public ::testing::Test {
 };
 
 TEST_F(FullDiskTest, OneFullDiskOfThreeStopsOnlyTheWritesThatItsStoreLeads) {
-  Begin(3, 96, kSmall);
+  std::vector<std::string> flags = kSmall;
+  flags.push_back("--step-aside=false");  // Otherwise the full store would not stay the leader.
+  Begin(3, 96, flags);
   if (IsSkipped() || HasFatalFailure()) return;
   admin::v1::CreateCollectionRequest create;
   create.set_name("elsewhere");

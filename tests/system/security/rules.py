@@ -308,6 +308,8 @@ def _collection_cases():
 
 
 def _cluster_cases():
+    yield Case("CollectionService/ListHolds", has("inspect"), dict(name="orders"))
+    yield Case("CollectionService/EndHolds", has("operate"), dict(name="absent"), ("NOT_FOUND",))
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(from_key=b"\0", limit=1))
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
     for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),

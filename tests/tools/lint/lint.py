@@ -19,8 +19,10 @@ import new_files
 _FIRST_RELEASE = "fef9d64"
 # The files of released versions are never edited.
 _FROZEN = re.compile(r"tests/released/[0-9a-f]{7}/")
+# Its modules import each other by their paths from the root, and all others as siblings.
+_SWARM = "tests/swarm/"
 # These folders below tests/ hold tools, which count as source code.
-_TOOLS = ("tests/tools/lint/", "tests/mutants/", "tests/tools/tidy/")
+_TOOLS = ("tests/tools/lint/", "tests/mutants/", "tests/tools/tidy/", _SWARM)
 # These libraries check their types with their own dependencies, in a step of tests/clients.
 _LIBRARIES = ("client/go/", "client/node/", "client/python/", "tests/clients/")
 
@@ -41,6 +43,15 @@ def _command(*words: str) -> Check:
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return run.stdout or (f"{words[0]} ended with {run.returncode}\n" if run.returncode else "")
     return check
+
+
+def _mypy(root: str, paths: list[str]) -> str:
+    words = (sys.executable, "-m", "mypy", "--strict", "--no-error-summary",
+             "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
+             "--cache-dir=/dev/null")
+    groups = (([path for path in paths if not path.startswith(_SWARM)], ()),
+              ([path for path in paths if path.startswith(_SWARM)], ("--explicit-package-bases",)))
+    return "".join(_command(*words, *flags)(root, some) for some, flags in groups if some)
 
 
 def _go_vet(root: str, modules: list[str]) -> str:
@@ -66,10 +77,7 @@ LINTERS = (
     # E402 is off because tests extend sys.path before they import from other folders.
     Linter("flake8", (".py",), _command(sys.executable, "-m", "flake8", "--max-line-length=100",
                                         "--extend-ignore=E402")),
-    Linter("mypy", (".py",),
-           _command(sys.executable, "-m", "mypy", "--strict", "--no-error-summary",
-                    "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
-                    "--cache-dir=/dev/null"), checks_tests=False, exempt=_LIBRARIES),
+    Linter("mypy", (".py",), _mypy, checks_tests=False, exempt=_LIBRARIES),
     Linter("gofmt", (".go",), _command("gofmt", "-d")),
     # The modules of third_party only pin versions, and have no code to vet.
     Linter("go vet", (".mod",), _go_vet, exempt=(*_LIBRARIES, "third_party/")),

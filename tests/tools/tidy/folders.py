@@ -17,15 +17,15 @@ ORDER = {
     "consensus": "core lease log|wire driver",
     "kv": "format|engine bulk|range_state|locks history|. "
           "pairs|txn|changes|client_leases|log|object|timeseries|etcd types",
-    "range": "types|client_leases placement|load|meta|changes|async replica state review|leases "
-             "lifecycle startup|snapshot repair|turn garbage|integrity . offline",
+    "range": "types|client_leases placement|load|meta|changes|async replica state health "
+             "review|leases lifecycle startup|snapshot repair|turn garbage|integrity . offline",
     "server": "front|os telemetry net loop status node",
     "server/front": "ports admission|heat routing directory history|transactions|client_leases "
                     "changes|range_changes calls etcd access|autopilot",
     "server/front/calls": ". log|object|timeseries prometheus",
     "server/front/etcd": "link keys|watch|leases|cluster locks|transfer",
     "server/os": "clock disk|processor|flags|background|memory",
-    "server/telemetry": "metrics logging|audit",
+    "server/telemetry": "metrics logging|audit|troubles",
     "server/net": "accept|transport tls|gateway rpc services|peer",
     "server/loop": "direct turn runtime|intake",
     "server/status": "health|inspection",

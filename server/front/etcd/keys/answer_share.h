@@ -14,6 +14,11 @@ namespace rasputin::server {
 
 class AnswerShare {
  public:
+  // This explains a refusal after Resize has failed.
+  static constexpr char kNoRoom[] =
+      "the answers under way at this node need more than their half of --client-memory-bytes: "
+      "raise that flag, or list in pages";
+
   // All shares of a node have the same `free_bytes`.
   explicit AnswerShare(std::shared_ptr<uint64_t> free_bytes) : free_(std::move(free_bytes)) {}
   AnswerShare(const AnswerShare&) = delete;

@@ -291,7 +291,7 @@ void RangeListing::AddToResult(const google::protobuf::RepeatedPtrField<std::str
 void RangeListing::EndStep(const ClockReading& now, bool is_complete) {
   const uint64_t sorted_bytes = sorted_.has_value() ? sorted_->memory_bytes() : 0;
   if (!share_.Resize(result_.keys.size() + sorted_bytes)) {
-    return Finish(now, EtcdRefusal(EtcdError::kTooManyRequests));
+    return Finish(now, EtcdRefusal(EtcdError::kTooManyRequests, AnswerShare::kNoRoom));
   }
   if (is_complete) return Finish(now, std::nullopt);
   if (call_.IsAbandoned(reads_->keyspaces->calls())) {

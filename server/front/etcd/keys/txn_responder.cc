@@ -181,7 +181,7 @@ void TxnResponder::OnRead(const ClockReading& now, uint32_t kind, const std::str
   }
   read_bytes_ += reply.message.keys.size();
   if (!reply.error.has_value() && !share_.Resize(read_bytes_)) {
-    reply.error = EtcdRefusal(EtcdError::kTooManyRequests);
+    reply.error = EtcdRefusal(EtcdError::kTooManyRequests, AnswerShare::kNoRoom);
   }
   if (!reply.error.has_value() && call_.IsAbandoned(reads_->keyspaces->calls())) {
     reply.error = EtcdRefusal(EtcdError::kStopped);

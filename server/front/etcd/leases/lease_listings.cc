@@ -98,7 +98,11 @@ void LeaseListings::OnPage(const ClockReading& now, CallId id, storage::v1::Keys
     Append(part, &listing);
   }
   if (!page.more()) return Finish(id, {absl::StatusCode::kOk, "", listing.response, ""});
-  if (bytes_ > kLeaseListingBytesMax) return Finish(id, EtcdRefusal(EtcdError::kTooManyRequests));
+  if (bytes_ > kLeaseListingBytesMax) {
+    return Finish(id, EtcdRefusal(EtcdError::kTooManyRequests,
+                                  "the lists of leases at this node hold all the memory that they "
+                                  "may: ask for fewer at a time"));
+  }
   ReadPage(now, id, read);
 }
 

@@ -87,7 +87,9 @@ class EtcdLeases final : public EtcdService {
     // The read refreshes this node's count, which would otherwise refuse grants for good.
     keyspaces_->Read(now, change.keyspace, {}, change.deadline,
                      [this, call = change.call](const ClockReading&, const auto&) {
-                       Finish(call, EtcdRefusal(EtcdError::kTooManyRequests));
+                       Finish(call, EtcdRefusal(EtcdError::kTooManyRequests,
+                                                "the keyspace has all the leases that it may have: "
+                                                "let keys share leases, or revoke some"));
                      });
   }
 

@@ -7,9 +7,11 @@
 #include <cstddef>
 #include <iterator>
 #include <string>
+#include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/utf8.h"
 #include "api/wire/flat_fields.h"
 #include "etcd/rpc.pb.h"
 #include "google/rpc/status.pb.h"
@@ -93,11 +95,27 @@ bool LacksRoom(const CallResult& result, const google::rpc::Status& status) {
           detail.reason() == reasons::ERROR_REASON_QUOTA_EXCEEDED);
 }
 
+CallResult WithCause(CallResult result, absl::string_view cause) {
+  google::rpc::Status status;
+  reasons::ErrorDetail detail;
+  if (status.ParseFromString(result.details) && !status.details().empty() &&
+      status.details(0).UnpackTo(&detail) && api::IsUtf8(cause)) {
+    detail.set_cause(std::string(cause));
+    status.mutable_details(0)->PackFrom(detail);
+    result.details = status.SerializeAsString();
+  }
+  return result;
+}
+
 }  // namespace
 
 CallResult EtcdRefusal(EtcdError error) {
   const Wording& wording = WordingOf(error);
   return RefuseCall(wording.code, wording.reason, wording.text);
+}
+
+CallResult EtcdRefusal(EtcdError error, absl::string_view cause) {
+  return WithCause(EtcdRefusal(error), cause);
 }
 
 CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal) {
@@ -116,9 +134,13 @@ CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal) {
     case storage::v1::KEYSPACE_REFUSAL_FOREIGN_LEASE:
       return EtcdRefusal(EtcdError::kPermissionDenied);
     case storage::v1::KEYSPACE_REFUSAL_TOO_LARGE:
-      return EtcdRefusal(EtcdError::kRequestTooLarge);
-    default:  // The keyspace is loading, or the replica is behind.
-      return EtcdRefusal(EtcdError::kNoLeader);
+      return EtcdRefusal(EtcdError::kRequestTooLarge,
+                         "the request would change or examine more keys than one revision may: "
+                         "work in smaller intervals, and compact the keyspace");
+    default:
+      return EtcdRefusal(
+          EtcdError::kNoLeader,
+          "a restore or an import of the keyspace has not ended, or the replica is behind");
   }
 }
 
@@ -157,7 +179,9 @@ CallResult ToEtcdResult(CallResult result) {
   status.set_code(static_cast<int>(translated.code));
   status.set_message(translated.message);
   translated.details = status.SerializeAsString();
-  return translated;
+  const bool is_callers =
+      error == EtcdError::kPermissionDenied || error == EtcdError::kInvalidAuthToken;
+  return is_callers ? translated : WithCause(std::move(translated), result.message);
 }
 
 bool IsDeniedEtcdWatch(const absl::Cord& response) {

@@ -43,6 +43,8 @@ enum class EtcdError : uint8_t {
 };
 
 CallResult EtcdRefusal(EtcdError error);
+// `cause` names the limit of the cluster that etcd's text hides, for the detail and for `doctor`.
+CallResult EtcdRefusal(EtcdError error, absl::string_view cause);
 CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal);
 // Refuses a request that cannot be parsed. `why` holds no keys or values.
 CallResult EtcdMalformed(absl::string_view why);

@@ -37,7 +37,9 @@ bool EventWait::Page(absl::Cord response) {
   CHECK(!result_.has_value() && parsed.ParseFromString(std::string(response)));
   if (parsed.events().empty() && !parsed.canceled()) return true;
   result_.emplace();
-  if (!parsed.cancel_reason().empty()) result_->error = EtcdRefusal(EtcdError::kTooManyRequests);
+  if (!parsed.cancel_reason().empty()) {
+    result_->error = EtcdRefusal(EtcdError::kTooManyRequests, parsed.cancel_reason());
+  }
   result_->message = std::move(parsed);
   wake_();
   return false;

@@ -29,6 +29,8 @@ const (
 	CollectionService_ListCollections_FullMethodName  = "/rasputin.admin.v1.CollectionService/ListCollections"
 	CollectionService_UpdateCollection_FullMethodName = "/rasputin.admin.v1.CollectionService/UpdateCollection"
 	CollectionService_DropCollection_FullMethodName   = "/rasputin.admin.v1.CollectionService/DropCollection"
+	CollectionService_ListHolds_FullMethodName        = "/rasputin.admin.v1.CollectionService/ListHolds"
+	CollectionService_EndHolds_FullMethodName         = "/rasputin.admin.v1.CollectionService/EndHolds"
 )
 
 // CollectionServiceClient is the client API for CollectionService service.
@@ -50,6 +52,11 @@ type CollectionServiceClient interface {
 	// Drops a collection with all its data; answers when none of it is served any more. A repetition
 	// goes on where a call ended. NOT_FOUND: no such collection; FAILED_PRECONDITION: `default`.
 	DropCollection(ctx context.Context, in *DropCollectionRequest, opts ...grpc.CallOption) (*DropCollectionResponse, error)
+	// Lists the holds that keep old values of a collection. NOT_FOUND: no such collection.
+	ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error)
+	// Ends all holds of a collection, so that their readers may get HISTORY_GONE. The collection's
+	// own history_retention_ms stays. NOT_FOUND: no such collection.
+	EndHolds(ctx context.Context, in *EndHoldsRequest, opts ...grpc.CallOption) (*EndHoldsResponse, error)
 }
 
 type collectionServiceClient struct {
@@ -105,6 +112,24 @@ func (c *collectionServiceClient) DropCollection(ctx context.Context, in *DropCo
 	return out, nil
 }
 
+func (c *collectionServiceClient) ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error) {
+	out := new(ListHoldsResponse)
+	err := c.cc.Invoke(ctx, CollectionService_ListHolds_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *collectionServiceClient) EndHolds(ctx context.Context, in *EndHoldsRequest, opts ...grpc.CallOption) (*EndHoldsResponse, error) {
+	out := new(EndHoldsResponse)
+	err := c.cc.Invoke(ctx, CollectionService_EndHolds_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CollectionServiceServer is the server API for CollectionService service.
 // All implementations must embed UnimplementedCollectionServiceServer
 // for forward compatibility
@@ -124,6 +149,11 @@ type CollectionServiceServer interface {
 	// Drops a collection with all its data; answers when none of it is served any more. A repetition
 	// goes on where a call ended. NOT_FOUND: no such collection; FAILED_PRECONDITION: `default`.
 	DropCollection(context.Context, *DropCollectionRequest) (*DropCollectionResponse, error)
+	// Lists the holds that keep old values of a collection. NOT_FOUND: no such collection.
+	ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error)
+	// Ends all holds of a collection, so that their readers may get HISTORY_GONE. The collection's
+	// own history_retention_ms stays. NOT_FOUND: no such collection.
+	EndHolds(context.Context, *EndHoldsRequest) (*EndHoldsResponse, error)
 	mustEmbedUnimplementedCollectionServiceServer()
 }
 
@@ -145,6 +175,12 @@ func (UnimplementedCollectionServiceServer) UpdateCollection(context.Context, *U
 }
 func (UnimplementedCollectionServiceServer) DropCollection(context.Context, *DropCollectionRequest) (*DropCollectionResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method DropCollection not implemented")
+}
+func (UnimplementedCollectionServiceServer) ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListHolds not implemented")
+}
+func (UnimplementedCollectionServiceServer) EndHolds(context.Context, *EndHoldsRequest) (*EndHoldsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method EndHolds not implemented")
 }
 func (UnimplementedCollectionServiceServer) mustEmbedUnimplementedCollectionServiceServer() {}
 
@@ -249,6 +285,42 @@ func _CollectionService_DropCollection_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CollectionService_ListHolds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHoldsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CollectionServiceServer).ListHolds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CollectionService_ListHolds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CollectionServiceServer).ListHolds(ctx, req.(*ListHoldsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _CollectionService_EndHolds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndHoldsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CollectionServiceServer).EndHolds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CollectionService_EndHolds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CollectionServiceServer).EndHolds(ctx, req.(*EndHoldsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // CollectionService_ServiceDesc is the grpc.ServiceDesc for CollectionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -275,6 +347,14 @@ var CollectionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DropCollection",
 			Handler:    _CollectionService_DropCollection_Handler,
+		},
+		{
+			MethodName: "ListHolds",
+			Handler:    _CollectionService_ListHolds_Handler,
+		},
+		{
+			MethodName: "EndHolds",
+			Handler:    _CollectionService_EndHolds_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1,0 +1,123 @@
+// See diagnosis.h.
+
+#include "range/health/diagnosis.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::range {
+namespace {
+
+using consensus::Duration;
+using consensus::Instant;
+
+// A store is much worse than its peers if it takes so many times as long.
+constexpr int kWorseFactor = 5;
+constexpr Duration kSlowSyncMin = std::chrono::milliseconds(50);
+constexpr double kPressureLeadMin = 0.4;
+constexpr std::chrono::duration<double> kPressureFadesIn = std::chrono::minutes(5);
+constexpr Duration kBackloggedAfter = std::chrono::seconds(10);
+// A store that pauses while its turns get this much is overloaded, as its successor would be.
+constexpr double kBusyCoresMin = 0.12;
+
+// Returns the upper median of the peers. Those for which `counts_as_worst` holds have `worst`.
+template <typename Value, typename Predicate>
+Value MedianOfPeers(const Symptoms& symptoms, Value Condition::*field, Value worst,
+                    const Predicate& counts_as_worst) {
+  std::vector<Value> values;
+  values.reserve(symptoms.peers.size());
+  for (const auto& [store, peer] : symptoms.peers) {
+    values.push_back(counts_as_worst(peer.sickness) ? worst : peer.*field);
+  }
+  std::sort(values.begin(), values.end());
+  return values[values.size() / 2];
+}
+
+std::string CompareTimes(Duration own, Duration peers) {
+  constexpr std::chrono::milliseconds kUnit(1);
+  return absl::StrCat(own / kUnit, " ms, against ", peers / kUnit, " ms at its peers");
+}
+
+}  // namespace
+
+bool Diagnosis::Streak::Lasts(Instant now, bool holds, Duration length) {
+  since_ = holds ? std::min(since_, now) : Instant::max();
+  return holds && now - since_ >= length;
+}
+
+void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
+  const Finding inability = FindInability(now, symptoms);
+  const Finding slowness = FindSlowness(now, symptoms);
+  // A fault that hits all stores gets the time to show at the peers too.
+  const bool is_slow = slow_.Lasts(now, slowness.sickness != Sickness::kNone, lease_duration_);
+  const bool is_unable = inability.sickness != Sickness::kNone;
+  Condition& own = health->own;
+  if (is_unable || is_slow) {
+    if (own.fitness == Fitness::kWell) {
+      const bool is_relapse = now < symptom_at_ + 2 * kRecoveryMax;
+      recovery_ = is_relapse ? std::min(2 * recovery_, kRecoveryMax) : kRecoveryMin;
+    }
+    const Finding& finding = is_unable ? inability : slowness;
+    symptom_at_ = now;
+    own.fitness = is_unable ? Fitness::kUnable : Fitness::kSlow;
+    own.sickness = finding.sickness;
+    health->symptom = finding.text;
+  } else if (now >= symptom_at_ + kSickFor) {
+    const bool is_well = now >= symptom_at_ + kSickFor + recovery_;
+    own.fitness = is_well ? Fitness::kWell : Fitness::kRecovering;
+    if (is_well) own.sickness = Sickness::kNone;
+    health->symptom.clear();
+  }
+  own.sync = symptoms.own.sync;
+  own.jitter = symptoms.own.jitter;
+  own.pressure = symptoms.own.pressure;
+  own.is_disk_full = symptoms.own.is_disk_full;
+  health->peers = symptoms.peers;
+  const size_t sound = std::count_if(symptoms.peers.begin(), symptoms.peers.end(),
+                                     [](const auto& peer) { return !IsSick(peer.second.fitness); });
+  health->is_outlier = IsSick(own.fitness) && 2 * sound > symptoms.peers.size() + 1;
+  health->is_backlogged = pressed_.Lasts(now, own.pressure > 0, kBackloggedAfter);
+  updated_at_ = now;
+}
+
+Diagnosis::Finding Diagnosis::FindInability(Instant now, const Symptoms& symptoms) {
+  const bool has_stalled = stalled_.Lasts(now, symptoms.is_stalled, lease_duration_);
+  if (symptoms.own.is_disk_full) return {Sickness::kDiskFull, "its disk is full"};
+  if (!has_stalled) return {};
+  return {Sickness::kEngineStalled, "its flushes or compactions hang, so it applies no writes"};
+}
+
+// A peer that has stepped aside for a reason counts as the worst in that respect. So only a
+// minority steps aside for one reason, even if leading is what makes a store slow.
+Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms) {
+  if (symptoms.peers.empty()) return {};
+  const Condition& own = symptoms.own;
+  const double pressure = MedianOfPeers(symptoms, &Condition::pressure, 1.0, [](Sickness one) {
+    return one == Sickness::kEngineBehind;
+  });
+  peers_pressure_ = std::max(pressure, peers_pressure_ - (now - updated_at_) / kPressureFadesIn);
+  const Duration sync = MedianOfPeers(symptoms, &Condition::sync, Duration::max(),
+                                      [](Sickness one) { return one == Sickness::kSlowDisk; });
+  if (own.sync >= kSlowSyncMin && own.sync / kWorseFactor > sync) {
+    return {Sickness::kSlowDisk, "a write to its disk takes " + CompareTimes(own.sync, sync)};
+  }
+  if (own.pressure >= peers_pressure_ + kPressureLeadMin) {
+    return {Sickness::kEngineBehind,
+            "its flushes or compactions are far behind those of its peers"};
+  }
+  const Duration jitter = MedianOfPeers(
+      symptoms, &Condition::jitter, Duration::max(),
+      [](Sickness one) { return one == Sickness::kBadNetwork || one == Sickness::kPauses; });
+  if (own.jitter < kJitterMin || own.jitter / kWorseFactor <= jitter) return {};
+  const std::string late = "its answers are often late by " + CompareTimes(own.jitter, jitter);
+  if (symptoms.timer_jitter < own.jitter / kWorseFactor) {
+    return {Sickness::kBadNetwork, "its network loses or delays packets, so " + late};
+  }
+  if (symptoms.cores >= kBusyCoresMin) return {};
+  return {Sickness::kPauses, "its process gets too little processor time, so " + late};
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,71 @@
+// Decides from measurements whether a store is sick, and when it has recovered.
+//
+// It only judges; step_aside.h acts. The class is a plain value.
+
+#ifndef RASPUTIN_RANGE_HEALTH_DIAGNOSIS_H_
+#define RASPUTIN_RANGE_HEALTH_DIAGNOSIS_H_
+
+#include <chrono>
+#include <map>
+#include <string>
+
+#include "consensus/core/types.h"
+#include "range/types/health.h"
+
+namespace rasputin::range {
+
+// Less jitter than this is no symptom.
+inline constexpr consensus::Duration kJitterMin = std::chrono::milliseconds(25);
+
+struct Symptoms {
+  Condition own;  // Its fitness and sickness are not used.
+  std::map<consensus::StoreId, Condition> peers;
+  consensus::Duration timer_jitter{};  // The store's own timers are often this late.
+  double cores = 0;                    // Its turns have lately used so much processor time.
+  bool is_stalled = false;             // Its engine takes no writes.
+};
+
+class Diagnosis {
+ public:
+  // A store is sick until it has had no symptom for the first of these. It then recovers for the
+  // second, which doubles with each relapse up to the third.
+  static constexpr consensus::Duration kSickFor = std::chrono::seconds(3);
+  static constexpr consensus::Duration kRecoveryMin = std::chrono::seconds(30);
+  static constexpr consensus::Duration kRecoveryMax = std::chrono::minutes(32);
+
+  explicit Diagnosis(consensus::Duration lease_duration) : lease_duration_(lease_duration) {}
+
+  // Brings `health` up to date. It must be the same object in each call.
+  void Update(consensus::Instant now, const Symptoms& symptoms, Health* health);
+
+ private:
+  struct Finding {
+    Sickness sickness = Sickness::kNone;
+    std::string text{};
+  };
+  // Measures for how long a condition has held.
+  class Streak {
+   public:
+    bool Lasts(consensus::Instant now, bool holds, consensus::Duration length);
+
+   private:
+    consensus::Instant since_ = consensus::Instant::max();
+  };
+
+  Finding FindInability(consensus::Instant now, const Symptoms& symptoms);
+  Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms);
+
+  const consensus::Duration lease_duration_;
+  Streak stalled_;
+  Streak pressed_;
+  Streak slow_;
+  // The engines of equal stores fall behind at different times, so the peers' peak counts.
+  double peers_pressure_ = 0;
+  consensus::Instant updated_at_{};
+  consensus::Instant symptom_at_ = consensus::Instant::min();
+  consensus::Duration recovery_ = kRecoveryMin;
+};
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_HEALTH_DIAGNOSIS_H_

@@ -1,0 +1,105 @@
+// See disk_rules.h.
+
+#include "range/replica/disk_rules.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "kv/engine/bulk_values.h"
+#include "kv/format/command.h"
+#include "kv/types/table.h"
+#include "range/replica/refusals.h"
+
+namespace rasputin::range {
+
+bool HasFullDisk(const ReplicaContext& context) {
+  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  return context.log->OutOfSpace() || context.ports->engine->OutOfSpace() ||
+         (bulk != nullptr && bulk->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
+}
+
+bool HasFullPeer(const ReplicaContext& context) {
+  return std::any_of(context.health.peers.begin(), context.health.peers.end(),
+                     [](const auto& peer) { return peer.second.is_disk_full; });
+}
+
+bool IsShortOfSpace(const ReplicaContext& context) {
+  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  return HasFullDisk(context) ||
+         (bulk != nullptr && bulk->Room(/*for_piece=*/true) != kv::DiskRoom::kAmple);
+}
+
+std::optional<StoreId> FindNeededFullStore(const ReplicaContext& context, const ClockReading& now,
+                                           const consensus::Configuration& members) {
+  const bool is_full = HasFullDisk(context);
+  if (!is_full && !HasFullPeer(context)) return std::nullopt;
+  std::optional<StoreId> found;
+  const auto has_room = [&](consensus::ReplicaId id) {
+    const StoreId store = members.Find(id)->store;
+    const bool is_own = store == context.store;
+    if (!is_own && now.boot >= context.leases->SupportFrom(store).until.boot) return false;
+    if (is_own ? !is_full : !context.health.OfPeer(store).is_disk_full) return true;
+    found = store;
+    return false;
+  };
+  return consensus::HasQuorum(members, has_room) ? std::nullopt : found;
+}
+
+std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optional<StoreId> needed,
+                                     const kv::RangeScope& scope, const Request& request) {
+  const auto refuse = [&context](absl::string_view state, absl::string_view rest) {
+    return Refuse(
+        Outcome::kOverloaded,
+        absl::StrCat("the disk of store ", context.store.value(), ", which leads the range, ",
+                     state, " are refused until space is freed there or another store leads; ",
+                     rest, "; not executed"));
+  };
+  if (context.log->ReserveIsLow()) {
+    return refuse("is full: writes",
+                  request.operation == kv::Operation::kClose
+                      ? "snapshots, subscriptions and reads of expired keys need a write too"
+                      : "reads go on");
+  }
+  const bool is_full = HasFullDisk(context);
+  // Only types with items have pieces.
+  if (!is_full && !needed && (scope.item_type == nullptr || !IsShortOfSpace(context))) {
+    return std::nullopt;
+  }
+  const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
+  if (growth == kv::Growth::kNone) return std::nullopt;
+  if (is_full) return refuse("is full: writes", "deletions and reads go on");
+  if (needed) {
+    return Refuse(Outcome::kOverloaded,
+                  absl::StrCat("the disk of store ", needed->value(),
+                               ", which the range needs for a majority, is full: writes are "
+                               "refused until space is freed there; deletions and reads go on; not "
+                               "executed"));
+  }
+  if (growth != kv::Growth::kBulk) return std::nullopt;
+  return refuse("has less room than --bulk-free-bytes-min: large writes",
+                "small writes, deletions and reads go on");
+}
+
+void FitAppendToDisk(const ReplicaContext& context, const ClockReading& now,
+                     const consensus::Configuration& members, const kv::RangeScope& scope,
+                     consensus::Message* message) {
+  auto* append = std::get_if<consensus::AppendRequest>(&message->body);
+  if (append == nullptr || append->entries.empty()) return;
+  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  if (!context.log->OutOfSpace() && (bulk == nullptr || !bulk->ReserveIsLow())) return;
+  const bool is_needed = FindNeededFullStore(context, now, members).has_value();
+  const auto lacks_room = [&](const consensus::Entry& entry) {
+    if (entry.type != consensus::EntryType::kCommand) return false;
+    // The leader has stopped adding data, and no deletion can commit before its last entries.
+    if (is_needed && entry.index > append->commit) return false;
+    const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
+    return !command.ok() ||
+           kv::GrowthOf(scope, command->operation, command->body) != kv::Growth::kNone;
+  };
+  auto& entries = append->entries;
+  entries.erase(std::find_if(entries.begin(), entries.end(), lacks_room), entries.end());
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,41 @@
+// See sickness_problems.h.
+
+#include "server/status/inspection/sickness_problems.h"
+
+#include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
+
+namespace rasputin::server {
+
+void ReportSickness(const range::Health& health, const kv::EngineDebt& debt,
+                    inspection::v1::StoreHealth* report) {
+  if (range::IsSick(health.own.fitness) && health.own.sickness != range::Sickness::kDiskFull) {
+    report->set_slowness(health.symptom);
+  }
+  if (!health.is_backlogged) return;
+  report->set_backlog(absl::StrCat(debt.level0_tables, " tables in level 0 and ",
+                                   api::SizeText(debt.pending_bytes), " to compact"));
+}
+
+void FindSicknessProblems(uint64_t store_id, const inspection::v1::StoreHealth& report,
+                          Problems* problems) {
+  if (!report.slowness().empty()) {
+    problems->push_back(MakeProblem(
+        "store-sick", store_id,
+        absl::StrCat("Store ", store_id, " is sick: ", report.slowness(), "."),
+        "It hands its leaderships to stores that fare better, and gets them back when it has been "
+        "well for a while. Mend that part of its machine, or replace the node.",
+        "rasputin cluster status"));
+  }
+  if (!report.backlog().empty()) {
+    problems->push_back(MakeProblem(
+        "compactions-behind", store_id,
+        absl::StrCat("The flushes or compactions of store ", store_id, " are behind, with ",
+                     report.backlog(), "."),
+        "Writes are slowed down to what it can take, unless it has stepped aside. Write less, add "
+        "nodes, or give it a faster disk or more cores (--compaction-threads).",
+        "rasputin cluster status"));
+  }
+}
+
+}  // namespace rasputin::server
