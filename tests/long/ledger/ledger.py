@@ -39,6 +39,8 @@ GOALS = (
     ("etcd-cases", "cases of outside judges of etcd's API that passed", None, False),
     ("benchmark-rounds", "rounds of a keyspace's benchmark beside etcd", None, False),
     ("released-scenarios", "scenarios of a release that its own drivers played", None, False),
+    ("swarm-seeds", "seeds of the swarm test of real processes", None, False),
+    ("swarm-minutes", "minutes of those seeds", None, False),
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )

@@ -1,0 +1,251 @@
+"""The faults. Each ends by itself, and stays within what the manual says that a cluster survives.
+
+A trial never has two faults of one kind at once.
+"""
+
+import contextlib
+import pathlib
+import shutil
+import signal
+import subprocess
+from typing import Iterator
+
+from tests.swarm.cluster import Cluster
+from tests.swarm.machines import PEER_PORT
+from tests.swarm.plan import Shape
+from tests.swarm.record import PULSE
+from tests.swarm.scene import ONE_NODE, Kind, Scene, by_name
+
+
+def _beats(scene: Scene, seconds: float) -> Iterator[None]:
+    end = scene.cluster.record.now() + scene.event.seconds
+    while scene.cluster.record.now() < end:
+        yield
+        scene.cluster.linger(seconds)
+
+
+def kill(scene: Scene) -> None:
+    with scene.cluster.down(scene.nodes):
+        scene.linger()
+
+
+def crash_loop(scene: Scene) -> None:
+    """Kills nodes again while they start. Four kills at one entry would halt a replica."""
+    for _ in range(3):
+        scene.cluster.hold_down(scene.nodes)
+        scene.cluster.release(scene.nodes)
+        scene.cluster.linger(scene.dice.choice((0.05, 0.2, 1, 3)))
+
+
+def stop_nodes(cluster: Cluster, some: list[int], seconds: float) -> None:
+    with cluster.down(some, kills=False):
+        for node in some:
+            cluster.excuses[node].add("stopped")
+        cluster.signal(some, signal.SIGTERM)
+        cluster.await_none(lambda: (f"node {node} does not stop" for node in some
+                                    if node in cluster.running()))
+        cluster.linger(seconds)
+
+
+def stop(scene: Scene) -> None:
+    stop_nodes(scene.cluster, scene.nodes, scene.event.seconds)
+
+
+def pause(scene: Scene) -> None:
+    scene.cluster.signal(scene.nodes, signal.SIGSTOP)
+    scene.linger()
+    scene.cluster.signal(scene.nodes, signal.SIGCONT)
+
+
+def stutter(scene: Scene) -> None:
+    """The nodes run for a tenth of each period, which lasts `level` ms."""
+    for _ in _beats(scene, scene.event.level / 10_000):
+        scene.cluster.signal(scene.nodes, signal.SIGSTOP)
+        scene.cluster.linger(scene.event.level * 9 / 10_000)
+        scene.cluster.signal(scene.nodes, signal.SIGCONT)
+
+
+def _hosts(scene: Scene) -> set[int]:
+    return set(map(scene.cluster.shape.host_of, scene.nodes))
+
+
+def partition(scene: Scene) -> None:
+    """Cuts the hosts off from at most `level` others. Clients still reach all."""
+    others = sorted(set(range(scene.cluster.shape.hosts)) - _hosts(scene))
+    scene.dice.shuffle(others)
+    with scene.cluster.cut({pair for one in _hosts(scene) for other in others[:scene.event.level]
+                            for pair in ((one, other), (other, one))}):
+        scene.linger()
+
+
+def lose_packets(scene: Scene) -> None:
+    """The hosts lose `level` percent of their packets to and from others."""
+    scene.cluster.links.lose(_hosts(scene), scene.event.level)
+    scene.linger()
+    scene.cluster.links.lose()
+
+
+def _through_shim(scene: Scene, field: str) -> None:
+    scene.cluster.set_shim(scene.nodes, field, scene.event.level or 1)
+    scene.linger()
+    scene.cluster.set_shim(scene.nodes, field, 0)
+
+
+def slow_syncs(scene: Scene) -> None:
+    _through_shim(scene, "sync_delay_ms")
+
+
+def hang_syncs(scene: Scene) -> None:
+    _through_shim(scene, "syncs_hang")
+
+
+def hang_tables(scene: Scene) -> None:
+    _through_shim(scene, "tables_hang")
+
+
+def hang_reads(scene: Scene) -> None:
+    _through_shim(scene, "reads_hang")
+
+
+def wrong_clock(scene: Scene) -> None:
+    """The clock is `level` seconds ahead. Only plain reads and writes are promised meanwhile."""
+    others = [load.collection for load in scene.loads if load.collection != PULSE]
+    with scene.cluster.harming(-scene.event.number, services=others):
+        _through_shim(scene, "clock_ahead_seconds")
+
+
+def _flip(scene: Scene, field: str, seconds: float) -> None:
+    for _ in _beats(scene, seconds):
+        scene.cluster.set_shim(scene.nodes, field, scene.dice.randrange(1, 1 << 40))
+    scene.cluster.set_shim(scene.nodes, field, 0)
+
+
+def flip_messages(scene: Scene) -> None:
+    """Twice a second, a bit flips in what the nodes receive from others."""
+    scene.cluster.set_shim(scene.nodes, "garbled_port", PEER_PORT)
+    _flip(scene, "garble", 0.5)
+
+
+def flip_reads(scene: Scene) -> None:
+    """Every few seconds one read is wrong, while the disk is right. That damages no store."""
+    for node in scene.nodes:
+        scene.cluster.excuses[node].add("misread")
+    _flip(scene, "misread", 3)
+
+
+def fill_disk(scene: Scene) -> None:
+    """Another program takes all free space. With `level`, it also takes what the nodes release."""
+    cluster = scene.cluster
+    cluster.may_lack_history = True
+    for beat, _ in enumerate(_beats(scene, 1)):
+        for node in scene.nodes if beat == 0 or scene.event.level else ():
+            cluster.resize_disk(node, shutil.disk_usage(cluster.storage(node)).used + (64 << 10))
+    for node in scene.nodes:
+        cluster.resize_disk(node, cluster.shape.disk_mib << 20)
+
+
+@contextlib.contextmanager
+def _losing_store(scene: Scene) -> Iterator[int]:
+    """Yields the node's store once all ranges can do without it."""
+    cluster = scene.cluster
+    with cluster.redundancy:
+        cluster.await_none(lambda: (
+            f"range {one.id} has the replicas {one.roles}" for one in cluster.list_ranges()
+            if sum(role == "voter" for role in one.roles.values()) < 3))
+        yield cluster.store_of(scene.node)
+
+
+def _await_successor(scene: Scene, store: int) -> None:
+    scene.cluster.await_none(lambda: (f"store {store} of node {scene.node} is not replaced"
+                                      for one in scene.cluster.list_stores() if one == store))
+
+
+def lose_disk(scene: Scene) -> None:
+    """The node returns with an empty disk. With `level`, an operator replaces its store."""
+    cluster, node = scene.cluster, scene.node
+    with _losing_store(scene) as store:
+        with cluster.down([node]):
+            cluster.wipe(node)
+            cluster.own_flags[node] = [
+                "--join-as-new-store" if scene.event.level else "--replace-lost-store"]
+            scene.linger()
+        if scene.event.level:
+            cluster.await_none(lambda: [f"node {node} has not joined"] * (
+                not cluster.list_stores() or cluster.store_of(node) == store))
+            cluster.insist("store replace", store, cluster.store_of(node), unless="ended with 4")
+            if any(store in one.roles for one in cluster.persist(cluster.list_ranges)):
+                cluster.insist("store decommission", store, "--wait")
+            cluster.insist("store forget", store)
+        _await_successor(scene, store)
+
+
+def old_disk(scene: Scene) -> None:
+    """The disk is copied at a restart, and put back once the peers have heard of the next one."""
+    cluster, node = scene.cluster, scene.node
+    copy = pathlib.Path(cluster.folder, scene.name)
+    with _losing_store(scene) as store:
+        with cluster.down([node]):
+            subprocess.run(["cp", "-a", cluster.storage(node), copy], check=True)
+        cluster.await_none(lambda: [f"node {node} is not ready"] * (
+            not cluster.read_page(node, "readyz")))
+        scene.linger()
+        with cluster.down([node]):
+            cluster.wipe(node)
+            subprocess.run(["cp", "-aT", copy, cluster.storage(node)], check=True)
+            shutil.rmtree(copy)
+            cluster.excuses[node].add("damaged")
+        _await_successor(scene, store)
+
+
+def flip_files(scene: Scene) -> None:
+    """Bits flip in the files of a running node. Later an operator distrusts its store."""
+    cluster, node = scene.cluster, scene.node
+    with _losing_store(scene) as store:
+        cluster.excuses[node].add("damaged")
+        for path in sorted(cluster.storage(node).glob("state/**/*[0-9]*")):
+            with contextlib.suppress(OSError, ValueError), open(path, "r+b", buffering=0) as file:
+                place = file.seek(scene.dice.randrange(path.stat().st_size))
+                flipped = bytes(byte ^ 1 for byte in file.read(1))
+                file.seek(place)
+                file.write(flipped)
+        scene.linger()
+        with cluster.down([node]):
+            if not any(cluster.storage(node).glob(f"quarantined-{store}-*")):
+                (cluster.storage(node) / "DAMAGED").touch()
+        _await_successor(scene, store)
+
+
+def _is_new(shape: Shape) -> bool:
+    """The last release is known to fail under these faults."""
+    return not shape.mixed
+
+
+def _heals(shape: Shape) -> bool:
+    """A store that is set aside needs room beside its successor."""
+    return _is_new(shape) and shape.is_redundant and not shape.has_small_disks
+
+
+_ANY = (*ONE_NODE, "minority", "host", "zone", "all")
+_ONE_OR_ALL = (*ONE_NODE, "leader", "all")
+FAULTS = by_name(
+    Kind(kill, targets=_ANY),
+    Kind(crash_loop, targets=_ANY),
+    Kind(stop, targets=_ANY),
+    Kind(pause, targets=_ANY),
+    Kind(stutter, _is_new, levels=(100, 500), is_lasting=True),
+    Kind(partition, lambda shape: shape.hosts > 1, ("host", "leader-host"), (1, 2, 7, 7)),
+    Kind(lose_packets, lambda shape: shape.hosts > 1 and _is_new(shape), ("host", "leader-host"),
+         (10, 25), is_lasting=True),
+    Kind(slow_syncs, _is_new, _ONE_OR_ALL, (400, 1200), is_lasting=True),
+    Kind(hang_syncs, targets=_ONE_OR_ALL),
+    Kind(hang_tables, _is_new, _ONE_OR_ALL, is_lasting=True),
+    Kind(hang_reads, _is_new, _ONE_OR_ALL),
+    Kind(fill_disk, _is_new, _ONE_OR_ALL, (0, 1), is_lasting=True),
+    Kind(wrong_clock, lambda shape: shape.nodes >= 3, levels=(-900, -3, 3, 90, 400 * 86400)),
+    Kind(flip_messages, lambda shape: shape.nodes > 1 and _is_new(shape), (*ONE_NODE, "all")),
+    Kind(flip_reads, _is_new, (*ONE_NODE, "all")),
+    Kind(flip_files, _heals),
+    Kind(lose_disk, lambda shape: shape.is_redundant, levels=(0, 1)),
+    # Only a peer that is up can notice a rollback.
+    Kind(old_disk, _heals, is_alone=True),
+)

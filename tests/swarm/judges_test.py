@@ -1,0 +1,160 @@
+#!/usr/bin/python3
+"""Each judge passes what is right, and fails what is wrong."""
+
+import dataclasses
+import io
+import pathlib
+import tempfile
+import unittest
+
+from tests.clients.driver import Fields
+from tests.harness.outcomes import Failed, Wrong
+from tests.harness.registers import Registers, value_of
+from tests.swarm import judges
+from tests.swarm.collection_loads import Places
+from tests.swarm.history import History
+from tests.swarm.key_loads import transfers_in
+from tests.swarm.plan import Event, Plan, Shape
+from tests.swarm.record import META, PULSE, Exit, Range, Record, Sample, Step, Stream
+from tests.swarm.tally import Tally
+
+SHAPE = Shape(6, 3, 1, False, 512, 8192, False, [3, 5], [])
+PLAN = Plan(1, 120, True, SHAPE, [], [], [])
+
+
+def outage(until=90, error="refused", seconds=0.01, usual=0.01, problems=(), owed=(PULSE,)):
+    """Returns the record of a fault from 30 to 90 s, with such steps from 30 s on."""
+    record = Record(io.StringIO())
+    record.steps[Stream("the pulse", PULSE)] = [
+        Step(at, at + seconds, error) if 30 <= at < until else Step(at, at + usual)
+        for at in range(120)]
+    record.samples = [Sample(at, None if problems is None else frozenset(problems), frozenset(owed),
+                             frozenset([1] if 30 <= at < 90 else [])) for at in range(0, 120, 3)]
+    return record
+
+
+def failing(record, plan=PLAN):
+    return [finding.judge for finding in judges.verdict(plan, record)]
+
+
+def voters(collection, *stores):
+    return Range(7, collection, stores[0], dict.fromkeys(stores, "voter"))
+
+
+class ClusterTest(unittest.TestCase):
+    def test_service_must_return_with_a_sound_quorum(self):
+        self.assertEqual(failing(outage(problems=["disk-full"])), ["service"])
+        self.assertEqual(failing(outage(problems=["disk-full"], owed=())), [])
+        self.assertEqual(failing(outage(until=50)), [])
+
+    def test_a_slow_pulse_fails_unless_the_machine_is_slow(self):
+        self.assertEqual(failing(outage(error="", seconds=0.4)), ["service"])
+        self.assertEqual(failing(outage(error="", seconds=0.4, usual=0.2)), [])
+
+    def test_one_stall_is_no_lasting_suffering(self):
+        record = outage(until=0)
+        record.steps[Stream("the pulse", PULSE)] = [Step(30, 31), Step(62, 72), Step(110, 111)]
+        self.assertEqual(failing(record), [])
+
+    def test_doctor_must_tell_of_suffering_even_without_a_quorum(self):
+        self.assertEqual(failing(outage(owed=())), ["doctor"])
+        self.assertEqual(failing(outage(owed=(), problems=["placement-paused"])), ["doctor"])
+        self.assertEqual(failing(outage(owed=(), problems=None)), [])
+        self.assertEqual(failing(outage(owed=(), until=59)), [])
+
+    def test_a_short_plan_judges_no_times(self):
+        self.assertEqual(failing(outage(), dataclasses.replace(PLAN, is_timed=False)), [])
+
+    def test_a_node_ends_only_for_its_cause(self):
+        for code, is_damaged, excuse, is_right in (
+                (0, False, "stopped", True), (1, False, "stopped", False), (0, False, "", False),
+                (1, True, "damaged", True), (-6, True, "damaged", False),
+                (1, False, "misread", True), (1, True, "misread", False)):
+            record = outage(until=0)
+            record.exits.append(Exit(0, code, is_damaged, frozenset([excuse]), ""))
+            self.assertEqual(failing(record), [] if is_right else ["crash"], record.exits)
+
+    def test_a_node_keeps_to_its_memory(self):
+        record = outage(until=0)
+        record.peak_bytes.update({0: 512 << 20, 1: 513 << 20})
+        self.assertEqual(failing(record), ["memory"])
+
+    def test_no_error_of_a_thread_is_dropped(self):
+        record = outage(until=0)
+        for error in (Wrong, Failed, KeyError):
+            with record.judging("a load"):
+                raise error
+        self.assertEqual(failing(record), ["data", "service", "test"])
+
+    def test_replicas_must_never_have_differed(self):
+        for outcome, log, count in (("equal", "", 0), ("repaired", "", 1), ("disputed", "", 1),
+                                    ("equal", "It differs. event=replica-halted", 1)):
+            self.assertEqual(
+                len(list(judges.replicas([{"range_id": 2, "outcome": outcome}], [log]))), count)
+
+    def test_doctor_must_be_clean_after_healing(self):
+        problems = [{"id": "store-silent", "text": "a"}, {"id": "messages-damaged", "text": "b"}]
+        flips = dataclasses.replace(PLAN, faults=[Event(1, "flip_messages", 0, 1, "all", 0)])
+        self.assertEqual(list(judges.healing(problems, flips)), ["store-silent: a"])
+        self.assertEqual(len(list(judges.healing(problems, PLAN))), 2)
+
+    def test_replicas_must_lie_where_they_belong(self):
+        options = {"plain": {"replicas": "3"}, "wide": {"replicas": "5"},
+                   "fast": {"replicas": "3", "require": "disk=fast"}}
+        for one, complaint in (
+                (voters("plain", 0, 1, 2), "^$"), (voters("plain", 0), "should have 3"),
+                (voters("plain", 0, 1, 3), "majority in one host"), (voters("fast", 3, 4, 5), "^$"),
+                (voters("fast", 0, 4, 5), "--require"), (voters(META, 0, 1, 2), "should have 5")):
+            self.assertRegex("".join(judges.placement([one], options, SHAPE, range(6))), complaint)
+
+    def test_a_joint_configuration_needs_both_majorities(self):
+        one = Range(7, PULSE, 1, {1: "voter", 2: "voter", 3: "outgoing", 4: "incoming"})
+        self.assertEqual([judges.has_quorum(one, sound) for sound in ((1, 2), (1, 3), (1, 3, 4))],
+                         [True, False, True])
+
+
+class DataTest(unittest.TestCase):
+    def test_a_key_may_not_be_lost_old_changed_or_invented(self):
+        registers = Registers()
+        old, new, unknown = (registers.value(20) for _ in range(3))
+        for value in (old, new, unknown):
+            registers.note("key", value, value is not unknown)
+        registers.check_all({"key": new})
+        registers.check_all({"key": unknown})
+        for rows in ({}, {"key": old}, {"key": new[:-1] + bytes([new[-1] ^ 1])},
+                     {"key": new, "other": new}):
+            self.assertRaises(Wrong, registers.check_all, rows)
+
+    def test_a_write_counts_once_and_stays_counted(self):
+        tally = Tally()
+        for outcome in ((True, True), (False, True), (False, False)):
+            tally.note(*outcome)
+        self.assertRaises(Wrong, tally.check, 0)
+        self.assertRaises(Wrong, tally.check, 3)
+        tally.check(1)
+        tally.check(2)
+        self.assertRaises(Wrong, tally.check, 1)
+
+    def test_a_record_may_not_be_doubled_or_replaced(self):
+        places = Places()
+        places.see(0, 5, 1)
+        places.see(0, 5, 1)
+        self.assertRaises(Wrong, places.see, 0, 6, 1)
+        self.assertRaises(Wrong, places.see, 0, 5, 2)
+
+    def test_a_transfer_may_not_be_half_done(self):
+        self.assertEqual(transfers_in({"1/account": b"5", "2/account": b"-5", "0/count": b"1"}), 1)
+        self.assertRaises(Wrong, transfers_in, {"1/account": b"5"})
+
+    def test_a_read_may_not_be_stale(self):
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "history")
+        history, get = History(), {"op": "get", "key": b"k"}
+        history.note({"op": "set", "key": b"k", "value": value_of(1, 8)}, Fields(ok={}), 1, 4)
+        history.note(get, Fields(ok=None), 2, 3)
+        history.check(file)
+        history.note(get, Fields(ok=None), 5, 6)
+        self.assertRaisesRegex(Wrong, "violation", history.check, file)
+
+
+if __name__ == "__main__":
+    unittest.main()
