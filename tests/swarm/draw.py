@@ -55,7 +55,7 @@ def _loads(dice: random.Random, shape: Shape, is_short: bool,
     rate = 100_000 if is_short else dice.choice((100_000, 1_500_000, 9_000_000 // shape.nodes))
     if shape.has_small_disks:
         yield Work(next(numbers), "backlog", "cpp", 1, 1000, dice.choice((3000, 70_000)),
-                   8_000_000, 1, 0, {"type": "kv", "replicas": "3"})
+                   20_000_000, 1, 0, {"type": "kv", "replicas": "3"})
         rate = 100_000
     elif rate > 100_000:
         names.insert(0, dice.choice(("crowd", "crowd", "backlog")))

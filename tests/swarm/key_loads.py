@@ -267,7 +267,8 @@ class Backlog(Load):
     clients, keys, value_bytes = (1,), (8, 40, 400), (100, 3000, 3000, 70_000)
 
     def prepare(self, client: Client) -> None:
-        self._rows = min(5000, (2 << 20) // self.work.value_bytes)
+        chunk_bytes = max(2 << 20, self.work.bytes_per_second // 2)
+        self._rows = min(5000, chunk_bytes // self.work.value_bytes)
         self._numbers = itertools.count(1)
         self._is_whole: dict[int, bool] = {}  # The keys are the chunks that may exist.
         self._deleted: list[int] = []
