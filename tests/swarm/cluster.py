@@ -154,10 +154,12 @@ class Cluster(Machines):
     def problems(self, seconds: int = CALL_SECONDS) -> list[dict[str, Any]]:
         return list(self.read("doctor", codes=(0, 1), seconds=seconds)["problems"])
 
+    def has_room(self, node: int) -> bool:
+        """A store refuses writes until its reserves fit again, so a disk counts as full early."""
+        return shutil.disk_usage(self.storage(node)).free > (self.shape.disk_mib << 20) / 3
+
     def _owed(self) -> frozenset[str]:
-        # A store refuses writes until its reserves fit again, so a disk counts as full early.
-        sound = {self.store_of(node) for node in self.sound_nodes()
-                 if shutil.disk_usage(self.storage(node)).free > (self.shape.disk_mib << 20) / 3}
+        sound = {self.store_of(node) for node in self.sound_nodes() if self.has_room(node)}
         lacking = {one.collection for one in self.ranges if not judges.has_quorum(one, sound)}
         lacking.update(name for _, names in list(self._harm.values()) for name in names)
         owed = set() if META in lacking else set(self.options) - lacking

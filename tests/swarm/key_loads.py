@@ -260,7 +260,7 @@ class Locks(Load):
 class Backlog(Load):
     """Imports chunks of rows through the command line, and lists them.
 
-    With `keys` chunks, or when an import is refused, it deletes the older half.
+    With `keys` chunks, or when an import fails beside a full disk, it deletes the older half.
     """
 
     shunned_options = ("durability", "history")
@@ -304,8 +304,8 @@ class Backlog(Load):
                 self._deleted.append(chunk)
         try:
             self._import()
-        except Failed as error:
-            if "disk" in str(error):
+        except Failed:
+            if not all(map(self.cluster.has_room, self.cluster.seeds)):
                 self._doom_half()
             raise
         if len(self._is_whole) >= self.work.keys:
