@@ -131,10 +131,11 @@ void StoreRuntime::Attach(std::unique_ptr<range::Store> store, const FrontOption
   };
   access_.Run([&] {
     loop_.Attach(std::move(store), front, std::move(peers.links), std::move(hooks));
+    // The first turn may replay a change of members, and tells the lease thread of it only once.
+    lease_thread_.Attach(lease_side, peers.lease_peers, versions);
     attached();
   });
   disk_->files->OnLoaded([this] { loop_.RunIfFree(); });
-  lease_thread_.Attach(lease_side, peers.lease_peers, versions);
 }
 
 // If the event loop is free, the log writer runs the turn after a sync and writes its output, which

@@ -93,7 +93,8 @@ void LeaseThread::DropPeer(consensus::StoreId store) {
 
 void LeaseThread::SetLeasePeers(const std::vector<consensus::StoreId>& peers) {
   std::lock_guard<std::mutex> lock(mutex_);
-  if (store_ == nullptr) return;
+  if (stopping_) return;
+  CHECK(store_ != nullptr) << "no turn runs before Attach, or a peer would never be asked";
   store_->SetLeasePeers(peers);
   output_pending_ = true;
 }

@@ -46,6 +46,13 @@ class LeaseThreadTest : public ::testing::Test {
 
 TEST_F(LeaseThreadTest, AStoreOfTheSameRulesMaySpeak) { EXPECT_TRUE(Greet(rules_).ok()); }
 
+TEST_F(LeaseThreadTest, PeersAreDroppedOnlyAfterTheStop) {
+  LeaseThread unattached({}, rules_);
+  EXPECT_DEATH(unattached.SetLeasePeers({consensus::StoreId(2)}), "no turn runs before Attach");
+  unattached.Stop();
+  unattached.SetLeasePeers({consensus::StoreId(2)});
+}
+
 TEST_F(LeaseThreadTest, AStoreThatWasRetiredMayNotSpeakUntilItIsListedAgain) {
   ASSERT_TRUE(Greet(rules_).ok());
   thread_.DropPeer(consensus::StoreId(2));
