@@ -28,8 +28,14 @@ size_t HashOf(const kv::v1::BatchOperation& operation) {
   return std::hash<std::string>()(KeyOf(operation));
 }
 
+// No row is to blame for that, and waiting does not help.
+bool ExceedsTheQuota(const absl::Status& status) {
+  return ReasonOf(status) == v1::ERROR_REASON_QUOTA_EXCEEDED;
+}
+
 // An operation, or all of them together, can never be executed like this.
 bool BreaksARule(const absl::Status& status) {
+  if (ExceedsTheQuota(status)) return false;
   return absl::IsInvalidArgument(status) ||
          (absl::IsResourceExhausted(status) && ReasonOf(status) != v1::ERROR_REASON_OVERLOADED);
 }
@@ -208,7 +214,7 @@ bool BulkWriter::WaitAfter(const absl::Status& status, Clock::time_point begun, 
   // Where no node was ever reached, the addresses are wrong.
   const bool nowhere = done_ == 0 && ReasonOf(status) == v1::ERROR_REASON_STORE_UNREACHABLE;
   const Clock::duration silence = Clock::now() - std::max(last_done_, begun);
-  if (!MayPass(status) || nowhere || silence >= options_.patience) {
+  if (!MayPass(status) || ExceedsTheQuota(status) || nowhere || silence >= options_.patience) {
     if (broken_.ok()) broken_ = status;
     changed_.notify_all();
     return false;

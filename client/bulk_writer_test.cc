@@ -127,6 +127,17 @@ TEST_F(BulkWriterTest, NamesWhatBreaksARuleAndWritesTheRest) {
   EXPECT_EQ(writer.done(), 3u);
 }
 
+TEST_F(BulkWriterTest, EndsAtTheQuotaAndBlamesNoRow) {
+  FakeFailure full;
+  full.code = 8;
+  full.reason = v1::ERROR_REASON_QUOTA_EXCEEDED;
+  server_.Fail("Batch:a", full);
+  BulkWriter writer(&client_, Small());
+  ASSERT_TRUE(writer.Add(SetOf("a", "v"), 0).ok());
+  EXPECT_TRUE(absl::IsResourceExhausted(writer.Finish()));
+  EXPECT_TRUE(writer.TakeRefusals().empty());
+}
+
 TEST_F(BulkWriterTest, EndsWhereNoNodeCanBeReached) {
   Client nowhere(Options(DeadAddress()));
   BulkWriter writer(&nowhere, Small());
