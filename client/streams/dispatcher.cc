@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <atomic>
 #include <iterator>
 #include <memory>
 #include <utility>
@@ -26,6 +27,10 @@ constexpr auto kConnectPollInterval = std::chrono::milliseconds(1);
 // These two have the same values and reasons as in attempts.cc and endpoints.cc.
 constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(50);
 constexpr auto kHeadStart = std::chrono::milliseconds(250);
+// All busy pipelines of a process together poll only this often. A thousand of them would otherwise
+// take the processor from the connections that they wait for.
+constexpr auto kProcessPollInterval = std::chrono::microseconds(250);
+std::atomic<int> busy_pipelines{0};
 
 }  // namespace
 
@@ -65,6 +70,7 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
 
   if (open_ == 0) return std::nullopt;
   Clock::time_point next = unconnected_.empty() ? next_sweep_ : now_ + kConnectPollInterval;
+  next = std::max(next, now_ + busy_pipelines.load() * kProcessPollInterval);
   if (!waiting_.empty()) next = std::min(next, waiting_.begin()->first);
   return next - now_;
 }
@@ -119,7 +125,7 @@ Diagnosis::Finding Dispatcher::Diagnose() {
 }
 
 void Dispatcher::Start(OperationPtr operation) {
-  ++open_;
+  if (open_++ == 0) ++busy_pipelines;
   const Clock::time_point deadline = std::min(now_ + options_.deadline, options_.ends_at);
   operation->started = now_;
   operation->deadline = deadline;
@@ -281,7 +287,7 @@ void Dispatcher::Fail(OperationPtr operation, const absl::Status& last) {
 
 void Dispatcher::Finish(OperationPtr operation,
                         const absl::StatusOr<kv::v1::PipelineResult*>& result) {
-  --open_;
+  if (--open_ == 0) --busy_pipelines;
   if (operation->session.has_value()) {
     sessions_.Done(*operation->session, operation->MutableRequestId()->sequence());
   }

@@ -15,6 +15,7 @@
 #include "client/internal/cluster_header.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/request_stamp.h"
+#include "client/streams/channel_pool.h"
 
 namespace rasputin::client {
 namespace {
@@ -34,6 +35,28 @@ uint32_t TimeoutMs(std::chrono::nanoseconds wait) {
   const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(wait - wait / 8);
   return static_cast<uint32_t>(
       std::clamp<int64_t>(timeout.count(), 1, std::numeric_limits<uint32_t>::max()));
+}
+
+std::string PoolKeyOf(const Credentials& credentials, const std::string& address) {
+  return absl::StrCat(address, " ", credentials.token, " ", credentials.folder.chain_pem, " ",
+                      credentials.folder.authorities_pem);
+}
+
+std::shared_ptr<grpc::Channel> TakeChannel(const Credentials& credentials,
+                                           const std::string& address) {
+  static auto* const kPool = new ChannelPool<grpc::Channel>;
+  return kPool->Take(PoolKeyOf(credentials, address), std::chrono::steady_clock::now(),
+                     [&] { return NewChannelWith(credentials, address); });
+}
+
+std::shared_ptr<LearnedChannel> TakeLearnedChannel(const Credentials& credentials,
+                                                   const std::string& address,
+                                                   const Referral& referral) {
+  static auto* const kPool = new ChannelPool<LearnedChannel>;
+  return kPool->Take(absl::StrCat(referral.cluster_id, " ", PoolKeyOf(credentials, address)),
+                     std::chrono::steady_clock::now(), [&] {
+                       return std::make_shared<LearnedChannel>(credentials, address, referral);
+                     });
 }
 
 }  // namespace
@@ -78,10 +101,9 @@ NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const
     : address_(address),
       credentials_(std::move(credentials)),
       shared_(shared),
-      learned_(referral == nullptr
-                   ? nullptr
-                   : std::make_unique<LearnedChannel>(*credentials_, address, *referral)),
-      channel_(learned_ != nullptr ? learned_->channel() : NewChannelWith(*credentials_, address)),
+      learned_(referral == nullptr ? nullptr
+                                   : TakeLearnedChannel(*credentials_, address, *referral)),
+      channel_(learned_ != nullptr ? learned_->channel() : TakeChannel(*credentials_, address)),
       stub_(channel_) {}
 
 NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_.empty()); }

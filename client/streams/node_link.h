@@ -116,7 +116,7 @@ class NodeLink {
   const std::string address_;
   const CredentialsPtr credentials_;
   const Shared shared_;
-  const std::unique_ptr<LearnedChannel> learned_;
+  const std::shared_ptr<LearnedChannel> learned_;
   const std::shared_ptr<grpc::Channel> channel_;
   kv::v1::KvService::Stub stub_;
   bool connected_ = false;
