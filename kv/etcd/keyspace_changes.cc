@@ -67,7 +67,7 @@ class ChangesPage {
     return EncodeKeyValue(key, row, value);
   }
 
-  // A value is swept with the change that replaces it, so both values of a change are there.
+  // A value is swept with the change that replaces it, or earlier if that is the oldest [E-11].
   std::string EncodeEvent(uint64_t revision, const KeyspaceChange& change) {
     using mvccpb::Event;
     std::string event;
@@ -79,7 +79,8 @@ class ChangesPage {
     } else {
       AppendBytesField(Event::kKvFieldNumber, ReadKeyValue(change.key, revision), &event);
     }
-    if (read_.with_previous() && change.replaced != 0) {
+    if (read_.with_previous() && change.replaced != 0 &&
+        (revision > state_.swept || rows_->HasValue(change.key, change.replaced))) {
       AppendBytesField(Event::kPrevKvFieldNumber, ReadKeyValue(change.key, change.replaced),
                        &event);
     }

@@ -131,6 +131,9 @@ class KeyspaceRows {
   KeyspaceKeyRow At(absl::string_view key, const KeyspaceKeyRow& newest, uint64_t revision);
   // Returns the value that `revision` gave the key, which must not be swept. `row` may be null.
   std::string Value(absl::string_view key, uint64_t revision, KeyspaceKeyRow* row = nullptr);
+  bool HasValue(absl::string_view key, uint64_t revision) {
+    return GetHead(ValueKey(key, revision)).has_value();
+  }
   std::optional<storage::v1::KeyspaceLease> Lease(uint64_t id);
   // Returns the version of the command that made the revision, unless that has no changes row.
   std::optional<uint64_t> VersionOf(uint64_t revision);

@@ -16,6 +16,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr size_t kSweptChanges = 1000;
+constexpr uint64_t kEarlySweptBytesMin = 1 << 20;
 
 // Returns whether a hold needs the revision before this one. A read at the horizon sees the last
 // revision that was made by then, and the swept revision must not pass that.
@@ -25,9 +26,36 @@ bool IsAboveHorizon(uint64_t revision, KeyspaceWriter* writer) {
          writer->rows().VersionOf(revision).value_or(0) > horizon;
 }
 
-void SweepChange(uint64_t revision, const KeyspaceChange& change, KeyspaceWriter* writer) {
+// Operators delete much and compact at that very revision, so its replaced values must not wait for
+// the next compaction. Its changes stay, because a watch may begin there.
+void SweepReplacedEarly(uint64_t revision, KeyspaceWriter* writer) {
   KeyspaceRows& rows = writer->rows();
-  if (change.replaced != 0) {
+  std::vector<std::string> values;
+  uint64_t bytes = 0;
+  const auto take = [&](absl::string_view, absl::string_view row) {
+    const std::optional<KeyspacePart> part = KeyspacePart::Decode(rows.PayloadOf(row));
+    if (!part.has_value()) {
+      rows.Fail(DamagedKeyspaceRow());
+      return false;
+    }
+    for (const KeyspaceChange& change : part->changes) {
+      if (change.replaced == 0) continue;
+      values.push_back(rows.ValueKey(change.key, change.replaced));
+      bytes += change.key.size() + change.replaced_bytes;
+    }
+    return true;
+  };
+  rows.ForEachWhile({rows.ChangesKey(revision, 0), rows.ChangesKey(revision + 1, 0)}, take);
+  if (bytes < kEarlySweptBytesMin) return;
+  for (std::string& key : values) writer->Erase(std::move(key));
+  writer->state().bytes -= bytes;
+}
+
+// Only the oldest revision may have lost its replaced values early.
+void SweepChange(uint64_t revision, bool is_oldest, const KeyspaceChange& change,
+                 KeyspaceWriter* writer) {
+  KeyspaceRows& rows = writer->rows();
+  if (change.replaced != 0 && (!is_oldest || rows.HasValue(change.key, change.replaced))) {
     writer->Erase(rows.ValueKey(change.key, change.replaced));
     writer->state().bytes -= change.key.size() + change.replaced_bytes;
   }
@@ -44,6 +72,7 @@ bool SweepKeyspace(uint64_t below, KeyspaceWriter* writer) {
   KeyspaceRows& rows = writer->rows();
   KeyspaceStateRow& state = writer->state();
   below = std::min(below, state.compacted);
+  const uint64_t oldest = state.sweep_from;
   std::vector<std::pair<std::string, std::string>> parts;  // Engine keys and payloads.
   size_t changes = 0;
   bool held = false;
@@ -66,12 +95,17 @@ bool SweepKeyspace(uint64_t below, KeyspaceWriter* writer) {
   for (auto& [key, payload] : parts) {
     const uint64_t revision = RevisionOfChangesKey(key);
     const KeyspacePart part = *KeyspacePart::Decode(payload);
-    for (const KeyspaceChange& change : part.changes) SweepChange(revision, change, writer);
+    for (const KeyspaceChange& change : part.changes) {
+      SweepChange(revision, revision == oldest, change, writer);
+    }
     writer->Erase(std::move(key));
     state.sweep_from = revision;
     state.swept = std::max(state.swept, revision + 1);
   }
   if (held || more || IsAboveHorizon(below, writer)) return more;
+  if (writer->scope().bounded && oldest < below && below == state.compacted) {
+    SweepReplacedEarly(below, writer);
+  }
   state.swept = std::max(state.swept, below);
   state.sweep_from = std::max(state.sweep_from, below);
   return false;

@@ -531,6 +531,21 @@ TEST_F(Keyspace, ServesALoadOnlyAfterItsEndAndAboveItsRevisions) {
   EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, 4).state().keys(), 0u);
 }
 
+TEST_F(Keyspace, ACompactionFreesWhatItsOwnRevisionDeleted) {
+  scope_.bounded = true;
+  const auto bytes_after_compaction = [this](int64_t revision) {
+    Compact(revision);
+    Sweep();
+    return Sweep().state().bytes();
+  };
+  Write({PutOf("a", std::string(600'000, 'v')), PutOf("b", std::string(600'000, 'v'))});
+  Write({DeletionOf("a", "c")});
+  EXPECT_EQ(bytes_after_compaction(4), 2u);
+  EXPECT_EQ(Changes(4, 0).at(4).size(), 2u);
+  Write({PutOf("c", "vvv")});
+  EXPECT_EQ(bytes_after_compaction(5), 4u);
+}
+
 TEST_F(Keyspace, SweepsTheHistoryBelowASkip) {
   Write({PutOf("a", "2"), PutOf("a", "3")});
   ASSERT_TRUE(SkipKeyspaceRevisions(scope_, scope_.floor, 100, &edits_).ok());
