@@ -148,13 +148,16 @@ class EngineIngest {
   }
 };
 
-// How far flushes and compactions are behind.
+// How far flushes and compactions are behind, and how the disk fares.
 struct EngineDebt {
   // It is 0 while they keep up. Above that the caller should slow down, and at 1 writes stall.
   double pressure = 0;
   uint64_t level0_tables = 0;
   uint64_t pending_bytes = 0;    // Compactions have about this much to rewrite.
   uint64_t compacted_bytes = 0;  // They have written this much since the start.
+  // So many small reads of tables have taken this long, since the start.
+  uint64_t reads = 0;
+  uint64_t read_ns = 0;
 };
 
 class Engine {

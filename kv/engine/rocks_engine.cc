@@ -315,6 +315,8 @@ class RocksEngine : public Engine {
   EngineDebt Debt() const override {
     EngineDebt debt = throttle_->debt();
     debt.pressure = std::max(debt.pressure, write_back_->Pressure());
+    debt.reads = files_.waits->reads.count;
+    debt.read_ns = files_.waits->reads.ns;
     return debt;
   }
 

@@ -322,7 +322,7 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
                                std::unique_ptr<FSRandomAccessFile>* file,
                                IODebugContext* /*debug*/) override {
-    return OpenTableFile(path, options, target(), file);
+    return OpenTableFile(path, options, target(), &waits_->reads, file);
   }
 
  private:

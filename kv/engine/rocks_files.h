@@ -23,6 +23,8 @@
 #include <string>
 #include <thread>
 
+#include "kv/engine/rocks_table_file.h"
+
 namespace rasputin::kv {
 
 // The state that an engine shares with its files: whether they may wait, and how many do.
@@ -38,6 +40,7 @@ struct FileWaits {
   // This thread purges a table of this size [C-35]. Other compactions leave it the room.
   std::atomic<std::thread::id> purger{};
   std::atomic<uint64_t> purge_bytes{0};
+  ReadTimes reads;
 
   bool IsCramped() const {
     return cramped_until_ns > 0 && rocksdb::Env::Default()->NowNanos() < cramped_until_ns;

@@ -22,8 +22,9 @@ namespace {
 
 // The free space is checked each time this much has been staged.
 constexpr uint64_t kSpaceCheckBytes = 1 << 20;
-// A file ends at so many times the size of the engine's tables. The ingest opens all files at once,
-// so there must be few even of a keyspace [E-17].
+// The first files are as large as the engine's tables, so that a purge has room for one [C-35].
+// Later ones are larger, because the ingest opens all at once, even those of a keyspace [E-17].
+constexpr size_t kSmallStagedFilesMax = 64;
 constexpr uint64_t kTablesPerStagedFile = 8;
 
 bool LacksSpace(const rocksdb::Status& status) {
@@ -190,7 +191,7 @@ absl::Status RocksIngest::NoteLoss(const rocksdb::Status& status, absl::string_v
 
 absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
   CHECK(last_key_.empty() || absl::string_view(last_key_) < key) << "keys do not ascend";
-  last_key_ = std::string(key);
+  const std::string previous = std::exchange(last_key_, std::string(key));
   while (spans_begun_ == 0 || absl::string_view(spans_[spans_begun_ - 1].end) <= key) {
     CHECK_LT(spans_begun_, spans_.size()) << "a key outside of the spans";
     absl::Status status = CloseSpan();
@@ -198,9 +199,12 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     if (!status.ok()) return status;
   }
   CHECK(absl::string_view(spans_[spans_begun_ - 1].begin) <= key) << "a key outside of the spans";
-  if (writer_->FileSize() >= kTablesPerStagedFile * options_.target_file_size_base) {
-    absl::Status status = CloseFile(key);
-    if (status.ok()) status = OpenFile(key);
+  const uint64_t tables = files_.size() <= kSmallStagedFilesMax ? 1 : kTablesPerStagedFile;
+  if (writer_->FileSize() >= tables * options_.target_file_size_base && file_begin_ < previous) {
+    // CompactFiles takes along each neighbour that shares a bound, so the files share none. The
+    // last row needs no deletion beneath it.
+    absl::Status status = CloseFile(previous);
+    if (status.ok()) status = OpenFile(previous + '\0');
     if (!status.ok()) return status;
   }
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;

@@ -22,6 +22,7 @@ namespace {
 constexpr uint64_t kSamplesPerTable = 256;
 // A table is purged if one of so many bytes is dead.
 constexpr uint64_t kBytesPerDeadByte = 16;
+constexpr int kPauseStepsMax = 32;
 
 // A filter removes rows from snapshots too, so none may be older than what the filter judges by.
 bool HasOlderSnapshot(rocksdb::DB* db) {
@@ -122,12 +123,18 @@ bool RocksPurge::Step() {
       std::min_element(tables.begin(), tables.end(),
                        [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
   if (next == tables.end() || std::get<0>(rank(*next))) {
-    postponed_.clear();
+    if (!postponed_.empty() && ++idle_steps_ >= pause_steps_) {
+      postponed_.clear();
+      idle_steps_ = 0;
+      pause_steps_ = std::min(2 * pause_steps_, kPauseStepsMax);
+    }
     return false;
   }
   if (!HasManyDeadRows(*next)) {
     sampled_.insert(next->file_number);
-  } else if (!Rewrite(*next)) {
+  } else if (Rewrite(*next)) {
+    pause_steps_ = 1;
+  } else {
     // A newer table of level 0 would take this one along, and fail too.
     for (const auto& table : tables) {
       if (table.level == 0 && next->level == 0) postponed_.insert(table.file_number);

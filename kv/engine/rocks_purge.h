@@ -46,6 +46,9 @@ class RocksPurge {
   std::set<uint64_t> sampled_;
   std::set<uint64_t> suspects_;
   std::set<uint64_t> postponed_;  // Their purge has failed, and is repeated after the others.
+  // A failed purge takes most of the free space for a while, so the pause before its repeat grows.
+  int pause_steps_ = 1;
+  int idle_steps_ = 0;
 };
 
 }  // namespace rasputin::kv

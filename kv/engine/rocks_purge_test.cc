@@ -11,7 +11,11 @@
 #include <memory>
 #include <optional>
 #include <random>
+#include <set>
 #include <string>
+#include <vector>
+
+#include "kv/engine/rocks_ingest.h"
 
 namespace rasputin::kv {
 namespace {
@@ -88,6 +92,33 @@ TEST_F(RocksPurgeTest, FreesScatteredRowsAndSpans) {
   EXPECT_LT(PurgeAll(), whole * 6 / 10);
   Ingest(0, kKeys, kKeys, /*deletes=*/false);
   EXPECT_LT(PurgeAll(), whole / 10);
+  EXPECT_TRUE(Read() == model_);
+}
+
+TEST_F(RocksPurgeTest, RewritesOnlyOneTableOfACopy) {
+  RocksIngest copy(options_, path_ + "/copy", /*leave_free_bytes=*/0, {{Name(0), Name(kKeys)}});
+  model_.clear();
+  for (int i = 1; i < kKeys; i += 2) {
+    ASSERT_TRUE(copy.Put(Name(i), model_[Name(i)] = std::string(1000, 'x')).ok());
+  }
+  const uint64_t sequence = db_->GetLatestSequenceNumber();
+  ASSERT_TRUE(copy.Finish().ok() && IngestTables(copy.tables(), db_.get()).ok());
+  const auto tables_of_copy = [this, sequence] {
+    std::vector<rocksdb::LiveFileMetaData> tables;
+    db_->GetLiveFilesMetaData(&tables);
+    std::set<uint64_t> numbers;
+    for (const auto& table : tables) {
+      if (table.largest_seqno > sequence) numbers.insert(table.file_number);
+    }
+    return numbers;
+  };
+  const std::set<uint64_t> before = tables_of_copy();
+  ASSERT_GT(before.size(), 10u);
+  Ingest(0, 50, kKeys, /*deletes=*/true);
+  PurgeAll();
+  std::set<uint64_t> rewritten = before;
+  for (const uint64_t number : tables_of_copy()) rewritten.erase(number);
+  EXPECT_EQ(rewritten.size(), 1u);
   EXPECT_TRUE(Read() == model_);
 }
 

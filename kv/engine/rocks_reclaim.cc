@@ -160,14 +160,14 @@ void RocksReclaim::Run() {
 bool RocksReclaim::Purge(const Spans& spans) {
   uint64_t bytes = 0;
   for (const auto& [begin, end] : spans) bytes += BytesInTables(begin, end);
-  if (bytes > span_bytes_min_ / kShortageDivisor) {
-    // A purge sees only the deletions that are in tables. But the flush may wait for the purge.
-    const auto gives_up = [this] { return stopping_ || waits_->waiting > 0; };
-    const bool flushed = write_back_->FlushAndWait(gives_up).ok();
-    if (flushed) purge_.Suspect(spans);
-    for (const auto& [begin, end] : spans) {
-      if (!flushed) Add(begin, end);
-    }
+  const bool pays =
+      bytes > span_bytes_min_ / kShortageDivisor || spans.size() > kSpansMax / kShortageDivisor;
+  // A purge sees only the deletions that are in tables. But the flush may wait for the purge.
+  const auto gives_up = [this] { return stopping_ || waits_->waiting > 0; };
+  if (pays && write_back_->FlushAndWait(gives_up).ok()) {
+    purge_.Suspect(spans);
+  } else {
+    for (const auto& [begin, end] : spans) Add(begin, end);  // Small deletions add up.
   }
   for (int step = 0; step < kPurgeStepsPerRound; ++step) {
     if (stopping_ || !purge_.Step()) return false;

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <rocksdb/env.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -98,12 +99,16 @@ class PageCacheReader {
   void* mapping_ = MAP_FAILED;
 };
 
+constexpr size_t kTimedReadBytesMax = 128 << 10;
+
 class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  TableFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string path, uint64_t bytes)
+  TableFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string path, uint64_t bytes,
+            ReadTimes* times)
       : FSRandomAccessFileOwnerWrapper(std::move(file)),
         path_(std::make_shared<const std::string>(std::move(path))),
-        bytes_(bytes) {}
+        bytes_(bytes),
+        times_(times) {}
 
   IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions& options,
                 rocksdb::Slice* result, char* scratch,
@@ -116,9 +121,14 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
       }
       TableWaits::Add();
     }
+    const uint64_t began_ns = rocksdb::Env::Default()->NowNanos();
     IOStatus status = NoWait::active()
                           ? ReadWithoutWaiting(offset, size, result, scratch)
                           : target()->Read(offset, size, options, result, scratch, debug);
+    if (status.ok() && size <= kTimedReadBytesMax) {
+      times_->ns += rocksdb::Env::Default()->NowNanos() - began_ns;
+      ++times_->count;
+    }
     Watch(status, offset, size, *result);
     return status;
   }
@@ -173,13 +183,14 @@ class TableFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
 
   const std::shared_ptr<const std::string> path_;
   const uint64_t bytes_;  // The size of the file when it was opened.
+  ReadTimes* const times_;
   mutable PageCacheReader page_cache_{path_.get(), bytes_};
 };
 
 }  // namespace
 
 IOStatus OpenTableFile(const std::string& path, const rocksdb::FileOptions& options,
-                       rocksdb::FileSystem* base,
+                       rocksdb::FileSystem* base, ReadTimes* times,
                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file) {
   if (NoWait::active()) return Reported(RefuseToWait());
   std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
@@ -191,7 +202,7 @@ IOStatus OpenTableFile(const std::string& path, const rocksdb::FileOptions& opti
     if (LacksDescriptors(status)) status.SetRetryable(true);
     return Reported(std::move(status));
   }
-  *file = std::make_unique<TableFile>(std::move(opened), path, bytes);
+  *file = std::make_unique<TableFile>(std::move(opened), path, bytes, times);
   return status;
 }
 

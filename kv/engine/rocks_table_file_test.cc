@@ -24,11 +24,12 @@ class TableFileTest : public ::testing::Test {
   ~TableFileTest() override { close(descriptor_); }
 
   rocksdb::IOStatus Open() {
-    return OpenTableFile(path_, {}, rocksdb::FileSystem::Default().get(), &file_);
+    return OpenTableFile(path_, {}, rocksdb::FileSystem::Default().get(), &times_, &file_);
   }
 
   int descriptor_ = memfd_create("table", MFD_CLOEXEC);
   const std::string path_ = "/proc/self/fd/" + std::to_string(descriptor_);
+  ReadTimes times_;
   std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
   char scratch_[16];
 };
