@@ -250,6 +250,7 @@ ReplicaContext Store::Impl::MakeContext() {
   context.slice_rows = options.slice_rows;
   context.session_budget = &session_budget;
   context.verifies_sessions = options.verifies_sessions;
+  context.history_yields = options.history_yields;
   context.lock_wait_max = options.lock_wait_max;
   context.clock_rate_error_max = options.clock_rate_error_max;
   return context;

@@ -195,10 +195,16 @@ Index Core::Impl::ApplicableUntil() const {
   return std::min(commit_, log_.Persisted());
 }
 
+void Core::Impl::LimitUnapplied(uint64_t bytes) {
+  CHECK_GT(bytes, 0u);
+  unapplied_limit_ = std::min(bytes, options_.max_unapplied_bytes);
+}
+
 void Core::Impl::EmitCommitted() {
   const Index until = ApplicableUntil();
-  while (handed_out_ < until && handed_out_bytes_ < options_.max_unapplied_bytes) {
-    auto read = log_.TakeCommitted(handed_out_.Next(), until, options_.max_append_bytes);
+  while (handed_out_ < until && handed_out_bytes_ < unapplied_limit_) {
+    auto read = log_.TakeCommitted(handed_out_.Next(), until,
+                                   std::min(options_.max_append_bytes, unapplied_limit_));
     if (!read.ok()) return StopDamaged();
     handed_out_ = read->back().index;
     for (const Entry& entry : *read) handed_out_bytes_ += entry.payload.size();
@@ -240,7 +246,7 @@ bool Core::Impl::HasReady() const {
   if (!ready_.Empty() || hard_state_changed_ || log_.HasPending()) return true;
   if (damaged_) return false;
   if (role_ == Role::kLeader && flush_needed_) return true;
-  return handed_out_bytes_ < options_.max_unapplied_bytes && handed_out_ < ApplicableUntil();
+  return handed_out_bytes_ < unapplied_limit_ && handed_out_ < ApplicableUntil();
 }
 
 void Core::Impl::OnPersisted(const ClockReading& now, uint64_t persist_sequence) {
@@ -350,6 +356,7 @@ bool Core::HasReady() const { return impl_->HasReady(); }
 void Core::OnPersisted(const ClockReading& now, uint64_t persist_sequence) {
   impl_->OnPersisted(now, persist_sequence);
 }
+void Core::LimitUnapplied(uint64_t bytes) { impl_->LimitUnapplied(bytes); }
 void Core::OnApplied(Index applied) { impl_->OnApplied(applied); }
 void Core::LearnCommitted(const ClockReading& now, LogPosition position) {
   impl_->LearnCommitted(now, position);

@@ -174,6 +174,8 @@ class Core {
   // The state machine has applied up to `applied`. A leader announces no commit index beyond it
   // [H-15] (it applies a split before anyone else can), so this may produce messages.
   void OnApplied(Index applied);
+  // Lowers CoreOptions::max_unapplied_bytes until the next call, so that groups can share memory.
+  void LimitUnapplied(uint64_t bytes);
 
   // The owner knows from elsewhere that the entry at `position`, which is in the log (CHECK), is
   // committed: the log of another group vouches for it (a merge, range/README.md). Nobody may be

@@ -52,6 +52,7 @@ class Core::Impl {
   bool HasReady() const;
   void OnPersisted(const ClockReading& now, uint64_t persist_sequence);
   void OnApplied(Index applied);
+  void LimitUnapplied(uint64_t bytes);
   void LearnCommitted(const ClockReading& now, LogPosition position);
   bool MayServeRead(const ClockReading& now) const;
   bool IsServingLeader(const ClockReading& now) const;
@@ -264,7 +265,8 @@ class Core::Impl {
   Index applied_;
   Index handed_out_;
   uint64_t handed_out_bytes_ = 0;  // Counts the payloads since `applied_` last reached it.
-  Index held_by_all_;              // As last announced by a leader.
+  uint64_t unapplied_limit_ = options_.max_unapplied_bytes;
+  Index held_by_all_;  // As last announced by a leader.
   ClockReading now_;
   uint64_t random_state_;
 

@@ -50,7 +50,7 @@ bool Diagnosis::Streak::Lasts(Instant now, bool holds, Duration length) {
 
 void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
   const Finding inability = FindInability(now, symptoms);
-  const Finding slowness = FindSlowness(now, symptoms);
+  const Finding slowness = FindSlowness(now, symptoms, health->own.fitness == Fitness::kSlow);
   // A fault that hits all stores gets the time to show at the peers too.
   const bool is_slow = slow_.Lasts(now, slowness.sickness != Sickness::kNone, lease_duration_);
   const bool is_unable = inability.sickness != Sickness::kNone;
@@ -92,7 +92,7 @@ Diagnosis::Finding Diagnosis::FindInability(Instant now, const Symptoms& symptom
 
 // A peer that has stepped aside for a reason counts as the worst in that respect. So only a
 // minority steps aside for one reason, even if leading is what makes a store slow.
-Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms) {
+Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms, bool was_slow) {
   if (symptoms.peers.empty()) return {};
   const Condition& own = symptoms.own;
   const double pressure = MedianOfPeers(symptoms, &Condition::pressure, 1.0, [](Sickness one) {
@@ -102,7 +102,9 @@ Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms
   const Duration sync = MedianOfPeers(symptoms, &Condition::sync, Duration::max(),
                                       [](Sickness one) { return one == Sickness::kSlowDisk; });
   if (own.sync >= kSlowSyncMin && own.sync / kWorseFactor > sync) {
-    return {Sickness::kSlowDisk, "a write to its disk takes " + CompareTimes(own.sync, sync)};
+    return {Sickness::kSlowDisk, (symptoms.reads_are_slower ? "a read from its disk takes "
+                                                            : "a write to its disk takes ") +
+                                     CompareTimes(own.sync, sync)};
   }
   if (own.pressure >= peers_pressure_ + kPressureLeadMin) {
     return {Sickness::kEngineBehind,
@@ -111,7 +113,9 @@ Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms
   const Duration jitter = MedianOfPeers(
       symptoms, &Condition::jitter, Duration::max(),
       [](Sickness one) { return one == Sickness::kBadNetwork || one == Sickness::kPauses; });
-  if (own.jitter < kJitterMin || own.jitter / kWorseFactor <= jitter) return {};
+  // Jitter varies, and falls with the traffic. So half of it keeps a store sick.
+  const Duration weighed = was_slow ? 2 * own.jitter : own.jitter;
+  if (weighed < kJitterMin || weighed / kWorseFactor <= jitter) return {};
   const std::string late = "its answers are often late by " + CompareTimes(own.jitter, jitter);
   if (symptoms.timer_jitter < own.jitter / kWorseFactor) {
     return {Sickness::kBadNetwork, "its network loses or delays packets, so " + late};

@@ -23,6 +23,7 @@ struct Symptoms {
   consensus::Duration timer_jitter{};  // The store's own timers are often this late.
   double cores = 0;                    // Its turns have lately used so much processor time.
   bool is_stalled = false;             // Its engine takes no writes.
+  bool reads_are_slower = false;       // Then `own.sync` is the time of a read.
 };
 
 class Diagnosis {
@@ -53,7 +54,7 @@ class Diagnosis {
   };
 
   Finding FindInability(consensus::Instant now, const Symptoms& symptoms);
-  Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms);
+  Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms, bool was_slow);
 
   const consensus::Duration lease_duration_;
   Streak stalled_;

@@ -52,6 +52,10 @@ TEST_F(DiagnosisTest, ABusyStoreMayPauseButNotLosePackets) {
   symptoms_.timer_jitter = {};
   EXPECT_EQ(After(seconds(3)), Fitness::kSlow);
   EXPECT_EQ(health_.own.sickness, Sickness::kBadNetwork);
+  symptoms_.own.jitter = milliseconds(20);
+  EXPECT_EQ(After(seconds(10)), Fitness::kSlow);
+  symptoms_.own.jitter = milliseconds(10);
+  EXPECT_EQ(After(seconds(10)), Fitness::kRecovering);
 }
 
 TEST_F(DiagnosisTest, EnginesThatFallBehindInTurnAreEqual) {

@@ -18,6 +18,8 @@ constexpr consensus::Duration kIdleMonitorInterval = std::chrono::milliseconds(5
 // The mean of the processor time rises fast, and then lasts as long as the jitter that it explains.
 constexpr double kCoresRiseSeconds = 2;
 constexpr double kCoresFallSeconds = 20;
+// From here on a leader takes no writes. Those under way still fit, so reads go on.
+constexpr double kStopPressure = 0.9;
 
 }  // namespace
 
@@ -33,9 +35,14 @@ void HealthMonitor::Run(consensus::Instant now, bool is_stalled) {
   symptoms.cores = cores_;
   symptoms.is_stalled = !std::exchange(has_written_, false);
   symptoms.own.is_disk_full = HasFullDisk(*context_);
+  const kv::EngineDebt debt = context_->ports->engine->Debt();
+  const auto read = reads_.Update(now, debt.reads, std::chrono::nanoseconds(debt.read_ns));
+  symptoms.reads_are_slower = read > symptoms.own.sync;
+  symptoms.own.sync = std::max(symptoms.own.sync, read);
+  symptoms.is_stalled |= debt.pressure >= kStopPressure;
   // Deletions must not wait for compactions that wait for space.
   if (!symptoms.own.is_disk_full) {
-    symptoms.own.pressure = symptoms.is_stalled ? 1 : context_->ports->engine->Debt().pressure;
+    symptoms.own.pressure = symptoms.is_stalled ? 1 : debt.pressure;
   }
   Health& health = context_->health;
   const auto state = [&health] {
@@ -45,6 +52,8 @@ void HealthMonitor::Run(consensus::Instant now, bool is_stalled) {
   const auto before = state();
   diagnosis_.Update(now, symptoms, &health);
   if (!steps_aside_) {
+    // Otherwise its leaders would wait for it, although no pace helps.
+    if (health.own.fitness == Fitness::kUnable) health.own.pressure = 0;
     health.own.fitness = Fitness::kWell;
     health.own.sickness = Sickness::kNone;
     health.is_outlier = false;

@@ -7,6 +7,7 @@
 
 #include "consensus/core/types.h"
 #include "range/health/diagnosis.h"
+#include "range/health/meters.h"
 #include "range/health/vitals_exchange.h"
 #include "range/replica/replica_context.h"
 
@@ -33,6 +34,7 @@ class HealthMonitor {
   VitalsExchange* const vitals_;
   ReplicaContext* const context_;
   Diagnosis diagnosis_;
+  TotalsMeter reads_;
   consensus::Instant ran_at_{};
   consensus::Duration cpu_{};  // The turns since then have taken this much.
   double cores_ = 0;

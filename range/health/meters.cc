@@ -12,6 +12,7 @@ using consensus::Duration;
 using consensus::Instant;
 
 constexpr Duration kLatencySpan = std::chrono::milliseconds(500);
+constexpr Duration kTotalsRemembered = std::chrono::seconds(30);
 
 int64_t SecondOf(Instant now) {
   return std::max<int64_t>(now.time_since_epoch() / std::chrono::seconds(1), 0);
@@ -33,6 +34,17 @@ Duration LatencyMeter::Typical() const {
   auto sorted = means_;
   std::sort(sorted.begin(), sorted.end());
   return sorted[sorted.size() / 2];
+}
+
+Duration TotalsMeter::Update(Instant now, uint64_t count, Duration time) {
+  if (now >= forgets_at_) meter_ = {};
+  if (count > count_) {
+    meter_.Add(now, (time - time_) / static_cast<int64_t>(count - count_));
+    count_ = count;
+    time_ = time;
+    forgets_at_ = now + kTotalsRemembered;
+  }
+  return meter_.Typical();
 }
 
 Duration JitterMeter::Add(Instant now, Duration latency) {

@@ -27,6 +27,19 @@ class LatencyMeter {
   int64_t count_ = 0;
 };
 
+// Does the same from running totals. It forgets all after a pause, because a store that has stepped
+// aside may read no more.
+class TotalsMeter {
+ public:
+  consensus::Duration Update(consensus::Instant now, uint64_t count, consensus::Duration time);
+
+ private:
+  LatencyMeter meter_;
+  uint64_t count_ = 0;
+  consensus::Duration time_{};
+  consensus::Instant forgets_at_{};
+};
+
 // Gives the delay that was reached in five of the last ten seconds. A sample's delay is what it
 // takes beyond twice the fastest recent one, so a long but steady way has none.
 class JitterMeter {

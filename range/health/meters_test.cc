@@ -42,5 +42,14 @@ TEST(LatencyMeter, FollowsALastingChangeButNoShortOne) {
   EXPECT_EQ(meter.Typical(), milliseconds(400));
 }
 
+TEST(TotalsMeter, GivesTheMeanOfRecentReadsUntilTheyPause) {
+  using std::chrono::seconds;
+  TotalsMeter meter;
+  const consensus::Instant start;
+  for (uint64_t i = 1; i < 5; ++i) meter.Update(start + seconds(i), 10 * i, seconds(i));
+  EXPECT_EQ(meter.Update(start + seconds(20), 40, seconds(4)), std::chrono::milliseconds(100));
+  EXPECT_EQ(meter.Update(start + seconds(40), 40, seconds(4)), seconds(0));
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -18,6 +18,8 @@ constexpr int kPassesPerLease = 10;
 constexpr int kHandoversPerPassMax = 500;
 // A range takes no writes until its successor has caught up.
 constexpr uint64_t kSuccessorLagMax = 1024;
+// A store with more may be about to stall too, and could then not even begin to serve reads.
+constexpr double kSuccessorPressureMax = 0.6;
 constexpr consensus::Duration kHandoverPauseMax = std::chrono::minutes(10);
 
 }  // namespace
@@ -66,7 +68,9 @@ consensus::ReplicaId StepAside::ChooseSuccessor(const ClockReading& now,
         member.match.value() + kSuccessorLagMax < core.commit_index().value()) {
       continue;
     }
-    const Fitness fitness = health.OfPeer(core.configuration().Find(member.id)->store).fitness;
+    const Condition peer = health.OfPeer(core.configuration().Find(member.id)->store);
+    const Fitness fitness = peer.fitness;
+    if (peer.pressure > kSuccessorPressureMax) continue;
     if (fitness >= health.own.fitness) continue;
     const std::pair<Fitness, bool> rank(fitness, member.match < core.commit_index());
     if (!best.empty() && rank > best_rank) continue;

@@ -333,7 +333,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
                                 : Outcome::kFailedPrecondition;
     return Refuse(outcome, std::string(command.status().message()));
   }
-  command->frugal = command->bounded && full.has_value();
+  command->frugal = command->bounded && full.has_value() && context_->history_yields;
   const LeaderVersions leader{highest_version_, applied_.term == core.term().value(),
                               applied() < rewinds_until_};
   if (auto refusal = MindFuture(*context_->versions, leader, descriptor_, scope(), &*command))

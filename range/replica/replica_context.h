@@ -61,6 +61,7 @@ struct ReplicaContext {
   uint64_t slice_rows = kv::kSliceRows;
   kv::SessionBudget* session_budget = nullptr;
   bool verifies_sessions = false;  // See kv::SessionCache::verifies.
+  bool history_yields = true;      // See StoreOptions.
   double clock_rate_error_max = 0;
   // The replicas raise these; see StoreCounters.
   WaitTotals lock_waits;

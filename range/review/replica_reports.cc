@@ -6,8 +6,15 @@
 #include <utility>
 
 #include "range/types/descriptor.h"
+#include "range/types/health.h"
 
 namespace rasputin::range {
+namespace {
+
+// A member that cannot write has stopped following if it lacks more entries.
+constexpr uint64_t kUnableLagMax = 256;
+
+}  // namespace
 
 ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
   ReplicaStatus status;
@@ -75,8 +82,15 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
       collection.size_bytes += replica->load.size_bytes;
     }
     for (const consensus::MemberProgress& member : replica->group().core().ListProgress(now)) {
-      const auto* lagging = member.needs_snapshot ? FindReplica(descriptor, member.id) : nullptr;
-      if (lagging != nullptr) census.lagging.push_back({range.value(), lagging->store_id()});
+      const auto* found = FindReplica(descriptor, member.id);
+      if (found == nullptr || member.id == replica->self()) continue;
+      // Without support it adds nothing to the lease, so it cannot make up for another member.
+      if (member.needs_snapshot || !member.supported ||
+          (replicas.context().health.OfPeer(StoreId(found->store_id())).fitness ==
+               Fitness::kUnable &&
+           member.match.value() + kUnableLagMax < replica->applied().value())) {
+        census.lagging.push_back({range.value(), found->store_id()});
+      }
     }
     if (const uint64_t waiting = replica->RequestsAwaitingLocks(); waiting > 0) {
       census.lock_queues.push_back({range.value(), descriptor.collection_id(), waiting});

@@ -26,7 +26,8 @@ struct StoreOptions {
   int64_t clock_start_us = 0;
   // An operator wants the ranges that this store leads taken back from the future [T-60].
   bool rewinds_versions = false;
-  bool steps_aside = true;  // A sick store hands its leaderships over.
+  bool steps_aside = true;     // A sick store hands its leaderships over.
+  bool history_yields = true;  // On full disks, deletions take precedence over history [T-64].
   // These limit a range's entries that one follower has not acknowledged, and that no quorum has.
   uint64_t in_flight_bytes_max = 16 << 20;
   uint64_t uncommitted_bytes_max = 64 << 20;

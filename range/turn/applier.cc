@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <iterator>
 #include <utility>
@@ -16,6 +17,9 @@ namespace rasputin::range {
 namespace {
 
 constexpr consensus::Duration kSyncPollInterval = std::chrono::milliseconds(5);
+// All replicas with a backlog share this much memory, and the rest stays in the log.
+constexpr uint64_t kReadAheadBytes = 16 << 20;
+constexpr uint64_t kReadAheadBytesMin = 16 << 10;
 
 }  // namespace
 
@@ -35,6 +39,20 @@ Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* ob
     CHECK(!HasUnwritten(replica)) << "what range " << replica->range() << " applied is not written";
     EraseReplica(replica, &applying_);
   });
+}
+
+void Applier::Enqueue(Replica* replica) {
+  if (stalled()) {
+    awaiting_engine_.insert(replica->range());
+  } else if (replica->LoadAhead()) {
+    applying_.push_back(replica);
+  }
+}
+
+uint64_t Applier::ReadAheadBytes(size_t replicas) const {
+  if (stalled()) return kReadAheadBytesMin;
+  return std::max(kReadAheadBytes / std::max<size_t>(replicas + applying_.size(), 1),
+                  kReadAheadBytesMin);
 }
 
 absl::Status Applier::ApplyAll(const ClockReading& now) {
@@ -113,6 +131,9 @@ absl::Status Applier::OnBatchWritten(const ClockReading& now, bool had_stalled) 
     merge_waits_->OnProgress(replica->range());
   }
   in_batch_.clear();
+  for (const RangeId range : std::exchange(awaiting_engine_, {})) {
+    if (Replica* replica = replicas_->Find(range)) replicas_->Wake(replica);
+  }
   ApplyResults results;
   std::swap(results, results_);
   std::move(results.answers.begin(), results.answers.end(),

@@ -36,9 +36,10 @@ class Applier {
   Applier& operator=(const Applier&) = delete;
 
   // Notes that the replica has committed entries that are durable on this store.
-  void Enqueue(Replica* replica) {
-    if (replica->LoadAhead()) applying_.push_back(replica);
-  }
+  void Enqueue(Replica* replica);
+  // Returns how many bytes of committed entries each of so many more replicas may read from the
+  // log.
+  uint64_t ReadAheadBytes(size_t replicas) const;
   // Fills and writes one batch. An error must stop the store [H-18].
   absl::Status ApplyAll(const ClockReading& now);
   // Returns when to look again at the replicas that wait for a sync of the bulk files.
@@ -72,6 +73,7 @@ class Applier {
   std::vector<Replica*> applying_;
   std::vector<Replica*> in_batch_;
   std::set<RangeId> awaiting_sync_;
+  std::set<RangeId> awaiting_engine_;  // These are woken when the stall ends.
   consensus::Instant wake_at_ = consensus::Instant::max();
   ApplyResults results_;  // These are released when the batch is written.
 };

@@ -41,6 +41,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
   const std::vector<Replica*> groups = replicas_->TakeAwake();
   consensus::TurnEffects& effects = *outbox_->effects();
   appended_.clear();
+  const uint64_t read_ahead_bytes = applier_->ReadAheadBytes(groups.size());
   for (Replica* replica : groups) {
     replica->awake = false;
     if (!replica->started()) continue;
@@ -56,6 +57,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
     }
     replica->TendLocks(now, outbox_->answers());
     if (!replica->log_failure().ok()) return replica->log_failure();
+    group.core().LimitUnapplied(read_ahead_bytes);
     if (group.Collect(&effects)) appended_.push_back(replica);
     RevokeReadPermitIfUncovered(replica);
     for (const consensus::ReadIndexResult& read : effects.reads) replica->OnReadIndex(read);

@@ -91,6 +91,7 @@ void PaceGate::Run(const ClockReading& now) {
       }
     }
   }
+  if (replicas_->context().health.own.pressure >= 1) return;
   while (!lanes_.empty() && !engine_->stalled() && paid_at_ <= now.boot + kPaceGrain) {
     const auto lane = std::min_element(
         lanes_.begin(), lanes_.end(),

@@ -26,8 +26,10 @@ class WritePacer {
   uint64_t bytes_max() const { return bytes_max_; }
 
   void OnRefused(consensus::Instant now) {
+    if (!stalled_) stalled_at_ = now;
     stalled_ = true;
-    retry_at_ = now + kPause;
+    // An attempt may copy the whole batch, so a long stall gets fewer.
+    retry_at_ = now + std::clamp((now - stalled_at_) / 8, kPause, 20 * kPause);
     bytes_max_ = std::max(bytes_max_ / 4, kBytesMin);
   }
   void OnWritten() {
@@ -38,6 +40,7 @@ class WritePacer {
 
  private:
   bool stalled_ = false;
+  consensus::Instant stalled_at_{};
   consensus::Instant retry_at_ = consensus::Instant::min();
   uint64_t bytes_max_ = kBytesMax;
 };

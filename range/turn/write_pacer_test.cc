@@ -16,6 +16,8 @@ TEST(WritePacer, AnEngineThatTakesNothingIsAskedAgainSoon) {
   pacer.OnRefused(kStart);
   EXPECT_TRUE(pacer.stalled());
   EXPECT_EQ(pacer.retry_at(), kStart + WritePacer::kPause);
+  pacer.OnRefused(kStart + std::chrono::minutes(1));
+  EXPECT_EQ(pacer.retry_at(), kStart + std::chrono::milliseconds(60'200));
   pacer.OnWritten();
   EXPECT_FALSE(pacer.stalled());
 }

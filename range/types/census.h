@@ -19,7 +19,7 @@ struct Census {
     uint64_t ranges = 0;
     uint64_t size_bytes = 0;
   };
-  // A member that can catch up only with a snapshot.
+  // A member that needs a snapshot, grants no lease, or cannot write and has fallen behind.
   struct Lagging {
     uint64_t range_id = 0;
     uint64_t store_id = 0;

@@ -33,7 +33,7 @@ enum class Sickness : uint8_t {
 struct Condition {
   Fitness fitness = Fitness::kWell;
   Sickness sickness = Sickness::kNone;  // A recovering store names its last one.
-  consensus::Duration sync{};           // A write of the log usually takes this long.
+  consensus::Duration sync{};           // Writes of the log, or slower reads, usually take this.
   consensus::Duration jitter{};         // Round trips to most peers are often this late.
   double pressure = 0;                  // See kv::EngineDebt.
   bool is_disk_full = false;

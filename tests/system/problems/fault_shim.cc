@@ -41,6 +41,7 @@ struct Faults {
   // The same for the next large read of a connection at one of ten ports from `garbled_port` on.
   std::atomic<int64_t> garble;
   std::atomic<int64_t> garbled_port;
+  std::atomic<int64_t> table_read_delay_ms;
 };
 
 const Faults& MapFaults() {
@@ -122,6 +123,8 @@ int fsync(int file) {
 
 ssize_t pread(int file, void* data, size_t size, off_t offset) {
   HangWhile(faults().reads_hang);
+  const int64_t delay_ms = faults().table_read_delay_ms.load();
+  if (delay_ms != 0 && IsTable(file)) usleep(delay_ms * 1000);
   return AfterRead(data, syscall(SYS_pread64, file, data, size, offset));
 }
 
