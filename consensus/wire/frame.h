@@ -103,6 +103,8 @@ struct LeaseFrame {
 // An encoded LeasesRequest.
 absl::Cord EncodeLeaseFrame(absl::Span<const lease::LeaseMessage> messages);
 absl::Cord EncodeLeaseHelloFrame(const Hello& hello);
+// Returns a field of so many bytes, which all versions skip.
+absl::Cord EncodeLeasePadding(size_t bytes);
 absl::StatusOr<LeaseFrame> DecodeLeaseFrame(const absl::Cord& bytes);
 
 }  // namespace rasputin::consensus::wire

@@ -320,6 +320,13 @@ size_t EncodedBytes(const ForwardReply& reply) {
   return counter.bytes();
 }
 
+absl::Cord EncodeLeasePadding(size_t bytes) {
+  constexpr uint32_t kUnusedField = 15;
+  WireWriter writer(kCopiedBytesMax);
+  writer.Bytes(kUnusedField, absl::Cord(std::string(bytes, '\0')));
+  return writer.Finish();
+}
+
 absl::Cord EncodeLeaseFrame(absl::Span<const lease::LeaseMessage> messages) {
   WireWriter writer(kCopiedBytesMax);
   for (const lease::LeaseMessage& message : messages) {

@@ -364,7 +364,7 @@ TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   const std::vector<lease::LeaseMessage> messages = {
       {StoreId(1), StoreId(2), lease::SupportRequest{Epoch(5), Round(6), Nonce(kHuge)}},
       {StoreId(2), StoreId(1), lease::SupportReply{Epoch(5), Round(6), true, Epoch(4), Nonce(8)}},
-      {StoreId(2), StoreId(1), lease::SupportReply{}}};
+      {StoreId(2), StoreId(1), lease::SupportReply{}, {3, 2, 30, 40, 50, 60, 70, 80, 1}}};
   const absl::Cord encoded = EncodeLeaseFrame(messages);
   peer::LeasesRequest parsed;
   ASSERT_TRUE(parsed.ParseFromString(std::string(encoded)));
@@ -373,9 +373,16 @@ TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   EXPECT_EQ(parsed.messages(1).reply().lowest_accepted(), 4u);
   EXPECT_EQ(parsed.messages(1).reply().nonce(), 8u);
   EXPECT_TRUE(parsed.messages(1).reply().supported());
+  EXPECT_EQ(parsed.messages(2).vitals().ShortDebugString(),
+            "fitness: 3 sickness: 2 sync_us: 30 jitter_us: 40 link_jitter_us: 50 "
+            "pressure_percent: 60 ping: 70 pong: 80 disk_full: true");
   const absl::StatusOr<LeaseFrame> frame = DecodeLeaseFrame(encoded);
   ASSERT_TRUE(frame.ok());
   EXPECT_EQ(std::string(EncodeLeaseFrame(frame->messages)), std::string(encoded));
+  absl::Cord padded = EncodeLeasePadding(10'000);
+  EXPECT_GT(padded.size(), 10'000u);
+  padded.Append(encoded);
+  EXPECT_EQ(EncodeLeaseFrame(DecodeLeaseFrame(padded).value().messages), encoded);
   const absl::StatusOr<LeaseFrame> hello =
       DecodeLeaseFrame(EncodeLeaseHelloFrame({ClusterId(1), StoreId(2), StoreId(3), kFormat}));
   EXPECT_EQ(hello->hello->store, StoreId(2));

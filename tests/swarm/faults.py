@@ -85,6 +85,13 @@ def lose_packets(scene: Scene) -> None:
     scene.cluster.links.lose()
 
 
+def lose_large_packets(scene: Scene) -> None:
+    """The hosts have a wrong MTU, and nobody tells them."""
+    scene.cluster.links.lose_large(_hosts(scene))
+    scene.linger()
+    scene.cluster.links.lose_large()
+
+
 def _through_shim(scene: Scene, field: str) -> None:
     scene.cluster.set_shim(scene.nodes, field, scene.event.level or 1)
     scene.linger()
@@ -93,6 +100,10 @@ def _through_shim(scene: Scene, field: str) -> None:
 
 def slow_syncs(scene: Scene) -> None:
     _through_shim(scene, "sync_delay_ms")
+
+
+def slow_reads(scene: Scene) -> None:
+    _through_shim(scene, "table_read_delay_ms")
 
 
 def hang_syncs(scene: Scene) -> None:
@@ -248,4 +259,7 @@ FAULTS = by_name(
     Kind(lose_disk, lambda shape: shape.is_redundant, levels=(0, 1)),
     # Only a peer that is up can notice a rollback.
     Kind(old_disk, _heals, is_alone=True),
+    Kind(lose_large_packets, lambda shape: shape.hosts > 1 and _is_new(shape),
+         ("host", "leader-host"), is_lasting=True),
+    Kind(slow_reads, _is_new, levels=(150,), is_lasting=True),
 )

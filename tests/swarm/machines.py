@@ -26,7 +26,8 @@ _ETCD_SLOTS = 20
 _SHIM = "tests/system/problems/fault_shim.so"
 # These are the fields of the struct Faults of the shim.
 _SHIM_FIELDS = ("clock_ahead_seconds", "syncs_hang", "reads_hang", "flips", "fatal_range",
-                "fatal_index", "sync_delay_ms", "tables_hang", "misread", "garble", "garbled_port")
+                "fatal_index", "sync_delay_ms", "tables_hang", "misread", "garble", "garbled_port",
+                "table_read_delay_ms")
 
 
 class Machines(nodes.Nodes):

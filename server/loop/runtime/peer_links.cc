@@ -77,7 +77,8 @@ std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::str
   hello.peer_address = own_address_;
   auto link = std::make_unique<ReplicateLink>(
       hello, *dropped_, ReplicateLink::Sent(registry_),
-      [loop = loop_, store](const std::vector<uint64_t>& not_sent) {
+      [loop = loop_, leases = lease_thread_, store](const std::vector<uint64_t>& not_sent) {
+        leases->DoubtPath(store);
         loop->OnPeerBroken(store, not_sent);
       },
       queued_bytes_max_);

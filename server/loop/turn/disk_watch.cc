@@ -59,7 +59,7 @@ std::string DiskWatch::Trouble(consensus::Instant now) const {
   return absl::StrCat("the disk of --storage-dir ", folder_,
                       " has not completed a write of the log for ", Milliseconds(now - *began_),
                       " ms: leases of this store are not extended and ranges that it leads go to "
-                      "other stores [S-7]; look at the disk");
+                      "other stores; look at the disk");
 }
 
 }  // namespace rasputin::server

@@ -15,6 +15,9 @@
 namespace rasputin::server {
 namespace {
 
+constexpr size_t kPaddingBytes = 10'000;  // This exceeds a jumbo frame.
+constexpr std::chrono::seconds kPaddingInterval(5);
+constexpr std::chrono::seconds kDoubtFor(20);
 // A hundredth of a lease: what is lost of it by looking at intervals does not matter.
 constexpr consensus::Duration kPeriodMax = std::chrono::milliseconds(20);
 constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
@@ -46,11 +49,22 @@ void LeaseThread::Link::Send(const consensus::lease::LeaseMessage& message) {
   if (messages_.size() > kMessagesQueuedMax) messages_.pop_front();
 }
 
+void LeaseThread::Link::Doubt() { doubted_until_ = Now() + kDoubtFor; }
+
+void LeaseThread::Link::OnDown(const std::string&) {
+  messages_.clear();
+  if (Now() < doubted_until_) Doubt();
+}
+
 absl::Cord LeaseThread::Link::NextFrame(bool first) {
   if (!first && messages_.empty()) return absl::Cord();
   wire::Hello hello = hello_;
   hello.wall_us = static_cast<uint64_t>(std::max<int64_t>(ReadClocks().wall_us, 0));
   absl::Cord frame = wire::EncodeLeaseHelloFrame(hello);
+  if (const consensus::Instant now = Now(); now < doubted_until_ && (first || now >= pads_at_)) {
+    frame.Append(wire::EncodeLeasePadding(kPaddingBytes));
+    pads_at_ = now + kPaddingInterval;
+  }
   if (messages_.empty()) return frame;
   const std::vector<consensus::lease::LeaseMessage> messages(messages_.begin(), messages_.end());
   messages_.clear();
@@ -89,6 +103,11 @@ void LeaseThread::DropPeer(consensus::StoreId store) {
   std::lock_guard<std::mutex> lock(mutex_);
   known_.erase(store);
   dropped_peers_.push_back(store);
+}
+
+void LeaseThread::DoubtPath(consensus::StoreId store) {
+  std::lock_guard<std::mutex> lock(mutex_);
+  doubted_peers_.insert(store);
 }
 
 void LeaseThread::SetLeasePeers(const std::vector<consensus::StoreId>& peers) {
@@ -157,6 +176,9 @@ void LeaseThread::ChangeLinks() {
     std::lock_guard<std::mutex> lock(mutex_);
     peers.swap(new_peers_);
     dropped.swap(dropped_peers_);
+    for (const consensus::StoreId store : std::exchange(doubted_peers_, {})) {
+      if (const auto link = links_.find(store); link != links_.end()) link->second->Doubt();
+    }
     const auto returned = [this](consensus::StoreId store) { return known_.count(store) > 0; };
     dropped.erase(std::remove_if(dropped.begin(), dropped.end(), returned), dropped.end());
   }

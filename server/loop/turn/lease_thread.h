@@ -70,6 +70,9 @@ class LeaseThread final : public FrameSink {
   void SetPeer(const Peer& peer);
   // Ends the stream to a store and listens to it no more. Any thread.
   void DropPeer(consensus::StoreId store);
+  // Reports that the other stream to a store has broken. For a while, leases then pass only if
+  // large packets do, as with the padded hellos of IS-IS. Any thread.
+  void DoubtPath(consensus::StoreId store);
   // See range::Store::LeaseWithdraw. nullopt: there is no store yet. Any thread.
   std::optional<range::Store::LeaseWithdrawal> Withdraw(consensus::StoreId dead);
   // See range::Store::DescribeRollback. Any thread.
@@ -90,13 +93,16 @@ class LeaseThread final : public FrameSink {
     void Send(const consensus::lease::LeaseMessage& message);
     absl::Cord NextFrame(bool first) override;
     void OnUp() override {}
-    void OnDown(const std::string&) override { messages_.clear(); }
+    void OnDown(const std::string&) override;
+    void Doubt();
 
     std::unique_ptr<OutboundStream> stream;
 
    private:
     const consensus::wire::Hello hello_;
     std::deque<consensus::lease::LeaseMessage> messages_;
+    consensus::Instant doubted_until_{};
+    consensus::Instant pads_at_{};
   };
 
   void Run();
@@ -117,6 +123,7 @@ class LeaseThread final : public FrameSink {
   const VersionPort* versions_ = nullptr;
   std::vector<Peer> new_peers_;
   std::vector<consensus::StoreId> dropped_peers_;
+  std::set<consensus::StoreId> doubted_peers_;
   std::set<consensus::StoreId> known_;  // Stores that may speak.
   bool output_pending_ = false;         // The log writer's report may have left something to take.
 

@@ -51,7 +51,7 @@ std::string TurnWatch::Text(consensus::Instant now) const {
                       " has not ended a turn of its event loop for ",
                       Milliseconds(now - hung_since_.value_or(now)),
                       " ms: its leases are not extended and ranges that it leads go to other "
-                      "stores [S-7]; look at the disk, and at what else the process waits for");
+                      "stores; look at the disk, and at what else the process waits for");
 }
 
 }  // namespace rasputin::server

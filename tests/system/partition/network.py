@@ -27,6 +27,7 @@ table bridge partition {
     ip saddr . ip daddr @mute ip protocol tcp ip length > 80 counter drop
   }
   chain loss { type filter hook forward priority 1; policy accept; }
+  chain large { type filter hook forward priority 2; policy accept; }
 }
 """
 
@@ -129,6 +130,13 @@ class Network:
         run("nft", "-f", "-", input="flush chain bridge partition loss\n" + "".join(
             "add rule bridge partition loss ip %s %s numgen random mod 100 < %d drop\n" %
             (end, address(node), percent) for node in nodes for end in ("saddr", "daddr")))
+
+    @staticmethod
+    def lose_large(nodes=()):
+        """From now on, only the links of these nodes to others lose all full packets."""
+        run("nft", "-f", "-", input="flush chain bridge partition large\n" + "".join(
+            "add rule bridge partition large ip %s %s ip length > 1400 drop\n" %
+            (end, address(node)) for node in nodes for end in ("saddr", "daddr")))
 
     def close(self):
         """Removes the bridge; the nodes' processes must have ended."""
