@@ -471,6 +471,7 @@ Listeners::Handlers Node::PortHandlers() {
   handlers.catalog = &catalog_;
   handlers.client_calls = &dispatch_;
   handlers.troubles = clients_.troubles();
+  handlers.is_sick = [loop = runtime_.loop()] { return !loop->health_watch().Trouble().empty(); };
   handlers.direct_servers = [this, loop = runtime_.loop()] {
     return std::make_unique<DirectReader>(kv::Limits(), loop->permits()->AddTable(), loop,
                                           ReportToMetrics(&registry_));

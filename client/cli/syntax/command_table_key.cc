@@ -54,7 +54,7 @@ std::vector<CommandRow> KvCommands() {
        "[KEY]",
        "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
        "instead of KEY it removes all keys that begin so: it counts them, asks on a terminal, and "
-       "may be repeated if it broke off.",
+       "may be repeated if it broke off, which it does after a minute without progress.",
        {kCollection,
         kHex,
         {"raw", "", "", "Writes the bytes of the value alone."},
@@ -109,7 +109,7 @@ std::vector<CommandRow> BulkCommands() {
        "Writes the rows of a file, or of standard input, whatever was there: JSON objects in "
        "lines or in an array, or CSV with a line that names the columns. It names each line that "
        "is wrong, and stops at the first one; exit code 1 if there was any. Run it again if it "
-       "broke off.",
+       "broke off, which it does after a minute without progress.",
        {kCollection,
         {"format", "FORMAT", "", "jsonl or csv; unless it is given, the first character tells."},
         {"key-column", "NAME", "key", "Column or field that holds the key."},

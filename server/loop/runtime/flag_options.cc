@@ -166,6 +166,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
     options.flush_bytes = std::max(flags.flush_bytes, MemtableBytes(flags) / 3 * 2);
   }
   options.steps_aside = flags.step_aside;
+  options.history_yields = flags.history_yields;
   options.async_window = std::chrono::milliseconds(flags.async_window_ms);
   options.bulk_beside_keys_bytes = flags.object_piece_bytes;
   options.async_window_bytes = flags.async_window_bytes;

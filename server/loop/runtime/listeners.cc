@@ -41,6 +41,7 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
   options.accept_loop = accept_loop;
   options.handshaker = handlers.handshaker;
   options.troubles = handlers.troubles;
+  options.is_sick = handlers.is_sick;
   options.name = "clients";
   options.connections_max = shares.clients;
   options.connections_advice =

@@ -41,6 +41,7 @@ class Listeners {
     DirectServerFactory direct_servers;  // It may be empty.
     std::optional<GuardOptions> guard;   // Without it, no rights are checked.
     TroubleTally* troubles = nullptr;    // It may be null.
+    std::function<bool()> is_sick;       // See PortOptions.
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;

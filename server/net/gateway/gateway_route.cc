@@ -276,7 +276,7 @@ GatewayRoute RouteToProbe(absl::string_view path, absl::string_view query) {
 
 }  // namespace
 
-GatewayRoute RouteThroughGateway(const RequestHeaders& headers) {
+GatewayRoute RouteThroughGateway(const RequestHeaders& headers, bool is_sick) {
   // Any page that a browser shows could otherwise write to a port that the browser can reach.
   if (headers.has_origin) {
     return AnswerWithoutCall(JsonError(absl::PermissionDeniedError(
@@ -297,6 +297,11 @@ GatewayRoute RouteThroughGateway(const RequestHeaders& headers) {
     ResponsePart response = WholeResponse(405, kPlainText, "Method Not Allowed\n");
     response.headers.emplace_back("allow", "GET");
     return AnswerWithoutCall(std::move(response));
+  }
+  // Some probes of liveness ask /health, and a restart would not help.
+  if (is_sick && path == "/readyz") {
+    return AnswerWithoutCall(
+        WholeResponse(503, kPlainText, "[-]the store is sick; use another node\n"));
   }
   if (path != "/version") return RouteToProbe(path, target.second);
   return AnswerWithoutCall(WholeResponse(200, "application/json", kVersionsJson));

@@ -21,7 +21,8 @@ struct GatewayRoute {
   bool is_probe = false;
 };
 
-GatewayRoute RouteThroughGateway(const RequestHeaders& headers);
+// `is_sick` says that clients would fare better at other nodes.
+GatewayRoute RouteThroughGateway(const RequestHeaders& headers, bool is_sick = false);
 
 }  // namespace rasputin::server
 

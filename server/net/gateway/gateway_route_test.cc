@@ -17,11 +17,11 @@
 namespace rasputin::server {
 namespace {
 
-GatewayRoute Routed(const char* method, const char* target) {
+GatewayRoute Routed(const char* method, const char* target, bool is_sick = false) {
   RequestHeaders headers;
   headers.Add(":method", method);
   headers.Add(":path", target);
-  return RouteThroughGateway(headers);
+  return RouteThroughGateway(headers, is_sick);
 }
 
 std::string Shown(const ResponsePart& part) { return absl::StrCat(part.status, " ", part.body); }
@@ -55,6 +55,12 @@ TEST(GatewayRoute, AnswersWhatIsNoCallAsEtcdDoes) {
   EXPECT_EQ(answer("GET", "/readyz/non_learner?verbose"), "200 [+]non_learner ok\nok\n");
   EXPECT_EQ(Routed("POST", "/v3/lock/lock").path, "/v3lockpb.Lock/Lock");
   EXPECT_EQ(Routed("POST", "/v3beta/lock/unlock?a=b").path, "/v3lockpb.Lock/Unlock");
+}
+
+TEST(GatewayRoute, ASickNodeLivesButIsNotReady) {
+  EXPECT_EQ(Shown(Routed("GET", "/readyz", true).translation.encoder->End(absl::OkStatus())),
+            "503 [-]the store is sick; use another node\n");
+  EXPECT_TRUE(Routed("GET", "/livez", true).is_probe);
 }
 
 TEST(GatewayRoute, ASingleRequestIsTheFirstObjectOrAnError) {

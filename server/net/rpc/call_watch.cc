@@ -67,7 +67,9 @@ const char* ReasonOfTrouble(absl::StatusCode code, absl::string_view message,
     case absl::StatusCode::kResourceExhausted:
       return "limit";
     case absl::StatusCode::kUnavailable:
-      return "unavailable";
+      // If a clock is to blame instead of the caller, `doctor` names that clock.
+      return absl::StrContains(message, "if the cluster gave this version") ? nullptr
+                                                                            : "unavailable";
     case absl::StatusCode::kFailedPrecondition:
       return absl::StartsWith(message, "the collection is being created") ? "unavailable" : nullptr;
     case absl::StatusCode::kUnknown:

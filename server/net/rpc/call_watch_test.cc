@@ -61,6 +61,9 @@ TEST_F(CallWatchTest, MistakesOfTheCallerDoNotCount) {
     EXPECT_EQ(Judged(ErrorOf(outcome), 2000), "");
     EXPECT_EQ(Judged(ToEtcdResult(ErrorOf(outcome)), 2000), "");
   }
+  CallResult ahead = ErrorOf(Outcome::kClocksDiffer);
+  ahead.message = "version 9 lies in the future: if the cluster gave this version, try again";
+  EXPECT_EQ(Judged(ahead, 2000), "");
   for (const EtcdError error : {EtcdError::kCompacted, EtcdError::kRequestTooLarge,
                                 EtcdError::kPermissionDenied, EtcdError::kInvalidAuthToken}) {
     EXPECT_EQ(Judged(EtcdRefusal(error), 2000), "");

@@ -46,7 +46,9 @@ class Port final : public ClientPort, public ServerPort::Service {
  public:
   Port(const PortOptions& options, const Methods& methods, CallSink* sink, size_t executors,
        const DirectServerFactory& make_direct, const std::optional<GuardOptions>& guard)
-      : calls_(sink), port_(options, /*between_nodes=*/false, executors, {}, this) {
+      : is_sick_(options.is_sick),
+        calls_(sink),
+        port_(options, /*between_nodes=*/false, executors, {}, this) {
     for (const std::string& path : methods.frequent) methods_[path].frequent = true;
     for (const auto& [path, shape] : methods.others) methods_[path].shape = shape;
     for (const std::string& path : methods.endless) methods_.at(path).endless = true;
@@ -95,7 +97,9 @@ class Port final : public ClientPort, public ServerPort::Service {
       stream->RefuseHeaders(headers.Check());
       return nullptr;
     }
-    GatewayRoute route = of_keyspace ? RouteThroughGateway(headers) : RouteToMetrics(headers);
+    GatewayRoute route =
+        of_keyspace ? RouteThroughGateway(headers, headers.is_get && is_sick_ && is_sick_())
+                    : RouteToMetrics(headers);
     stream->Translate(std::move(route.translation));
     if (route.path.empty()) {
       stream->Finish(absl::OkStatus());
@@ -120,6 +124,7 @@ class Port final : public ClientPort, public ServerPort::Service {
     return nullptr;
   }
 
+  const std::function<bool()> is_sick_;
   absl::flat_hash_map<std::string, MethodTraits> methods_;
   OpenCalls calls_;
   std::vector<std::unique_ptr<DirectServer>> direct_;   // One for each executor, or null.

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
 
 namespace rasputin::server {
@@ -30,6 +31,7 @@ struct PortOptions {
   std::string connections_advice;    // Tells the log's reader how to have more connections.
   Handshaker* handshaker = nullptr;  // It outlives the port. With null, there is no TLS.
   TroubleTally* troubles = nullptr;  // It outlives the port, and may be null.
+  std::function<bool()> is_sick;     // It may be empty. Any thread may call it.
   // A client's new connection waits at most so long for memory; see NewcomerLine.
   std::chrono::milliseconds newcomer_wait_max = std::chrono::seconds(10);
 };

@@ -419,6 +419,10 @@ std::vector<Flag> SplitFlags() {
 
 std::vector<Flag> PlacementFlags() {
   return {
+      Switch(
+          "history-yields", &Flags::history_yields,
+          "If no majority of a range has disk space, it gives up its old values so that deletions "
+          "go on (default: true). Otherwise they stop when the reserve is used up."),
       Switch("step-aside", &Flags::step_aside,
              "While this node's store is much slower than its peers or cannot write, it hands its "
              "leaderships over and is not ready (default: true)."),

@@ -85,6 +85,7 @@ struct Flags {
   uint64_t memtable_bytes = 0;
   uint64_t compaction_threads = 0;
   bool step_aside = true;
+  bool history_yields = true;
   uint64_t async_window_ms = 1000;
   uint64_t async_window_bytes = 8 << 20;
   uint64_t bulk_free_bytes_min = 1 << 30;

@@ -50,6 +50,7 @@ std::map<std::string, std::string> FlagsThatMustAgree(const Flags& flags) {
           {"history-age-max-seconds", absl::StrCat(flags.history_age_max_seconds)},
           {"store-dead-after-seconds", absl::StrCat(flags.store_dead_after_seconds)},
           {"split-size-bytes", absl::StrCat(flags.split_size_bytes)},
+          {"history-yields", flags.history_yields ? "true" : "false"},
           {"autopilot", flags.autopilot ? "true" : "false"},
           {"placement", flags.placement ? "true" : "false"}};
 }

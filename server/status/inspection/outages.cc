@@ -18,12 +18,15 @@ namespace {
 
 using Contact = SurveyedStore::Contact;
 
+bool Supports(uint64_t id, const SurveyedStore& holder) {
+  const auto& supporting = holder.answer.health().store().supporting_store_ids();
+  return std::find(supporting.begin(), supporting.end(), id) != supporting.end();
+}
+
 // Returns an answering store whose lease `id` supports, or 0. Then `id` lives.
 uint64_t WitnessOf(const Survey& survey, uint64_t id, uint64_t besides = 0) {
   for (const SurveyedStore& store : survey.stores) {
-    if (store.id() == besides) continue;
-    const auto& supporting = store.answer.health().store().supporting_store_ids();
-    if (std::find(supporting.begin(), supporting.end(), id) != supporting.end()) return store.id();
+    if (store.id() != besides && Supports(id, store)) return store.id();
   }
   return 0;
 }
@@ -185,6 +188,35 @@ bool IsPlacementHalted(const Survey& survey) {
   });
 }
 
+// Returns what to do about a running store whose replicas cannot recover by themselves, or nothing.
+std::string AdviceForStuckMember(const Survey& survey, const std::set<uint64_t>& ids) {
+  std::set<uint64_t> full;
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.answer.health().store().disk_full()) full.insert(store.id());
+  }
+  for (const SurveyedStore& leader : survey.stores) {
+    const inspection::v1::StoreHealth& own = leader.answer.health().store();
+    for (int i = 0; i < std::min(own.lagging_range_ids_size(), own.lagging_store_ids_size()); ++i) {
+      if (ids.count(own.lagging_range_ids(i)) == 0) continue;
+      const uint64_t member = own.lagging_store_ids(i);
+      if (full.count(member) > 0) {
+        return absl::StrCat("Store ", member,
+                            " is full and has fallen behind, so deletions do not "
+                            "reach it. Enlarge its disk. Or delete data, and have each of these "
+                            "ranges copied anew, "
+                            "as with `rasputin range replicas ",
+                            own.lagging_range_ids(i), " remove ", member, "`.");
+      }
+      if (!Supports(member, leader)) {
+        return absl::StrCat("Store ", member, " runs, but grants store ", leader.id(),
+                            " no lease. Check the network between the two, and the log of store ",
+                            member, ".");
+      }
+    }
+  }
+  return "";
+}
+
 admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
                                  const std::set<uint64_t>& ids) {
   size_t wanted_max = 0;
@@ -200,6 +232,9 @@ admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
                           survey.stores.size(),
                           ". Add nodes, or lower the number of replicas of the collection, which "
                           "`rasputin range ls` names.");
+  } else if (std::string stuck = AdviceForStuckMember(survey, ids);
+             down.empty() && !stuck.empty()) {
+    advice = std::move(stuck);
   } else if (IsPlacementHalted(survey)) {
     advice =
         "The placement is paused or off, so the cluster copies no replicas by itself. Bring "

@@ -104,6 +104,17 @@ TEST_F(ProblemFinderTest, CountsNoReplicaThatNeedsASnapshot) {
   EXPECT_THAT(Ids(), ElementsAre("range-short-of-replicas"));
 }
 
+TEST_F(ProblemFinderTest, SaysWhyTheReplicaOfARunningStoreDoesNotWork) {
+  Store(1)->add_lagging_range_ids(1);
+  Store(1)->add_lagging_store_ids(2);
+  const auto advice = [this] { return finder_.List().problems().rbegin()->advice(); };
+  EXPECT_THAT(advice(), HasSubstr("Store 2 runs, but grants store 1 no lease"));
+  Store(1)->add_supporting_store_ids(2);
+  EXPECT_THAT(advice(), HasSubstr("copies the missing replicas by itself"));
+  Store(2)->set_disk_full(true);
+  EXPECT_THAT(advice(), HasSubstr("range replicas 1 remove 2"));
+}
+
 TEST_F(ProblemFinderTest, AsksForNodesIfThereAreFewerThanReplicas) {
   survey_.ranges[1].voters_wanted = 5;
   EXPECT_THAT(Ids(), ElementsAre("range-short-of-replicas"));

@@ -13,6 +13,7 @@ void ReportSickness(const range::Health& health, const kv::EngineDebt& debt,
     report->set_slowness(health.symptom);
   }
   if (!health.is_backlogged) return;
+  if (debt.pending_bytes == 0) return report->set_backlog("memtables that are full");
   report->set_backlog(absl::StrCat(debt.level0_tables, " tables in level 0 and ",
                                    api::SizeText(debt.pending_bytes), " to compact"));
 }

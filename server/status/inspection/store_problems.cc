@@ -48,13 +48,14 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
   }
   const StoreHealth& store = health.store();
   if (store.disk_full()) {
-    problems->push_back(MakeProblem(
-        "disk-full", id,
-        absl::StrCat("The disk of store ", id,
-                     " is full. Writes to the ranges that it leads are refused."),
-        "Enlarge the disk, or delete keys or collections, but no file in the storage folder. "
-        "Readers may keep the space of deleted data; this lists them:",
-        "rasputin collection holds"));
+    problems->push_back(
+        MakeProblem("disk-full", id,
+                    absl::StrCat("The disk of store ", id,
+                                 " is full. Ranges that need it for a majority refuse writes."),
+                    "Enlarge the disk, also if `df -i` shows that it lacks inodes. Or delete keys "
+                    "or collections, but no file in the storage folder. "
+                    "Readers may keep the space of deleted data; this lists them:",
+                    "rasputin collection holds"));
   } else if (IsNearlyFull(store)) {
     problems->push_back(MakeProblem(
         "disk-nearly-full", id,

@@ -34,9 +34,9 @@ NAME = "data"
 class Cluster(nodes.Nodes):
     """Each node has a disk of its own."""
 
-    def __init__(self, test, disks_mib):
+    def __init__(self, test, disks_mib, flags):
         folder = test.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
-        super().__init__(folder, count=len(disks_mib), flags=FLAGS)
+        super().__init__(folder, count=len(disks_mib), flags=(*FLAGS, *flags))
         self.etcd_ports = network.free_ports(self.count)
         for node, mib in enumerate(disks_mib):
             self.storage(node).mkdir()
@@ -256,12 +256,19 @@ class Keyspace(Load):
                          count_only=True).count
 
 
+class FewEtcdKeys(Keyspace):
+    """One revision deletes them all, and the compaction names that revision."""
+
+    ITEM_BYTES = WRITE_BYTES
+
+
 class Case(unittest.TestCase):
     DISKS_MIB = [DISK_MIB]
+    FLAGS = ()
 
     def setUp(self):
         network.require_own_mounts()
-        self.cluster = Cluster(self, self.DISKS_MIB)
+        self.cluster = Cluster(self, self.DISKS_MIB, self.FLAGS)
 
     def fill(self, load):
         refusal = load.fill()
@@ -331,6 +338,9 @@ class OneNodeTest(Case):
     def test_keyspace(self):
         self.follow_the_manual(Keyspace)
 
+    def test_keyspace_with_one_deletion(self):
+        self.delete_half(self.fill(FewEtcdKeys(self.cluster)))
+
     def test_deleting_after_a_count(self):
         load = self.fill(SmallValues(self.cluster))
         load.count("a")
@@ -352,6 +362,18 @@ class OneNodeTest(Case):
 
 class ThreeNodesTest(OneNodeTest):
     DISKS_MIB = [DISK_MIB] * 3
+
+
+class KeptHistoryTest(Case):
+    FLAGS = ("--history-yields=false",)
+
+    def test_deletions_leave_the_old_values(self):
+        load = self.fill(SmallValues(self.cluster, "--history=1h"))
+        count = load.count("a0")
+        version = json.loads(load.run("snapshot", "--output=json"))["version"]
+        self.assertGreater(count * load.ITEM_BYTES, 2 << 20)
+        load.run("kv", "del", "--prefix=a0", "--yes")
+        self.assertEqual(int(load.run("kv", "count", "--prefix=a0", "--at", version)), count)
 
 
 class UnequalDisksTest(Case):

@@ -111,7 +111,10 @@ CallResult WithCause(CallResult result, absl::string_view cause) {
 
 CallResult EtcdRefusal(EtcdError error) {
   const Wording& wording = WordingOf(error);
-  return RefuseCall(wording.code, wording.reason, wording.text);
+  CallResult result = RefuseCall(wording.code, wording.reason, wording.text);
+  if (error != EtcdError::kNoSpace) return result;
+  return WithCause(std::move(result),
+                   "delete keys and compact the keyspace, or raise its --quota-bytes");
 }
 
 CallResult EtcdRefusal(EtcdError error, absl::string_view cause) {
