@@ -82,23 +82,25 @@ class Trial:
                 total += table.stat().st_size
         return total
 
-    def _sample(self) -> None:
-        for node in self.cluster.nodes:
-            with contextlib.suppress(Failure, OSError):  # The verdict names a dead node.
-                tables = set(self.cluster.data(node).glob("state/*.sst"))
-                self.compactions += not self._tables[node] <= tables  # They remove their input.
-                self._tables[node] = tables
-                self._peak_bytes[node] = max(self._peak_bytes[node], self.cluster.peak_bytes(node))
-                if (sets := self.cluster.metrics([node]).get(_SETS, 0)) > self._sets[node]:
-                    self._sets[node] = sets
-                    self.progress.append(time.monotonic())
+    def _sample(self, node: int) -> None:
+        with contextlib.suppress(Failure, OSError):  # The verdict names a dead node.
+            tables = set(self.cluster.data(node).glob("state/*.sst"))
+            self.compactions += not self._tables[node] <= tables  # They remove their input.
+            self._tables[node] = tables
+            self._peak_bytes[node] = max(self._peak_bytes[node], self.cluster.peak_bytes(node))
+            if (sets := self.cluster.metrics([node]).get(_SETS, 0)) > self._sets[node]:
+                self._sets[node] = sets
+                self.progress.append(time.monotonic())
 
     def loop(self, name: str, flags: str, rounds: int = 1) -> Json:
         """Prints and returns the result, which is empty if nothing succeeded."""
         with concurrent.futures.ThreadPoolExecutor() as pool:
             load = pool.submit(self.runner.loop, self.cluster, flags, rounds)
-            while concurrent.futures.wait([load], timeout=0.2).not_done:
-                self._sample()
+
+            def watch(node: int) -> None:  # A node that is slow to answer must not hide the others.
+                while concurrent.futures.wait([load], timeout=0.2).not_done:
+                    self._sample(node)
+            list(pool.map(watch, self.cluster.nodes))
         try:
             result = load.result()
         except Failure as error:
@@ -112,7 +114,8 @@ class Trial:
         return result
 
     def judge_nodes(self) -> None:
-        self._sample()
+        for node in self.cluster.nodes:
+            self._sample(node)
         for node, peak in enumerate(self._peak_bytes):
             limit, code = self.cluster.memory_bytes.get(node), self.cluster.ended(node)
             fate = {None: "lives", -9: "was killed"}.get(code, f"ended with {code}")

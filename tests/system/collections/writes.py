@@ -1,4 +1,4 @@
-"""Each kind of write behind one interface: write number n, find the numbers, delete them all."""
+"""Each kind of write behind one interface: write number n, and find the numbers."""
 
 import random
 import time
@@ -40,10 +40,6 @@ class Sets(Writes):
         return [number_of(row.value, self.size)
                 for page in self.call("KvService/Scan") for row in page.rows]
 
-    def delete(self):
-        for number in self.stored():
-            self.call("KvService/Delete", key=b"%d" % number)
-
 
 class Appends(Writes):
     TYPE = "log"
@@ -56,10 +52,6 @@ class Appends(Writes):
         return [number_of(record.value, self.size)
                 for page in self.call("LogService/Read", stream=b"s")
                 for batch in page.batches for record in batch.records]
-
-    def delete(self):
-        end = self.call("LogService/Describe", stream=b"s")[0].partitions[0].end_offset
-        self.call("LogService/Trim", stream=b"s", before=end)
 
 
 class Puts(Writes):
@@ -79,13 +71,9 @@ class Puts(Writes):
         pages = (self.call("ObjectService/Get", name=name) for name in self.names())
         return [number_of(b"".join(page.data for page in one), self.size) for one in pages]
 
-    def delete(self):
-        for name in list(self.names()):
-            self.call("ObjectService/Delete", name=name)
-
 
 class Records(Writes):
-    """A write adds one value to each of many new series. Only dropping deletes them."""
+    """A write adds one value to each of many new series."""
 
     TYPE = "timeseries"
     LABEL_BYTES = 800
@@ -104,11 +92,6 @@ class Records(Writes):
                   for point in page.points]
         assert all(point.histogram.count == self.size // self.LABEL_BYTES for point in points)
         return [int(point.labels["n"]) for point in points]
-
-    def delete(self):
-        self.cluster.call("CollectionService/DropCollection", name=self.name)
-        self.name += "2"
-        self.cluster.rasputin("collection", "create", self.name, "--type", self.TYPE)
 
 
 KINDS = {

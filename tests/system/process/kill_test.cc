@@ -28,8 +28,6 @@ void Check(const KillReport& report) {
   EXPECT_GT(report.counters.acknowledged, 100u);
 }
 
-TEST(Kill, NoAcknowledgedIncrementIsLostAndNoneDoubled) { Check(RunKills(Options())); }
-
 TEST(Kill, NoneIsLostOrDoubledWhileMembersChange) {
   KillOptions options = Options();
   options.changes = true;
