@@ -206,7 +206,6 @@ def _overload(trial: Trial, scale: float) -> None:
     cluster = trial.cluster
     trial.reserve(_REWRITTEN_KEYS * _GROWTH_BYTES_PER_KEY)
     cluster.cores = 0.25
-    cluster.memory_bytes = dict.fromkeys(cluster.nodes, _GIB)
     with cluster:
         trial.loop("all", f"{LOADS['pipelined set']} --keys {_REWRITTEN_KEYS}",
                    math.ceil(scale * _GROWTH_LOOPS))
