@@ -238,10 +238,15 @@ absl::StatusOr<PutResponse> Objects::PutFile(PutRequest request, int fd,
                                             request.size(), " were announced: check its source"));
   }
   request.set_size(file.size());
+  // These bytes show it if the file is written anew, and longer, while the upload begins.
+  std::string head(4096, '\0');
+  const absl::StatusOr<size_t> head_size = file.Read(head.data(), head.size());
+  if (!head_size.ok()) return head_size.status();
+  head.resize(*head_size);
   const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
   if (auto failed = FailEarly(transfer, request.options()); failed.has_value()) return *failed;
   const std::string resume_key = ResumeKeyOf(file, request.options());
-  Input input("", &source);
+  Input input(std::move(head), &source);
   absl::StatusOr<PutResponse> response = impl_->Upload(transfer, request, resume_key, &input);
   // The upload may have held other bytes, or another caller has shared it and ended it.
   const bool spoilt = absl::IsAlreadyExists(response.status()) ||

@@ -48,9 +48,10 @@ class Objects {
   absl::StatusOr<object::v1::PutResponse> Put(object::v1::PutRequest request,
                                               const Source& source = nullptr);
   // Works like Put, with the rest of the open file `fd` in the place of `request.data`. A file
-  // above the limit is refused at once, and one that changes meanwhile with FAILED_PRECONDITION. If
-  // an earlier call without a condition has left an upload of the same file open, that one goes on.
-  // `on_progress` gets the number of bytes that have been read.
+  // above the limit is refused at once, and one that grows gives its initial length. Any other
+  // change meanwhile gives FAILED_PRECONDITION. If an earlier call without a condition has left an
+  // upload of the same file open, that one goes on. `on_progress` gets the number of bytes that
+  // have been read.
   absl::StatusOr<object::v1::PutResponse> PutFile(
       object::v1::PutRequest request, int fd,
       const std::function<void(uint64_t bytes)>& on_progress = nullptr);

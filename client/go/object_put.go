@@ -49,8 +49,8 @@ func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, option
 // memory does not grow with the object. It takes [WithCondition], [WithContentType], [WithMetadata]
 // and [WithTTL].
 //
-// An *os.File above the limit is refused at once, and one that changes meanwhile with
-// [ErrFailedPrecondition].
+// An *os.File above the limit is refused at once, and one that grows gives its initial length. Any
+// other change meanwhile gives [ErrFailedPrecondition].
 //
 // If the source fails, Put returns that error as it is. Put reads in the caller's goroutine, so the
 // context cannot interrupt a Read that blocks. Close the source for that.

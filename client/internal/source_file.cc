@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -49,12 +50,14 @@ std::string SourceFile::Identity() const {
 }
 
 absl::StatusOr<size_t> SourceFile::Read(char* buffer, size_t size) {
+  const bool is_watched = S_ISREG(first_.st_mode) && size_ != 0;
+  if (is_watched) size = std::min<uint64_t>(size, size_ - bytes_read_);
   ssize_t count = read(fd_, buffer, size);
   while (count < 0 && errno == EINTR) count = read(fd_, buffer, size);
   if (count < 0) return UnreadableFile();
   const auto got = static_cast<size_t>(count);
   bytes_read_ += got;
-  if (!S_ISREG(first_.st_mode)) return got;
+  if (!is_watched) return got;
   crc_ = api::Crc32c({buffer, got}, crc_);
   if (absl::Status status = CheckUnchanged(got == 0); !status.ok()) return status;
   return got;
@@ -69,20 +72,27 @@ absl::Status SourceFile::Rewind() {
 absl::Status SourceFile::CheckUnchanged(bool at_end) const {
   struct stat now = {};
   if (fstat(fd_, &now) != 0) return UnreadableFile();
-  if (now.st_size != first_.st_size || !SameInstant(now.st_mtim, first_.st_mtim))
-    return ChangedFile();
-  if (!at_end || SameInstant(now.st_ctim, first_.st_ctim)) return absl::OkStatus();
-  // The file may only have been renamed, or its writer has set the time back, as `cp -p` does.
+  if (now.st_size < first_.st_size) return ChangedFile();
+  const bool was_written =
+      now.st_size > first_.st_size || !SameInstant(now.st_mtim, first_.st_mtim);
+  if (!at_end || (!was_written && SameInstant(now.st_ctim, first_.st_ctim)))
+    return absl::OkStatus();
+  // The file may only have grown or been renamed. It may also have been written anew, and `cp -p`
+  // then sets the time back.
   const absl::StatusOr<uint32_t> crc = ChecksumAgain();
   if (!crc.ok()) return crc.status();
-  return *crc == crc_ ? absl::OkStatus() : ChangedFile();
+  // An append changes the time before the size.
+  if (fstat(fd_, &now) != 0) return UnreadableFile();
+  const bool has_grown = now.st_size > first_.st_size;
+  return *crc == crc_ && (has_grown || !was_written) ? absl::OkStatus() : ChangedFile();
 }
 
 absl::StatusOr<uint32_t> SourceFile::ChecksumAgain() const {
   std::string buffer(1 << 20, '\0');
   uint32_t crc = 0;
-  for (off_t offset = start_; offset <= first_.st_size;) {
-    const ssize_t count = pread(fd_, buffer.data(), buffer.size(), offset);
+  for (off_t offset = start_; offset < first_.st_size;) {
+    const size_t wanted = std::min(buffer.size(), static_cast<size_t>(first_.st_size - offset));
+    const ssize_t count = pread(fd_, buffer.data(), wanted, offset);
     if (count < 0) return UnreadableFile();
     if (count == 0) break;
     crc = api::Crc32c({buffer.data(), static_cast<size_t>(count)}, crc);

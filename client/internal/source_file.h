@@ -1,7 +1,7 @@
-// Reads an open file for an upload, and fails if the file changes meanwhile.
+// Reads an open file up to its initial length, and fails if those bytes change meanwhile.
 //
-// A change shows in the file's size or times. Pipes and devices are just read to their end. Errors
-// do not name the file. The class is not thread-safe.
+// A change shows in the file's size or times. Pipes, devices and files without a size are just read
+// to their end. Errors do not name the file. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SOURCE_FILE_H_
 #define RASPUTIN_CLIENT_INTERNAL_SOURCE_FILE_H_
@@ -29,7 +29,7 @@ class SourceFile {
   // Returns a short text that differs for another file, and after any change of this one.
   std::string Identity() const;
 
-  // Works like Objects::Source. A change gives FAILED_PRECONDITION.
+  // Works like Objects::Source. A change other than growth gives FAILED_PRECONDITION.
   absl::StatusOr<size_t> Read(char* buffer, size_t size);
   // Goes back to the first byte, if the size is known.
   absl::Status Rewind();

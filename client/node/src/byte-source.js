@@ -72,6 +72,14 @@ class ByteSource {
       : Buffer.concat([piece, this.#rest]);
   }
 
+  /**
+   * Rejects if the source is a file that no longer has the bytes that were read.
+   * @param {number} crc is their CRC-32C.
+   */
+  async checkUnchanged(crc) {
+    await this.#file?.checkUnchanged(crc);
+  }
+
   /** Releases a source that was not read to its end. It does not wait, as the source may hang. */
   close() {
     const chunks = this.#chunks;
@@ -95,7 +103,6 @@ class ByteSource {
     const step = this.#chunks && (await scope.race(this.#chunks.next()));
     if (!step || step.done) {
       this.#chunks = undefined;
-      this.#file?.checkUnchanged();
       return false;
     }
     this.#rest = types.isUint8Array(step.value) ? step.value : check.bytes(step.value, 'a chunk');

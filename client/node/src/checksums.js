@@ -9,8 +9,8 @@ const CASTAGNOLI = 0x82f63b78;
 const X_TO_THE_8 = 0x00800000;
 
 /** @param {Uint8Array} data */
-function crc32c(data) {
-  return castagnoli.buf(data) >>> 0;
+function crc32c(data, earlier = 0) {
+  return castagnoli.buf(data, earlier) >>> 0;
 }
 
 /**

@@ -1,8 +1,9 @@
-// Notices that a file changes while its stream is put.
+// Ends the stream of a file at its initial length, and notices if those bytes change meanwhile.
 'use strict';
 
 const fs = require('node:fs');
-const { unmet } = require('./errors');
+const { crc32c } = require('./checksums');
+const { ignore, unmet } = require('./errors');
 
 class SourceFile {
   /** @type {fs.BigIntStats | undefined} */
@@ -28,7 +29,11 @@ class SourceFile {
     this.#stream = stream;
     this.#isFresh = stream.path !== undefined && stream.bytesRead === 0 && !stream.readableEncoding;
     const begin = () => {
-      this.#first = this.#state();
+      const state = this.#state();
+      // The files of /proc have content but no size.
+      if (!state || state.size <= (stream.start ?? 0)) return;
+      this.#first = state;
+      stream.end = Number(state.size) - 1;
     };
     if (stream.pending) stream.prependOnceListener('open', begin);
     else begin();
@@ -44,14 +49,34 @@ class SourceFile {
     return known ? Math.max(Number(known.size) - (this.#stream.start ?? 0), 0) : 0;
   }
 
-  /** Throws if the size or the time of change at the end differs from the first one. */
-  checkUnchanged() {
+  /**
+   * Throws if the file has changed other than by growing.
+   * @param {number} crc is the CRC-32C of all that the stream gave.
+   */
+  async checkUnchanged(crc) {
     const [first, last] = [this.#first, this.#last];
     if (!first || !last || (first.size === last.size && first.mtimeNs === last.mtimeNs)) return;
+    if (last.size > first.size && !(await this.#wasRewritten(first, crc))) return;
     throw unmet(
       'the file has changed while it was read, and nothing was stored; put it again when its ' +
         'writer has finished, or put a copy',
     );
+  }
+
+  /**
+   * Reads a longer file again. The stream has closed it, so it must still have its name for that.
+   * @param {fs.BigIntStats} first
+   * @param {number} crc
+   */
+  async #wasRewritten(first, crc) {
+    const { path, start, end } = this.#stream;
+    const now = this.#isFresh && (await fs.promises.stat(path, { bigint: true }).catch(ignore));
+    if (!now || now.ino !== first.ino) return false;
+    let again = 0;
+    for await (const chunk of fs.createReadStream(path, { start, end })) {
+      again = crc32c(chunk, again);
+    }
+    return again !== crc;
   }
 
   /** Returns nothing for a pipe or device, and for a stream with a file system of its own. */

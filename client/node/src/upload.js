@@ -67,6 +67,7 @@ async function sendPieces(caller, upload, pieceBytes, source, plan) {
     if (underWay.length === PIECES_UNDER_WAY) await underWay.shift();
     scope.check();
   }
+  await scope.race(source.checkUnchanged(total.crc32c));
   await Promise.all(underWay);
   scope.check();
   return total;
@@ -123,6 +124,7 @@ async function putObject(caller, object, source, plan) {
   }
   // A stream of one message is the same on the wire as a single call.
   const request = { ...object, data, size: data.length, crc32c: crc32c(data) };
+  await source.checkUnchanged(request.crc32c);
   return caller.write(objects.Put, request, patient(plan));
 }
 

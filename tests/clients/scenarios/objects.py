@@ -147,12 +147,21 @@ def a_file_that_changes_meanwhile_is_not_published(s):
         with open(path, "r+b") as file:
             file.write(b"new")
 
-    for change in (lambda: os.truncate(path, 2 * MIB), lambda: os.truncate(path, 4 * MIB), rewrite):
+    for change in (lambda: os.truncate(path, 2 * MIB), rewrite,
+                   lambda: path.write_bytes(bytes(4 * MIB))):
         fields = source(s, 3 * MIB)[1]
         os.utime(path, (1, 1))
         s.on("Object/BeginUpload", faults.preceded(change))
         s.refused("FAILED_PRECONDITION", "object_put", **fields)
     same((s.calls("Object/Publish"), len(s.calls("Object/AbortUpload"))), ([], 3))
+
+
+@scenario
+def a_file_that_grows_gives_its_initial_length(s):
+    data, fields = source(s, 3 * MIB + 5)
+    s.on("Object/BeginUpload", faults.preceded(lambda: os.truncate(fields["path"], 5 * MIB)))
+    same(s.call("object_put", **fields).size, len(data))
+    check_download(s, data)
 
 
 @scenario

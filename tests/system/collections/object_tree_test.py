@@ -90,7 +90,8 @@ class FolderTest(TreeCase):
         for words, code, text in (
                 (("put", "x/", "@a", "@d/a"), 2, "replace each other"),
                 (("put", "x", "@a", "@d/a"), 2, "end it in a slash"),
-                (("put", "x/", "@d"), 2, "--recursive"), (("put", "x/", "-"), 2, "no name"),
+                (("put", "x/", "@d"), 2, "--recursive"),
+                (("put", "x/", "-", "--recursive"), 2, "no name"),
                 (("put", "x/", "@a", "@no"), 2, "No such"), (("put", "@a", "x/"), 2, "comes first"),
                 (("put", "x/", "@d", "-r", "--size", 1), 2, "one object"),
                 (("put", ".", "@d", "-r"), 2, "for the top"), (("rm", "d/*"), 1, "wildcards"),
@@ -214,7 +215,7 @@ class LargeFileTest(TreeCase):
             os.utime(self.file, (1, 1))
 
         for change in (lambda: os.truncate(self.file, 30 * MIB), rewrite,
-                       lambda: os.truncate(self.file, 41 * MIB)):
+                       lambda: self.file.write_bytes(bytes(41 * MIB))):
             self.file.write_bytes(LARGE)
             os.utime(self.file, (1, 1))
             sent = self.sent()

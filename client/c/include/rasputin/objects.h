@@ -73,7 +73,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_object_put_from(
     void* context, const rasputin_put_options* options,
     rasputin_object_result* result) RASPUTIN_NOEXCEPT;
 // Does the same with the rest of an open file. A file above the limit is refused at once, and one
-// that changes meanwhile with FAILED_PRECONDITION. An upload that was broken off goes on.
+// that grows gives its initial length. Any other change meanwhile gives FAILED_PRECONDITION.
+// An upload that was broken off goes on.
 RASPUTIN_NODISCARD rasputin_error* rasputin_object_put_file(
     rasputin_client* client, const char* collection, rasputin_bytes name, int fd,
     const rasputin_put_options* options, rasputin_object_result* result) RASPUTIN_NOEXCEPT;

@@ -138,7 +138,7 @@ class Objects {
     return detail::Take(transfer.relay.Finish(error), &out);
   }
 
-  // Does the same with the rest of an open file, and fails if the file changes meanwhile.
+  // Does the same with the rest of an open file. See rasputin_object_put_file.
   Result<ObjectResult> PutFile(std::string_view name, int fd,
                                const PutOptions& options = {}) const {
     const auto metadata = detail::AllToC<rasputin_pair>(options.metadata);

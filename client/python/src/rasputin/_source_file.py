@@ -3,19 +3,24 @@
 import io
 import os
 import stat
+import zlib
 from typing import Any
 
 from rasputin.errors import FailedPreconditionError
 
+_CHUNK_BYTES = 1 << 20
+
 
 class SourceFile:
-    """Fails to read once the size or the time of change of a file differs from the first one."""
+    """Reads a file up to its initial length, and fails at the end if those bytes have changed."""
 
     def __init__(self, file: io.FileIO | io.BufferedReader | io.BufferedRandom) -> None:
         file.flush()
         self._file = file
         self._first = self._state()
-        self.size = max(self._first[0] - file.tell(), 0)
+        self._start = file.tell()
+        self.size = self._left = max(self._first[0] - self._start, 0)
+        self._crc = 0
 
     @classmethod
     def of(cls, source: object) -> "SourceFile | None":
@@ -30,13 +35,26 @@ class SourceFile:
 
     def read(self, size: int) -> bytes:
         """Returns up to so many bytes."""
-        data = self._file.read(size)
-        if self._state() != self._first:
+        if not self.size:  # The files of /proc have content but no size.
+            return self._file.read(size)
+        data = self._file.read(min(size, self._left))
+        self._left -= len(data)
+        self._crc = zlib.crc32(data, self._crc)
+        if not data and self._state() != self._first and not self._has_only_grown():
             raise FailedPreconditionError(
                 "the file has changed while it was read, and nothing was stored; put it again "
                 "when its writer has finished, or put a copy"
             )
         return data
+
+    def _has_only_grown(self) -> bool:
+        """Reads the file again, since a longer one may have been written anew."""
+        self._file.seek(0, os.SEEK_END)  # This drops what is buffered.
+        self._file.seek(self._start)
+        crc, left = 0, self.size
+        while data := self._file.read(min(_CHUNK_BYTES, left)):
+            crc, left = zlib.crc32(data, crc), left - len(data)
+        return crc == self._crc and self._state()[0] > self._first[0]
 
     def _state(self) -> tuple[int, int]:
         now = os.fstat(self._file.fileno())

@@ -20,7 +20,8 @@ module Rasputin
     # @example
     #   File.open("report.pdf", "rb") { |file| files.put("report", file) }
     # @param source [String, #read] the bytes, or an IO that is read to its end and left open;
-    #   one that was already read to its end is refused, and so is a File that changes meanwhile
+    #   one that was already read to its end is refused, and so is a File that changes meanwhile;
+    #   a File that only grows gives its initial length
     # @param metadata [Hash{String, Symbol => String}] any further texts
     # @param expected_version [Integer, nil] writes only if the object has this version
     # @param expected_absent [Boolean] writes only if there is no such object

@@ -58,6 +58,7 @@ class Objects:
             data: The bytes, a binary file, or an iterable of bytes. An error of the file or the
                 iterable comes out unchanged, and nothing is written. A file or generator that was
                 already read to its end is refused, and so is a file that changes meanwhile.
+                A file that only grows gives its initial length.
             content_type: The kind of content, such as "image/png".
             metadata: Any further texts.
             expected_version: Writes only if the object has this version.

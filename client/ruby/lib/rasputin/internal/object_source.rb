@@ -6,6 +6,8 @@ module Rasputin
   module Internal
     # A String or an IO, whose read may give less than was asked for.
     class ObjectSource
+      CHUNK_BYTES = 1 << 20
+
       # Tells whether it has the method as an IO has. That of a Pathname begins anew each time.
       def self.io?(given, method)
         given.respond_to?(method) && !(defined?(::Pathname) && given.is_a?(::Pathname))
@@ -22,7 +24,8 @@ module Rasputin
         @buffer = "".b
         @ended = false
         @first = file_state
-        @size = @first ? [@first.first - position, 0].max : 0
+        @crc = 0
+        @size = @left = @first ? [@first.first - position, 0].max : 0
         return unless fill(1).zero? && position.positive?
 
         Arguments.refuse("the source was already read or written to its end; rewind it")
@@ -56,8 +59,28 @@ module Rasputin
         [state.size, state.mtime] if state.file?
       end
 
+      # A file ends at its initial length. Those of /proc have content but no size.
+      def read(size)
+        return @io.read(size) if @size.zero?
+
+        part = @io.read([size, @left].min) || ""
+        @left -= part.bytesize
+        @crc = Zlib.crc32(part, @crc)
+        check_unchanged if part.empty?
+        part
+      end
+
+      # Reads the file again, since a longer one may have been written anew.
+      def only_grown?
+        @io.seek(@first.first - @size)
+        again = @size.step(1, -CHUNK_BYTES).reduce(0) do |crc, left|
+          Zlib.crc32(@io.read([left, CHUNK_BYTES].min) || "", crc)
+        end
+        again == @crc && file_state.first > @first.first
+      end
+
       def check_unchanged
-        return if @first.nil? || file_state == @first
+        return if file_state == @first || only_grown?
 
         raise FailedPreconditionError.new(
           "the file has changed while it was read, and nothing was stored; put it again when its " \
@@ -68,8 +91,7 @@ module Rasputin
 
       def fill(size)
         until @ended || @buffer.bytesize >= size
-          part = @io.read(size - @buffer.bytesize)
-          check_unchanged
+          part = read(size - @buffer.bytesize)
           @ended = part.nil? || part.empty?
           @buffer << part.b unless @ended
         end

@@ -71,7 +71,7 @@ public final class ObjectCollection {
    * Writes an object of any size from a stream, which it does not close. The object appears when
    * the stream has ended. Memory does not grow with the object. A stream that is at its end gives
    * an empty object, so open the source anew before you try again. A {@code FileInputStream} whose
-   * file changes its size meanwhile is refused.
+   * file grows gives its initial length, and one whose file shrinks is refused.
    *
    * @throws IOException The source has thrown this, and nothing was written.
    */
@@ -80,8 +80,8 @@ public final class ObjectCollection {
   }
 
   /**
-   * Writes an object from a file. A file above the limit is refused at once, and one that changes
-   * meanwhile with {@link Reason#FAILED_PRECONDITION}.
+   * Writes an object from a file. A file above the limit is refused at once, and one that grows
+   * gives its initial length. Any other change meanwhile gives {@link Reason#FAILED_PRECONDITION}.
    *
    * @throws IOException The file cannot be read, and nothing was written.
    */

@@ -1,16 +1,18 @@
-// Notices that a file changes while it is put.
+// Ends a file at its initial length, and notices if those bytes change while it is put.
 
 package rasputin.client;
 
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Objects;
+import java.util.zip.CRC32C;
 
 /** The first state of a file. Java tells the time of a change only for a path. */
 final class SourceFile {
@@ -56,12 +58,31 @@ final class SourceFile {
     return Math.max(length - position, 0);
   }
 
-  void checkUnchanged() throws IOException {
-    if (channel != null && (channel.size() != length || path != null && wasWritten())) {
+  /** Returns how many of the wanted bytes may follow those that were read. */
+  int limit(long read, int wanted) {
+    return size() == 0 ? wanted : (int) Math.min(wanted, size() - read);
+  }
+
+  /** Lets a file grow. That one is read again, since it may have been written anew. */
+  void checkUnchanged(CRC32C read) throws IOException {
+    boolean changed = size() > 0 && (channel.size() != length || path != null && wasWritten());
+    if (changed && (checksumAgain() != read.getValue() || channel.size() <= length)) {
       String message = "the file has changed while it was read, and nothing was stored; put it "
           + "again when its writer has finished, or put a copy";
       throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, message).toException();
     }
+  }
+
+  private long checksumAgain() throws IOException {
+    CRC32C crc = new CRC32C();
+    ByteBuffer buffer = ByteBuffer.allocate(1 << 16);
+    for (long read = 0; read < size(); read += buffer.limit()) {
+      if (channel.read(buffer.clear().limit(limit(read, buffer.capacity())), position + read) < 0) {
+        break;
+      }
+      crc.update(buffer.flip());
+    }
+    return crc.getValue();
   }
 
   /** It does no harm if the open file has lost its name. */

@@ -69,9 +69,10 @@ final class Upload {
   }
 
   PutResult put(InputStream source, SourceFile file) throws IOException {
-    byte[] first = source.readNBytes(SMALL_BYTES_MAX + 1);
+    byte[] first = source.readNBytes(file.limit(0, SMALL_BYTES_MAX + 1));
     if (first.length <= SMALL_BYTES_MAX) {
-      file.checkUnchanged();
+      crc.update(first);
+      file.checkUnchanged(crc);
       return caller.await(() -> putSmall(UnsafeByteOperations.unsafeWrap(first)));
     }
     var begin = ObjectProto.BeginUploadRequest.newBuilder()
@@ -102,8 +103,7 @@ final class Upload {
     for (int filled = pieceBytes; filled == pieceBytes; ) {
       byte[] piece = new byte[pieceBytes];
       filled = first.readNBytes(piece, 0, pieceBytes);
-      filled += source.readNBytes(piece, filled, pieceBytes - filled);
-      file.checkUnchanged();
+      filled += source.readNBytes(piece, filled, file.limit(size + filled, pieceBytes - filled));
       while (pieces.size() >= PIECES_UNDER_WAY || !pieces.isEmpty() && pieces.peek().isDone()) {
         caller.await(pieces::peek);
         pieces.remove();
@@ -114,6 +114,7 @@ final class Upload {
         size += filled;
       }
     }
+    file.checkUnchanged(crc);
     pieces.forEach(piece -> caller.await(() -> piece));
   }
 
