@@ -210,6 +210,9 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   // cursor knows nothing of a claim whose call has failed.
   void CheckShare(const ClockReading& now) {
     if (request_.leaving()) return End(CallResult());
+    // A slow member polls again before it has taken all deliveries. The others come first then.
+    if (!request_.processed().empty())
+      cursor_.next = (request_.processed().rbegin()->partition() + 1) % partitions_;
     Describe(now, 0, 1, [this](const ClockReading& when, const Group& group, uint64_t) {
       const std::optional<uint32_t> share = ShareOfLease(request_.lease_id(), group, partitions_);
       if (!share.has_value()) return Join(when);
