@@ -144,18 +144,30 @@ class Log::Impl {
   }
 
   template <typename Response, typename Request>
-  absl::StatusOr<Response> Write(const char* method, uint32_t partition, Request* request) {
+  absl::StatusOr<Response> Write(const char* method, uint32_t partition, Request* request,
+                                 bool outlasts_overload = false) {
     const std::string key = HeadKeyOf(request->stream(), partition);
     *request->mutable_request_id() = session_->Begin(1, NowMs());
-    auto response = Call<Response>(LogPath(method),
-                                   {&request->collection(), &key, /*mutation=*/true}, *request);
+    CallPlan plan{&request->collection(), &key, /*mutation=*/true};
+    plan.outlasts_overload = outlasts_overload;
+    auto response = Call<Response>(LogPath(method), plan, *request);
+    session_->Done(request->request_id());
+    return response;
+  }
+
+  absl::StatusOr<log::v1::ProduceResponse> Produce(log::v1::ProduceRequest* request,
+                                                   bool outlasts_overload) {
+    const auto records = static_cast<uint64_t>(std::max(request->records_size(), 1));
+    *request->mutable_request_id() = session_->Begin(records, NowMs());
+    CallPlan plan{nullptr, nullptr, /*mutation=*/true};
+    plan.outlasts_overload = outlasts_overload;
+    auto response = Call<log::v1::ProduceResponse>(LogPath("Produce"), plan, *request);
     session_->Done(request->request_id());
     return response;
   }
 
   const Caller& reading_caller() const { return reading_caller_; }
   const ClientOptions& options() const { return caller_.options(); }
-  Session& session() { return *session_; }
   uint64_t NextTurn() { return turn_->fetch_add(1); }
 
  private:
@@ -163,7 +175,7 @@ class Log::Impl {
   // Followers of 1,024 partitions take all streams of a connection, so reads have their own.
   const Caller reading_caller_;
   const std::shared_ptr<Session> session_;
-  // It counts the appends without a key.
+  // It counts the appends that were spread.
   const std::shared_ptr<std::atomic<uint64_t>> turn_ = std::make_shared<std::atomic<uint64_t>>(0);
 };
 
@@ -176,17 +188,25 @@ Log Log::With(const CallOptions& options) const {
   return Log(std::make_unique<Impl>(*impl_, options));
 }
 
+const ClientOptions& Log::options() const { return impl_->options(); }
+
 absl::StatusOr<log::v1::AppendResponse> Log::Append(log::v1::AppendRequest request) {
   return impl_->Write<log::v1::AppendResponse>("Append", request.partition(), &request);
 }
 
 absl::StatusOr<log::v1::ProduceResponse> Log::Produce(log::v1::ProduceRequest request) {
-  const auto records = static_cast<uint64_t>(std::max(request.records_size(), 1));
-  *request.mutable_request_id() = impl_->session().Begin(records, NowMs());
-  auto response = impl_->Call<log::v1::ProduceResponse>(
-      LogPath("Produce"), {nullptr, nullptr, /*mutation=*/true}, request);
-  impl_->session().Done(request.request_id());
-  return response;
+  return impl_->Produce(&request, /*outlasts_overload=*/false);
+}
+
+absl::Status Log::Deliver(log::v1::AppendRequest* request) {
+  return impl_
+      ->Write<log::v1::AppendResponse>("Append", request->partition(), request,
+                                       /*outlasts_overload=*/true)
+      .status();
+}
+
+absl::Status Log::Deliver(log::v1::ProduceRequest* request) {
+  return impl_->Produce(request, /*outlasts_overload=*/true).status();
 }
 
 absl::Status Log::Read(ReadRequest request, const Take& take, const WaitOptions& wait) {
@@ -232,12 +252,12 @@ absl::StatusOr<uint32_t> Log::PartitionFor(const log::v1::AppendRequest& request
 
 absl::StatusOr<uint32_t> Log::PartitionFor(
     const log::v1::AppendRequest& request,
-    const std::function<absl::StatusOr<uint32_t>()>& count_partitions) {
+    const std::function<absl::StatusOr<uint32_t>()>& count_partitions, bool spread) {
   const auto has_key = [](const log::v1::Record& record) { return !record.key().empty(); };
   const auto first = std::find_if(request.records().begin(), request.records().end(), has_key);
   const bool keyless = first == request.records().end();
   // An offset means something in one partition only.
-  if (keyless && request.has_expected_offset()) return 0;
+  if (keyless && (!spread || request.has_expected_offset())) return 0;
   const absl::StatusOr<uint32_t> count = count_partitions();
   if (!count.ok()) return AsNotExecuted(count.status());
   if (keyless) return static_cast<uint32_t>(impl_->NextTurn() % *count);

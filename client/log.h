@@ -36,6 +36,7 @@ class Log {
   // Returns an object that shares the connections and request ids of this one, and applies
   // `options` to all its calls. It is cheap, and may outlive this one.
   Log With(const CallOptions& options) const;
+  const ClientOptions& options() const;
 
   // A failed condition is an answer, so check `success`.
   absl::StatusOr<log::v1::AppendResponse> Append(log::v1::AppendRequest request);
@@ -57,11 +58,13 @@ class Log {
   // Returns how many partitions each stream of the collection has. That never changes.
   absl::StatusOr<uint32_t> PartitionCount(const std::string& collection);
   // Returns the partition that the keys of the records belong to. Keys of different partitions are
-  // refused, because an append is atomic. Requests without a key take the partitions in turn, but
-  // one with `expected_offset` gets 0. `count` replaces the call of PartitionCount.
+  // refused, because an append is atomic. A request without a key gets 0. With `spread` such
+  // requests take the partitions in turn, unless they have `expected_offset`. `count` replaces the
+  // call of PartitionCount.
   absl::StatusOr<uint32_t> PartitionFor(const log::v1::AppendRequest& request);
   absl::StatusOr<uint32_t> PartitionFor(const log::v1::AppendRequest& request,
-                                        const std::function<absl::StatusOr<uint32_t>()>& count);
+                                        const std::function<absl::StatusOr<uint32_t>()>& count,
+                                        bool spread = false);
   // Returns one page.
   absl::StatusOr<log::v1::ListResponse> List(const log::v1::ListRequest& request);
 
@@ -74,8 +77,13 @@ class Log {
   absl::Status Release(log::v1::ReleaseRequest request);
 
  private:
+  friend class LogProducer;
   class Impl;
   explicit Log(std::unique_ptr<Impl> impl);
+
+  // These work like Append and Produce, but outlast overload and leave the records to the caller.
+  absl::Status Deliver(log::v1::AppendRequest* request);
+  absl::Status Deliver(log::v1::ProduceRequest* request);
 
   std::unique_ptr<Impl> impl_;
 };

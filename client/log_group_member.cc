@@ -26,15 +26,24 @@ namespace {
 using log::v1::ClaimResponse;
 using log::v1::DescribeResponse;
 
-// The offset must be that of one of the records.
-void DropRecordsBefore(uint64_t offset, log::v1::ReadResponse* records) {
-  int gone = 0;
-  while (gone + 1 < records->batches_size() && records->batches(gone + 1).first_offset() <= offset)
-    ++gone;
-  records->mutable_batches()->DeleteSubrange(0, gone);
-  log::v1::Batch* const first = records->mutable_batches(0);
-  first->mutable_records()->DeleteSubrange(0, static_cast<int>(offset - first->first_offset()));
-  first->set_first_offset(offset);
+// Returns the records [from, until) of a page that has them all.
+log::v1::ReadResponse PartOfPage(const log::v1::ReadResponse& page, uint64_t from, uint64_t until) {
+  log::v1::ReadResponse part;
+  part.set_next_offset(until);
+  part.set_end_offset(page.end_offset());
+  part.set_history(page.history());
+  for (const log::v1::Batch& batch : page.batches()) {
+    const uint64_t first = std::max(from, batch.first_offset());
+    const uint64_t end = std::min(until, batch.first_offset() + batch.records_size());
+    if (first >= end) continue;
+    log::v1::Batch* const copy = part.add_batches();
+    copy->set_first_offset(first);
+    copy->set_version(batch.version());
+    copy->set_time_ms(batch.time_ms());
+    for (uint64_t offset = first; offset < end; ++offset)
+      *copy->add_records() = batch.records(static_cast<int>(offset - batch.first_offset()));
+  }
+  return part;
 }
 
 class GroupMember {
@@ -191,17 +200,19 @@ class GroupMember {
   // A handler that takes only some records gets the rest without another read.
   absl::Status DeliverPage(const log::v1::ReadResponse& page, const WaitOptions& wait,
                            txn::v1::LogPosition* position) {
-    position->set_next_offset(page.next_offset());
-    log::v1::ReadResponse rest;
-    for (const log::v1::ReadResponse* records = &page;; records = &rest) {
-      LogDelivery delivery{*records, *position};
+    const uint64_t first = page.batches(0).first_offset();
+    const uint64_t end = page.next_offset();
+    for (uint64_t from = first;;) {
+      const uint64_t until = options_.limit == 0 ? end : std::min(end, from + options_.limit);
+      const bool whole = from == first && until == end;
+      const auto part = whole ? log::v1::ReadResponse() : PartOfPage(page, from, until);
+      position->set_next_offset(until);
+      LogDelivery delivery{whole ? page : part, *position};
       absl::Status status = Deliver(&delivery);
       const uint64_t next = delivery.position.next_offset();
       position->set_expected_offset(next);
-      const bool is_within = records->batches(0).first_offset() < next && next < page.next_offset();
-      if (!status.ok() || !is_within || wait.IsOver()) return status;
-      if (records == &page) rest = page;
-      DropRecordsBefore(next, &rest);
+      if (!status.ok() || next <= from || next >= end || wait.IsOver()) return status;
+      from = next;
     }
   }
 

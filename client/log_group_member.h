@@ -8,6 +8,7 @@
 #define RASPUTIN_CLIENT_LOG_GROUP_MEMBER_H_
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -32,6 +33,8 @@ struct LogGroupOptions {
   std::chrono::milliseconds lease_ttl = std::chrono::seconds(10);
   // The member looks for new members and free partitions this often.
   std::chrono::milliseconds balance_period = std::chrono::seconds(1);
+  // A delivery has at most so many records, so that it fits into one commit. 0 means no limit.
+  uint32_t limit = 500;
 };
 
 // Some records of one partition.

@@ -13,6 +13,10 @@ namespace rasputin::client {
 namespace {
 
 constexpr auto kPauseAfterFailedPoll = std::chrono::milliseconds(200);
+// A commit has room for two keys for each of so many records, and for the position.
+constexpr uint32_t kDeliveryRecordsDefault = 500;
+// Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
+constexpr auto kPollAgainAfter = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -22,7 +26,7 @@ LogMember::LogMember(const Client& client, const Log& log, const LogMemberOption
   request_.set_stream(options.stream);
   request_.set_group(options.group);
   request_.set_skip_trimmed(options.skip_trimmed);
-  request_.set_limit(options.limit);
+  request_.set_limit(options.limit == 0 ? kDeliveryRecordsDefault : options.limit);
 }
 
 LogMember::~LogMember() { Close().IgnoreError(); }
@@ -30,6 +34,7 @@ LogMember::~LogMember() { Close().IgnoreError(); }
 absl::StatusOr<bool> LogMember::Next(Delivery* delivery, const WaitOptions& wait) {
   if (closed_) return UnmetConditionError("the member has left its group; make a new one");
   if (in_hand_.has_value()) *request_.add_processed() = *std::exchange(in_hand_, std::nullopt);
+  if (std::chrono::steady_clock::now() >= polled_at_ + kPollAgainAfter) response_.Clear();
   const EitherCancellation stop(client_.cancellation(), wait.cancellation);
   const WaitOptions limit{stop.get(), std::min(wait.until, client_.options().ends_at)};
   while (!limit.IsCancelled()) {
@@ -63,6 +68,7 @@ absl::Status LogMember::Poll(const WaitOptions& wait) {
   }
   if (!response.ok()) return response.status();
   response_ = *std::move(response);
+  polled_at_ = std::chrono::steady_clock::now();
   next_ = 0;
   request_.clear_processed();
   request_.set_cursor(response_.cursor());

@@ -35,7 +35,7 @@ struct LogMemberOptions {
   std::chrono::milliseconds ttl = std::chrono::seconds(10);
   // The member goes on at the oldest record if its position is trimmed, instead of failing.
   bool skip_trimmed = false;
-  // A delivery has at most so many records. 0 means as many as fit.
+  // A delivery has at most so many records. 0 means 500, which fit into one commit.
   uint32_t limit = 0;
 };
 
@@ -77,6 +77,7 @@ class LogMember {
   log::v1::PollRequest request_;    // Its `processed` has the marks that no node has confirmed.
   log::v1::PollResponse response_;  // Its deliveries from `next_` on are still to be handed out.
   int next_ = 0;
+  std::chrono::steady_clock::time_point polled_at_;
   std::optional<log::v1::Progress> in_hand_;
   bool closed_ = false;
 };

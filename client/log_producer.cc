@@ -2,12 +2,14 @@
 
 #include "client/log_producer.h"
 
+#include <glog/logging.h>
 #include <pthread.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/delivery_time.h"
 #include "client/status.h"
 #include "google/protobuf/io/coded_stream.h"
 
@@ -41,19 +43,24 @@ absl::StatusOr<std::unique_ptr<LogProducer>> LogProducer::Open(Log* log,
 }
 
 LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count)
-    : log_(log), options_(std::move(options)), partitions_(partition_count) {
+    : log_(log->With({options.deadline.value_or(DeliveryTimeOf(log->options()))})),
+      options_(std::move(options)),
+      partitions_(partition_count) {
   while (senders_.size() < std::min(partition_count, kSendersMax))
     senders_.emplace_back([this] { SendBatches(); });
 }
 
 LogProducer::~LogProducer() {
-  Flush().IgnoreError();
+  Await();
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     closing_ = true;
   }
   has_work_.notify_all();
   for (std::thread& sender : senders_) sender.join();
+  if (failure_.ok() || reported_) return;
+  LOG(WARNING) << "a Rasputin producer has given up " << Unconfirmed().size()
+               << " records; flush it to handle that: " << failure_.message();
 }
 
 absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> partition) {
@@ -73,8 +80,9 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
   }
   std::unique_lock<std::mutex> lock(mutex_);
   answered_.wait(lock, [this] { return memory_bytes_ <= options_.memory_bytes || !failure_.ok(); });
-  if (!failure_.ok()) return failure_;
-  if (!partition.has_value() && record.key().empty()) {
+  reported_ = !failure_.ok();
+  if (reported_) return failure_;
+  if (options_.spread && !partition.has_value() && record.key().empty()) {
     number = static_cast<uint32_t>(keyless_records_++ % count);
   }
   Partition& target = partitions_[number];
@@ -105,43 +113,66 @@ void LogProducer::SendBatches() {
     ++under_way_;
     lock.unlock();
     const auto records = static_cast<size_t>(batch.request.records_size());
-    const absl::Status status = SendBatch(std::move(batch.request));
+    const absl::Status status = SendBatch(&batch.request);
     lock.lock();
     --under_way_;
     memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
     if (status.ok()) {
       partition->answered += records;
       if (!partition->waiting.empty()) ready_.push_back(partition);
-    } else if (failure_.ok() || OutcomeIsUnknown(status)) {
-      failure_ = status;
+    } else {
+      partition->waiting.push_front(std::move(batch));
+      if (failure_.ok() || OutcomeIsUnknown(status)) failure_ = status;
     }
     answered_.notify_all();
   }
 }
 
-absl::Status LogProducer::SendBatch(log::v1::AppendRequest request) {
-  const auto addressed = [this](auto message) {
-    message.set_collection(options_.collection);
-    message.set_stream(options_.stream);
-    message.set_durability(options_.durability);
-    return message;
+absl::Status LogProducer::SendBatch(log::v1::AppendRequest* request) {
+  const auto deliver = [this](auto* message) {
+    message->set_collection(options_.collection);
+    message->set_stream(options_.stream);
+    message->set_durability(options_.durability);
+    return log_.Deliver(message);
   };
-  if (!options_.divide_at_node) return log_->Append(addressed(std::move(request))).status();
+  if (!options_.divide_at_node) return deliver(request);
   log::v1::ProduceRequest undivided;
-  undivided.mutable_records()->Swap(request.mutable_records());
-  return log_->Produce(addressed(std::move(undivided))).status();
+  undivided.mutable_records()->Swap(request->mutable_records());
+  absl::Status status = deliver(&undivided);
+  undivided.mutable_records()->Swap(request->mutable_records());
+  return status;
 }
 
 absl::Status LogProducer::Flush() {
+  Await();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  reported_ = !failure_.ok();
+  return failure_;
+}
+
+bool LogProducer::Await(std::chrono::steady_clock::time_point until) {
   std::unique_lock<std::mutex> lock(mutex_);
   std::vector<uint64_t> wanted;
   for (const Partition& partition : partitions_) wanted.push_back(partition.queued);
   for (size_t i = 0; i < wanted.size(); ++i) {
-    answered_.wait(lock, [&] {
+    const bool ended = answered_.wait_until(lock, until, [&] {
       return failure_.ok() ? partitions_[i].answered >= wanted[i] : under_way_ == 0;
     });
+    if (!ended) return false;
   }
-  return failure_;
+  return true;
+}
+
+std::vector<log::v1::Record> LogProducer::Unconfirmed() {
+  std::unique_lock<std::mutex> lock(mutex_);
+  std::vector<log::v1::Record> records;
+  if (failure_.ok()) return records;
+  answered_.wait(lock, [this] { return under_way_ == 0; });
+  for (const Partition& partition : partitions_) {
+    for (const Batch& batch : partition.waiting)
+      records.insert(records.end(), batch.request.records().begin(), batch.request.records().end());
+  }
+  return records;
 }
 
 uint64_t LogProducer::appended() const {

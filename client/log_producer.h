@@ -1,12 +1,14 @@
 // Appends single records to a stream in batches, and keeps their order within each partition.
 //
 // Each partition has one request under way. What gathers meanwhile forms the next one, so no record
-// waits for company. After a failure nothing more is sent, so each partition has a beginning of its
-// records, each of them once. It owns up to eight threads. Thread-safe.
+// waits for company. A request is repeated through outages and overload until its deadline. After a
+// failure nothing more is sent, so each partition has a beginning of its records, each of them
+// once, and Unconfirmed has the rest. It owns up to eight threads. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_LOG_PRODUCER_H_
 #define RASPUTIN_CLIENT_LOG_PRODUCER_H_
 
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
@@ -35,25 +37,37 @@ struct LogProducerOptions {
   // Sends all records through one Log::Produce at a time, which suits streams of many partitions.
   // Open then makes no call, Send takes no partition, and version 0.2.0 of the server refuses it.
   bool divide_at_node = false;
+  // Records without a key take the partitions in turn instead of 0. `divide_at_node` implies it.
+  bool spread = false;
+  // Each batch is tried for this long. The default is five minutes, or the deadline of the Log if
+  // the program has changed that.
+  std::optional<std::chrono::milliseconds> deadline{};
 };
 
 class LogProducer {
  public:
-  // Asks for the number of partitions. `log` must outlive the producer.
+  // Asks for the number of partitions. The producer shares the connections of `log`, and may
+  // outlive it.
   static absl::StatusOr<std::unique_ptr<LogProducer>> Open(Log* log, LogProducerOptions options);
-  // Sends what is left. Only Flush tells whether that has succeeded.
+  // Sends what is left. A failure that neither Send nor Flush has returned is logged.
   ~LogProducer();
   LogProducer(const LogProducer&) = delete;
   LogProducer& operator=(const LogProducer&) = delete;
 
-  // Queues a record for `partition`, or else for that of its key. Records without a key are
-  // spread. The error is INVALID_ARGUMENT for this record, or the failure of an earlier one.
+  // Queues a record for `partition`, or else for that of its key. The error is INVALID_ARGUMENT for
+  // this record, or the failure of an earlier one.
   absl::Status Send(log::v1::Record record, std::optional<uint32_t> partition = std::nullopt);
   // Waits until all records that were queued before the call are answered. After a failure it
   // returns that; OutcomeIsUnknown (status.h) says whether more than appended() may be there.
   absl::Status Flush();
+  // Waits as Flush does, but returns false if `until` comes first.
+  bool Await(
+      std::chrono::steady_clock::time_point until = std::chrono::steady_clock::time_point::max());
   // Returns how many records were answered.
   uint64_t appended() const;
+  // After a failure, returns the queued records that are not known to be appended, in their order
+  // within each partition. It waits for the requests under way. Without a failure it is empty.
+  std::vector<log::v1::Record> Unconfirmed();
 
  private:
   struct Batch {
@@ -68,9 +82,9 @@ class LogProducer {
 
   LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count);
   void SendBatches();
-  absl::Status SendBatch(log::v1::AppendRequest request);
+  absl::Status SendBatch(log::v1::AppendRequest* request);
 
-  Log* const log_;
+  Log log_;
   const LogProducerOptions options_;
   mutable std::mutex mutex_;
   std::condition_variable has_work_;
@@ -81,6 +95,7 @@ class LogProducer {
   size_t memory_bytes_ = 0;
   int under_way_ = 0;
   absl::Status failure_;
+  bool reported_ = false;  // A call has returned the failure.
   bool closing_ = false;
   std::vector<std::thread> senders_;
 };

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/internal/delivery_time.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
 #include "client/limits.h"
@@ -28,6 +29,11 @@ namespace rasputin::client {
 using kv::v1::PipelineOperation;
 
 namespace {
+
+ClientOptions WithDeadlineOf(const PipelineOptions& window, ClientOptions options) {
+  options.deadline = window.deadline.value_or(DeliveryTimeOf(options));
+  return options;
+}
 
 class PipelineThread {
  public:
@@ -149,7 +155,7 @@ class Pipeline::Impl {
 };
 
 Pipeline::Pipeline(const ClientOptions& options, const PipelineOptions& window)
-    : impl_(std::make_unique<Impl>(options, window)) {}
+    : impl_(std::make_unique<Impl>(WithDeadlineOf(window, options), window)) {}
 
 Pipeline::~Pipeline() { Flush(); }
 

@@ -1,7 +1,7 @@
 // Sends many gets and writes without waiting for each: the fastest way to use a cluster.
 //
-// Operations travel in batches, on one stream to each leader's node. Each has the guarantees, the
-// deadline and the errors of the same call of Client, and a write is executed at most once.
+// Operations travel in batches, on one stream to each leader's node. Each has the guarantees and
+// the errors of the same call of Client, and a write is executed at most once.
 // Operations that are under way together are executed in any order, even on the same key. To order
 // two, start the second in the callback of the first, or call Flush between them.
 //
@@ -11,9 +11,11 @@
 #ifndef RASPUTIN_CLIENT_PIPELINE_H_
 #define RASPUTIN_CLIENT_PIPELINE_H_
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
@@ -29,6 +31,9 @@ struct PipelineOptions {
   size_t bytes_max = 16 << 20;  // Counts the encoded requests.
   // It ends all open and later operations with CANCELLED. It must outlive the pipeline.
   const Cancellation* cancellation = nullptr;
+  // Each operation is tried for this long. The default is five minutes, or ClientOptions::deadline
+  // if the program has changed that.
+  std::optional<std::chrono::milliseconds> deadline{};
 };
 
 class Pipeline {

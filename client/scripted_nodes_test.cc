@@ -23,6 +23,7 @@
 #include "client/client.h"
 #include "client/internal/change_cursor.h"
 #include "client/lease_keeper.h"
+#include "client/log_group_member.h"
 #include "client/log_member.h"
 #include "client/log_producer.h"
 #include "client/pipeline.h"
@@ -179,7 +180,11 @@ class Node : public Script,
   SCRIPTED(lease, Revoke, Single)
   SCRIPTED(lock, Acquire, Single)
   SCRIPTED(log, Append, Single)
+  SCRIPTED(log, Claim, Single)
+  SCRIPTED(log, Describe, Single)
   SCRIPTED(log, Poll, Single)
+  SCRIPTED(log, Read, grpc::ServerWriter)
+  SCRIPTED(log, Release, Single)
   SCRIPTED(txn, Commit, Single)
   SCRIPTED(txn, Snapshot, Single)
 
@@ -441,19 +446,22 @@ TEST_F(Scripted, AWaiterWhoseClientIsCancelledStillGivesUpItsPlace) {
   EXPECT_THAT(node_.Requests("Revoke"), ElementsAre("lease_id: 4"));
 }
 
-TEST_F(Scripted, AProducerSpreadsRecordsWithoutAKey) {
+TEST_F(Scripted, AProducerSpreadsRecordsWithoutAKeyOnlyIfItIsToldTo) {
   node_.On("GetCollection", {Say("collection {options {partitions: 3}}")});
   node_.On("Append", {Say("success: true")});
-  Log log(options_);
-  const auto producer = LogProducer::Open(&log, {"c", "s"}).value();
-  for (int i = 0; i < 6; ++i) ASSERT_EQ(producer->Send({}), absl::OkStatus());
-  ASSERT_EQ(producer->Flush(), absl::OkStatus());
+  for (const bool spread : {false, true}) {
+    LogProducerOptions options{"c", "s"};
+    options.spread = spread;
+    const auto producer = LogProducer::Open(std::make_unique<Log>(options_).get(), options).value();
+    for (int i = 0; i < 6; ++i) ASSERT_EQ(producer->Send({}), absl::OkStatus());
+    ASSERT_EQ(producer->Flush(), absl::OkStatus());
+  }
   std::array<int, 3> counts{};
   for (const std::string& text : node_.Requests("Append")) {
     const auto request = Parse<log::v1::AppendRequest>(text);
     counts.at(request.partition()) += request.records_size();
   }
-  EXPECT_THAT(counts, ElementsAre(2, 2, 2));
+  EXPECT_THAT(counts, ElementsAre(8, 2, 2));
 }
 
 TEST_F(Scripted, AMemberKeepsItsMarksUntilANodeHasThemAndDropsThemWithItsLease) {
@@ -471,11 +479,36 @@ TEST_F(Scripted, AMemberKeepsItsMarksUntilANodeHasThemAndDropsThemWithItsLease) 
   EXPECT_TRUE(absl::IsPermissionDenied(member.Next(&delivery).status()));
   ASSERT_TRUE(member.Next(&delivery).value() && member.Next(&delivery).value());
   EXPECT_EQ(member.Close(), absl::OkStatus());
-  const std::string marked = "lease_id: 4 processed { next_offset: 2 } cursor: \"c\"";
+  const std::string marked = "lease_id: 4 processed { next_offset: 2 } cursor: \"c\" limit: 500";
   EXPECT_THAT(node_.Requests("Poll"),
-              ElementsAre("lease_id: 4", marked, marked, "lease_id: 5",
-                          "lease_id: 5 processed { next_offset: 3 } leaving: true"));
+              ElementsAre("lease_id: 4 limit: 500", marked, marked, "lease_id: 5 limit: 500",
+                          "lease_id: 5 processed { next_offset: 3 } limit: 500 leaving: true"));
   EXPECT_THAT(node_.Requests("Revoke"), ElementsAre("lease_id: 4", "lease_id: 5"));
+}
+
+TEST_F(Scripted, AHandlerGetsAPageInPartsOfItsLimit) {
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Describe", {Say("partitions {end_offset: 4}")});
+  node_.On("Claim", {Say("success: true")});
+  node_.On("Read", {Reply{{"end_offset: 4",
+                           "batches {records {value: 'a'}} next_offset: 4 batches {first_offset: 1 "
+                           "records {value: 'b'} records {value: 'c'} records {value: 'd'}}"}}});
+  for (const char* method : {"Release", "Revoke"}) node_.On(method, {Say("")});
+  Log log(options_);
+  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  options.limit = 2;
+  std::vector<std::string> parts;
+  const auto handler = [&](LogDelivery* delivery) {
+    parts.emplace_back();
+    for (const auto& batch : delivery->records.batches()) {
+      for (const auto& record : batch.records()) parts.back() += record.value();
+    }
+    if (parts.size() == 1) delivery->position.set_next_offset(1);
+    delivery->committed = true;
+    return absl::OkStatus();
+  };
+  EXPECT_EQ(RunLogGroupMember(&client_, &log, options, handler), absl::OkStatus());
+  EXPECT_THAT(parts, ElementsAre("ab", "bc", "d"));
 }
 
 // The node does not know Acquire.

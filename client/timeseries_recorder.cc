@@ -2,6 +2,7 @@
 
 #include "client/timeseries_recorder.h"
 
+#include <glog/logging.h>
 #include <pthread.h>
 
 #include <algorithm>
@@ -137,7 +138,7 @@ class CountingSeries final : public TimeseriesRecorder::Series {
 class TimeseriesRecorder::Impl {
  public:
   Impl(Timeseries* client, const RecorderOptions& options)
-      : client_(client),
+      : client_(client->With({})),
         interval_(std::max(options.interval, std::chrono::milliseconds(1))),
         series_max_(options.series_max),
         backlog_(options.backlog_bytes_max) {
@@ -153,7 +154,15 @@ class TimeseriesRecorder::Impl {
   ~Impl() {
     stopped_.Cancel();
     sender_.join();
-    Send(/*unfinished_too=*/true).IgnoreError();
+    if (const absl::Status status = Flush(); !status.ok()) {
+      LOG(WARNING) << "a Rasputin recorder has given up values; flush it to handle that: "
+                   << status.message();
+    }
+  }
+
+  absl::Status Flush() {
+    const absl::Status waiting = Send(/*unfinished_too=*/true);
+    return waiting.ok() ? backlog_.TakeCause() : waiting;
   }
 
   absl::StatusOr<Series*> GetSeries(Cell named) {
@@ -197,7 +206,7 @@ class TimeseriesRecorder::Impl {
 
   // After an error the request stays as it is, because a part of it may count already.
   absl::Status SendRequest() {
-    const absl::StatusOr<timeseries::v1::RecordResponse> response = client_->Record(request_, &id_);
+    const absl::StatusOr<timeseries::v1::RecordResponse> response = client_.Record(request_, &id_);
     if (response.ok()) {
       for (const timeseries::v1::Refusal& refusal : response->refusals()) {
         for (const int place : refusal.cells()) {
@@ -217,7 +226,7 @@ class TimeseriesRecorder::Impl {
     return absl::OkStatus();
   }
 
-  Timeseries* const client_;
+  Timeseries client_;
   const std::chrono::milliseconds interval_;
   const uint64_t series_max_;
   Backlog backlog_;
@@ -242,10 +251,7 @@ absl::StatusOr<TimeseriesRecorder::Series*> TimeseriesRecorder::GetSeries(
   return impl_->GetSeries(std::move(named));
 }
 
-absl::Status TimeseriesRecorder::Flush() {
-  const absl::Status waiting = impl_->Send(/*unfinished_too=*/true);
-  return waiting.ok() ? impl_->backlog().TakeCause() : waiting;
-}
+absl::Status TimeseriesRecorder::Flush() { return impl_->Flush(); }
 
 uint64_t TimeseriesRecorder::lost() const { return impl_->backlog().lost(); }
 

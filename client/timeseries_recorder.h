@@ -39,9 +39,9 @@ class TimeseriesRecorder {
     ~Series() = default;
   };
 
-  // The client must outlive the recorder.
+  // The recorder shares the connections of `client`, and may outlive it.
   TimeseriesRecorder(Timeseries* client, const RecorderOptions& options);
-  // Flushes once, and ignores the result.
+  // Flushes once, and logs an error of that.
   ~TimeseriesRecorder();
   TimeseriesRecorder(const TimeseriesRecorder&) = delete;
   TimeseriesRecorder& operator=(const TimeseriesRecorder&) = delete;

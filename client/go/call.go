@@ -22,6 +22,8 @@ type plan struct {
 	lane  lane
 	// The first attempt goes to the leader of the target, and repeats go to the endpoints.
 	target target
+	// Refusals for overload end the call only at its timeout [L-16].
+	outlastsOverload bool
 }
 
 // planFor returns the plan of a call on one key.
@@ -77,6 +79,9 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 		}
 		if f.progress && f.repeat == repeatAlways {
 			return nil
+		}
+		if p.outlastsOverload {
+			a.overloads = 0
 		}
 		wait, err := a.next(c.afterRenewal(f, &a, credentials), c.endpoints.count())
 		if err != nil {

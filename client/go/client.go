@@ -13,6 +13,13 @@ import (
 // LibraryVersion is the version of this library.
 const LibraryVersion = "0.3.0"
 
+const (
+	// A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
+	deliveryTimeout = 5 * time.Minute
+	// Closing a client waits so long for its producers.
+	closingGrace = 5 * time.Second
+)
+
 // Config says where the cluster is, and how to call it. Only Endpoints is required.
 type Config struct {
 	// Endpoints are the client addresses of some nodes, each as host:port. A host without a port
@@ -20,7 +27,8 @@ type Config struct {
 	Endpoints []string
 	// Collection is used by calls on keys that name no other. The default is "default".
 	Collection string
-	// Timeout is the time of a call with all its attempts. The default is 10 s.
+	// Timeout is the time of a call with all its attempts. The default is 10 s, but five minutes
+	// for the batches of a producer and the operations of a pipeline.
 	Timeout time.Duration
 	// AttemptTimeout is the time of one attempt. The default is 3 s.
 	AttemptTimeout time.Duration
@@ -33,8 +41,10 @@ type Config struct {
 	// TokenFile is the path of a file that holds a token. It needs CertsDir.
 	TokenFile string
 	// DisableRouting sends all calls to the endpoints. By default, calls on single keys go straight
-	// to the node that leads the key, if its own address can be reached.
+	// to the node that leads the key, if an endpoint is a node's own address and not a proxy's.
 	DisableRouting bool
+	// ForceRouting calls the leaders that can be reached, whatever the endpoints are.
+	ForceRouting bool
 }
 
 // Client calls a Rasputin cluster. It is safe for concurrent use, and a program needs only one.
@@ -46,6 +56,9 @@ type Client struct {
 	routes      routes
 	appendTurn  atomic.Uint64 // It counts the appends that have taken the partitions in turn.
 	partitions  sync.Map      // It maps the names of log collections to their partitionCount.
+	producing   sync.Map      // Its keys are the producers that have unanswered records.
+	ownAddress  ownAddress
+	delivery    time.Duration // It is the timeout in producers and pipelines.
 
 	lifetime   context.Context // It ends when the client is closed.
 	endLife    context.CancelFunc
@@ -60,10 +73,14 @@ func New(config Config) (*Client, error) {
 	if min(config.Timeout, config.AttemptTimeout, config.SilenceTimeout) < 0 {
 		return nil, invalid("a timeout of the client is negative")
 	}
+	if config.DisableRouting && config.ForceRouting {
+		return nil, invalid("set only one of DisableRouting and ForceRouting")
+	}
+	delivery := cmp.Or(config.Timeout, deliveryTimeout)
 	config.Timeout = cmp.Or(config.Timeout, 10*time.Second)
 	config.AttemptTimeout = cmp.Or(config.AttemptTimeout, 3*time.Second)
 	config.SilenceTimeout = cmp.Or(config.SilenceTimeout, 10*time.Second)
-	c := &Client{config: config}
+	c := &Client{config: config, delivery: delivery}
 	var err error
 	if c.endpoints, err = newEndpoints(config.Endpoints); err != nil {
 		return nil, err
@@ -79,7 +96,14 @@ func New(config Config) (*Client, error) {
 // Close ends all calls, iterators and pipelines of the client, stops renewing its leases, and waits
 // for its goroutines. Writes that are under way get an unknown outcome, and later calls fail with
 // [ErrClosed]. Close may be called more than once, and always returns nil.
+//
+// Before that, the producers get up to five seconds to append what they have accepted.
 func (c *Client) Close() error {
+	grace, cancel := context.WithTimeout(c.lifetime, closingGrace)
+	defer cancel()
+	for producer := range c.producing.Range {
+		_ = producer.(*Producer).Flush(grace) // The producer reports its own failure.
+	}
 	c.spawning.Lock()
 	c.closed.Store(true)
 	c.spawning.Unlock()

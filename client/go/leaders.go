@@ -53,6 +53,9 @@ func (c *Client) lookUpLeader(t target, former string) {
 	if !found.contains(t.key) {
 		return
 	}
+	if !c.config.ForceRouting && !c.ownAddress.isAmong(ctx, c.endpoints.names, response.Stores) {
+		found.address = ""
+	}
 	cluster := response.ClusterId
 	if cluster == 0 && !c.endpoints.has(found.address) { // Nothing could prove where it leads.
 		found.address = ""

@@ -70,7 +70,9 @@ func routed(t *testing.T, leadersCluster uint64) (c *Client, endpoint, leader *r
 	endpoint, leader = &routedNode{}, &routedNode{}
 	var address atomic.Pointer[string]
 	address.Store(&connect(t, leader.handlers(leadersCluster, &address)).endpoints.names[0].address)
-	return connect(t, endpoint.handlers(1, &address)), endpoint, leader
+	c = connect(t, endpoint.handlers(1, &address))
+	c.config.ForceRouting = true
+	return c, endpoint, leader
 }
 
 func TestWritesGoToTheLeaderAndTheirRepeatsToTheEndpoint(t *testing.T) {

@@ -72,6 +72,9 @@ func WithExpectedOffset(offset uint64) Option {
 		func(s *settings) { s.expectedOffset = offset }}
 }
 
+// WithSpread lets appends without a key and an expected offset take the partitions in turn.
+func WithSpread() Option { return Option{name: "WithSpread", kind: spreadOption} }
+
 // PartitionOf returns the partition of a key among so many, as all clients of Rasputin choose it.
 // The count must be positive.
 func PartitionOf(key string, count int) int {
@@ -79,12 +82,12 @@ func PartitionOf(key string, count int) int {
 }
 
 // Append adds 1 to 1,024 records to the end of one partition, all or none. Their keys choose the
-// partition and must agree on it, and appends without any key take the partitions in turn. It takes
-// [InPartition], [WithQuorum] and [WithExpectedOffset], with which those stay at partition 0.
+// partition and must agree on it, and appends without any key go to partition 0. It takes
+// [InPartition], [WithSpread], [WithQuorum] and [WithExpectedOffset].
 func (l *Log) Append(ctx context.Context, stream string, records []Record, options ...Option) (
 	AppendResult, error) {
 	s, err := l.client.settings(options, "Append",
-		partitionOption|expectedOffsetOption|quorumOption)
+		partitionOption|expectedOffsetOption|quorumOption|spreadOption)
 	if err == nil && !s.has(partitionOption) {
 		s.partition, err = l.choosePartition(ctx, &s, records)
 	}
@@ -119,9 +122,17 @@ func (r Record) encode() *logv1.Record {
 	return encoded
 }
 
+func decodeRecord(encoded *logv1.Record) Record {
+	record := Record{Key: string(encoded.Key), Value: encoded.Value}
+	for _, header := range encoded.Headers {
+		record.Headers = append(record.Headers, Header{string(header.Name), header.Value})
+	}
+	return record
+}
+
 func (l *Log) choosePartition(ctx context.Context, s *settings, records []Record) (int, error) {
 	first := slices.IndexFunc(records, func(r Record) bool { return r.Key != "" })
-	if first < 0 && s.has(expectedOffsetOption) {
+	if first < 0 && (!s.has(spreadOption) || s.has(expectedOffsetOption)) {
 		return 0, nil
 	}
 	count, err := l.partitionCount(ctx, s.plan)

@@ -8,10 +8,18 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
+)
+
+const (
+	// A commit has room for two keys for each of so many records, and for the position.
+	deliveryRecords = 500
+	// Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
+	pollAgainAfter = time.Second
 )
 
 // Member reads its share of the partitions of a stream. It waits through outages, and joins again
@@ -20,6 +28,7 @@ type Member struct {
 	tenant  tenant
 	request *logv1.PollRequest // It gathers the marks for the next poll.
 	waiting []*logv1.Delivery
+	polled  time.Time
 	inHand  *logv1.Progress
 	err     error
 }
@@ -36,12 +45,14 @@ type Delivery struct {
 }
 
 // Member makes a member of a group, which joins with the first [Member.Next]. Its lease has 10 s or
-// the time of [WithTTL]. It also takes [WithSkipTrimmed], and [WithLimit] for each delivery.
+// the time of [WithTTL]. It also takes [WithSkipTrimmed], and [WithLimit] for each delivery,
+// which has at most 500 records otherwise.
 func (l *Log) Member(stream, group string, options ...Option) *Member {
 	s, err := l.client.settings(options, "Member", expiryOption|limitOption|skipTrimmedOption)
 	return &Member{tenant: newTenant(l.client, &s), err: err, request: &logv1.PollRequest{
 		Collection: l.collection, Stream: []byte(stream), Group: group,
-		SkipTrimmed: s.has(skipTrimmedOption), Limit: uint32(min(s.limit, math.MaxUint32))}}
+		SkipTrimmed: s.has(skipTrimmedOption),
+		Limit:       uint32(min(cmp.Or(s.limit, deliveryRecords), math.MaxUint32))}}
 }
 
 // Next marks the former delivery as processed, and waits for the next one.
@@ -51,6 +62,9 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	}
 	if m.inHand != nil {
 		m.request.Processed, m.inHand = append(m.request.Processed, m.inHand), nil
+	}
+	if time.Since(m.polled) >= pollAgainAfter {
+		m.waiting = nil
 	}
 	for len(m.waiting) == 0 || !m.tenant.hasLease() {
 		if err := m.tenant.client.endure(ctx, m.poll(ctx)); err != nil {
@@ -78,6 +92,7 @@ func (m *Member) poll(ctx context.Context) error {
 			return m.request
 		}, &response)
 	if answered {
+		m.polled = time.Now()
 		m.request.Processed, m.request.Cursor, m.waiting = nil, response.Cursor, response.Deliveries
 	}
 	return err

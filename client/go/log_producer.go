@@ -5,6 +5,8 @@ package rasputin
 import (
 	"cmp"
 	"context"
+	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,8 +47,11 @@ type recordBatch struct {
 }
 
 // Producer makes a producer for a stream, without a call. It takes [WithTimeout] and [WithQuorum].
+// Each batch is repeated through outages until the timeout. That is five minutes, unless the option
+// or [Config.Timeout] names one.
 func (l *Log) Producer(stream string, options ...Option) *Producer {
 	s, err := l.client.settings(options, "Producer", quorumOption)
+	s.plan.timeout, s.plan.outlastsOverload = l.client.deliveryTimeout(&s), true
 	return &Producer{log: l, stream: stream, settings: s, err: err}
 }
 
@@ -75,6 +80,7 @@ func (p *Producer) Send(ctx context.Context, record Record) error {
 			return err
 		}
 		p.sending = true
+		p.log.client.producing.Store(p, nil)
 	}
 	if n := len(p.batches); n == 0 || len(p.batches[n-1].records) == produceRecordsMax ||
 		p.batches[n-1].bytes+size > produceBytesMax {
@@ -95,14 +101,20 @@ func (p *Producer) run() {
 		batch := pop(&p.batches)
 		p.mu.Unlock()
 		err := p.produce(batch.records)
+		if err != nil {
+			slog.Warn("a Rasputin producer has given up; Unconfirmed has its records", "error", err)
+		}
 		p.mu.Lock()
 		if p.err = err; err == nil {
 			p.appended += len(batch.records)
+		} else {
+			p.batches = slices.Insert(p.batches, 0, batch)
 		}
 		p.bytes -= batch.bytes + len(batch.records)*recordOverheadBytes
 		p.progress.wake()
 	}
-	p.batches, p.sending = nil, false
+	p.sending = false
+	p.log.client.producing.Delete(p)
 }
 
 func (p *Producer) produce(records []*logv1.Record) error {
@@ -132,6 +144,24 @@ func (p *Producer) Appended() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.appended
+}
+
+// Unconfirmed hands the other accepted records back after a failure, in their order. If that is
+// [ErrOutcomeUnknown], up to 1,024 of the first may be appended all the same. Without a failure it
+// returns none.
+func (p *Producer) Unconfirmed() []Record {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil {
+		return nil
+	}
+	var records []Record
+	for _, batch := range p.batches {
+		for _, record := range batch.records {
+			records = append(records, decodeRecord(record))
+		}
+	}
+	return records
 }
 
 // Close refuses further records, and returns what [Producer.Flush] would.

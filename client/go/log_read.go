@@ -163,13 +163,9 @@ func recordsOf(batches []*logv1.Batch, until uint64) iter.Seq[StoredRecord] {
 	return func(yield func(StoredRecord) bool) {
 		for _, batch := range batches {
 			for i, r := range batch.Records {
-				record := StoredRecord{Record: Record{Key: string(r.Key), Value: r.Value},
+				record := StoredRecord{Record: decodeRecord(r),
 					Offset: batch.FirstOffset + uint64(i), Version: Version(batch.Version),
 					Time: timeOf(batch.TimeMs)}
-				for _, header := range r.Headers {
-					record.Headers = append(record.Headers,
-						Header{string(header.Name), header.Value})
-				}
 				if record.Offset >= until || !yield(record) {
 					return
 				}

@@ -49,6 +49,7 @@ const (
 	skipTrimmedOption
 	holderOption
 	maxBytesOption
+	spreadOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -100,6 +101,14 @@ func (c *Client) settings(options []Option, call string, allowed optionKinds) (s
 	defaults := settings{collection: c.config.Collection,
 		plan: plan{timeout: c.config.Timeout, attemptTimeout: c.config.AttemptTimeout}}
 	return defaults.with(options, call, allowed|timeoutOption)
+}
+
+// deliveryTimeout returns the time of a producer's batch or a pipeline's operation [L-19].
+func (c *Client) deliveryTimeout(s *settings) time.Duration {
+	if s.has(timeoutOption) {
+		return s.plan.timeout
+	}
+	return c.delivery
 }
 
 // checkNotZero keeps a condition from being dropped, since the API takes 0 for none [L-9].

@@ -21,8 +21,9 @@ const (
 )
 
 // Pipeline runs many operations on a stream to each leader, far faster than single calls. Each has
-// the options, the timeout, the repeats and the errors of its single call, and its context applies
-// until it has a result. Operations that are under way together run in any order.
+// the options, the repeats and the errors of its single call, and its context applies until it has
+// a result. Its timeout is five minutes, unless [Config.Timeout] or [WithTimeout] names one.
+// Operations that are under way together run in any order.
 //
 // Its methods copy their arguments and return at once, unless 4,096 operations or 16 MiB have no
 // result. Then they wait. It is safe for concurrent use, and must be closed.
@@ -175,7 +176,7 @@ func (p *Pipeline) start(ctx context.Context, op *pipelineOp, s *settings, refus
 		return
 	}
 	op.target = s.target(op.key)
-	op.ctx, op.attempts = ctx, beginAttempts(ctx, time.Now(), s.plan.timeout)
+	op.ctx, op.attempts = ctx, beginAttempts(ctx, time.Now(), p.client.deliveryTimeout(s))
 	if len(p.queue.byID) == 0 {
 		notify(p.busy)
 	}

@@ -35,6 +35,7 @@ func TestAFullProducerMakesItsCallerWait(t *testing.T) {
 	cancel()
 	checkIs(t, <-sent, context.Canceled)
 	checkIs(t, p.Flush(ctx), ErrOutcomeUnknown)
+	p.log.client.endLife() // Closing would wait for the records.
 }
 
 func TestTheContextOfALockEndsWhenItsKeyHasAnotherVersion(t *testing.T) {

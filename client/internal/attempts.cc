@@ -171,7 +171,17 @@ class Attempts {
     const bool has_routes = !AttemptJudge::ExecutesNothing(error) && !IsCutOff(error);
     const bool better_route =
         hooks_.learn && hooks_.learn(has_routes ? error.detail : std::nullopt, address);
-    return judge_.OnError(error, address, better_route, options_.deadline - Clock::now());
+    const RetryDuration left = options_.deadline - Clock::now();
+    AttemptJudge::Next next = judge_.OnError(error, address, better_route, left);
+    if (!next.decision.retry && options_.outlasts_overload && error.detail.has_value() &&
+        error.detail->reason() == v1::ERROR_REASON_OVERLOADED) {
+      const auto& advice = error.detail->retry_after();
+      const RetryDuration wait =
+          std::max(RetryOptions().backoff_max,
+                   std::chrono::seconds(advice.seconds()) + RetryDuration(advice.nanos()));
+      next.decision = {wait + time_min_ <= left, wait};
+    }
+    return next;
   }
 
   const AttemptOptions& options_;

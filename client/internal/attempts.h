@@ -50,6 +50,8 @@ struct AttemptOptions {
   bool spares_time = false;
   // It is set if the hook `address` returns what nodes have named. That hook may update it.
   const Referral* referral = nullptr;
+  // Refusals for overload end the call only at its deadline [L-16].
+  bool outlasts_overload = false;
 };
 
 struct AttemptHooks {

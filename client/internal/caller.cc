@@ -81,6 +81,7 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   options.divisible = plan.divisible;
   options.cluster_id = options_->cluster_id;
   options.waiting = plan.waiting;
+  options.outlasts_overload = plan.outlasts_overload;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   AttemptHooks hooks;

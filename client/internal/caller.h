@@ -46,6 +46,8 @@ struct CallPlan {
   bool divisible = false;
   // The call waits at the node, and must not take the place of other calls [L-12].
   bool waiting = false;
+  // Refusals for overload end the call only at its deadline [L-16].
+  bool outlasts_overload = false;
 };
 
 CallPlan PlanOfSnapshot(const ClientOptions& options);

@@ -31,16 +31,20 @@ flock 9
 rm -rf "$tree"
 mkdir "$tree"
 git archive "$commit" | tar -x -C "$tree"
+chosen=()
 if [[ "$libraries" == today ]]; then
   rm -r "$tree"/{api,client}
   git ls-files -z --cached --others --exclude-standard api client VERSION |
     tar -c --null --files-from=- --ignore-failed-read | tar -x -C "$tree"
   git archive "$commit" client/test.sh | tar -x -C "$tree"
-  # A library that learned the leader's address would call past the proxy that injects the faults.
-  echo 'del _METHODS["/rasputin.admin.v1.DirectoryService/LookupRange"]' \
-    >>"$tree/tests/clients/proxy.py"
+  if [[ "$(git show "$commit:VERSION")" == 0.3.0 ]]; then
+    breaks=appends_without_a_key_take_the_partitions_in_turn
+    breaks+='|a_file_that_changes_meanwhile_is_not_published'
+    echo "left out, because they demand what broke programs of 0.2.0: ${breaks/|/ and }"
+    chosen=(--only "^(?!$breaks)")
+  fi
 fi
 
 # Both kinds of libraries then get the same flags of Go, and share a cache that is not today's.
 export RASPUTIN_BIN RASPUTIN_CLIENT_LONG=true XDG_CACHE_HOME="$folder/cache"
-"$tree/client/test.sh" --steps scenarios "$@" 9>&-
+"$tree/client/test.sh" --steps scenarios "${chosen[@]}" "$@" 9>&-

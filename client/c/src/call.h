@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_CLIENT_C_SRC_CALL_H_
 #define RASPUTIN_CLIENT_C_SRC_CALL_H_
 
+#include <chrono>
 #include <memory>
 #include <optional>
 
@@ -14,6 +15,7 @@
 #include "client/c/include/rasputin.h"
 #include "client/c/src/arguments.h"
 #include "client/c/src/errors.h"
+#include "client/c/src/open_producers.h"
 #include "client/c/src/partition_counts.h"
 #include "client/call_options.h"
 #include "client/cancellation.h"
@@ -43,6 +45,8 @@ struct Clients {
   Timeseries timeseries;
   Admin admin;
   PartitionCounts partition_counts;
+  OpenProducers producers;
+  std::optional<std::chrono::milliseconds> timeout;  // It is set if the program has named one.
 };
 
 class Call : public Arguments {
@@ -60,6 +64,10 @@ class Call : public Arguments {
   const CallOptions& options() const { return options_; }
   // These are for what outlasts the call's cancellation, and ends only with the client.
   CallOptions lasting_options() const { return {options_.deadline, &clients_->closed}; }
+  // Returns the timeout that the program has named for the call or its client, if any [L-19].
+  std::optional<std::chrono::milliseconds> named_timeout() const {
+    return options_.deadline.has_value() ? options_.deadline : clients_->timeout;
+  }
   Client keys() const { return clients_->keys.With(options_); }
   Log log() const { return clients_->log.With(options_); }
   Objects objects() const { return clients_->objects.With(options_); }

@@ -82,11 +82,15 @@ rasputin_error* rasputin_client_new(const char* endpoints, const rasputin_client
   const absl::StatusOr<ClientOptions> checked = ClientOptionsOf(endpoints, options);
   if (!checked.ok()) return NewError(checked.status());
   *client = new rasputin_client{std::make_shared<Clients>(*checked)};
+  if (options != nullptr && options->timeout_ms != 0)
+    (*client)->clients->timeout = checked->deadline;
   return nullptr;
 }
 
 void rasputin_client_close(rasputin_client* client) noexcept {
-  if (client != nullptr && client->clients->forks.Check().ok()) client->clients->closed.Cancel();
+  if (client == nullptr || !client->clients->forks.Check().ok()) return;
+  client->clients->producers.Await();
+  client->clients->closed.Cancel();
 }
 
 void rasputin_client_free(rasputin_client* client) noexcept {

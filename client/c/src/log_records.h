@@ -27,18 +27,23 @@ inline void CopyRecord(const rasputin_record& record, Arguments* arguments, log:
   }
 }
 
+inline rasputin_record ViewOfRecord(const log::v1::Record& record, Lists* lists) {
+  rasputin_record view{};
+  view.key = ViewOf(record.key());
+  view.value = ViewOf(record.value());
+  lists->Add(record.headers(), &view.headers, &view.header_count,
+             [](const log::v1::Header& header) {
+               return rasputin_pair{ViewOf(header.name()), ViewOf(header.value())};
+             });
+  return view;
+}
+
 inline void UnpackRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches,
                           Lists* lists, std::vector<rasputin_record>* records) {
   for (const log::v1::Batch& batch : batches) {
     uint64_t offset = batch.first_offset();
     for (const log::v1::Record& record : batch.records()) {
-      rasputin_record& view = records->emplace_back();
-      view.key = ViewOf(record.key());
-      view.value = ViewOf(record.value());
-      lists->Add(record.headers(), &view.headers, &view.header_count,
-                 [](const log::v1::Header& header) {
-                   return rasputin_pair{ViewOf(header.name()), ViewOf(header.value())};
-                 });
+      rasputin_record& view = records->emplace_back(ViewOfRecord(record, lists));
       view.offset = offset++;
       view.version = batch.version();
       view.time_ms = static_cast<int64_t>(batch.time_ms());

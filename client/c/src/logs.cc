@@ -110,12 +110,12 @@ rasputin_error* rasputin_log_append(rasputin_client* client, rasputin_stream str
   call.Require(given.partition.value <= UINT32_MAX, "the partition must fit into 32 bits");
   if (rasputin_error* error = call.Begin()) return error;
   Log log = call.log();
+  const auto count_partitions = [&] {
+    return call.clients().partition_counts.Get(request.collection(), &log);
+  };
   const absl::StatusOr<uint32_t> partition =
-      IsPresent(given.partition)
-          ? static_cast<uint32_t>(given.partition.value)
-          : log.PartitionFor(request, [&] {
-              return call.clients().partition_counts.Get(request.collection(), &log);
-            });
+      IsPresent(given.partition) ? static_cast<uint32_t>(given.partition.value)
+                                 : log.PartitionFor(request, count_partitions, given.spread != 0);
   if (!partition.ok()) return call.End(partition.status());
   request.set_partition(*partition);
   const absl::StatusOr<log::v1::AppendResponse> done = log.Append(std::move(request));

@@ -72,6 +72,7 @@ rasputin_error* rasputin_pipeline_new(rasputin_client* client,
   if (given.operations_max != 0) window.operations_max = given.operations_max;
   if (given.bytes_max != 0) window.bytes_max = given.bytes_max;
   window.cancellation = call.options().cancellation;
+  window.deadline = call.named_timeout();
   made->operations.emplace(call.keys().options(), window);
   *pipeline = made.release();
   return nullptr;

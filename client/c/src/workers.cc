@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -19,10 +20,18 @@
 struct rasputin_producer {
   rasputin_producer(const rasputin_client* client, const rasputin_producer_options* options)
       : call(client, options) {}
+  ~rasputin_producer() {
+    if (sender == nullptr) return;
+    sender->Await();
+    call.clients().producers.Remove(sender.get());
+  }
 
   rasputin::client::c::Call call;
-  std::optional<rasputin::client::Log> log;
   std::unique_ptr<rasputin::client::LogProducer> sender;
+  std::mutex mutex;  // It guards what follows, which is filled once after a failure.
+  std::vector<rasputin::log::v1::Record> unconfirmed;
+  std::vector<rasputin_record> views;
+  rasputin::client::c::Lists lists;
 };
 
 struct rasputin_member
@@ -76,9 +85,12 @@ rasputin_error* rasputin_producer_new(rasputin_client* client, rasputin_stream s
                             DurabilityOf(call.Options(options).quorum)};
   wanted.divide_at_node = true;
   if (rasputin_error* error = call.Begin()) return error;
-  auto opened = LogProducer::Open(&made->log.emplace(call.log()), std::move(wanted));
+  wanted.deadline = call.named_timeout();
+  Log log = call.log();
+  auto opened = LogProducer::Open(&log, std::move(wanted));
   if (!opened.ok()) return call.End(opened.status());
   made->sender = *std::move(opened);
+  call.clients().producers.Add(made->sender.get());
   *producer = made.release();
   return nullptr;
 }
@@ -102,6 +114,20 @@ rasputin_error* rasputin_producer_flush(rasputin_producer* producer) noexcept {
 
 uint64_t rasputin_producer_appended(const rasputin_producer* producer) noexcept {
   return producer == nullptr || producer->call.IsInherited() ? 0 : producer->sender->appended();
+}
+
+size_t rasputin_producer_unconfirmed(rasputin_producer* producer,
+                                     const rasputin_record** records) noexcept {
+  Arguments::Clear(records);
+  if (producer == nullptr || producer->call.IsInherited()) return 0;
+  const std::lock_guard<std::mutex> lock(producer->mutex);
+  if (producer->unconfirmed.empty()) {
+    producer->unconfirmed = producer->sender->Unconfirmed();
+    for (const log::v1::Record& record : producer->unconfirmed)
+      producer->views.push_back(ViewOfRecord(record, &producer->lists));
+  }
+  if (records != nullptr) *records = producer->views.data();
+  return producer->views.size();
 }
 
 void rasputin_producer_free(rasputin_producer* producer) noexcept { FreeHandle(producer); }

@@ -5,15 +5,20 @@ const { parseAddress } = require('./address');
 const check = require('./arguments');
 const { Cluster } = require('./cluster');
 const { CredentialFiles } = require('./credentials');
-const { invalid } = require('./errors');
+const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
-const { Scope, checkSignal } = require('./scope');
+const { Scope, checkSignal, startTimer } = require('./scope');
 
 /** @import * as api from '../types' */
 /** @import { OpenRoute } from './cluster' */
 /** @import { Message, Method } from './wire' */
+
+// A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
+const DELIVERY_MS = 300_000;
+// Closing waits so long for the producers.
+const GRACE_MS = 5000;
 
 /**
  * @typedef {object} Plan
@@ -24,6 +29,7 @@ const { Scope, checkSignal } = require('./scope');
  * @property {number} attemptShare An attempt gets at most this part of the time that is left.
  * @property {boolean} write The call can have an unknown outcome.
  * @property {boolean} lasting The call may stay open for long.
+ * @property {boolean} [outlastsOverload] See Repeats.
  */
 
 /**
@@ -46,13 +52,20 @@ class Caller {
   /** It ends when the client is closed. */
   scope = new Scope();
   ids = new RequestIds();
+  /**
+   * These producers have unanswered records.
+   * @type {Set<api.Producer>}
+   */
+  producing = new Set();
 
   /** @param {api.ClientOptions} options */
   constructor(options) {
     const endpoints = options?.endpoints ?? [];
     const typed = typeof endpoints === 'string' ? [endpoints] : check.list(endpoints, 'endpoints');
     if (typed.length === 0) throw invalid('endpoints must name at least one host:port');
-    this.timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? 10_000;
+    const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs');
+    this.timeoutMs = timeoutMs ?? 10_000;
+    this.deliveryMs = timeoutMs ?? DELIVERY_MS;
     this.attemptMs = check.positiveDuration(options.attemptTimeoutMs, 'attemptTimeoutMs') ?? 3000;
     this.silenceMs = check.positiveDuration(options.silenceTimeoutMs, 'silenceTimeoutMs') ?? 10_000;
     const files = new CredentialFiles(
@@ -62,17 +75,28 @@ class Caller {
     this.cluster = new Cluster(typed.map(parseAddress), files, this.scope);
   }
 
+  /** Lets the producers finish, and ends all work. Without any, that happens at once. */
+  async close() {
+    const end = () => this.scope.end(closed('client'));
+    if (this.producing.size > 0) {
+      const stop = startTimer(GRACE_MS, end);
+      await Promise.allSettled([...this.producing].map((producer) => producer.flush()));
+      stop();
+    }
+    end();
+  }
+
   /**
    * Returns the plan of an ordinary read.
    * @param {api.CallOptions} options
    * @returns {Plan}
    */
-  plan(options) {
+  plan(options, defaultMs = this.timeoutMs) {
     check.options(options);
     return {
       scope: this.scope,
       signal: checkSignal(options.signal),
-      timeoutMs: check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.timeoutMs,
+      timeoutMs: check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? defaultMs,
       attemptMs: this.attemptMs,
       attemptShare: 1,
       write: false,
@@ -128,6 +152,7 @@ class Caller {
   async run(plan, attempt) {
     const scope = plan.signal ? plan.scope.child(plan.signal) : plan.scope;
     const repeats = new Repeats(plan.timeoutMs, plan.write);
+    repeats.outlastsOverload = plan.outlastsOverload ?? false;
     let underWay = false;
     try {
       for (;;) {

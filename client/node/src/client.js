@@ -8,7 +8,6 @@ const { Caller } = require('./caller');
 const { subscribe, waitForChange, watch } = require('./changes');
 const { Collections, PartitionCounts, collectionName } = require('./collections');
 const { commit } = require('./commit');
-const { closed } = require('./errors');
 const { Leases } = require('./leases');
 const { Election, acquire } = require('./locks');
 const { Logs } = require('./logs');
@@ -90,7 +89,7 @@ class Client {
   /** @type {api.Client['pipeline']} */
   pipeline(options = {}) {
     check.without(options, ['collection'], 'name it in each operation');
-    return new Pipeline(this.#caller, this.#caller.plan(options));
+    return new Pipeline(this.#caller, this.#caller.plan(options, this.#caller.deliveryMs));
   }
 
   /** @type {api.Client['commit']} */
@@ -173,8 +172,8 @@ class Client {
     return new Timeseries(this.#caller, collectionName(collection));
   }
 
-  async close() {
-    this.#caller.scope.end(closed('client'));
+  close() {
+    return this.#caller.close();
   }
 
   [Symbol.asyncDispose]() {

@@ -99,7 +99,8 @@ class Logs {
       durability: check.durability(options),
       timeMs: check.time(options.time, 'time'),
     });
-    request.partition = partitionIn(options) ?? (await this.#partitionOf(request, plan));
+    request.partition =
+      partitionIn(options) ?? (await this.#partitionOf(request, plan, options.spread));
     const { success, firstOffset, version, early } = await this.#caller.write(
       log.Append,
       request,
@@ -118,12 +119,12 @@ class Logs {
    * @param {Message} append
    * @param {Plan} plan
    */
-  async #partitionOf(append, plan) {
+  async #partitionOf(append, plan, spread = false) {
     /** @type {Message[]} */
     const records = append.records;
     const keys = records.map((record) => record.key).filter((key) => key.length > 0);
     // A condition on a changing partition would be useless.
-    if (keys.length === 0 && append.expectedOffset !== undefined) return 0;
+    if (keys.length === 0 && (!spread || append.expectedOffset !== undefined)) return 0;
     const count = await this.#partitions.get(this.#collection, plan);
     if (keys.length === 0) return this.#partitions.turns++ % count;
     const [first, ...others] = keys.map((key) => partitionOf(key, count));
@@ -133,7 +134,7 @@ class Logs {
 
   /** @type {api.Logs['producer']} */
   producer(stream, options = {}) {
-    const plan = this.#caller.plan(options);
+    const plan = this.#caller.plan(options, this.#caller.deliveryMs);
     const fields = this.#request(stream, { durability: check.durability(options) });
     return new Producer(this.#caller, fields, plan);
   }

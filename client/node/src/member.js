@@ -12,6 +12,11 @@ const { toBigInt } = require('./wire');
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
+// A commit has room for two keys for each of so many records, and for the position.
+const DELIVERY_RECORDS = 500;
+// Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
+const POLL_AGAIN_MS = 1000;
+
 /** The calls of one member. */
 class Polls {
   /**
@@ -53,11 +58,13 @@ class Polls {
       const response = await this.#tenure.call(log.Poll, request, plan);
       if (!response) continue;
       [this.#processed, cursor] = [[], response.cursor];
+      const polledAt = performance.now();
       yield [];
       for (const delivery of response.deliveries) {
         if (!this.#tenure.alive) break;
         yield [this.#convert(delivery)];
         this.#processed.push(delivery.progress);
+        if (performance.now() - polledAt >= POLL_AGAIN_MS) break;
       }
     }
   }
@@ -110,7 +117,7 @@ class Member extends Cursor {
       ...place,
       group: check.required(check.text(options.group, 'group'), 'group'),
       skipTrimmed: Boolean(options.skipTrimmed),
-      limit: check.integer(options.limit, 'limit', 1, 2 ** 32 - 1),
+      limit: check.integer(options.limit, 'limit', 1, 2 ** 32 - 1) ?? DELIVERY_RECORDS,
     };
     const polls = new Polls(caller, fields, options.ttlMs);
     super(plan, (scoped) => polls.pages(scoped));

@@ -65,7 +65,18 @@ class Producer {
   constructor(caller, fields, plan) {
     this.#caller = caller;
     this.#fields = fields;
-    this.#plan = plan;
+    this.#plan = { ...plan, outlastsOverload: true };
+  }
+
+  get unconfirmed() {
+    return (this.#failure ? this.#queue : []).map(({ record }) => ({
+      key: Buffer.from(record.key),
+      value: Buffer.from(record.value),
+      headers: record.headers.map((/** @type {Message} */ { name, value }) => [
+        Buffer.from(name),
+        Buffer.from(value),
+      ]),
+    }));
   }
 
   /** @type {api.Producer['send']} */
@@ -105,6 +116,7 @@ class Producer {
   }
 
   async #produce() {
+    this.#caller.producing.add(this);
     const records = [];
     let total = 0;
     for (const { record, size } of this.#queue) {
@@ -120,10 +132,13 @@ class Producer {
       this.appended += count;
     } catch (error) {
       this.#failure = { error };
-      this.#queue = [];
       this.#bytes = 0;
+      process.emitWarning(
+        `a Rasputin producer has given up; unconfirmed has its records: ${error}`,
+      );
     }
-    this.#call = this.#queue.length > 0 ? this.#produce() : undefined;
+    this.#caller.producing.delete(this);
+    this.#call = this.#queue.length > 0 && !this.#failure ? this.#produce() : undefined;
   }
 }
 

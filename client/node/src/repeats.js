@@ -29,6 +29,8 @@ function nextWait(waits, adviceMs, leftMs, mostMs = WAIT_MAX_MS) {
 class Repeats {
   /** Some attempt of a write may have been executed. */
   unknown = false;
+  /** Refusals for overload end the call only at its timeout [L-16]. */
+  outlastsOverload = false;
   /** @type {Failure | undefined} */
   last;
   /**
@@ -80,7 +82,8 @@ class Repeats {
     this.last = failure;
     this.unknown ||= this.#write && unknown;
     if (repeat === 'no') return undefined;
-    if (repeat === 'overload' && ++this.#overloads === OVERLOADS_MAX) return undefined;
+    if (repeat === 'overload' && !this.outlastsOverload) this.#overloads++;
+    if (this.#overloads === OVERLOADS_MAX) return undefined;
     if (renewed) {
       this.#tried = this.#refusal = this.refusedBy = undefined;
     } else if (repeat === 'each_endpoint' || failure.unsent) {

@@ -44,7 +44,10 @@ import type {
 export interface ClientOptions {
   /** Each is `host:port`. A host alone has the port 8880. An IPv6 address stands in brackets. */
   endpoints: string | readonly string[];
-  /** A call has this time for all its attempts. The default is 10 seconds. */
+  /**
+   * A call has this time for all its attempts. The default is 10 seconds, but five minutes for the
+   * batches of a producer and the operations of a pipeline.
+   */
   timeoutMs?: number | undefined;
   /** One attempt has this time. The default is 3 seconds. */
   attemptTimeoutMs?: number | undefined;
@@ -158,7 +161,10 @@ export class Client implements KeyCalls, AsyncDisposable {
   /** Returns the calls for a collection of the type `timeseries`. */
   timeseries(collection: string): Timeseries;
 
-  /** Ends all calls, iterators and connections, and stops renewing leases. Later calls fail. */
+  /**
+   * Ends all calls, iterators and connections, and stops renewing leases. Later calls fail. Before
+   * that, the producers get up to five seconds to append what they have accepted.
+   */
   close(): Promise<void>;
   /** Closes the client at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;

@@ -27,11 +27,10 @@ export interface LogRecord {
 
 /** The options of an append. */
 export interface AppendOptions extends CallOptions, Durability {
-  /**
-   * The default is the partition of the records' keys. Appends without keys take the partitions in
-   * turn, but stay at 0 with `expectedOffset`.
-   */
+  /** The default is the partition of the records' keys, or 0 without keys. */
   partition?: number | undefined;
+  /** Appends without keys and `expectedOffset` take the partitions in turn. */
+  spread?: boolean | undefined;
   /** The records are appended only if the first gets this offset. */
   expectedOffset?: Offset | undefined;
   /** Copied records can keep their original time. */
@@ -124,6 +123,11 @@ export interface ClaimResult {
 export interface Producer extends AsyncDisposable {
   /** So many of the first records are known to be appended. */
   readonly appended: number;
+  /**
+   * After a failure, this has the other accepted records in their order, and otherwise none. If the
+   * outcome is unknown, up to 1,024 of the first may be appended all the same.
+   */
+  readonly unconfirmed: Pick<LogRecord, 'key' | 'value' | 'headers'>[];
   /** Takes a record of up to 1 MiB. It resolves once less than 16 MiB have no answer. */
   send(record: NewRecord): Promise<void>;
   /** Waits until the records that were sent so far are appended. */
@@ -138,7 +142,7 @@ export interface MemberOptions extends CallOptions, Pick<LogReadOptions, 'skipTr
   group: string;
   /** Others take the partitions of a dead member after this time. The default is 10 seconds. */
   ttlMs?: number | undefined;
-  /** A delivery has at most so many records. */
+  /** A delivery has at most so many records. The default is 500, which fit into one commit. */
   limit?: number | undefined;
 }
 

@@ -51,7 +51,9 @@ def test_a_producer_flushes_when_it_closes(endpoint):
             producer.send("late")
 
 
-def test_a_full_producer_waits_and_then_keeps_its_failure(endpoint):
+def test_a_full_producer_waits_and_then_keeps_its_failure(endpoint, monkeypatch, caplog):
+    monkeypatch.setattr("rasputin.aio._caller._GRACE_SECONDS", 0.1)
+
     async def main():
         async with rasputin.aio.Client(endpoint, timeout=600, attempt_timeout=600) as client:
             producer = client.logs("log").producer("hang")
@@ -64,6 +66,8 @@ def test_a_full_producer_waits_and_then_keeps_its_failure(endpoint):
         for call in (waiting, producer.flush(), producer.send(""), producer.close()):
             with pytest.raises(rasputin.OutcomeUnknownError):
                 await call
+        assert len(producer.unconfirmed) == 16
+        assert "has given up" in caplog.text
 
     with rasputin.Client(endpoint) as other:
         await_hanging(other, 0)

@@ -17,6 +17,7 @@ namespace {
 Json RunAppend(const Fields& in, const Stream& stream) {
   AppendOptions options{in.call(), std::nullopt, in.IfGiven("expected_offset")};
   if (in.Has("partition")) options.partition = in.partition();
+  options.spread = in.Flag("spread");
   return Answer(stream.Append(RecordsOf(in), options), [](const AppendResult& done) -> Json {
     return {{"success", done.success},
             {"partition", done.partition},

@@ -40,7 +40,13 @@ Json RunProducer(const Fields& in, const Client& client) {
   for (const Record& record : RecordsOf(in)) {
     if (const Status sent = producer->Send(record); !sent) return Failure(sent.error());
   }
-  if (const Status flushed = producer->Flush(); !flushed) return Failure(flushed.error());
+  if (in.Flag("close_client")) client.Close();
+  const Status flushed = producer->Flush();
+  if (!flushed && in.Flag("hand_back")) {
+    return Ok({{"appended", producer->appended()},
+               {"unconfirmed", ListOf(producer->Unconfirmed(), ShowRecord)}});
+  }
+  if (!flushed) return Failure(flushed.error());
   return Ok({{"appended", producer->appended()}});
 }
 

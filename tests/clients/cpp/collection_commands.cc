@@ -40,7 +40,11 @@ Result DropCollection(const Invocation& call) {
 Result Append(const Invocation& call) {
   auto request = call.As<log::v1::AppendRequest>();
   if (!Has(call.command, "partition")) {
-    const absl::StatusOr<uint32_t> partition = call.clients->log.PartitionFor(request);
+    client::Log& log = call.clients->log;
+    const auto count = [&] { return log.PartitionCount(request.collection()); };
+    const absl::StatusOr<uint32_t> partition =
+        Has(call.command, "spread") ? log.PartitionFor(request, count, /*spread=*/true)
+                                    : log.PartitionFor(request);
     if (!partition.ok()) return partition.status();
     request.set_partition(*partition);
   }

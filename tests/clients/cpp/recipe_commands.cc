@@ -110,8 +110,10 @@ Result Produce(const Invocation& call) {
   for (const log::v1::Record& record : request.records()) {
     if (absl::Status sent = (*producer)->Send(record); !sent.ok()) return sent;
   }
-  if (absl::Status flushed = (*producer)->Flush(); !flushed.ok()) return flushed;
-  return Json{{"appended", (*producer)->appended()}};
+  absl::Status flushed = (*producer)->Flush();
+  if (!flushed.ok() && !Has(call.command, "hand_back")) return flushed;
+  return Json{{"appended", (*producer)->appended()},
+              {"unconfirmed", PickEach((*producer)->Unconfirmed(), {"key", "value"})}};
 }
 
 Result OpenMember(const Invocation& call) {

@@ -218,10 +218,17 @@ class Commands:
     async def cache_get(self, key):
         return self._cache.get(key)
 
-    async def produce(self, collection, records, **fields):
-        async with self._client.logs(collection).producer(**fields) as producer:
-            for record in records:
-                await producer.send(rasputin.NewRecord(**{"value": b""} | record))
+    async def produce(self, collection, records, close_client=False, hand_back=False, **fields):
+        try:
+            async with self._client.logs(collection).producer(**fields) as producer:
+                for record in records:
+                    await producer.send(rasputin.NewRecord(**{"value": b""} | record))
+                if close_client:
+                    await self.close()
+        except rasputin.RasputinError:
+            if not hand_back:
+                raise
+            return {"appended": producer.appended, "unconfirmed": producer.unconfirmed}
         return {"appended": producer.appended}
 
     async def member(self, collection, **fields):

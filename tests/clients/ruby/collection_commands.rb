@@ -22,7 +22,7 @@ module CollectionCommands
 
   def log_append(command)
     log(command).append(command[:stream], records(command),
-                        **command.within(:partition, :expected_offset))
+                        **command.within(:partition, :expected_offset, :spread))
   end
 
   def log_read(command)

@@ -42,10 +42,16 @@ module RecipeCommands
   def cache_get(command) = @cache.get(command[:key])
 
   def produce(command)
-    producer = log(command).producer(command[:stream], **command.within) do |one|
-      records(command).reduce(one, :<<)
+    producer = nil
+    log(command).producer(command[:stream], **command.within) do |one|
+      records(command).reduce(producer = one, :<<)
+      @client.close if command[:close_client]
     end
     { appended: producer.appended }
+  rescue Rasputin::Error
+    raise unless command[:hand_back]
+
+    { appended: producer.appended, unconfirmed: producer.unconfirmed }
   end
 
   def member(command)

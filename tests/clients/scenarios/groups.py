@@ -1,8 +1,10 @@
-"""Producers and members of groups [L-16]."""
+"""Producers and members of groups [L-16] [L-19]."""
 
+import time
 import zlib
 
 from tests.clients import faults
+from tests.clients.driver import result_of
 from tests.clients.scene import same, scenario, until
 from tests.clients.servers import PARTITIONS
 
@@ -24,6 +26,19 @@ def join(s, **fields):
 
 def next_values(s):
     return [record.value for record in s.take(1)[0].records]
+
+
+def numbered(count):
+    return [dict(key=b"k", value=b"%d" % number) for number in range(count)]
+
+
+def stored_count(s):
+    return sum(one.end_offset for one in group(s).partitions)
+
+
+def check_handed_back(result, records):
+    same([dict(key=one.key, value=one.value) for one in result.unconfirmed],
+         records[result.appended or 0:])
 
 
 def group(s):
@@ -51,6 +66,94 @@ def a_producer_sends_nothing_after_a_failure(s):
     s.on(PRODUCE, faults.refuse("PERMISSION_DENIED"))
     s.refused("PERMISSION_DENIED", "produce", records=[dict(value=b"v")] * 1100, **place(s))
     same(len(s.calls(PRODUCE)), 1)
+
+
+@scenario
+def producers_and_pipelines_outlast_an_outage_that_ends_a_single_call(s):
+    s.call("connect", endpoints=[node.address for node in s.nodes])
+    for name in (PRODUCE, "Kv/Pipeline", "Kv/Get"):
+        s.always(name, faults.executed(faults.broken))
+    s.driver.send("parallel", commands=[
+        dict(op="produce", records=numbered(1500), **place(s)),
+        dict(op="pipeline", operations=[
+            dict(op="cas", key=s.key, value=b"v", expected_absent=True)]),
+        dict(op="get", key=s.key)])
+    until(lambda: all(map(s.calls, (PRODUCE, "Kv/Pipeline", "Kv/Get"))), "the first attempts")
+    for node in s.nodes:
+        node.relay.close()
+    time.sleep(10.5)  # The default timeout of a call passes.
+    for name in (PRODUCE, "Kv/Pipeline", "Kv/Get"):
+        s.always(name, faults.forward)
+    for node in s.nodes:
+        node.relay.open()
+    produced, pipelined, single = result_of(s.driver.receive())
+    same((result_of(produced).appended, stored_count(s)), (1500, 1500))
+    assert result_of(result_of(pipelined)[0]).success and single.error, (pipelined, single)
+
+
+@scenario
+def a_producer_outlasts_overload_under_one_id(s):
+    s.on(PRODUCE, faults.lose_answer, *[faults.refuse("OVERLOADED")] * 5)
+    same((s.call("produce", records=numbered(1), **place(s)).appended, stored_count(s)), (1, 1))
+
+
+@scenario
+def a_producer_keeps_a_named_timeout_and_hands_its_records_back(s):
+    records = numbered(1)
+    s.always(PRODUCE, faults.refuse("STORE_UNREACHABLE"))
+    fields = dict(records=records, hand_back=True, **place(s))
+    check_handed_back(s.call("produce", timeout_ms=300, **fields), records)
+    s.connect(timeout_ms=300)
+    check_handed_back(s.call("produce", **fields), records)
+
+
+# A producer of C++ keeps its connections when its client is destroyed.
+@scenario(without=("cpp",))
+def closing_a_client_lets_its_producer_finish_or_hand_back(s):
+    s.node_in_use()
+    s.on(PRODUCE, faults.refuse("NOT_LEADER"))
+    done = s.call("produce", records=numbered(100), close_client=True, **place(s))
+    same((done.appended, stored_count(s)), (100, 100))
+    s.connect(timeout_ms=600000)
+    s.on(PRODUCE, faults.forward)
+    s.always(PRODUCE, faults.refuse("STORE_UNREACHABLE"))
+    records = numbered(2500)
+    done = s.call("produce", records=records, close_client=True, hand_back=True, **place(s))
+    check_handed_back(done, records)
+    same(stored_count(s), 100 + done.appended)
+
+
+@scenario
+def a_backlog_comes_in_deliveries_that_fit_a_commit(s):
+    for _ in range(2):
+        s.direct.ok("LogService/Append", records=numbered(600), **place(s))
+    join(s)
+    same([len(next_values(s)) for _ in range(3)], [500, 500, 200])
+
+
+@scenario
+def a_slow_member_stores_its_progress_and_shares_its_partitions(s):
+    for partition in range(PARTITIONS):
+        append(s, partition, b"v")
+    join(s)
+    s.take(1)
+    other = s.direct.ok("LeaseService/Grant", ttl_ms=60000).lease_id
+    s.direct.ok("LogService/Join", group="g", lease_id=other, **place(s))
+    time.sleep(1.05)  # The delivery takes more than a second.
+    s.take(1)
+    same(([one.next_offset for one in group(s).positions], len(group(s).claims)),
+         ([1], PARTITIONS // 2))
+    s.direct.ok("LeaseService/Revoke", lease_id=other)
+
+
+@scenario
+def a_slow_member_serves_its_partitions_in_turn(s):
+    for partition in (0, 0, 1):
+        append(s, partition, b"%d" % partition)
+    join(s, limit=1)
+    same(next_values(s), [b"0"])
+    time.sleep(1.05)  # The delivery takes more than a second.
+    same(next_values(s), [b"1"])
 
 
 @scenario

@@ -15,13 +15,15 @@ UNTOLD = 0  # Nodes up to version 0.3.0 tell no id.
 OURS, THEIRS = 2**63 + 1, 2
 
 
-def name_leader(s, address, clusters):
+def name_leader(s, address, clusters, followers=()):
     """Lets all nodes name the leader at this address. `clusters` has the id of each node."""
     def fault(call):
         for response in call.forward():
             response.cluster_id = clusters[call.node]
             response.stores[0].client_address = address
             response.route.leader_store_id = response.stores[0].store_id
+            for number, follower in enumerate(followers, 100):
+                response.stores.add(store_id=number, client_address=follower)
             yield response
     s.always(LOOKUP, fault)
 
@@ -143,3 +145,17 @@ def a_released_leader_is_used_if_it_is_an_endpoint(s):
     leader = next(node for node in s.nodes if node is not used)
     name_leader(s, leader.address, dict.fromkeys(s.nodes, UNTOLD))
     reach(s, leader)
+
+
+@scenario(without=(*UNROUTED, "c", "cpp"))
+def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
+    endpoint, leader = s.nodes[:2]
+    name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
+    s.connect([endpoint], usual_routing=True)
+    use_until_the_next_lookups(s, endpoint)
+    same(requests_at(s, leader) + requests_at(s, leader, [LOOKUP]), [])
+    for host, leader in zip(("127.0.0.1", "localhost"), s.nodes[1:]):
+        name_leader(s, leader.address, {endpoint: OURS, leader: OURS},
+                    followers=[f"{host}:{endpoint.relay.port}"])
+        s.connect([endpoint], usual_routing=True)
+        reach(s, leader)

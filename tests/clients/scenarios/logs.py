@@ -55,9 +55,16 @@ def a_key_chooses_the_partition(s):
 
 
 @scenario
-def appends_without_a_key_take_the_partitions_in_turn(s):
+def a_read_finds_all_appends_without_a_key(s):
+    for number in range(PARTITIONS):
+        s.call("log_append", records=[dict(value=b"%d" % number)], **place(s))
+    same(numbers_of(s.drain("log_read", **place(s))), list(range(PARTITIONS)))
+
+
+@scenario
+def appends_that_are_spread_take_the_partitions_in_turn(s):
     s.on("Log/Append", faults.lose_answer)
-    same([s.call("log_append", records=[dict(value=b"")], **place(s)).partition or 0
+    same([s.call("log_append", records=[dict(value=b"")], spread=True, **place(s)).partition or 0
           for _ in range(PARTITIONS + 1)], [*range(PARTITIONS), 0])
 
 

@@ -57,7 +57,9 @@ Load::Load(const LoadOptions& options)
       client_(ClientOptionsOf(options)),
       tallies_(static_cast<size_t>(options.counters)) {
   if (options.pipeline) {
-    pipeline_ = std::make_unique<client::Pipeline>(ClientOptionsOf(options));
+    client::PipelineOptions window;
+    window.deadline = client_.options().deadline;
+    pipeline_ = std::make_unique<client::Pipeline>(ClientOptionsOf(options), window);
   }
 }
 

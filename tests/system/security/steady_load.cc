@@ -58,7 +58,9 @@ void MakeSingleCalls(const client::ClientOptions& options, const std::string& pr
 }
 
 void FeedPipeline(const client::ClientOptions& options, const std::string& prefix) {
-  client::Pipeline pipeline(options);
+  client::PipelineOptions window;
+  window.deadline = options.deadline;
+  client::Pipeline pipeline(options, window);
   for (int round = 0; Pause(); ++round) {
     for (int i = 0; i < kPipelinedSets; ++i) {
       const std::string key = absl::StrCat(prefix, "/pipeline/", round, "/", i);

@@ -62,6 +62,7 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_client_new(const char* endpoints,
                                                        const rasputin_client_options* options,
                                                        rasputin_client** client) RASPUTIN_NOEXCEPT;
 // Ends the client's calls, iterators, pipelines and renewals, and makes later calls fail at once.
+// Before that, its producers get up to five seconds to append what they have accepted.
 // Other threads may be using the client. Their handles must still be freed.
 void rasputin_client_close(rasputin_client* client) RASPUTIN_NOEXCEPT;
 // Closes and frees a client.

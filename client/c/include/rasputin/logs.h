@@ -35,8 +35,7 @@ typedef struct rasputin_record {
 // The options of an append.
 typedef struct rasputin_append_options {
   rasputin_call_options call;
-  // The default is the partition of the records' keys, which must agree. Appends without a key take
-  // the partitions in turn, but one with `expected_offset` goes to 0.
+  // The default is the partition of the records' keys, which must agree. Without a key it is 0.
   rasputin_optional partition;
   // Appends only if the first record gets this offset.
   rasputin_optional expected_offset;
@@ -44,7 +43,9 @@ typedef struct rasputin_append_options {
   int64_t time_ms;
   // Rules out an early answer.
   bool quorum;
-  uint64_t reserved[4];
+  // Unless this is 0, appends without a key and `expected_offset` take the partitions in turn.
+  uint64_t spread;
+  uint64_t reserved[3];
 } rasputin_append_options;
 
 // What an append did.

@@ -35,6 +35,7 @@ struct AppendOptions {
   std::optional<std::uint64_t> expected_offset{};
   Time time{};
   bool quorum = false;
+  bool spread = false;
 };
 
 // What an append did. See rasputin_append_result.
@@ -133,6 +134,7 @@ inline rasputin_append_options ToC(const AppendOptions& in) {
           ToC(in.expected_offset),
           ToC(in.time),
           in.quorum,
+          in.spread,
           {}};
 }
 

@@ -21,7 +21,8 @@ typedef void (*rasputin_callback)(void* context, const rasputin_result* result);
 
 // The options of a pipeline.
 typedef struct rasputin_pipeline_options {
-  // The timeout applies to each operation, and the cancellation ends all of them.
+  // The timeout applies to each operation, and the cancellation ends all of them. The timeout is
+  // five minutes, unless these options or those of the client name one.
   rasputin_call_options call;
   // Starting an operation waits while so many have no result. The default is 4,096.
   size_t operations_max;

@@ -17,7 +17,8 @@ typedef struct rasputin_producer rasputin_producer;
 
 // The options of a producer.
 typedef struct rasputin_producer_options {
-  // It applies to each batch.
+  // Each batch is repeated through outages until the timeout. That is five minutes, unless these
+  // options or those of the client name one.
   rasputin_call_options call;
   // Rules out early answers.
   bool quorum;
@@ -37,6 +38,11 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_producer_flush(rasputin_producer* pr
     RASPUTIN_NOEXCEPT;
 // Returns how many records are known to be appended.
 uint64_t rasputin_producer_appended(const rasputin_producer* producer) RASPUTIN_NOEXCEPT;
+// After a failure, returns how many queued records are not known to be appended, and lends them in
+// their order until the producer is freed. If the failure has an unknown outcome, up to 1,024 of
+// the first may be appended all the same. Without a failure it returns 0. `records` may be null.
+size_t rasputin_producer_unconfirmed(rasputin_producer* producer,
+                                     const rasputin_record** records) RASPUTIN_NOEXCEPT;
 // Sends what is left, and frees the producer. Only a flush tells whether that succeeds.
 void rasputin_producer_free(rasputin_producer* producer) RASPUTIN_NOEXCEPT;
 
@@ -52,7 +58,7 @@ typedef struct rasputin_member_options {
   int64_t ttl_ms;
   // Goes on at the oldest record if a position is trimmed, instead of failing.
   bool skip_trimmed;
-  // A delivery has at most so many records. The default is as many as fit.
+  // A delivery has at most so many records. The default is 500, which fit into one commit.
   uint32_t limit;
   uint64_t reserved[4];
 } rasputin_member_options;

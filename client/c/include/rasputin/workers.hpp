@@ -39,6 +39,12 @@ class Producer {
   Status Flush() { return detail::Check(rasputin_producer_flush(handle_.get())); }
   // Returns how many records are known to be appended.
   std::uint64_t appended() const { return rasputin_producer_appended(handle_.get()); }
+  // Hands the other records back after a failure. See rasputin_producer_unconfirmed.
+  std::vector<Record> Unconfirmed() const {
+    const rasputin_record* records = nullptr;
+    const auto count = rasputin_producer_unconfirmed(handle_.get(), &records);
+    return detail::AllFrom<Record>(records, count, detail::From);
+  }
 
  private:
   friend class Client;

@@ -36,6 +36,8 @@ class Attempts:
     unknown = False
     # Request ids count for each user, so the write must not be repeated as another one [L-10].
     bound_to: bytes | None = None
+    # Refusals for overload end the call only at its timeout [L-16].
+    outlasts_overload = False
     _waits = 0
     _overloads = 0
     _refusals = 0
@@ -79,7 +81,7 @@ class Attempts:
         repeat = failure.verdict.repeat
         if repeat is Repeat.OVERLOAD:
             self._overloads += 1
-            return self._overloads < _OVERLOADS_MAX
+            return self.outlasts_overload or self._overloads < _OVERLOADS_MAX
         if repeat is Repeat.EACH_ENDPOINT:
             self._refusals += 1
             return self._refusals < len(rotation.addresses)

@@ -39,20 +39,22 @@ module Rasputin
 
     # Makes a client without using the network or gRPC, so it may be made before a fork [L-4].
     # @param endpoints [String, Array<String>] one or more +host:port+; the default port is 8880
-    # @param timeout [Numeric] the seconds of a call with all its attempts
+    # @param timeout [Numeric, nil] the seconds of a call with all its attempts; the default is 10,
+    #   but 300 for the batches of a producer and the operations of a pipeline
     # @param attempt_timeout [Numeric] the seconds of one attempt
     # @param silence_timeout [Numeric] after so many silent seconds, a stream leaves its node
     # @param certs_dir [String, Pathname, nil] a folder with +ca.crt+, and with +tls.crt+ and
     #   +tls.key+ unless a token is used; it switches TLS on
     # @param token_file [String, Pathname, nil] a file with a token; it needs +certs_dir+
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
-    def initialize(endpoints, timeout: 10, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
+    def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
                    token_file: nil)
       addresses = Array(endpoints).map { |typed| Internal::Endpoints.parse(typed) }.uniq.freeze
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
-      times = { timeout:, attempt_timeout:, silence_timeout: }.to_h do |name, given|
+      times = { attempt_timeout:, silence_timeout: }.to_h do |name, given|
         [name, Internal::Arguments.timeout(Internal::Arguments.required(given, name), name)]
       end
+      times[:timeout] = timeout.nil? ? nil : Internal::Arguments.timeout(timeout)
       credentials = Internal::Credentials.new(certs_dir, token_file)
       @transport = Internal::Transport.new(addresses, credentials, **times)
       @partitioner = Internal::Partitioner.new(@transport)
@@ -63,6 +65,7 @@ module Rasputin
 
     # Ends all calls, cursors, pipelines, renewals of leases and connections. Later calls raise
     # {ClosedError}. Like anything that takes a lock, it cannot be called in a handler of +trap+.
+    # Before that, the producers get up to five seconds to append what they have accepted.
     # @return [nil]
     def close
       @transport.close

@@ -12,6 +12,10 @@ module Rasputin
   class GroupMember
     include Enumerable
 
+    # Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
+    POLL_AGAIN_SECONDS = 1
+    private_constant :POLL_AGAIN_SECONDS
+
     # @api private
     def initialize(transport, fields, ttl, timeout)
       @transport = transport
@@ -60,6 +64,7 @@ module Rasputin
 
     def forget
       @waiting = []
+      @polled_at = 0
       @processed = []
       @in_hand = @cursor = nil
     end
@@ -72,6 +77,7 @@ module Rasputin
 
         @processed |= [@in_hand] if @in_hand
         @in_hand = nil
+        @waiting = [] if Internal::Clock.now - @polled_at >= POLL_AGAIN_SECONDS
         poll until @tenure.alive? && !@waiting.empty?
         message = @waiting.shift
         Internal::LogMessages.delivery(message, @fields).tap { @in_hand = message.progress.to_h }
@@ -86,6 +92,7 @@ module Rasputin
       response = @tenure.call(Internal::Api::LOG[:poll], fields, @timeout) or return
       @processed = []
       @cursor = response.cursor
+      @polled_at = Internal::Clock.now
       @waiting = response.deliveries.to_a
     end
 

@@ -6,6 +6,10 @@ module Rasputin
   # The streams of one collection. It is made by {Client#log}, and is thread-safe. A stream needs no
   # creation. Each method takes +timeout+, the seconds for a call with all its attempts.
   class LogCollection
+    # A commit has room for two keys for each of so many records, and for the position.
+    DELIVERY_RECORDS = 500
+    private_constant :DELIVERY_RECORDS
+
     # @return [String] the name of the collection
     attr_reader :name
 
@@ -22,18 +26,19 @@ module Rasputin
     # @param records [String, Hash, LogRecord, Array] one record or up to 1,024; a String is a
     #   value, and a Hash has +:value+, and perhaps +:key+ and +:headers+ as a Hash or as pairs
     # @param partition [Integer, nil] without it the keys of the records choose, and must agree;
-    #   appends without keys take the partitions in turn, but stay at 0 with +expected_offset+
+    #   appends without keys go to partition 0
+    # @param spread [Boolean] lets those take the partitions in turn, unless they expect an offset
     # @param expected_offset [Integer, nil] appends only if the first record gets this offset
     # @param time [Time, nil] gives copied records their original time
     # @param quorum [Boolean] rules out an early answer
     # @return [AppendResult]
     def append(stream, records, partition: nil, expected_offset: nil, time: nil, quorum: false,
-               timeout: nil)
+               spread: false, timeout: nil)
       fields = { records: Internal::LogMessages.records(records),
                  expected_offset: Internal::Arguments.number(expected_offset, "expected_offset"),
                  time_ms: Internal::Arguments.time(time, "time"),
                  durability: Internal::Arguments.durability(quorum), **place(stream) }
-      partition ||= @partitioner.choose(name, fields, timeout)
+      partition ||= @partitioner.choose(name, fields, timeout, spread:)
       fields[:partition] = Internal::Arguments.partition(partition)
       Internal::LogMessages.appended(write(:append, fields, timeout), partition)
     end
@@ -41,11 +46,13 @@ module Rasputin
     # Makes a producer. With a block, it closes the producer afterwards, which waits for all
     # records. If the block raises, it cancels the producer instead.
     # @param quorum [Boolean] rules out early answers
+    # @param timeout [Numeric, nil] each batch is repeated through outages for so many seconds; the
+    #   default is 300, unless the client names a timeout
     # @yieldparam producer [Producer]
     # @return [Object] the value of the block, or else the {Producer}, which you must close
     def producer(stream, quorum: false, timeout: nil, &block)
       fields = { durability: Internal::Arguments.durability(quorum), **place(stream) }
-      producer = Producer.new(@transport, fields, @transport.timeout(timeout))
+      producer = Producer.new(@transport, fields, @transport.delivery_timeout(timeout))
       block ? producer.use(&block) : producer
     end
 
@@ -54,12 +61,12 @@ module Rasputin
     # @param group [String] its members share the partitions evenly
     # @param ttl [Numeric] others take the partitions of a dead member after so many seconds
     # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
-    # @param limit [Integer, nil] the most records in one delivery
+    # @param limit [Integer, nil] the most records in one delivery; the default is 500
     # @yieldparam delivery [Delivery]
     # @return [GroupMember, nil] the member, which you must close, unless a block is given
     def member(stream, group:, ttl: 10, skip_trimmed: false, limit: nil, timeout: nil, &block)
       fields = { group: Internal::Arguments.text(group, "group"),
-                 limit: Internal::Arguments.number(limit, "limit", 1,
+                 limit: Internal::Arguments.number(limit || DELIVERY_RECORDS, "limit", 1,
                                                    Internal::Arguments::UINT32_MAX),
                  skip_trimmed: Internal::Arguments.flag(skip_trimmed), **place(stream) }
       member = GroupMember.new(@transport, fields, ttl, @transport.timeout(timeout))

@@ -11,9 +11,9 @@ module Rasputin
   # Operations that are under way together run in any order; to order two, wait for the first.
   class Pipeline
     # @api private
-    def initialize(transport)
+    def initialize(transport, timeout = transport.delivery_timeout(nil))
       @transport = transport
-      @timeout = transport.timeout(nil)
+      @timeout = timeout
       @intake = Internal::PipelineIntake.new
       @scope = transport.scope.child
       engine = Internal::PipelineEngine.new(transport, @intake, @scope)

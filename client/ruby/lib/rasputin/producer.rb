@@ -32,6 +32,16 @@ module Rasputin
       @error = nil
       @closed = false
       @pid = Process.pid
+      transport.enlist(self)
+    end
+
+    # Hands the other accepted records back after a failure. If its outcome is unknown, up to 1,024
+    # of the first may be appended all the same.
+    # @return [Array<Hash>] the records in their order, as {#add} takes them; none without a failure
+    def unconfirmed
+      return [] unless @error
+
+      @queue.map { |record, _| { **record, headers: record[:headers]&.map(&:values) } }
     end
 
     # Takes one record of up to 1 MiB, as {LogCollection#append} describes it. It waits only while
@@ -74,12 +84,24 @@ module Rasputin
     # Ends the call under way, whose outcome is then unknown, and sends nothing more.
     # @return [nil]
     def cancel
-      @scope.cancel if @pid == Process.pid
+      return unless @pid == Process.pid
+
+      @scope.cancel
+      finish_by(Internal::Clock.now + 1) # The thread notes the failure, which #unconfirmed needs.
       nil
     end
 
     # @return [String] the name of the class, without records
     def inspect = "#<#{self.class.name}>"
+
+    # @api private
+    def finish_by(deadline)
+      @lock.synchronize do
+        wanted = @appended + @queue.size
+        left = deadline - Internal::Clock.now
+        Internal::Clock.await(@answered, @lock, left) { @error || @appended >= wanted }
+      end
+    end
 
     # @api private
     def use
@@ -115,8 +137,8 @@ module Rasputin
     rescue StandardError => e
       @lock.synchronize do
         @error = e
-        @queue.clear
         @answered.broadcast
+        warn("a Rasputin producer has given up; #unconfirmed has its records: #{e.message}")
       end
     end
 
@@ -125,7 +147,7 @@ module Rasputin
       records = @lock.synchronize { @queue.first(CALL_RECORDS) }
                      .take_while { |_, size| (total += size) <= CALL_BYTES }.map(&:first)
       @transport.write(Internal::Api::LOG[:produce], { **@fields, records: }, @timeout,
-                       count: records.size, scope: @scope)
+                       count: records.size, scope: @scope, outlasts_overload: true)
       @lock.synchronize do
         @bytes -= @queue.shift(records.size).sum { |_, size| size + RECORD_BYTES }
         @appended += records.size

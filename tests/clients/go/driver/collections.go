@@ -18,6 +18,9 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 	case "log_append":
 		all := optional(c.timeout(), c.Partition, rasputin.InPartition)
 		all = optional(all, c.ExpectedOffset, rasputin.WithExpectedOffset)
+		if c.Spread {
+			all = append(all, rasputin.WithSpread())
+		}
 		r, err := log.Append(ctx, stream, each(c.Records, record.forLibrary), all...)
 		return object{"success": r.Success, "partition": r.Partition,
 			"first_offset": r.FirstOffset}, err

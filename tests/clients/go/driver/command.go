@@ -40,7 +40,7 @@ type command struct {
 	Before                              uint64
 	Limit, Partition, Partitions        *int
 	Offset, Length                      int64
-	Quorum, Snapshot, Follow            bool
+	Quorum, Snapshot, Follow, Spread    bool
 	Absent, Present, Routing, Campaign  bool
 	Metadata                            map[string]string
 	Quantiles                           []float64
@@ -71,6 +71,9 @@ type command struct {
 
 	CertsDir       string   `json:"certs_dir"`
 	TokenFile      string   `json:"token_file"`
+	UsualRouting   bool     `json:"usual_routing"`
+	CloseClient    bool     `json:"close_client"`
+	HandBack       bool     `json:"hand_back"`
 	ReadIndex      bool     `json:"read_index"`
 	ExpectedValue  []byte   `json:"expected_value"`
 	ExpectedAbsent bool     `json:"expected_absent"`

@@ -104,7 +104,8 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 		client, err := rasputin.New(rasputin.Config{Endpoints: c.Endpoints,
 			Timeout: c.TimeoutMs.duration(), AttemptTimeout: c.AttemptTimeoutMs.duration(),
 			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir,
-			TokenFile: c.TokenFile, DisableRouting: !c.Routing})
+			TokenFile: c.TokenFile, ForceRouting: c.Routing,
+			DisableRouting: !c.Routing && !c.UsualRouting})
 		d.client = client
 		return nil, err
 	case "close":

@@ -89,7 +89,15 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 		for i := 0; i < len(c.Records) && err == nil; i++ {
 			err = producer.Send(ctx, c.Records[i].forLibrary())
 		}
+		if c.CloseClient {
+			d.client.Close()
+		}
 		err = cmp.Or(err, producer.Close())
+		if err != nil && c.HandBack {
+			show := func(r rasputin.Record) object { return recordOf(rasputin.StoredRecord{Record: r}) }
+			return object{"appended": producer.Appended(),
+				"unconfirmed": each(producer.Unconfirmed(), show)}, nil
+		}
 		return object{"appended": producer.Appended()}, err
 	case "member":
 		all := timed(c.logReadOptions(), c.TTLMs, rasputin.WithTTL)

@@ -65,7 +65,8 @@ final class LogCommands {
   private Object append() {
     List<LogRecord> records = c.parts("records").stream().map(LogCommands::record).toList();
     var placed = c.with(AppendOptions.defaults(), "partition", (o, f) -> o.partition(partition));
-    var options = c.with(placed, "expected_offset", (o, f) -> o.expectedOffset(c.number(f)));
+    var spread = c.with(placed, "spread", (o, f) -> o.spread());
+    var options = c.with(spread, "expected_offset", (o, f) -> o.expectedOffset(c.number(f)));
     AppendResult result =
         driver.call(() -> stream.append(records, options), () -> async.append(records, options));
     return Answers.fields("success", result.success(), "partition", result.partition(),

@@ -18,6 +18,7 @@ import rasputin.client.LockOptions;
 import rasputin.client.LogProducer;
 import rasputin.client.LogStream;
 import rasputin.client.MemberOptions;
+import rasputin.client.RasputinException;
 import rasputin.client.Operation;
 
 /** Keeps the lock, the cache and the position of the last delivery between commands. */
@@ -101,10 +102,20 @@ final class RecipeCommands {
     return cache.rows(c.bytes("prefix"));
   }
 
-  private static Object produce(LogStream stream, Command c) {
+  private Object produce(LogStream stream, Command c) {
     LogProducer producer = stream.producer();
     try (producer) {
       c.parts("records").forEach(record -> producer.send(LogCommands.record(record)));
+      if (c.flag("close_client")) {
+        driver.client.close();
+      }
+    } catch (RasputinException e) {
+      if (!c.flag("hand_back")) {
+        throw e;
+      }
+      var records = producer.unconfirmed().stream()
+          .map(one -> Answers.fields("key", one.key(), "value", one.value())).toList();
+      return Answers.fields("appended", producer.appended(), "unconfirmed", records);
     }
     return Answers.fields("appended", producer.appended());
   }

@@ -148,7 +148,13 @@ async function lock(s, { collection, ...c }) {
 async function produce(s, c) {
   const producer = logs(s, c).producer(c.stream, c);
   for (const record of c.records) await producer.send(record);
-  await producer.close();
+  if (c.closeClient) await s.client.close();
+  try {
+    await producer.close();
+  } catch (error) {
+    if (!c.handBack) throw error;
+    return { appended: producer.appended, unconfirmed: producer.unconfirmed };
+  }
   return { appended: producer.appended };
 }
 

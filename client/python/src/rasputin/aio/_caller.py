@@ -20,6 +20,12 @@ from rasputin.aio._scope import Scope
 
 T = TypeVar("T")
 
+_CALL_SECONDS = 10.0
+# A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
+_DELIVERY_SECONDS = 300.0
+# Closing waits so long for the producers.
+_GRACE_SECONDS = 5.0
+
 
 def encode(request: Message) -> bytes:
     """Returns the bytes of a request that is not too large [L-7]."""
@@ -36,12 +42,15 @@ class Caller:
         self,
         endpoints: Sequence[str],
         files: CredentialFiles,
-        timeout: float,
+        timeout: float | None,
         attempt_timeout: float,
         silence_timeout: float,
     ) -> None:
         self.endpoints = endpoints
-        self.timeout = timeout
+        self.timeout = timeout or _CALL_SECONDS
+        self._delivery_timeout = timeout or _DELIVERY_SECONDS
+        # Each of these waits at most so many seconds for the records of a producer.
+        self.producers: set[Callable[[float], Awaitable[None]]] = set()
         self.attempt_timeout = attempt_timeout
         self.silence_timeout = silence_timeout
         self._files = files
@@ -59,18 +68,28 @@ class Caller:
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files)
         self.ids = RequestIds()
+        self.producers = set()
         if closed:
             self.scope.end()
 
     async def close(self) -> None:
-        """Ends all calls, workers and connections."""
-        self.scope.end()
-        await self.nodes.close()
-        await self.scope.close()
+        """Lets the producers finish, and ends all calls, workers and connections."""
+        deadline = time.monotonic() + _GRACE_SECONDS
+        try:
+            for finish in list(self.producers):
+                await finish(max(deadline - time.monotonic(), 0))
+        finally:
+            self.scope.end()
+            await self.nodes.close()
+            await self.scope.close()
 
     def seconds(self, timeout: Duration | None) -> float:
         """Returns the timeout of a call."""
         return self.timeout if timeout is None else arguments.timeout("timeout", timeout)
+
+    def delivery_seconds(self, timeout: Duration | None) -> float:
+        """Returns the timeout in a producer or a pipeline."""
+        return self._delivery_timeout if timeout is None else self.seconds(timeout)
 
     def patience(self, timeout: Duration | None) -> float:
         """Returns the time of an attempt that carries the data of an object."""
@@ -161,6 +180,7 @@ class Caller:
         write: bool = False,
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
+        outlasts_overload: bool = False,
     ) -> Message:
         """Makes a single call that is safe to repeat as it is."""
         path, encoded = method.path, encode(request)
@@ -171,6 +191,7 @@ class Caller:
             return link.call(scope, path, encoded, seconds)
 
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        attempts.outlasts_overload = outlasts_overload
         return method.response.FromString(await self.run(attempts, attempt, scope, attempt_timeout))
 
     async def write(

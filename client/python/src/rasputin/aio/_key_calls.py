@@ -176,7 +176,7 @@ class KeyCalls:
 
     def pipeline(self, *, timeout: Duration | None = None) -> Pipeline:
         """Returns a new pipeline, whose operations have this timeout. Close it after use."""
-        return Pipeline(Pump(self._caller, self._caller.seconds(timeout)))
+        return Pipeline(Pump(self._caller, self._caller.delivery_seconds(timeout)))
 
     async def _send_batch(
         self, request: Message, outcomes: BatchOutcomes, timeout: Duration | None

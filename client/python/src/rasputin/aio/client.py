@@ -34,7 +34,8 @@ class Client(KeyCalls, TransactionCalls):
 
     Args:
         endpoints: One "host:port", or a list of them. A host without a port has 8880.
-        timeout: The time of a call with all its attempts.
+        timeout: The time of a call with all its attempts. The default is 10 s, but five minutes
+            for the batches of a producer and the operations of a pipeline.
         attempt_timeout: The time of one attempt.
         silence_timeout: A subscription or a read of a log leaves a node that is silent so long.
         certs_dir: Switches TLS on. The folder holds ca.crt, and tls.crt with tls.key unless a
@@ -46,7 +47,7 @@ class Client(KeyCalls, TransactionCalls):
         self,
         endpoints: str | Iterable[str],
         *,
-        timeout: Duration = 10.0,
+        timeout: Duration | None = None,
         attempt_timeout: Duration = 3.0,
         silence_timeout: Duration = 10.0,
         certs_dir: Path | None = None,
@@ -55,7 +56,7 @@ class Client(KeyCalls, TransactionCalls):
         self._caller = Caller(
             _endpoints.parse(endpoints),
             CredentialFiles(certs_dir, token_file),
-            arguments.timeout("timeout", timeout),
+            None if timeout is None else arguments.timeout("timeout", timeout),
             arguments.timeout("attempt_timeout", attempt_timeout),
             arguments.timeout("silence_timeout", silence_timeout),
         )
@@ -63,7 +64,10 @@ class Client(KeyCalls, TransactionCalls):
         self._turns = itertools.count()
 
     async def close(self) -> None:
-        """Ends all calls, iterators and pipelines, and stops renewing leases."""
+        """Ends all calls, iterators and pipelines, and stops renewing leases.
+
+        Before that, the producers get up to five seconds to append what they have accepted.
+        """
         await self._caller.close()
 
     async def __aenter__(self) -> Self:

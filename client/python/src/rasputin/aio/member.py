@@ -1,6 +1,7 @@
 """A member of a group of readers [L-16]."""
 
 import collections
+import time
 from typing import Self
 
 from rasputin import _log_messages
@@ -15,6 +16,9 @@ from rasputin.errors import NotFoundError
 from rasputin.logs import Delivery
 from rasputin.operations import SetPosition
 
+# Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
+_POLL_AGAIN_SECONDS = 1.0
+
 
 class _Polls:
     """The state of a member. Another thread may make it leave while it polls."""
@@ -25,6 +29,7 @@ class _Polls:
         self._template = template
         self._lock = runtime.Lock()
         self._cursor = b""
+        self._polled_at = 0.0
         self._waiting: collections.deque[Message] = collections.deque()
         # These are the Progress of the user's delivery, and those that no poll has noted yet.
         self._in_hand: list[Message] = []
@@ -35,6 +40,8 @@ class _Polls:
         with self._lock:
             self._processed += self._in_hand
             self._in_hand = []
+            if time.monotonic() - self._polled_at >= _POLL_AGAIN_SECONDS:
+                self._waiting.clear()
             if self.tenure.lease is None or self.tenure.lease.lost:
                 self._waiting.clear()
                 self._processed, self._cursor = [], b""
@@ -45,6 +52,7 @@ class _Polls:
                 return []
             self._processed, self._cursor = [], response.cursor
             self._waiting.extend(response.deliveries)
+            self._polled_at = time.monotonic()
         if not self._waiting:
             return []
         delivery = self._waiting.popleft()

@@ -1,6 +1,7 @@
 """Appends records in the background, many in one call [L-16]."""
 
 import collections
+import logging
 from typing import Self
 
 from rasputin import _arguments as arguments
@@ -53,6 +54,17 @@ class Producer:
         """So many of the first records are known to be appended."""
         return self._appended
 
+    @property
+    def unconfirmed(self) -> list[NewRecord]:
+        """After a failure, this has the other accepted records in their order. Else it is empty.
+
+        After an `OutcomeUnknownError`, up to 1,024 of the first may be appended all the same.
+        """
+        return [
+            NewRecord(one.value, key=one.key, headers=tuple((h.name, h.value) for h in one.headers))
+            for one, _ in (self._queue if self._error else ())
+        ]
+
     async def send(self, record: NewRecord | Data) -> None:
         """Takes a record of up to 1 MiB. It waits only while 16 MiB have no answer."""
         message = protocol.LogRecord(**_log_messages.record_fields(record))
@@ -71,6 +83,7 @@ class Producer:
                 self._scope.at_end(self._wake)
                 self._scope.start(self._run, "producer")
                 self._started = True
+                self._caller.producers.add(self._finish)
             self._queue.append((message, size))
             self._bytes += size + _RECORD_BYTES
             if len(self._queue) == 1:
@@ -80,13 +93,9 @@ class Producer:
         """Waits until the records that were sent so far are appended."""
         if self._scope.inherited:
             return
-        with self._changed:
-            wanted = self._appended + len(self._queue)
-            await self._changed.wait_for(
-                lambda: self._appended >= wanted or self._error is not None
-            )
-            if self._error:
-                raise self._error
+        await self._finish(None)
+        if self._error:
+            raise self._error
 
     async def close(self) -> None:
         """Flushes, and ends the producer."""
@@ -104,6 +113,13 @@ class Producer:
             await self.close()
         await self._scope.close()
 
+    async def _finish(self, seconds: float | None) -> None:
+        with self._changed:
+            wanted = self._appended + len(self._queue)
+            await self._changed.wait_for(
+                lambda: self._appended >= wanted or self._error is not None, seconds
+            )
+
     def _wake(self) -> None:
         with self._changed:
             self._changed.notify_all()
@@ -120,8 +136,13 @@ class Producer:
                 self._scope.end()
                 if self._queue:
                     self._error = failure or Closed().error()
-                    self._queue.clear()
+                self._caller.producers.discard(self._finish)
                 self._changed.notify_all()
+            if self._error:
+                logging.getLogger("rasputin").warning(
+                    "a Rasputin producer has given up; `unconfirmed` has its records: %s",
+                    self._error,
+                )
 
     async def _next_request(self) -> Message | None:
         request, total = protocol.LOG_PRODUCE.request(), 0
@@ -140,7 +161,12 @@ class Producer:
         ticket = ids.begin(request.request_id, count)
         try:
             await self._caller.call(
-                protocol.LOG_PRODUCE, request, self._timeout, write=True, scope=self._scope
+                protocol.LOG_PRODUCE,
+                request,
+                self._timeout,
+                write=True,
+                scope=self._scope,
+                outlasts_overload=True,
             )
         finally:
             ids.end(ticket)

@@ -36,6 +36,8 @@ from rasputin.operations import SetPosition
 
 # Another client may create the collection again with another number of partitions.
 _TRUST_COUNT_SECONDS = 10.0
+# A commit has room for two keys for each of so many records, and for the position.
+_DELIVERY_RECORDS = 500
 
 # For each collection, this has the number of partitions and when it was learnt.
 PartitionCounts = dict[str, tuple[int, float]]
@@ -58,6 +60,7 @@ class Logs:
         records: Iterable[NewRecord | Data],
         *,
         partition: int | None = None,
+        spread: bool = False,
         expected_offset: int | None = None,
         time: Time | None = None,
         quorum: bool = False,
@@ -69,7 +72,8 @@ class Logs:
             stream: The name of the stream.
             records: Up to 1,024 records with 1 MiB in all. A plain value is a record without a key.
             partition: Without it, the keys choose the partition, and must all choose the same.
-                Appends without keys take the partitions in turn, or 0 with `expected_offset`.
+                Appends without keys go to partition 0.
+            spread: Lets appends without keys and `expected_offset` take the partitions in turn.
             expected_offset: Appends only if the first record gets this offset.
             time: Gives copied records their original time.
             quorum: Rules out an early answer.
@@ -85,7 +89,7 @@ class Logs:
         if expected_offset is not None:
             request.expected_offset = arguments.number("expected_offset", expected_offset)
         if partition is None:
-            partition = self._partition_of(request, timeout)
+            partition = self._partition_of(request, spread, timeout)
         request.partition = arguments.partition(partition)
         try:
             response = self._caller.write(protocol.LOG_APPEND, request, timeout)
@@ -98,10 +102,14 @@ class Logs:
     def producer(
         self, stream: Data, *, quorum: bool = False, timeout: Duration | None = None
     ) -> Producer:
-        """Returns a new producer, whose calls have this timeout. Close it after use."""
+        """Returns a new producer. Close it after use.
+
+        Each batch is repeated through outages until the timeout. That is five minutes, unless this
+        call or the client names one.
+        """
         durability = protocol.DURABILITY_QUORUM if quorum else 0
         template = self._request(protocol.LOG_PRODUCE, stream, durability=durability)
-        return Producer(self._caller, template, self._caller.seconds(timeout))
+        return Producer(self._caller, template, self._caller.delivery_seconds(timeout))
 
     def member(
         self,
@@ -119,11 +127,11 @@ class Logs:
             group: The name of the group. Its members share the partitions evenly.
             ttl: Others take over the partitions of a dead member after this time.
             skip_trimmed: Goes on at the oldest record instead of raising `OffsetOutOfRangeError`.
-            limit: The most records in one delivery.
+            limit: The most records in one delivery. The default is 500, which fit into one commit.
         """
         template = self._request(protocol.LOG_POLL, stream, group=group, skip_trimmed=skip_trimmed)
-        if limit is not None:
-            template.limit = arguments.number("limit", limit, least=1, bits=32)
+        limit = _DELIVERY_RECORDS if limit is None else limit
+        template.limit = arguments.number("limit", limit, least=1, bits=32)
         return Member(self._caller, template, ttl)
 
     def read(
@@ -303,9 +311,9 @@ class Logs:
         name = arguments.as_bytes(stream)
         return method.request(collection=self._collection, stream=name, **fields)
 
-    def _partition_of(self, append: Message, timeout: Duration | None) -> int:
+    def _partition_of(self, append: Message, spread: bool, timeout: Duration | None) -> int:
         keys = {record.key for record in append.records if record.key}
-        if not keys and append.HasField("expected_offset"):
+        if not keys and (not spread or append.HasField("expected_offset")):
             return 0
         count = self._partition_count(timeout)
         if not keys:

@@ -27,11 +27,13 @@ module Rasputin
       # The latest Failure, or nil.
       attr_reader :last
 
-      def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout)
+      def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout,
+                     outlasts_overload: false)
         @deadline = deadline
         @time_min = Attempts.time_min(timeout)
         @endpoints = endpoints
         @write = write
+        @outlasts_overload = outlasts_overload
         @waits = @overloads = @refusals = 0
         @maybe_written = false
         @last = @principal = @handshakes = @unreached = nil
@@ -80,7 +82,7 @@ module Rasputin
         @handshakes = [*@handshakes] | [@last.handshake_at.endpoint] if @last.handshake_at
         case @last.repeat
         when :yes then !handshake_failed_everywhere?
-        when :overload then (@overloads += 1) < OVERLOADS_MAX
+        when :overload then @outlasts_overload || (@overloads += 1) < OVERLOADS_MAX
         when :each_endpoint then (@refusals += 1) < @endpoints.addresses.size
         end
       end

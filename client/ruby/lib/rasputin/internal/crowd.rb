@@ -41,7 +41,7 @@ module Rasputin
 
       def enter
         lasting = @served && @under_way >= GETS_MIN && @crowded >= LASTING_GETS
-        pipeline = (@pipeline ||= Pipeline.new(@transport)) if lasting
+        pipeline = (@pipeline ||= Pipeline.new(@transport, @transport.timeout(nil))) if lasting
         @under_way += 1
         pipeline
       end

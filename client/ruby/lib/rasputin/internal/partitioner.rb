@@ -19,9 +19,9 @@ module Rasputin
       end
 
       # Takes the fields of an append. A condition on a changing partition would be useless.
-      def choose(collection, append, timeout)
+      def choose(collection, append, timeout, spread:)
         keys = append[:records].filter_map { |record| record[:key] }.reject(&:empty?)
-        return 0 if keys.empty? && append[:expected_offset]
+        return 0 if keys.empty? && (!spread || append[:expected_offset])
 
         count = count_of(collection, timeout)
         return @lock.synchronize { @turn += 1 } % count if keys.empty?

@@ -7,16 +7,23 @@ module Rasputin
     # All calls of a client go through here. It is thread-safe.
     class Transport
       CONNECT_SECONDS = 1
+      CALL_SECONDS = 10.0
+      # A range knows a request id for ten minutes, so it recognises each repeat in this time.
+      DELIVERY_SECONDS = 300.0
+      # Closing waits so long for the producers.
+      GRACE_SECONDS = 5
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
-      State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd)
+      State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
+                         :producers)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials
 
       def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:)
         @addresses = addresses
         @credentials = credentials
-        @timeout = timeout
+        @timeout = timeout || CALL_SECONDS
+        @delivery_timeout = timeout || DELIVERY_SECONDS
         @attempt_timeout = attempt_timeout
         @silence_timeout = silence_timeout
         @lock = Mutex.new
@@ -26,6 +33,12 @@ module Rasputin
 
       # Checks the timeout that a user has given to a call, and takes the client's for nil.
       def timeout(given) = given.nil? ? @timeout : Arguments.timeout(given)
+
+      # Does the same for a producer or a pipeline [L-19].
+      def delivery_timeout(given) = given.nil? ? @delivery_timeout : Arguments.timeout(given)
+
+      # Lets closing wait for the producer. It is held weakly, and its thread keeps a busy one.
+      def enlist(producer) = state.producers[producer] = producer
 
       # An attempt that waits for news takes half of the timeout, so that a second node gets a turn.
       def waiting_attempt(timeout) = [@silence_timeout, timeout / 2].min
@@ -50,18 +63,18 @@ module Rasputin
       def with_id(count = 1, &) = state.ids.with(count, &)
 
       # Makes a call with one response. Pass write for a write that needs no request id.
-      def call(rpc, fields, timeout, write: false, scope: nil, attempt_timeout: @attempt_timeout)
+      def call(rpc, fields, timeout, write: false, scope: nil, attempt_timeout: @attempt_timeout,
+               outlasts_overload: false)
         request = rpc.encode(fields)
-        run(attempts(timeout(timeout), write:), scope, attempt_timeout) do |attempt|
-          attempt.unary(rpc, request)
-        end
+        attempts = Attempts.new(timeout(timeout), endpoints, write:, outlasts_overload:)
+        run(attempts, scope, attempt_timeout) { |attempt| attempt.unary(rpc, request) }
       end
 
       # Makes a call with one response and a request id of so many numbers.
-      def write(rpc, fields, timeout, count: 1, scope: nil, attempt_timeout: @attempt_timeout)
+      def write(rpc, fields, timeout, count: 1, **options)
         with_id(count) do |id|
           fields[:request_id] = id
-          call(rpc, fields, timeout, write: true, scope:, attempt_timeout:)
+          call(rpc, fields, timeout, write: true, **options)
         end
       end
 
@@ -97,11 +110,16 @@ module Rasputin
       def closed? = @closed
 
       def close
-        state = self.state
+        deadline = Clock.now + GRACE_SECONDS
+        producers = state.producers.values
+        producers.each { |producer| producer.finish_by(deadline) }
+      ensure
         @closed = true
         state.scope.cancel
         state.connections.close
         state.workers.close
+        # A producer that is cut off must get to warn before the program ends.
+        producers&.each(&:cancel)
       end
 
       private
@@ -149,7 +167,7 @@ module Rasputin
         workers = Workers.new
         endpoints = Endpoints.new(@addresses)
         State.new(Process.pid, RequestIds.new, endpoints, Scope.new, workers,
-                  Connections.new(workers, endpoints), Crowd.new(self))
+                  Connections.new(workers, endpoints), Crowd.new(self), ObjectSpace::WeakMap.new)
       end
     end
   end

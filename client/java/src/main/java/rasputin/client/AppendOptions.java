@@ -10,23 +10,32 @@ import rasputin.client.internal.RequestProto;
 public final class AppendOptions {
   final LogProto.AppendRequest request;
   final boolean hasPartition;
+  final boolean spreads;
 
-  private AppendOptions(LogProto.AppendRequest.Builder request, boolean hasPartition) {
+  private AppendOptions(
+      LogProto.AppendRequest.Builder request, boolean hasPartition, boolean spreads) {
     this.request = request.build();
     this.hasPartition = hasPartition;
+    this.spreads = spreads;
   }
 
   /**
    * Returns the options that choose the partition by the records' keys, without a condition.
-   * Appends without any key take the partitions in turn, but stay at 0 with an expected offset.
+   * Appends without any key go to partition 0.
    */
   public static AppendOptions defaults() {
-    return new AppendOptions(LogProto.AppendRequest.newBuilder(), false);
+    return new AppendOptions(LogProto.AppendRequest.newBuilder(), false, false);
   }
 
   /** Appends to this partition, whatever the keys are. */
   public AppendOptions partition(int partition) {
-    return new AppendOptions(request.toBuilder().setPartition(Limits.partition(partition)), true);
+    return new AppendOptions(
+        request.toBuilder().setPartition(Limits.partition(partition)), true, spreads);
+  }
+
+  /** Lets appends without a key and an expected offset take the partitions in turn. */
+  public AppendOptions spread() {
+    return new AppendOptions(request.toBuilder(), hasPartition, true);
   }
 
   /** Appends only if the first record gets this offset. */
@@ -45,6 +54,6 @@ public final class AppendOptions {
   }
 
   private AppendOptions with(LogProto.AppendRequest.Builder changed) {
-    return new AppendOptions(changed, hasPartition);
+    return new AppendOptions(changed, hasPartition, spreads);
   }
 }

@@ -14,32 +14,31 @@ import rasputin.client.internal.RequestProto.RequestId;
 
 /**
  * A client with a collection and timeouts. Times are nanoseconds. If there is a leader, it gets the
- * first attempt of a call, and the endpoints get the repeats.
+ * first attempt of a call, and the endpoints get the repeats. The delivery timeout applies in
+ * producers and pipelines [L-19].
  */
-record Caller(Cluster cluster, String collection, long timeout, long attemptTimeout, Node leader) {
-  Caller(Cluster cluster, String collection, long timeout, long attemptTimeout) {
-    this(cluster, collection, timeout, attemptTimeout, null);
-  }
-
+record Caller(Cluster cluster, String collection, long timeout, long deliveryTimeout,
+    long attemptTimeout, Node leader) {
   /** Returns the one spelling of a collection's name. That of {@code default} is empty. */
   static String canonical(String name) {
     return name.equals("default") ? "" : name;
   }
 
   Caller in(String name) {
-    return new Caller(cluster, canonical(name), timeout, attemptTimeout);
+    return new Caller(cluster, canonical(name), timeout, deliveryTimeout, attemptTimeout, null);
   }
 
   Caller via(Node node) {
-    return new Caller(cluster, collection, timeout, attemptTimeout, node);
+    return new Caller(cluster, collection, timeout, deliveryTimeout, attemptTimeout, node);
   }
 
   Caller withTimeout(Duration time) {
-    return new Caller(cluster, collection, Limits.timeout(time), attemptTimeout);
+    long nanos = Limits.timeout(time);
+    return new Caller(cluster, collection, nanos, nanos, attemptTimeout, null);
   }
 
   Caller withAttemptTimeout(long nanos) {
-    return new Caller(cluster, collection, timeout, nanos);
+    return new Caller(cluster, collection, timeout, deliveryTimeout, nanos, null);
   }
 
   /** Returns the caller for attempts that carry much data. */

@@ -8,10 +8,14 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** The nodes, credentials, request ids and threads of one client. It is thread-safe. */
 final class Cluster {
+  /** Closing waits so long for the producers. */
+  private static final long GRACE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
   final Session session = new Session();
   final Threads threads;
   final Rotation rotation;
@@ -22,6 +26,8 @@ final class Cluster {
   final AtomicLong appendTurn = new AtomicLong();
   /** This holds the numbers of partitions of the logs that were appended to by key. */
   final Map<String, Catalog.PartitionCount> partitionCounts = new ConcurrentHashMap<>();
+  /** These producers have unanswered records. */
+  final Set<LogProducer> producing = ConcurrentHashMap.newKeySet();
 
   private final InstantSource wallClock;
   private final CredentialFiles credentials;
@@ -35,13 +41,13 @@ final class Cluster {
   }
 
   Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor,
-      InstantSource wallClock, boolean routing) {
+      InstantSource wallClock, Leaders.Routing routing) {
     this.wallClock = wallClock;
     this.credentials = credentials;
     silenceNanos = silence;
     threads = new Threads(executor);
     rotation = new Rotation(endpoints, threads);
-    leaders = routing ? new Leaders(this) : null;
+    leaders = routing == Leaders.Routing.NEVER ? null : new Leaders(this, routing);
     try {
       // This loads gRPC's classes, which would otherwise use up the time of the first call.
       rotation.nodes().forEach(node -> node.acquire(credentials.current(), false).release());
@@ -123,6 +129,8 @@ final class Cluster {
   }
 
   void close() {
+    long deadline = System.nanoTime() + GRACE_NANOS;
+    producing.forEach(producer -> producer.finishBy(deadline));
     closed = true;
     running.forEach(work -> work.abort(Failure.CLOSED));
     rotation.close();

@@ -2,6 +2,10 @@
 
 package rasputin.client;
 
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.util.Collections;
+import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -26,6 +30,16 @@ record Endpoint(String host, int port) {
   /** Tells whether the host is no IP address. */
   boolean hasName() {
     return !host.startsWith("[") && !host.matches("[\\d.]+");
+  }
+
+  /** This also holds for two names of one IP address, so it may wait for their lookups. */
+  boolean isSameAddress(Endpoint other) {
+    try {
+      return equals(other) || port == other.port && !Collections.disjoint(
+          List.of(InetAddress.getAllByName(host)), List.of(InetAddress.getAllByName(other.host)));
+    } catch (UnknownHostException | SecurityException e) {
+      return false;
+    }
   }
 
   @Override

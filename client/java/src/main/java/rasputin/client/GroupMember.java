@@ -7,12 +7,15 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import rasputin.client.internal.LogProto;
 
 /** Hands out one delivery at a time. A thread that closes it waits for the one that fetches. */
 final class GroupMember extends Cursor<Delivery> {
   private static final Method<LogProto.PollResponse> POLL =
       Method.of("log.v1.LogService/Poll", LogProto.PollResponse.parser()).asLasting();
+  /** Only a poll stores marks and shares partitions, so it comes before older deliveries. */
+  private static final long POLL_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   private final LogStream stream;
   private final Tenant tenant;
@@ -20,6 +23,7 @@ final class GroupMember extends Cursor<Delivery> {
   private final LogProto.PollRequest.Builder request;
   private final Deque<LogProto.Delivery> waiting = new ArrayDeque<>();
   private LogProto.Progress inHand;
+  private long polledAt;
   private boolean left;
 
   GroupMember(LogCalls calls, String group, MemberOptions options) {
@@ -40,6 +44,9 @@ final class GroupMember extends Cursor<Delivery> {
     if (inHand != null) {
       request.addProcessed(inHand);
       inHand = null;
+      if (System.nanoTime() - polledAt >= POLL_AGAIN_NANOS) {
+        waiting.clear();
+      }
     }
     if (waiting.isEmpty() || !tenant.hasLease()) {
       poll();
@@ -79,6 +86,7 @@ final class GroupMember extends Cursor<Delivery> {
       if (response != null) {
         request.clearProcessed().setCursor(response.getCursor());
         waiting.addAll(response.getDeliveriesList());
+        polledAt = System.nanoTime();
       }
     } catch (RasputinException e) {
       tenant.endure(e);

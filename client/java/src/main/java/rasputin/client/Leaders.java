@@ -3,7 +3,9 @@
 package rasputin.client;
 
 import com.google.protobuf.ByteString;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import rasputin.client.internal.AdminProto;
@@ -16,14 +18,24 @@ final class Leaders {
   private static final Method<AdminProto.LookupRangeResponse> LOOKUP =
       Method.of("admin.v1.DirectoryService/LookupRange", AdminProto.LookupRangeResponse.parser());
   private static final long AVOID_NANOS = TimeUnit.SECONDS.toNanos(10);
+  /** Names may change their addresses, so a node is compared with the endpoints again then. */
+  private static final long COMPARE_AGAIN_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  /** Says when a client calls leaders [L-17]. */
+  enum Routing { NEVER, UNLESS_PROXIED, ALWAYS }
 
   private final Cluster cluster;
   private final LeaderTable table = new LeaderTable();
   private final Map<Endpoint, Node> connected = new ConcurrentHashMap<>();
   private final Map<Endpoint, Long> avoidedUntil = new ConcurrentHashMap<>();
   private volatile boolean closed;
+  /** This and what follows belong to the one lookup that is under way. */
+  private boolean mayRoute;
+  private final Set<String> compared = new HashSet<>();
+  private long comparedSince = System.nanoTime();
 
-  Leaders(Cluster cluster) {
+  Leaders(Cluster cluster, Routing routing) {
+    mayRoute = routing == Routing.ALWAYS;
     this.cluster = cluster;
   }
 
@@ -67,9 +79,10 @@ final class Leaders {
     if (!range.contains(new Bytes(key))) {
       return;
     }
+    mayRoute = mayRoute || namesAnEndpoint(found);
     long clusterId = found.getClusterId();
     Endpoint leader = found.getStoresList().stream()
-        .filter(store -> store.getStoreId() == found.getRoute().getLeaderStoreId())
+        .filter(store -> mayRoute && store.getStoreId() == found.getRoute().getLeaderStoreId())
         .map(store -> Endpoint.parse(store.getClientAddress()))
         .filter(address -> clusterId != 0 || isEndpoint(address)).findAny().orElse(null);
     long now = System.nanoTime();
@@ -104,6 +117,17 @@ final class Leaders {
         leader.close();
       }
     }
+  }
+
+  /** Tells whether an endpoint is the own address of one of the stores, and so no proxy. */
+  private boolean namesAnEndpoint(AdminProto.LookupRangeResponse found) {
+    if (System.nanoTime() - comparedSince >= COMPARE_AGAIN_NANOS) {
+      compared.clear();
+      comparedSince = System.nanoTime();
+    }
+    return found.getStoresList().stream().map(store -> store.getClientAddress())
+        .filter(compared::add).map(Endpoint::parse)
+        .anyMatch(own -> cluster.rotation.endpoints.stream().anyMatch(own::isSameAddress));
   }
 
   private boolean isEndpoint(Endpoint address) {

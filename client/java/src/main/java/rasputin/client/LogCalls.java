@@ -31,7 +31,8 @@ record LogCalls(Caller caller, ByteString stream) {
     var request = options.request.toBuilder().setCollection(caller.collection()).setStream(stream);
     records.forEach(record -> request.addRecords(record.encode()));
     List<Bytes> keys = records.stream().map(LogRecord::key).filter(key -> !key.isEmpty()).toList();
-    if (options.hasPartition || keys.isEmpty() && request.hasExpectedOffset()) {
+    boolean spreads = options.spreads && !request.hasExpectedOffset();
+    if (options.hasPartition || keys.isEmpty() && !spreads) {
       return append(request);
     }
     long deadline = System.nanoTime() + caller.timeout();

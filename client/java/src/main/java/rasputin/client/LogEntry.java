@@ -19,11 +19,8 @@ import rasputin.client.internal.LogProto;
 public record LogEntry(long offset, Instant time, long version, Bytes key, Bytes value,
     List<LogRecord.Header> headers) {
   static LogEntry of(LogProto.Batch batch, int index) {
-    LogProto.Record record = batch.getRecords(index);
-    List<LogRecord.Header> headers = record.getHeadersList().stream()
-        .map(one -> new LogRecord.Header(new Bytes(one.getName()), new Bytes(one.getValue())))
-        .toList();
+    LogRecord record = LogRecord.decode(batch.getRecords(index));
     return new LogEntry(batch.getFirstOffset() + index, Instant.ofEpochMilli(batch.getTimeMs()),
-        batch.getVersion(), new Bytes(record.getKey()), new Bytes(record.getValue()), headers);
+        batch.getVersion(), record.key(), record.value(), record.headers());
   }
 }

@@ -3,17 +3,20 @@
 package rasputin.client;
 
 import com.google.protobuf.ByteString;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import rasputin.client.internal.LogProto;
 
 /**
  * Appends each record once. Records with one key share a partition and keep their order, and those
  * without a key are spread. After a failure it sends nothing more, and its calls throw that error.
- * It is thread-safe, and must be closed.
+ * Each batch is repeated through outages for five minutes, unless the client or the view names a
+ * timeout. It is thread-safe, and must be closed.
  */
 public final class LogProducer implements AutoCloseable {
   private static final Method<LogProto.ProduceResponse> PRODUCE =
@@ -42,7 +45,7 @@ public final class LogProducer implements AutoCloseable {
   private RasputinException failure;
 
   LogProducer(Caller caller, ByteString stream) {
-    this.caller = caller;
+    this.caller = caller.withTimeout(Duration.ofNanos(caller.deliveryTimeout()));
     this.stream = stream;
   }
 
@@ -67,7 +70,9 @@ public final class LogProducer implements AutoCloseable {
       last.records.add(encoded);
       last.bytes += bytes;
       openBytes += bytes + OVERHEAD_BYTES;
-      accepted++;
+      if (accepted++ == appended) {
+        caller.cluster().producing.add(this);
+      }
     }
     sendNext();
   }
@@ -91,6 +96,18 @@ public final class LogProducer implements AutoCloseable {
     }
   }
 
+  /**
+   * Hands the other accepted records back after a failure, in their order. If its outcome is
+   * unknown, up to 1,024 of the first may be appended all the same. Without a failure it is empty.
+   */
+  public List<LogRecord> unconfirmed() {
+    synchronized (lock) {
+      return failure == null
+          ? List.of()
+          : waiting.stream().flatMap(one -> one.records.stream()).map(LogRecord::decode).toList();
+    }
+  }
+
   /** Refuses further records, and waits like {@link #flush}. */
   @Override
   public void close() {
@@ -98,6 +115,20 @@ public final class LogProducer implements AutoCloseable {
       closed = true;
     }
     flush();
+  }
+
+  /** Waits for the earlier records until the deadline or an interrupt, and throws nothing. */
+  void finishBy(long deadline) {
+    synchronized (lock) {
+      long goal = accepted;
+      try {
+        while (failure == null && appended < goal && deadline - System.nanoTime() > 0) {
+          TimeUnit.NANOSECONDS.timedWait(lock, deadline - System.nanoTime());
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      }
+    }
   }
 
   private void await(BooleanSupplier condition, boolean forWrites) {
@@ -118,7 +149,7 @@ public final class LogProducer implements AutoCloseable {
   private void sendNext() {
     Batch batch;
     synchronized (lock) {
-      if (sending || waiting.isEmpty()) {
+      if (sending || failure != null || waiting.isEmpty()) {
         return;
       }
       sending = true;
@@ -129,15 +160,22 @@ public final class LogProducer implements AutoCloseable {
         .setStream(stream)
         .addAllRecords(batch.records);
     try {
-      caller.numbered(batch.records.size(), id ->
-          new UnaryCall<>(caller, PRODUCE, true, request.setRequestId(id).build(), done -> done))
-          .whenComplete((done, error) -> answered(batch, error));
+      caller.numbered(batch.records.size(), id -> {
+        var call =
+            new UnaryCall<>(caller, PRODUCE, true, request.setRequestId(id).build(), done -> done);
+        call.repeats.outlastOverload();
+        return call;
+      }).whenComplete((done, error) -> answered(batch, error));
     } catch (RasputinException e) {
       answered(batch, e);
     }
   }
 
   private void answered(Batch batch, Throwable error) {
+    if (error != null) {
+      System.getLogger(LogProducer.class.getName()).log(System.Logger.Level.WARNING,
+          "a Rasputin producer has given up; unconfirmed() has its records: " + error.getMessage());
+    }
     synchronized (lock) {
       if (error == null) {
         appended += batch.records.size();
@@ -146,7 +184,10 @@ public final class LogProducer implements AutoCloseable {
         failure = error instanceof RasputinException known
             ? known
             : Failure.fault(error).toException(true);
-        waiting.clear();
+        waiting.addFirst(batch);
+      }
+      if (failure != null || appended == accepted) {
+        caller.cluster().producing.remove(this);
       }
       sending = false;
       lock.notifyAll();

@@ -44,6 +44,13 @@ public record LogRecord(Bytes key, Bytes value, List<Header> headers) {
     return new LogRecord(key, value, List.of());
   }
 
+  static LogRecord decode(LogProto.Record record) {
+    List<Header> headers = record.getHeadersList().stream()
+        .map(one -> new Header(new Bytes(one.getName()), new Bytes(one.getValue())))
+        .toList();
+    return new LogRecord(new Bytes(record.getKey()), new Bytes(record.getValue()), headers);
+  }
+
   LogProto.Record encode() {
     var record = LogProto.Record.newBuilder().setKey(key.raw).setValue(value.raw);
     for (Header header : headers) {

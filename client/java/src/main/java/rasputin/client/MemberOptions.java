@@ -8,6 +8,9 @@ import rasputin.client.internal.LogProto;
 
 /** Immutable options of a member of a group of readers. Each method returns a changed copy. */
 public final class MemberOptions {
+  /** A commit has room for two keys for each of so many records, and for the position. */
+  private static final int RECORDS = 500;
+
   final LogProto.PollRequest request;
   final Duration timeToLive;
 
@@ -18,7 +21,8 @@ public final class MemberOptions {
 
   /** Returns the options of a member with a lease of 10 seconds. */
   public static MemberOptions defaults() {
-    return new MemberOptions(LogProto.PollRequest.newBuilder(), Tenant.TIME_TO_LIVE);
+    return new MemberOptions(
+        LogProto.PollRequest.newBuilder().setLimit(RECORDS), Tenant.TIME_TO_LIVE);
   }
 
   /** Passes the partitions on so long after the member has failed, which is at least a second. */
@@ -31,7 +35,7 @@ public final class MemberOptions {
     return new MemberOptions(request.toBuilder().setSkipTrimmed(true), timeToLive);
   }
 
-  /** Puts at most so many records into one delivery. */
+  /** Puts at most so many records into one delivery. The default is 500. */
   public MemberOptions limit(int records) {
     Limits.positive("the limit", records);
     return new MemberOptions(request.toBuilder().setLimit(records), timeToLive);

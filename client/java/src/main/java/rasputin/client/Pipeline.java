@@ -9,6 +9,7 @@ import java.util.concurrent.ExecutionException;
 /**
  * Carries many operations on a stream to each leader, at a fraction of the cost of single calls.
  * Each has its own future, timeout and repeats. Those that are under way together run in any order.
+ * The timeout is five minutes, unless the client, the view or the operation names one.
  *
  * <p>Starting an operation blocks while 4,096 operations or 16 MiB have no result. The pipeline is
  * thread-safe, and has a thread of its own until it is closed.
@@ -26,7 +27,7 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
 
   @Override
   public <R> CompletableFuture<R> execute(Operation<R> operation) {
-    return queue.add(operation, caller.timeout());
+    return queue.add(operation, caller.deliveryTimeout());
   }
 
   /** Starts an operation with another timeout than that of the pipeline's collection. */

@@ -71,6 +71,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
   /**
    * Ends all calls, cursors, pipelines and threads without waiting for results. Later calls fail at
    * once. Leases are no longer renewed, but not revoked. Closing again does nothing.
+   * Before that, the producers get up to five seconds to append what they have accepted.
    */
   @Override
   public void close() {
@@ -81,12 +82,14 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
   public static final class Builder {
     private List<Endpoint> endpoints = List.of();
     private long timeout = TimeUnit.SECONDS.toNanos(10);
+    /** A range knows a request id for ten minutes, so it recognises each repeat in this time. */
+    private long deliveryTimeout = TimeUnit.MINUTES.toNanos(5);
     private long attemptTimeout = TimeUnit.SECONDS.toNanos(3);
     private long silenceTimeout = TimeUnit.SECONDS.toNanos(10);
     private Path certsDir;
     private Path tokenFile;
     private Executor executor;
-    private boolean routing = true;
+    private Leaders.Routing routing = Leaders.Routing.UNLESS_PROXIED;
 
     private Builder() {}
 
@@ -104,9 +107,13 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
       return this;
     }
 
-    /** Sets the time of a call with all its attempts. The default is 10 seconds. */
+    /**
+     * Sets the time of a call with all its attempts. The default is 10 seconds, but five minutes
+     * for the batches of a producer and the operations of a pipeline.
+     */
     public Builder timeout(Duration time) {
       timeout = Limits.timeout(time);
+      deliveryTimeout = timeout;
       return this;
     }
 
@@ -139,10 +146,11 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
 
     /**
      * Says whether operations on single keys go straight to the node that leads the key, if its own
-     * address can be reached. That is the default. Otherwise all calls go to the endpoints.
+     * address can be reached. Otherwise all calls go to the endpoints. By default, leaders are
+     * called if an endpoint is a node's own address and not a proxy's.
      */
     public Builder routing(boolean toLeaders) {
-      routing = toLeaders;
+      routing = toLeaders ? Leaders.Routing.ALWAYS : Leaders.Routing.NEVER;
       return this;
     }
 
@@ -173,7 +181,8 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
       var credentials = new CredentialFiles(certsDir, tokenFile);
       var cluster =
           new Cluster(endpoints, credentials, silenceTimeout, executor, wallClock, routing);
-      return new RasputinClient(new Caller(cluster, "", timeout, attemptTimeout));
+      return new RasputinClient(
+          new Caller(cluster, "", timeout, deliveryTimeout, attemptTimeout, null));
     }
   }
 }

@@ -24,6 +24,7 @@ final class Repeats {
   private final long attemptMin;
   private int waits;
   private int overloads;
+  private boolean outlastsOverload;
   private int refusals;
   private Set<Node> unreached;
   private Set<Endpoint> failedHandshakes;
@@ -52,6 +53,11 @@ final class Repeats {
     return full - ThreadLocalRandom.current().nextLong(full / 2 + 1);
   }
 
+  /** Lets refusals for overload end the call only at its timeout [L-16]. */
+  void outlastOverload() {
+    outlastsOverload = true;
+  }
+
   long deadline() {
     return deadline;
   }
@@ -76,7 +82,7 @@ final class Repeats {
     boolean again = renewed || switch (verdict.repeat()) {
       case YES -> !failedEveryHandshake(failure, route);
       case NO -> false;
-      case OVERLOAD -> ++overloads < OVERLOADS_MAX;
+      case OVERLOAD -> outlastsOverload || ++overloads < OVERLOADS_MAX;
       case EACH_ENDPOINT -> route.direct || ++refusals < cluster.size();
     };
     if (!again) {

@@ -28,7 +28,7 @@ class LeadersTest {
   private final Deque<RequestId> atEndpoint = new ConcurrentLinkedDeque<>();
   private final Deque<RequestId> atLeader = new ConcurrentLinkedDeque<>();
   private final RasputinClient client = RasputinClient.builder().endpoints(endpoint.address())
-      .timeout(Duration.ofMinutes(1)).attemptTimeout(Duration.ofMinutes(1)).build();
+      .timeout(Duration.ofMinutes(1)).attemptTimeout(Duration.ofMinutes(1)).routing(true).build();
   private volatile boolean leaderRefuses;
 
   LeadersTest() throws IOException {

@@ -41,8 +41,8 @@ class RecipesTest {
       Thread.currentThread().interrupt();
       assertThrows(RasputinException.Cancelled.class, () -> producer.send(large));
       assertThrows(RasputinException.OutcomeUnknown.class, producer::flush);
-      assertTrue(Thread.interrupted());
     }
+    assertTrue(Thread.interrupted());
   }
 
   @Test
