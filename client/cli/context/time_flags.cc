@@ -2,13 +2,17 @@
 
 #include "client/cli/context/time_flags.h"
 
+#include <ctime>
 #include <optional>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "api/text/quantities.h"
@@ -23,18 +27,80 @@ constexpr uint64_t kVersionMin = VersionAtMs(1'000'000'000'000);
 // Nanoseconds since 1970 are larger than the versions of the next 400 years.
 constexpr uint64_t kVersionMax = 1'000'000'000'000'000'000;
 
+// Reads a day and a time without their zone, as if they were in UTC.
+std::optional<absl::Time> ParseWallTime(const std::string& text) {
+  for (const char* clock : {"%H:%M:%E*S", "%I:%M:%S %p"}) {
+    for (const char* form : {"%a %b %d @ %E4Y", "%a %d %b @ %E4Y", "%a %d %b %E4Y @",
+                             "%d %b %E4Y @", "%E4Y-%m-%d @"}) {
+      absl::Time time;
+      if (absl::ParseTime(absl::StrReplaceAll(form, {{"@", clock}}), text, &time, nullptr))
+        return time;
+    }
+  }
+  return std::nullopt;
+}
+
+// Names such as CST mean several zones, so only those of this machine's own zone are known.
+std::optional<absl::Time> InZone(absl::Time wall, const std::string& zone) {
+  if (absl::EqualsIgnoreCase(zone, "UTC") || absl::EqualsIgnoreCase(zone, "GMT")) return wall;
+  if (absl::Time epoch; absl::ParseTime("%Y %Ez", "1970 " + zone, &epoch, nullptr))
+    return wall + (epoch - absl::UnixEpoch());
+  for (const int is_summer : {0, 1}) {
+    std::tm parts = absl::ToTM(wall, absl::UTCTimeZone());
+    parts.tm_isdst = is_summer;
+    if (std::mktime(&parts) != -1 && absl::EqualsIgnoreCase(parts.tm_zone, zone))
+      return wall - absl::Seconds(parts.tm_gmtoff);
+  }
+  return std::nullopt;
+}
+
+struct PrintedTime {
+  absl::Time wall;
+  std::string zone;
+};
+
+// Reads what `date` prints in English. The zone is one of the last two words.
+std::optional<PrintedTime> ParsePrintedTime(absl::string_view text) {
+  const std::vector<std::string> words =
+      absl::StrSplit(text, absl::ByAnyChar(" ,"), absl::SkipEmpty());
+  for (size_t back = 1; back <= 2 && back < words.size(); ++back) {
+    std::vector<std::string> others = words;
+    others.erase(others.end() - back);
+    if (const std::optional<absl::Time> wall = ParseWallTime(absl::StrJoin(others, " ")))
+      return PrintedTime{*wall, words[words.size() - back]};
+  }
+  return std::nullopt;
+}
+
+// Reads the ten digits of `date +%s`, perhaps with a fraction, or behind the @ that `date` takes.
+std::optional<uint64_t> ParseUnixTimeMs(absl::string_view text) {
+  absl::ConsumePrefix(&text, "@");
+  absl::Duration since;
+  if (text.substr(0, text.find('.')).size() != 10 ||
+      text.find_first_not_of("0123456789.") != absl::string_view::npos ||
+      !absl::ParseDuration(absl::StrCat(text, "s"), &since)) {
+    return std::nullopt;
+  }
+  return static_cast<uint64_t>(absl::ToInt64Milliseconds(since));
+}
+
 // A time without a zone is refused, because it would name another moment on each machine. A date
 // alone begins at midnight in UTC, in which all times are shown.
 std::optional<uint64_t> ParseDateMs(absl::string_view typed) {
   const std::string text = absl::StrReplaceAll(
       absl::AsciiStrToUpper(typed), {{"UTC", "Z"}, {"GMT", "Z"}, {"T", " "}, {",", "."}});
-  for (const char* format : {"%E4Y-%m-%d %H:%M:%E*S %Ez", "%E4Y-%m-%d %H:%M %Ez", "%E4Y-%m-%d"}) {
+  for (const char* format :
+       {"%E4Y-%m-%d %H:%M:%E*S %Ez", "%E4Y-%m-%d %H:%M %Ez", "%E4Y-%m-%d %H %Ez", "%E4Y-%m-%d"}) {
     absl::Time time;
     if (absl::ParseTime(format, text, &time, nullptr) && time > absl::UnixEpoch()) {
       return static_cast<uint64_t>(absl::ToUnixMillis(time));
     }
   }
-  return std::nullopt;
+  const std::optional<PrintedTime> printed = ParsePrintedTime(typed);
+  if (!printed.has_value()) return std::nullopt;
+  const std::optional<absl::Time> time = InZone(printed->wall, printed->zone);
+  if (!time.has_value() || *time <= absl::UnixEpoch()) return std::nullopt;
+  return static_cast<uint64_t>(absl::ToUnixMillis(*time));
 }
 
 bool ConsumeAgo(absl::string_view* text) {
@@ -47,7 +113,9 @@ bool ConsumeAgo(absl::string_view* text) {
 std::string WhyNoVersion(absl::string_view text) {
   if (ConsumeAgo(&text)) return api::ParseTimeWithUnit(text).hint;
   if (ParseDateMs(text).has_value()) return "it lies before 2002 or too far ahead";
-  if (ParseDateMs(absl::StrCat(text, "Z")).has_value()) return "add the zone, such as Z for UTC";
+  if (ParseDateMs(absl::StrCat(text, " Z")).has_value()) return "add the zone, such as Z for UTC";
+  if (ParsePrintedTime(text).has_value())
+    return "its zone is not this machine's, so write it like +01:00";
   if (ParseMilliseconds(text).value_or(0) != 0) return "a time ago begins with a minus";
   return "";
 }
@@ -61,6 +129,7 @@ absl::Status RefuseTime(const std::string& what, const std::string& text, const 
 std::optional<uint64_t> ParseVersion(absl::string_view text, uint64_t now_ms) {
   // JSON has versions in quotes.
   if (absl::ConsumePrefix(&text, "\"") && !absl::ConsumeSuffix(&text, "\"")) return std::nullopt;
+  if (const std::optional<uint64_t> ms = ParseUnixTimeMs(text)) return VersionAtMs(*ms);
   if (uint64_t version = 0; absl::SimpleAtoi(text, &version)) return version;
   if (absl::EqualsIgnoreCase(text, "now")) return VersionAtMs(now_ms);
   const uint64_t today_ms = now_ms - now_ms % kMillisecondsOfDay;

@@ -97,6 +97,13 @@ absl::StatusOr<CsvHeader> HeaderOf(const RowInputOptions& options, char separato
   return header;
 }
 
+std::multiset<std::string> FoldedNames(const CsvHeader& header) {
+  std::multiset<std::string> folded;
+  for (const std::string& name : header.names) folded.insert(absl::AsciiStrToLower(BareName(name)));
+  folded.erase("");
+  return folded;
+}
+
 // What one separator makes of the first lines.
 struct HeaderSearch {
   absl::StatusOr<CsvHeader> header = absl::NotFoundError("the file has no line that names columns");
@@ -148,6 +155,19 @@ std::optional<char> NamedSeparator(CsvRecords* records) {
 }  // namespace
 
 bool IsEmptyRecord(const CsvRecord& record) { return CountFilled(record) == 0; }
+
+std::optional<CsvHeader> CsvHeader::OfNextFile(const RowInputOptions& options,
+                                               const CsvRecord& record) const {
+  const std::string& key_name = names[key.text.has_value() ? *key.text : *key.base64];
+  const auto names_key = [&](const CsvCell& cell) {
+    return absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(cell.text), key_name);
+  };
+  if (std::none_of(record.cells.begin(), record.cells.end(), names_key)) return std::nullopt;
+  absl::StatusOr<CsvHeader> next = HeaderOf(options, separator, record);
+  if (!next.ok() || !(record.marked || FoldedNames(*next) == FoldedNames(*this)))
+    return std::nullopt;
+  return *std::move(next);
+}
 
 absl::StatusOr<CsvHeader> CsvHeader::Read(const RowInputOptions& options, CsvRecords* records) {
   const std::optional<char> named = NamedSeparator(records);

@@ -29,6 +29,11 @@ struct CsvHeader {
   // Leaves the records behind the header.
   static absl::StatusOr<CsvHeader> Read(const RowInputOptions& options, CsvRecords* records);
 
+  // Files that were joined have a header each. This returns the record as a header if it has the
+  // same names, in any case and order. Behind a byte order mark, the wanted columns are enough.
+  std::optional<CsvHeader> OfNextFile(const RowInputOptions& options,
+                                      const CsvRecord& record) const;
+
   uint64_t line = 0;
   char separator = ',';
   std::vector<std::string> names;  // They have no blanks at their edges, and may be empty.

@@ -54,6 +54,7 @@ class CsvRows : public RowInput {
     absl::StatusOr<CsvHeader> header = CsvHeader::Read(options_, &records_);
     if (!header.ok()) return header.status();
     header_ = *std::move(header);
+    if (header_.has_title) titles_end_ = header_.line;
     return absl::OkStatus();
   }
 
@@ -62,21 +63,25 @@ class CsvRows : public RowInput {
       absl::StatusOr<bool> more = records_.Next(header_.separator, &record_);
       line_ = record_.line;
       if (!more.ok() || !*more) return more;
-    } while (IsEmptyRecord(record_) || IsRuleBelowHeader() || IsHeaderAgain());
+    } while (IsEmptyRecord(record_) || IsRuleBelowHeader() || TakeNextHeader());
     absl::Status status = FitCells();
     if (status.ok()) status = Take(header_.key, &row->key);
     if (status.ok())
       status = options_.whole_row ? TakeAll(&row->value) : Take(header_.value, &row->value);
     if (!status.ok()) return status;
+    if (absl::EqualsIgnoreCase(row->key, options_.key_column) &&
+        (options_.whole_row || absl::EqualsIgnoreCase(row->value, options_.value_column))) {
+      namesakes_.Add(line_);
+    }
     sum_line_ = NamesSum(row->key) && !record_.cells[0].quoted ? line_ : 0;
     return true;
   }
 
   std::vector<std::string> Remarks() const override {
     std::vector<std::string> remarks;
-    if (header_.has_title) {
-      remarks.push_back(absl::StrCat("line ", header_.line,
-                                     " names the columns; the text above it was left out"));
+    if (titles_end_ != 0) {
+      remarks.push_back(
+          absl::StrCat("line ", titles_end_, " names the columns; the text above it was left out"));
     }
     padded_.Tell("blanks around a cell were kept; --trim leaves them out", &remarks);
     controls_.Tell("control characters, such as zero bytes or colours, were kept", &remarks);
@@ -121,18 +126,14 @@ class CsvRows : public RowInput {
            cell.text.find('\t', cell.text.find_first_of("\r\n")) != std::string::npos;
   }
 
-  // Files that were joined have a header each. Two columns might be a row all the same.
-  bool IsHeaderAgain() {
-    const auto is_name = [](const CsvCell& cell, const std::string& name) {
-      return absl::StripAsciiWhitespace(cell.text) == name;
-    };
-    if (!std::equal(record_.cells.begin(), record_.cells.end(), header_.names.begin(),
-                    header_.names.end(), is_name)) {
-      return false;
-    }
-    const bool is_header = record_.marked || header_.names.size() > 2;
-    (is_header ? headers_ : namesakes_).Add(line_);
-    return is_header;
+  // Returns whether the record is the header of another file, which holds for the rows below it.
+  bool TakeNextHeader() {
+    std::optional<CsvHeader> next = header_.OfNextFile(options_, record_);
+    if (!next.has_value()) return false;
+    header_ = *std::move(next);
+    is_below_first_row_ = false;
+    headers_.Add(line_);
+    return true;
   }
 
   // Spreadsheets leave empty cells at the end of some lines, which may be the header.
@@ -206,7 +207,8 @@ class CsvRows : public RowInput {
   CsvRecords records_;
   CsvHeader header_;
   CsvRecord record_;
-  uint64_t sum_line_ = 0;  // The last row stands here, if it looks like the sum of a report.
+  uint64_t sum_line_ = 0;    // The last row stands here, if it looks like the sum of a report.
+  uint64_t titles_end_ = 0;  // The first header stands here, if text is above it.
   bool is_below_first_row_ = false;
   RemarkedLines padded_;
   RemarkedLines controls_;

@@ -137,7 +137,7 @@ TEST(RowInput, RemarksOnCsvThatMayNotBeMeantSo) {
   EXPECT_THAT(Read("Cities;\n\nkey;value\na;1\n"), ElementsAre("a=1", HasSubstr("line 3 names")));
   EXPECT_THAT(Read("key,value\na,1\n\uFEFFkey,value\nb,2\n"),
               ElementsAre("a=1", "b=2", HasSubstr("line 3: the names of the columns")));
-  EXPECT_THAT(Read("key,value\nkey,value\n"), ElementsAre("key=value", HasSubstr("as a row")));
+  EXPECT_THAT(Read("key,n,value\nkey,1,value\n"), ElementsAre("key=value", HasSubstr("as a row")));
   EXPECT_THAT(Read("key,value\nTotal,1\n"), ElementsAre("Total=1", HasSubstr("like a sum")));
   EXPECT_THAT(Read("key,value\na,\x1B[0m\n"), ElementsAre("a=\x1B[0m", HasSubstr("control")));
   const std::string padded = "key,value\na, 1\n b ,2 \n";

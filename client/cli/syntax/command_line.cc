@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -77,6 +78,13 @@ absl::Status TakeFlag(const CommandTable& table, const Words& arguments, size_t*
   return absl::OkStatus();
 }
 
+// No flag begins with a digit, so -5 and -.5 are operands.
+bool LooksLikeFlag(absl::string_view text) {
+  if (!absl::ConsumePrefix(&text, "-") || text.empty()) return false;
+  absl::ConsumePrefix(&text, ".");
+  return text.empty() || !absl::ascii_isdigit(text[0]);
+}
+
 absl::StatusOr<Split> SplitArguments(const CommandTable& table, const Words& arguments) {
   Split split;
   for (size_t i = 0; i < arguments.size(); ++i) {
@@ -86,7 +94,7 @@ absl::StatusOr<Split> SplitArguments(const CommandTable& table, const Words& arg
       split.words.insert(split.words.end(), arguments.begin() + i + 1, arguments.end());
       break;
     }
-    if (text.size() < 2 || text[0] != '-') {
+    if (!LooksLikeFlag(text)) {
       split.words.push_back(text);
     } else if (absl::Status taken = TakeFlag(table, arguments, &i, &split); !taken.ok()) {
       return taken;
