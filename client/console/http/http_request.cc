@@ -116,9 +116,9 @@ void RequestReader::TakeHead() {
   if ((parser_.flags & (F_TRANSFER_ENCODING | F_CHUNKED)) == F_TRANSFER_ENCODING) {
     return Refuse(400, "The header Transfer-Encoding must end with `chunked`.");
   }
-  if (host_headers_ > 1 || (host_headers_ == 0 && parser_.http_minor > 0)) {
-    return Refuse(400, "Send the header Host exactly once.");
-  }
+  // RFC 9112 demands the header, but the probes of load balancers often lack it. Without it, a
+  // request names no host that the console would show data to.
+  if (host_headers_ > 1) return Refuse(400, "Send the header Host only once.");
   const auto host = HostOfAuthority(absl::StripAsciiWhitespace(headers_["host"]));
   if (!host.has_value() || headers_["host"].size() > kHeaderBytesMax) {
     return Refuse(400, "The header Host must have the form HOST or HOST:PORT.");

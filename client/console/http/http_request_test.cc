@@ -69,13 +69,14 @@ TEST(RequestReader, TheRestOfALongHeaderIsNoHeader) {
 }
 
 // RFC 9112, 3.2.
-TEST(RequestReader, NeedsOneValidHostSinceVersionOneOne) {
-  for (const char* lines : {"Accept: */*", "Host: a\r\nHost: a", "Host:\r\nHost: a", "Host: a b",
-                            "Host: localhost:x.example", "Host: user@a", "Host: a/b", "Host: ::1",
-                            "Host: [::1", "Host: local\r\n host"}) {
+TEST(RequestReader, TakesOneValidHostOrNone) {
+  for (const char* lines :
+       {"Host: a\r\nHost: a", "Host:\r\nHost: a", "Host: a b", "Host: localhost:x.example",
+        "Host: user@a", "Host: a/b", "Host: ::1", "Host: [::1", "Host: local\r\n host"}) {
     EXPECT_EQ(ReadHeaders(lines).refusal_code(), 400) << lines;
   }
   EXPECT_EQ(ReadHeaders("Host: " + std::string(9000, 'a')).refusal_code(), 400);
+  EXPECT_EQ(ReadHeaders("Accept: */*").refusal_code(), 0);
   EXPECT_EQ(Read("GET / HTTP/1.0\r\n\r\n").refusal_code(), 0);
 }
 

@@ -126,7 +126,7 @@ TEST_F(HttpServerTest, RefusesWhatItDoesNotKnow) {
 
 // RFC 9110, 6.6.1 and 5.6.7.
 TEST_F(HttpServerTest, EachAnswerHasTheDate) {
-  for (const char* request : {"GET /healthz HTTP/1.0\r\n\r\n", "GET /healthz HTTP/1.1\r\n\r\n"}) {
+  for (const char* request : {"GET /healthz HTTP/1.0\r\n\r\n", "PUT /healthz HTTP/1.1\r\n\r\n"}) {
     const absl::Time before = absl::FromUnixSeconds(absl::ToUnixSeconds(absl::Now()));
     const std::string answer = Exchange(request);
     ASSERT_THAT(answer,

@@ -12,6 +12,10 @@ namespace {
 
 using grpc::health::v1::HealthCheckResponse;
 
+// Probes ask for these names, which are no services. A node lives as long as it answers at all.
+constexpr char kLivenessName[] = "liveness";
+constexpr char kReadinessName[] = "readiness";
+
 HealthCheckResponse HealthOf(bool serving) {
   HealthCheckResponse response;
   response.set_status(serving ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING);
@@ -22,7 +26,7 @@ HealthCheckResponse HealthOf(bool serving) {
 
 HealthService::HealthService(const std::vector<std::string>& services)
     : names_(services.begin(), services.end()) {
-  names_.insert("");
+  names_.insert({"", kLivenessName, kReadinessName});
 }
 
 void HealthService::Serve(ServerCall* call) {
@@ -33,11 +37,12 @@ void HealthService::Serve(ServerCall* call) {
     return call->Done({absl::StatusCode::kInvalidArgument, "not a HealthCheckRequest", {}, {}});
   }
   const bool known = names_.count(request.service()) > 0;
-  HealthCheckResponse response = HealthOf(serving_);
+  const bool of_liveness = request.service() == kLivenessName;
+  HealthCheckResponse response = HealthOf(serving_ || of_liveness);
   if (!known) response.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
   const absl::Cord body(response.SerializeAsString());
   if (call->path() == kWatchPath) {
-    if (known) watchers_.insert(call);
+    if (known && !of_liveness) watchers_.insert(call);
     call->Page(body);
   } else if (known) {
     call->Done({absl::StatusCode::kOk, "", body, {}});
@@ -51,7 +56,8 @@ void HealthService::List(ServerCall* call) const {
     return call->Done({absl::StatusCode::kInvalidArgument, "not a HealthListRequest", {}, {}});
   }
   grpc::health::v1::HealthListResponse response;
-  for (const std::string& name : names_) (*response.mutable_statuses())[name] = HealthOf(serving_);
+  for (const std::string& name : names_)
+    (*response.mutable_statuses())[name] = HealthOf(serving_ || name == kLivenessName);
   call->Done({absl::StatusCode::kOk, "", absl::Cord(response.SerializeAsString()), {}});
 }
 

@@ -36,7 +36,10 @@ class HealthTest(SecurityCase):
         caller = cluster.connect(cluster.endpoint(node))
         self.assertEqual(cluster.http(node, "readyz")[0], 200 if status == SERVING else 503)
         self.assertEqual(caller.ok(CHECK).status, status)
-        listed = caller.ok(LIST).statuses
+        self.assertEqual(caller.ok(CHECK, service="readiness").status, status)
+        self.assertEqual(caller.ok(CHECK, service="liveness").status, SERVING)
+        listed = dict(caller.ok(LIST).statuses)
+        self.assertEqual(listed.pop("liveness").status, SERVING)
         self.assertEqual({one.status for one in listed.values()}, {status})
         self.assertLessEqual({"", "rasputin.kv.v1.KvService"}, set(listed))
 
@@ -74,6 +77,7 @@ class HealthTest(SecurityCase):
         cluster.launch(0)
         probe = cluster.connect(cluster.endpoint(0), cluster.public)
         self.assertEqual(probe.ok(CHECK).status, NOT_SERVING)
+        self.assertEqual(probe.ok(CHECK, service="liveness").status, SERVING)
         cluster.rasputin("cluster", "init")
         cluster.await_page(0, "readyz")
         self.assertEqual(probe.ok(CHECK).status, SERVING)
