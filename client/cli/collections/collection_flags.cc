@@ -74,6 +74,13 @@ absl::Status Refuse(const CommandLine& line, const std::string& flag, const char
                                                  absl::CEscape(line.Text(flag)), "'"));
 }
 
+// Whether a flag only switches off what the other types lack anyway.
+bool IsNeutral(const CommandLine& line, const std::string& flag) {
+  if (flag == "retention") return ParseMilliseconds(line.Text(flag)) == uint64_t{0};
+  if (flag == "retention-bytes") return line.Number(flag, 0, 0).ok();
+  return flag == "no-real-time-order";
+}
+
 bool ParseLevels(const std::string& text, CollectionOptions* options) {
   options->clear_levels();
   for (const std::string& one : SplitList(text)) {
@@ -149,6 +156,7 @@ absl::StatusOr<type::v1::CollectionType> CollectionTypeFlag(const CommandLine& l
 absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType type) {
   for (const TypeFlag& one : kTypeFlags) {
     if (one.type == type || one.second_type == type || !line.Has(one.flag)) continue;
+    if (IsNeutral(line, one.flag)) continue;
     return absl::InvalidArgumentError(absl::StrCat(
         "a collection of type ", CollectionTypeName(type), " has no --", one.flag,
         ", which belongs to the type ", CollectionTypeName(one.type),

@@ -98,11 +98,13 @@ class LogFlags {
 // Gives the lines of standard input. Bytes that are no UTF-8 pass, unless an encoding is known.
 class RecordLines {
  public:
-  RecordLines(std::istream* in, const std::string& encoding, LogFlags* flags)
+  RecordLines(std::istream* in, const std::string& encoding, bool splits_at_cr, LogFlags* flags)
       : flags_(flags),
         text_(flags->Take(TextInput::Open(in, encoding))),
         lines_(text_.get(), kRecordLineBytesMax),
-        is_text_(text_ != nullptr && (text_->converted() || !encoding.empty())) {}
+        is_text_(text_ != nullptr && (text_->converted() || !encoding.empty())) {
+    if (text_ != nullptr && !splits_at_cr) lines_.PreferLineFeeds();
+  }
 
   // After a mistake, this is the line that has it.
   uint64_t number() const { return lines_.number() + (failed_ ? 1 : 0); }
@@ -136,8 +138,10 @@ class RecordLines {
 
 // The request has one record with the key and the headers of all lines.
 int AppendLines(const Context& context, const log::v1::AppendRequest& request, Log* log) {
-  const auto producer =
-      LogProducer::Open(log, {request.collection(), request.stream(), request.durability()});
+  LogProducerOptions options{request.collection(), request.stream(), request.durability()};
+  options.spread = context.line.Has("spread");
+  options.deadline = context.options.deadline;
+  const auto producer = LogProducer::Open(log, options);
   if (!producer.ok()) return context.Fail(producer.status(), false);
   LogFlags flags(context);
   std::optional<uint32_t> partition;
@@ -145,7 +149,8 @@ int AppendLines(const Context& context, const log::v1::AppendRequest& request, L
   std::string separator = context.line.Text("key-separator");
   if (absl::EqualsIgnoreCase(separator, "tab") || separator == "\\t") separator = "\t";
   context.streams.in->tie(nullptr);
-  RecordLines lines(context.streams.in, context.line.Text("encoding"), &flags);
+  RecordLines lines(context.streams.in, context.line.Text("encoding"),
+                    context.line.Has("split-at-cr"), &flags);
   Progress progress(context, "lines read");
   for (std::string line; lines.Next(&line);) {
     // A pipe may be a stream without an end.
@@ -169,6 +174,8 @@ int AppendLines(const Context& context, const log::v1::AppendRequest& request, L
   context.Write({{"records", count}},
                 absl::StrCat("appended ", count, count == 1 ? " record\n" : " records\n"));
   if (!flushed.ok()) return context.Fail(flushed, true);
+  if (lines.number() == 0 && context.line.Operand(1) == "-")
+    context.Note("'-' means standard input, which was empty; to append a dash, give 2d with --hex");
   if (flags.status().ok()) return kDone;
   context.Note(absl::StrCat("line ", lines.number(), ": ", flags.status().message(),
                             "; only the lines before it were appended"));
@@ -177,8 +184,7 @@ int AppendLines(const Context& context, const log::v1::AppendRequest& request, L
 
 int AppendOne(const Context& context, log::v1::AppendRequest request, Log* log) {
   const std::string& key = request.records(0).key();
-  // An expected offset means something only in a known partition.
-  if (!context.line.Has("partition") && !(key.empty() && context.line.Has("expect"))) {
+  if (!context.line.Has("partition") && (!key.empty() || context.line.Has("spread"))) {
     const absl::StatusOr<uint32_t> count = log->PartitionCount(request.collection());
     if (!count.ok()) return context.Fail(count.status(), false);
     request.set_partition(key.empty() ? std::random_device()() % std::max(*count, 1u)
@@ -361,8 +367,9 @@ absl::Status ReadPartitions(const Context& context, const ReadRequest& request,
 absl::Status ReadAsMember(const ClientOptions& options, const ReadRequest& request,
                           const WaitOptions& wait, Log* log, RecordPrinter* printer) {
   Client client(options);
-  const LogGroupOptions group{request.collection(), request.stream(), request.from_group(),
-                              request.follow(), request.skip_trimmed()};
+  LogGroupOptions group{request.collection(), request.stream(), request.from_group(),
+                        request.follow(), request.skip_trimmed()};
+  group.limit = 0;  // Printing is quick, however large a delivery is.
   const auto handler = [printer](LogDelivery* delivery) {
     delivery->position.set_next_offset(
         printer->Print(delivery->position.partition(), delivery->records));
@@ -404,12 +411,16 @@ int SkipTrimmed(const Context& context, log::v1::SetPositionRequest request, Log
 
 int LogAppend(const Context& context) {
   const CommandLine& line = context.line;
-  const bool one = line.operands().size() > 1 && line.Operand(1) != "-";
+  // With --expect, a dash cannot mean standard input.
+  const bool one = line.operands().size() > 1 && (line.Operand(1) != "-" || line.Has("expect"));
   LogFlags flags(context);
   flags.Require(one || !line.Has("expect"), "flag --expect needs a VALUE, and not standard input");
-  flags.Require(!one || flags.Count({"key-separator", "encoding"}) == 0,
-                "flags --key-separator and --encoding are for standard input: leave VALUE out");
+  flags.Require(!one || flags.Count({"key-separator", "encoding", "split-at-cr"}) == 0,
+                "flags --key-separator, --encoding and --split-at-cr are for standard input: leave "
+                "VALUE out");
   flags.Require(flags.Count({"key", "key-separator"}) <= 1, "give either --key or --key-separator");
+  flags.Require(!line.Has("spread") || flags.Count({"partition", "expect"}) == 0,
+                "flags --partition and --expect are for one partition: leave --spread out");
   auto request = flags.NewRequest<log::v1::AppendRequest>();
   request.set_partition(flags.Partition());
   if (line.Has("expect")) request.set_expected_offset(flags.Number("expect"));

@@ -194,6 +194,12 @@ bool NamesOutput(const std::string& path) {
   return path == "-" || path == "/dev/stdout" || path == "/dev/fd/1" || path == "/proc/self/fd/1";
 }
 
+// Such a source has no name that it could keep in a folder.
+bool IsNamelessSource(const std::string& path) {
+  return path == "-" || path == "/dev/stdin" || path == "/dev/null" ||
+         absl::StartsWith(path, "/dev/fd/") || absl::StartsWith(path, "/proc/self/fd/");
+}
+
 uint64_t BytesAskedFor(const object::v1::GetRequest& request, const ObjectInfo& info) {
   const uint64_t rest = info.size() - std::min(info.size(), request.offset());
   return request.length() == 0 ? rest : std::min(rest, request.length());
@@ -317,12 +323,14 @@ int ObjectPut(const Context& context) {
                                        context.line.operands().end());
   const bool is_tree = paths.size() > 1 || arguments.AsksForTree();
   // A binary name may end in the byte of a slash by chance.
-  const bool into_folder = absl::EndsWith(name, "/") && (is_tree || !context.hex());
+  const bool into_folder =
+      absl::EndsWith(name, "/") && (is_tree || !(context.hex() || IsNamelessSource(paths[0])));
   for (const std::string& path : paths) {
     if (path != "-") {
       arguments.Check(CheckSourceFile(context, path));
-    } else if (is_tree || into_folder) {
-      arguments.Refuse("standard input has no name: put it alone, under a NAME that is no folder");
+    } else if (is_tree) {
+      arguments.Refuse(
+          "standard input has no name: put it alone, without --recursive and --dry-run");
     }
   }
   if (is_tree && !into_folder && !context.line.Has("recursive"))

@@ -15,6 +15,15 @@ constexpr absl::string_view kMarkInUtf8 = "\xEF\xBB\xBF";
 
 }  // namespace
 
+void LineReader::PreferLineFeeds() {
+  for (size_t seen = 0; splits_at_cr_ && seen <= bytes_max_;) {
+    const absl::string_view ahead = text_->Ahead(seen + 1);
+    if (ahead.size() == seen) return;
+    splits_at_cr_ = ahead.find('\n', seen) > bytes_max_;
+    seen = ahead.size();
+  }
+}
+
 bool LineReader::Next(std::string* line) {
   line->clear();
   if (too_long_ && !endless_) endless_ = !ReadToEnd(kLimitsPassedOverMax * bytes_max_, nullptr);
@@ -30,6 +39,10 @@ bool LineReader::Next(std::string* line) {
     line->clear();
     return false;
   }
+  if (!too_long_ && absl::EndsWith(*line, "\r")) {
+    line->pop_back();
+    end_.insert(0, "\r");
+  }
   ++number_;
   return true;
 }
@@ -38,7 +51,9 @@ bool LineReader::ReadToEnd(size_t bytes_max, std::string* line) {
   end_.clear();
   size_t room = bytes_max;
   for (absl::string_view ahead = text_->Ahead(); !ahead.empty(); ahead = text_->Ahead()) {
-    const auto is_end = [](char byte) { return byte == '\n' || byte == '\r'; };
+    const auto is_end = [this](char byte) {
+      return byte == '\n' || (byte == '\r' && splits_at_cr_);
+    };
     const auto length =
         static_cast<size_t>(std::find_if(ahead.begin(), ahead.end(), is_end) - ahead.begin());
     const size_t taken = std::min(length, room);

@@ -20,6 +20,10 @@ class LineReader {
   // The text must outlive the object.
   LineReader(TextInput* text, size_t bytes_max) : text_(text), bytes_max_(bytes_max) {}
 
+  // Lets a lone CR end lines only if the text has no LF within `bytes_max` bytes, and waits until
+  // that is known. Call it before the first line is read.
+  void PreferLineFeeds();
+
   // Gives the next line without its end, also an empty one. False: there is none. What a broken
   // stream has left of its last line is none.
   bool Next(std::string* line);
@@ -41,6 +45,7 @@ class LineReader {
   TextInput* const text_;
   const size_t bytes_max_;
   uint64_t number_ = 0;
+  bool splits_at_cr_ = true;
   bool too_long_ = false;
   bool endless_ = false;
   std::string end_;  // It ended the last line. The LF behind a CR may be yet to come.

@@ -55,9 +55,10 @@ std::vector<CommandRow> LogCommands() {
         {"key", "KEY", "", "Key of the records. It chooses their partition."},
         {"key-separator", "TEXT", "",
          "Each line begins with a key and this, such as : or tab. Empty lines are left out."},
-        {"partition", "NUMBER", "",
-         "Partition; otherwise that of the key. Records without one are spread, but go to 0 with "
-         "--expect."},
+        {"partition", "NUMBER", "", "Partition; otherwise that of the key, or 0 without a key."},
+        {"spread", "", "", "Spreads records without a key over all partitions."},
+        {"split-at-cr", "", "",
+         "Every CR ends a record at once; otherwise only in input without LF."},
         {"header", "NAME=VALUE", "", "Header of the records. It may be repeated."},
         {"expect", "OFFSET", "", "Appends VALUE only if it gets this offset."},
         {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
@@ -178,8 +179,7 @@ std::vector<CommandRow> MetricsCommands() {
   return {
       {"metrics record",
        "METRIC VALUE",
-       "Records a value. With VALUE '-', it records one from each line of standard input. Write "
-       "'--' before a negative value.",
+       "Records a value. With VALUE '-', it records one from each line of standard input.",
        {collection,
         {"label", "NAME=VALUE", "", "A label of the series; may be repeated."},
         {"time", "TIME", "", "When it was measured, like 2026-03-01T12:00:00Z or -5m."},

@@ -240,10 +240,11 @@ class LogTest(cluster.ClusterCase):
         self.assertEqual(self.read(), [b"a", b"-", b"-", b"b", b"c"])
 
     def test_each_line_of_a_live_pipe_is_appended_when_it_arrives(self):
-        for count, (encoding, end) in enumerate([("latin1", "\n"), ("utf-16le", "\r")], 1):
+        forms = [("latin1", "\n"), ("utf-16le", "\r\n"), ("utf-16le", "\r", "--split-at-cr")]
+        for count, (encoding, end, *flags) in enumerate(forms, 1):
             with subprocess.Popen(self.cluster.command_line(
                     "log", "append", self.name, "--collection", "events", "--partition", "0",
-                    "--encoding", encoding), stdin=subprocess.PIPE, bufsize=0) as process:
+                    "--encoding", encoding, *flags), stdin=subprocess.PIPE, bufsize=0) as process:
                 process.stdin.write(("é" + end).encode(encoding))
                 until(lambda: self.read() == ["é".encode()] * count, "the line")
             self.assertEqual(process.returncode, 0)

@@ -66,13 +66,6 @@ class HabitsTest(unittest.TestCase):
         self.assertEqual(json.loads(self.cli(scan + " --reverse --limit 10")), rows[:10])
         self.assertEqual(self.cli("kv count --prefix row-"), "2500\n")
 
-    def test_records_without_a_key_are_spread(self):
-        self.cli("collection create spread --type log --partitions 64 --retention 2w")
-        self.addCleanup(self.cli, "collection drop spread --yes")  # A shell would offer it.
-        append = "log append s v --collection spread --output json"
-        self.assertEqual(json.loads(self.cli(append + " --expect 0"))["partition"], 0)
-        self.assertGreater(len({json.loads(self.cli(append))["partition"] for _ in range(8)}), 1)
-
     def test_a_lock_gives_its_token_and_passes_the_exit_code_on(self):
         first = self.cli("lock code -- sh -c 'echo $RASPUTIN_LOCK_TOKEN; exit 7'", 7)
         self.cli("lock code -- ./no-such-program", 127)
