@@ -1,0 +1,55 @@
+#!/usr/bin/python3
+"""Records the code blocks of a release's manual in its manual.json, and reads them from there.
+
+Usage: manual_examples.py COMMIT
+"""
+
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import textwrap
+from typing import NamedTuple
+
+FOLDER = pathlib.Path(__file__).absolute().parent
+_PAGE = re.compile(r"(?!ARCHITECTURE|STYLE|CONTRIBUTING)\w+\.md|(docs|deploy)/.*\.md|"
+                   r"(api|client(/(c|go|java|node|python|ruby))?)/README\.md")
+_BLOCK = re.compile(r"(?m)^( *)```(\w*)\n((?s:.*?))^\1```$|(?<=\n\n)((?: {4,}\S.*\n)+)")
+
+
+class Example(NamedTuple):
+    """A fenced or indented block."""
+
+    page: str
+    line: int
+    language: str
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.page}:{self.line}"
+
+
+def load(commit: str) -> list[Example]:
+    return [Example(*row) for row in json.loads((FOLDER / commit / "manual.json").read_text())]
+
+
+def _git(*words: str) -> str:
+    return subprocess.check_output(["git", *words], cwd=FOLDER, encoding="utf-8")
+
+
+def _record(commit: str) -> None:
+    rows = []
+    paths = _git("ls-tree", "-r", "--full-tree", "--name-only", commit).splitlines()
+    for page in filter(_PAGE.fullmatch, paths):
+        text = _git("show", f"{commit}:{page}")
+        for block in _BLOCK.finditer(text):
+            rows.append(json.dumps(Example(page, text.count("\n", 0, block.start()) + 1,
+                                           block[2] or "", textwrap.dedent(block[3] or block[4]))))
+    (FOLDER / commit / "manual.json").write_text("[\n" + ",\n".join(rows) + "\n]\n")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    _record(sys.argv[1])

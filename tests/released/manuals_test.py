@@ -1,0 +1,99 @@
+#!/usr/bin/python3
+"""Runs the examples of each release's own manual with today's programs, and accounts for all."""
+
+import collections
+import re
+import unittest
+
+from tests.harness import network
+from tests.released import manual_examples, manual_scenes
+from tests.released.manual_desk import MACHINES, Desk
+
+RELEASES = sorted(path.parent.name for path in manual_examples.FOLDER.glob("*/manual.json"))
+# These say why no scene plays a block. The first pattern found in "PAGE LANGUAGE TEXT" counts.
+NOT_RUN = (
+    (r"^client/\w+/",
+     "It installs a library or needs one installed; tests/clients runs the main samples."),
+    (r"event=|^\S+ json |^\S+  \[3 s\]", "It shows output, and has nothing to run."),
+    (r"kubectl |^\S+  (resources|components):",
+     "It needs Kubernetes, under which tests/packaging applies such overlays and commands."),
+    (r"^(api/README|docs/reference/grpc)\.md "
+     r"(go|java|js|cpp|sh (?s:.*)\b(go|java|npm|node|g\+\+)\s)",
+     "It needs downloads or a compiler; tests/system/stubs runs today's form of it."),
+    (r"^\S+ cpp |@rasputin//", "It needs a C++ build; the release's program.cc stands in for it."),
+    (r"tests/|test\.sh", "It runs the tests or benchmarks of that release's sources."),
+    (r"package\.sh|image/build\.sh|apt install|tar -xf|docker |systemctl |ssh root@",
+     "It builds or installs packages or images, which tests/packaging does with today's."),
+    (r"OTEL_|remote_write:|prometheus --|postrotate", "It configures another program."),
+    (r"kube-apiserver|etcdutl|--from https://etcd1", "It needs the servers of etcd or Kubernetes."),
+)
+# These pass only with a change. Each has its reason, and pairs of the text then and now.
+CHANGED = {
+    "fef9d64 README.md:27": (
+        "Since 0.2.0, `store replace` refuses to leave a range with a replica less.",
+        ("2 add 4", "2 replace 3 4")),
+    "8a8308a LOGS.md:85": (
+        "The table of groups has two more columns at its end.",
+        ("MEMBER\n", "MEMBER EXPIRING LOST\n"), (" -\n", " - 0 0\n")),
+    "8a8308a TIMESERIES.md:7": (
+        "Relative buckets give other estimates, within the error that is shown.",
+        ("501.7  991.3", "497.7  992.3")),
+    "8a8308a TIMESERIES.md:38": (
+        "Standard error may carry a note that the span was widened.",
+        ("--quantile 0.5\n", "--quantile 0.5 2>/dev/null\n")),
+    "8a8308a TIMESERIES.md:62": (
+        "The output has one more metric, rtt_combined.", ("| tail", "| grep -v _combined | tail")),
+}
+
+
+def setUpModule():
+    network.require_own_names(MACHINES.items())
+    network.NameServer()
+
+
+def why_not_run(example):
+    text = f"{example.page} {example.language} {example.text}"
+    return next((why for pattern, why in NOT_RUN if re.search(pattern, text)), None)
+
+
+class ManualsTest(unittest.TestCase):
+
+    def play(self, commit, scenes):
+        """Returns the examples that ran, and the others."""
+        examples, results, changed = manual_examples.load(commit), {}, {}
+        for index, example in enumerate(examples):
+            if change := CHANGED.get(f"{commit} {example}"):
+                for old, new in change[1:]:
+                    example = example._replace(text=example.text.replace(old, new))
+                examples[index], changed[example] = example, change[0]
+        for scene in scenes:
+            with self.subTest(f"{commit} {scene.__name__}"), Desk(examples, results) as desk:
+                scene(desk)
+        passed = [one for one, wrong in results.items() if not wrong and one not in changed]
+        print(f"\n{commit}: {len(examples)} examples, {len(results)} ran, {len(passed)} passed")
+        for example, wrong in results.items():
+            if example in changed:
+                print(f"  {example} ran with a change. {changed[example]}")
+            with self.subTest(f"{commit} {example}"):
+                self.assertTrue(not wrong, f"\n{example.text}{wrong}")
+        return list(results), [one for one in examples if one not in results]
+
+    def test_the_guides_print_what_they_show(self):
+        pages = {one.page for commit in RELEASES
+                 for one in self.play(commit, [manual_scenes.guides])[0]}
+        self.assertLessEqual({"LOGS.md", "docs/guide/logs.md"}, pages)
+
+    def test_each_example_passes_or_has_a_reason(self):
+        self.assertGreaterEqual(len(RELEASES), 3)
+        for commit in RELEASES:
+            exceptions = collections.defaultdict(list)
+            for example in self.play(commit, manual_scenes.ALL)[1]:
+                exceptions[why_not_run(example)].append(str(example))
+            for why, places in exceptions.items():
+                print(f"  {len(places)} did not run. {why}\n    {' '.join(places)}", flush=True)
+            with self.subTest(commit):
+                self.assertEqual(exceptions[None], [], "give these a scene or a reason")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
