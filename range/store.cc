@@ -106,6 +106,8 @@ class Store::Impl {
   absl::Status RunEarlyLedger(const ClockReading& now);
   // Removes, replaces and starts replicas, before the groups run.
   absl::Status RunLifecycle(const ClockReading& now);
+  // Runs the groups and applies their entries, in turns.
+  absl::Status RunRounds(const ClockReading& now);
   // Tells the pace of snapshots how log and engine fare.
   void TendPace(const ClockReading& now);
   // Judges the store, and lets leaderships go and writes in accordingly.
@@ -299,6 +301,20 @@ absl::Status Store::Impl::RunLifecycle(const ClockReading& now) {
   return absl::OkStatus();
 }
 
+absl::Status Store::Impl::RunRounds(const ClockReading& now) {
+  // A backlog must not hold up the clients, the messages and the leases for seconds.
+  const uint64_t enough_bytes = applier.written_bytes() + WritePacer::kBytesMax;
+  for (int round = 0; round < kRoundsMax; ++round) {
+    if (absl::Status status = groups.RunAwake(now); !status.ok()) return status;
+    absl::Status applied = applier.ApplyAll(now);
+    if (ports.crashes != nullptr) ports.crashes->Leave();
+    if (!applied.ok()) return applied;
+    gate.Run(now);
+    if (!replicas.HasAwake() || applier.written_bytes() >= enough_bytes) break;
+  }
+  return absl::OkStatus();
+}
+
 void Store::Impl::TendPace(const ClockReading& now) {
   if (log->HasPending() || log->IsWriting()) pace.OnUnsynced(now.boot);
   if (!pace.IsDue(now.boot)) return;
@@ -357,14 +373,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
     parts.session_sweeper.Run(now);
     parts.rewinder.Run(now);
   }
-  for (int round = 0; round < kRoundsMax; ++round) {
-    if (absl::Status status = parts.groups.RunAwake(now); !status.ok()) return status;
-    absl::Status applied = parts.applier.ApplyAll(now);
-    if (parts.ports.crashes != nullptr) parts.ports.crashes->Leave();
-    if (!applied.ok()) return applied;
-    parts.gate.Run(now);
-    if (!parts.replicas.HasAwake()) break;
-  }
+  if (absl::Status status = parts.RunRounds(now); !status.ok()) return status;
   if (absl::Status status = parts.reads.Serve(now); !status.ok()) return status;
   absl::Status served = parts.changes.Run(now, parts.versions.Now(), parts.applier.stalled());
   if (!served.ok()) return served;

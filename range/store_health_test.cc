@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
@@ -70,6 +71,26 @@ TEST_F(StoreHealthTest, ReadsGoOnAndLeadersStayIfAllEnginesHang) {
   EXPECT_EQ(cluster.store(leader).health().own.fitness, Fitness::kUnable);
   EXPECT_EQ(cluster.Leader(2), leader);
   EXPECT_TRUE(ValueOf(cluster.CallLeader(2, kv::Operation::kGet, key, GetBody("k"))).has_value());
+}
+
+TEST(StoreBacklog, IsAppliedInShortTurns) {
+  TestCluster cluster(3);
+  const auto write = [&cluster] {
+    cluster.CallLeader(2, kv::Operation::kSet, CollectionPrefix(kDefaultCollectionId) + "k",
+                       SetBody("k", std::string(100'000, 'v')));
+  };
+  write();
+  const int follower = cluster.Leader(2) % 3 + 1;
+  cluster.engine(follower).LimitDebt(1);
+  for (int i = 0; i < 400; ++i) write();
+  cluster.engine(follower).LimitDebt(uint64_t{1} << 40);
+  uint64_t written = 0;
+  cluster.before_turn = [&](int) {
+    const uint64_t before = std::exchange(written, cluster.engine(follower).Debt().pending_bytes);
+    EXPECT_LT(written - before, 9u << 20);
+  };
+  ASSERT_TRUE(cluster.Converges(2));
+  EXPECT_GT(written, 30u << 20);
 }
 
 TEST_F(StoreHealthTest, AMemberThatGrantsNoLeaseDoesNotCountAsWorking) {

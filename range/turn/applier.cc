@@ -67,7 +67,9 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   if (!pacer_.stalled()) applying.swap(applying_);
   if (absl::Status status = FillBatch(now, std::move(applying)); !status.ok()) return status;
   if (in_batch_.empty()) return absl::OkStatus();
+  const uint64_t bytes = batch_->SizeBytes();
   absl::Status committed = batch_->Commit();
+  if (committed.ok()) written_bytes_ += bytes;
   if (absl::IsResourceExhausted(committed)) {
     pacer_.OnRefused(now.boot);
     return absl::OkStatus();
@@ -95,7 +97,7 @@ absl::Status Applier::FillBatch(const ClockReading& now, std::vector<Replica*> a
     bytes_max = std::max(bytes_max, batch_->SizeBytes() + others_bytes);
   }
   for (Replica* replica : applying) {
-    // Once the batch is written, the next one follows in this turn.
+    // Once the batch is written, the next one follows at once.
     if (batch_->SizeBytes() >= bytes_max) {
       applying_.push_back(replica);
       continue;

@@ -46,6 +46,7 @@ class Applier {
   consensus::Instant NextDeadline() const { return wake_at_; }
 
   const WritePacer& pacer() const { return pacer_; }
+  uint64_t written_bytes() const { return written_bytes_; }
   bool stalled() const { return pacer_.stalled(); }
   // Returns whether the replica has applied entries to a batch that is not written yet.
   bool HasUnwritten(const Replica* replica) const {
@@ -70,6 +71,7 @@ class Applier {
 
   ApplyTasks tasks_;
   WritePacer pacer_;
+  uint64_t written_bytes_ = 0;
   std::vector<Replica*> applying_;
   std::vector<Replica*> in_batch_;
   std::set<RangeId> awaiting_sync_;

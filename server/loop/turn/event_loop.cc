@@ -18,6 +18,7 @@ namespace {
 
 // Rounds of store and front end in one turn; what is left is due at once in the next.
 constexpr int kRoundsMax = 4;
+constexpr std::chrono::milliseconds kRoundsTimeMax(20);
 // A thread runs at most so many turns in a row, because its own sockets or syncs wait meanwhile.
 constexpr int kTurnsInARowMax = 2;
 constexpr char kRetired[] = "the store was taken off the list of stores";
@@ -220,6 +221,7 @@ void EventLoop::Turn() {
     if (store_->log()->HasPending()) hooks_.wake_log_writer();
     front_->Run(now);
     if (store_->NextDeadline() > now.boot && front_->NextDeadline() > now.boot) break;
+    if (server::Now() - now.boot > kRoundsTimeMax) break;
   }
   if (const auto peers = store_->TakeLeasePeers()) hooks_.lease_peers(*peers);
   for (const auto& [store, link] : links_) {
