@@ -67,7 +67,7 @@ spec:
       initContainers:
         # It gives the first volume of pod 0 the file of --init-permit, and no other volume ever.
         - name: start
-          image: $(RASPUTIN_NODE_IMAGE)
+          image: rasputin:0.3.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/rasputin

@@ -59,8 +59,7 @@ class PolicyTest(unittest.TestCase):
 
     def pods(self):
         """Every pod template of the base."""
-        return [self.node_pod, self.backup_template["spec"],
-                self.objects["Job/rasputin-init"]["spec"]["template"]["spec"]]
+        return [self.node_pod, self.backup_template["spec"]]
 
     def container_ports(self):
         """The server's ports by name."""
@@ -234,7 +233,7 @@ class PolicyTest(unittest.TestCase):
             "apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["rasputin-founder"],
             "verbs": ["get", "patch"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
-                         ["rasputin", None, None])
+                         ["rasputin", None])
 
     def test_a_token_that_is_due_for_renewal_outlasts_the_grace_period(self):
         token = self.node_pod["volumes"][0]["projected"]["sources"][0]["serviceAccountToken"]

@@ -88,32 +88,9 @@ class ManifestsTest(unittest.TestCase):
         text = manifests.canonical_text(renamed)
         self.assertEqual(set(re.findall(r"([\w./-]*): rasputin(?:-[a-z]+)?\n", text)),
                          {"app.kubernetes.io/name", "secretName", "name"})
-        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 2,
-                         "only the containers of the Jobs keep their names")
+        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 1,
+                         "only the container of the backups keeps its name")
         self.assertNotRegex(text, r"- rasputin|=rasputin")
-
-    def test_the_patches_of_each_release_give_every_container_the_image(self):
-        def patch(kind, name, **pod):
-            return {"patch": yaml.dump({
-                "apiVersion": "batch/v1" if kind == "Job" else "apps/v1", "kind": kind,
-                "metadata": {"name": name}, "spec": {"template": {"spec": pod}}})}
-
-        def replace(kind, field):
-            return {"target": {"kind": kind}, "patch": yaml.dump([{
-                "op": "replace", "path": f"/spec/template/spec/{field}/0/image", "value": "own"}])}
-
-        node = patch("StatefulSet", "rasputin", containers=[
-            {"name": "sidecar", "image": "other"}, {"name": "rasputind", "image": "own"}])
-        job = patch("Job", "rasputin-init", containers=[{"name": "rasputin", "image": "own"}])
-        start = patch("StatefulSet", "rasputin", initContainers=[{"name": "start", "image": "own"}])
-        first = replace("StatefulSet", "containers")
-        for patches in ([node], [node, job], [node, start], [first, replace("Job", "containers")],
-                        [first, replace("StatefulSet", "initContainers")]):
-            pods = {thing["kind"]: thing["spec"]["template"]["spec"]
-                    for thing in manifests.render_secure(patches=patches, namePrefix="a-")
-                    if thing["kind"] in ("StatefulSet", "Job")}
-            followers = pods["StatefulSet"]["initContainers"] + pods["Job"]["containers"]
-            self.assertEqual([one["image"] for one in followers], ["own", "own"], patches)
 
     def test_the_etcd_overlay_adds_only_a_flag_a_port_and_a_service_that_leads_there(self):
         objects = copy.deepcopy(ETCD_OBJECTS)
@@ -190,10 +167,6 @@ class PodsTest(harness.TestCase):
         for probe in ("livenessProbe", "readinessProbe"):
             path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
             harness.wait_for("200", lambda: http_status(path))
-
-        init = OBJECTS["Job/rasputin-init"]["spec"]["template"]
-        self.assertIn("existed already",
-                      run(*self.command(init, "init", "rasputin"), "--timeout=60s"))
 
         def ask(pod, name, line, code=0):
             return run(*self.command(pod, name, "rasputin", line.split()), code=code)

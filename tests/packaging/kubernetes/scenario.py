@@ -42,7 +42,7 @@ class Scenario(harness.TestCase):
     def setUpClass(cls):
         _kubernetes()  # This may need the machine's network, which each test leaves.
 
-    def create(self, replicas=3, gates="", prefix="", **more):
+    def create(self, replicas=3, gates="", prefix=""):
         """Applies the manual's overlay to a new control plane, and waits for the cluster."""
         self.began, self.name, self.certs = time.monotonic(), prefix + "rasputin", ""
         witness = os.path.join(programs.bin_folder(), "tests/packaging/kubernetes/witness")
@@ -61,8 +61,7 @@ class Scenario(harness.TestCase):
         (self.folder / "deploy/shop").mkdir()
         self.overlay = yaml.safe_load(re.search(r"(?s)```\n(resources:.*?)```", _MANUAL)[1])
         self.overlay["images"][0]["newName"] = "registry.example/rasputin"
-        self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}], **more)
-        self.wait_for_init()
+        self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}])
         self.settle()
         self.operator = self.job(volumes=[])
         for key in _SPLIT_KEYS:
@@ -84,19 +83,9 @@ class Scenario(harness.TestCase):
                            cwd=self.folder)
 
     def apply(self, **changes):
-        if changes:  # The updates of a test come sooner than the Job expires.
-            self.kubectl("delete", "job", f"{self.name}-init", "--ignore-not-found")
         self.overlay |= changes
         (self.folder / "deploy/shop/kustomization.yaml").write_text(yaml.dump(self.overlay))
         return self.kubectl("apply", "-k", "deploy/shop")
-
-    def wait_for_init(self):
-        self.kubectl("wait", "--for=condition=complete", f"job/{self.name}-init",
-                     f"--timeout={_WAIT_SECONDS}s")
-
-    def all_node_pods(self):
-        """Returns every pod that the StatefulSet has ever had."""
-        return [pod for pod in self.runner.all_pods if pod.container["name"] == "rasputind"]
 
     def apply_image(self, tag):
         self.apply(images=[self.overlay["images"][0] | {"newTag": tag}])
