@@ -227,8 +227,13 @@ std::vector<PlacementNeed> FindNeeds(const PlacementModel& model, size_t index,
   if (misplaced.store != kNoStore && !dead)
     add(NeedOfMisplaced(model, index, misplaced, obstacles));
   if (misplaced.store == kNoStore) add(NeedOfFactor(model, index, obstacles));
-  if (!range.learners.empty() && range.view->learner_for >= model.rules().leftover_after) {
-    needs.push_back({MoveKind::kRemove, MoveCause::kLeftover, index, range.learners.front()});
+  const auto leftover =
+      std::find_if(range.learners.begin(), range.learners.end(), [&](uint32_t store) {
+        return model.stores()[store].leaving ||
+               range.view->learner_for >= model.rules().leftover_after;
+      });
+  if (leftover != range.learners.end()) {
+    needs.push_back({MoveKind::kRemove, MoveCause::kLeftover, index, *leftover});
   }
   if (range.align_with != kNoRange) {
     const bool settled = needs.empty() && misplaced.store == kNoStore && range.learners.empty();

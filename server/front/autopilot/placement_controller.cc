@@ -379,18 +379,25 @@ uint64_t PlacementController::SilentStoreOf(const ClockReading& now,
 }
 
 // A learner on a silent store never catches up, and a range with a silent leader takes no step.
-// Such moves are cancelled, because they would count against the limits and block others.
+// Such moves are cancelled, because they would count against the limits and block others. So is
+// a copy to a store that is leaving, which would hold that up.
 void PlacementController::GiveUpOnSilentStores(const ClockReading& now) {
-  std::map<uint64_t, uint64_t> given_up;  // Maps each move to its silent store.
+  std::map<uint64_t, std::string> given_up;  // Maps each move to the reason.
   for (const auto& [id, running] : running_) {
     const uint64_t silent = SilentStoreOf(now, running->move);
-    if (silent != 0) given_up[id] = silent;
+    const auto target = view_.stores().find(running->move.to.value());
+    if (silent != 0) {
+      given_up[id] = absl::StrCat("store ", silent, " does not answer any more");
+    } else if (target != view_.stores().end() &&
+               target->second.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
+      given_up[id] = absl::StrCat("store ", target->first, " is being decommissioned");
+    }
   }
-  for (const auto& [id, silent] : given_up) {
+  for (const auto& [id, reason] : given_up) {
     calls_->Cancel(running_.at(id)->call);
     CallResult result;
     result.code = absl::StatusCode::kUnavailable;
-    result.message = absl::StrCat("store ", silent, " does not answer any more");
+    result.message = reason;
     OnMoveEnded(now, {id, std::move(result)});
   }
 }
