@@ -361,10 +361,11 @@ TEST(Frame, CarriesTheStampOnBothStreams) {
 }
 
 TEST(LeaseFrame, GivesBackRequestsAndReplies) {
-  const std::vector<lease::LeaseMessage> messages = {
+  std::vector<lease::LeaseMessage> messages = {
       {StoreId(1), StoreId(2), lease::SupportRequest{Epoch(5), Round(6), Nonce(kHuge)}},
       {StoreId(2), StoreId(1), lease::SupportReply{Epoch(5), Round(6), true, Epoch(4), Nonce(8)}},
-      {StoreId(2), StoreId(1), lease::SupportReply{}, {3, 2, 30, 40, 50, 60, 70, 80, 1}}};
+      {StoreId(2), StoreId(1), lease::SupportReply{}}};
+  messages[2].vitals = {3, 2, 30, 40, 50, 60, 70, 80, 1};
   const absl::Cord encoded = EncodeLeaseFrame(messages);
   peer::LeasesRequest parsed;
   ASSERT_TRUE(parsed.ParseFromString(std::string(encoded)));
