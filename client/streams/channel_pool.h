@@ -1,7 +1,7 @@
 // Lets the pipelines of a process share connections when many of them connect at once.
 //
 // Otherwise each handshake of a burst takes so long that it is given up and begun again, and none
-// ever ends. Only young channels are shared, so a pipeline that replaces its connection gets
+// ever ends. Only young channels are shared, so a pipeline that replaces its connection soon gets
 // another [L-1]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_STREAMS_CHANNEL_POOL_H_
@@ -28,6 +28,7 @@ class ChannelPool {
   // A few pipelines are faster with a connection each.
   static constexpr int kUnsharedMax = 8;
   static constexpr int kSharersMax = 100;
+  static constexpr auto kSharedAgeMax = 10 * kConnectionAgeMin;
 
   // Channels with equal keys must be interchangeable.
   std::shared_ptr<Channel> Take(const std::string& key, Clock::time_point now,
@@ -40,7 +41,7 @@ class ChannelPool {
     burst.taken = now;
     std::shared_ptr<Channel> channel = burst.newest.lock();
     if (channel != nullptr && burst.channels > kUnsharedMax && burst.sharers < kSharersMax &&
-        now - burst.made < kConnectionAgeMin) {
+        now - burst.made < kSharedAgeMax) {
       ++burst.sharers;
       return channel;
     }
@@ -50,7 +51,7 @@ class ChannelPool {
   }
 
  private:
-  static constexpr std::chrono::seconds kBurstGap{5};
+  static constexpr std::chrono::seconds kBurstGap{30};
 
   struct Burst {
     std::weak_ptr<Channel> newest;

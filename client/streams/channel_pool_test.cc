@@ -21,7 +21,7 @@ TEST(ChannelPool, SharesOnlyYoungChannelsOfABurst) {
   EXPECT_EQ(count_after(8, "a"), 8u);
   EXPECT_EQ(count_after(950, "a"), 18u);
   EXPECT_EQ(count_after(1, "b"), 19u);
-  now += kConnectionAgeMin;
+  now += ChannelPool<int>::kSharedAgeMax;
   EXPECT_EQ(count_after(2, "a"), 20u);
 }
 

@@ -19,6 +19,15 @@ constexpr auto kProbeInterval = std::chrono::seconds(1);
 // after a round that finds nothing, the pause is a multiple of its time.
 constexpr int kPauseFactor = 16;
 constexpr auto kPauseMax = std::chrono::seconds(30);
+// A process may have a thousand clients, and they all lose their connections together.
+constexpr auto kProcessProbeInterval = std::chrono::milliseconds(100);
+
+bool TakeTurnToProbe(std::chrono::steady_clock::time_point now) {
+  static std::atomic<std::chrono::steady_clock::duration> next{};
+  auto due = next.load();
+  return now.time_since_epoch() >= due &&
+         next.compare_exchange_strong(due, now.time_since_epoch() + kProcessProbeInterval);
+}
 
 }  // namespace
 
@@ -34,7 +43,7 @@ Diagnosis::Finding Diagnosis::Ask(const CredentialsPtr& credentials) {
   if (last_.credentials == credentials && Clock::now() < last_.holds_until) {
     return last_.finding;
   }
-  if (!running_.valid()) {
+  if (!running_.valid() && TakeTurnToProbe(Clock::now())) {
     running_ = std::async(std::launch::async, &Diagnosis::ProbeAll, this, credentials);
   }
   return {};
