@@ -119,6 +119,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   DiskRoom Room(bool for_piece) const override { return reserve_.Room(for_piece); }
   void SpendReserve() override { reserve_.Spend(); }
   bool ReserveIsLow() const override { return reserve_.IsLow(*rows_); }
+  bool HasRoomForTombstones() override { return reserve_.HasRoomForTombstones(*rows_); }
   std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
   uint64_t damaged_total() const override { return reader_.damaged_total(); }
   absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
@@ -322,6 +323,7 @@ absl::Status SeparatingEngine::Write(const EngineBatch& batch) {
   if (status.ok()) status = separated.empty() ? rows_->Write(batch) : WritePlaces(batch, separated);
   if (status.ok()) {
     bytes_since_tending_ += batch.SizeBytes();
+    reserve_.OnWritten(batch);
     if (has_places_) OnWritten(batch, separated);
     return status;
   }

@@ -292,6 +292,23 @@ TEST_F(BulkEngineTest, ARestartDoesNotGiveTheSpentReserveToNewData) {
   EXPECT_EQ(files->ReserveBytes(), 4000u);
 }
 
+TEST_F(BulkEngineTest, TombstonesLeaveAThirdOfTheSpentReserve) {
+  Fill(20);
+  Settle();
+  engine->bulk()->SpendReserve();
+  files->SetFreeBytes(1300);
+  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+  EngineBatch batch;
+  for (int i = 0; i < 1100; ++i) batch.Delete(Key(i) + std::string(1000, 'k'));
+  ASSERT_TRUE(engine->Write(batch).ok() && engine->StartFlush().ok());
+  rows.CompleteFlush();
+  EXPECT_FALSE(engine->bulk()->HasRoomForTombstones());
+  files->SetFreeBytes(2000);
+  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+  files->SetFreeBytes(0);  // A compaction makes an attempt.
+  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+}
+
 // Mixes writes, stalls, flushes, views, snapshots, repairs, sweeps and power losses.
 class History : private Bench {
  public:

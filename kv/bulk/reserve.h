@@ -31,11 +31,27 @@ class Reserve {
                                                                        : DiskRoom::kAmple;
   }
 
-  // See BulkValues::ReserveIsLow. The unflushed rows will take their part too.
-  bool IsLow(const Engine& rows) const {
-    const uint64_t given = std::max<uint64_t>(spent_bytes_, lacking_bytes_);
-    return given > 0 &&
-           files_->Space().free_bytes + files_->ReserveBytes() < given / 2 + rows.UnflushedBytes();
+  // See BulkValues::ReserveIsLow.
+  bool IsLow(const Engine& rows) const { return Given() > 0 && Left(rows) < Given() / 2; }
+
+  // Counts the tombstones of a batch that was written.
+  void OnWritten(const EngineBatch& batch) {
+    if (Given() == 0) {
+      tombstone_bytes_ = allowed_bytes_ = 0;
+      return;
+    }
+    for (const EngineBatch::Edit& edit : batch.edits()) {
+      if (edit.kind == EngineBatch::Edit::Kind::kDelete) tombstone_bytes_ += edit.key.size();
+    }
+  }
+
+  // See BulkValues::HasRoomForTombstones. Room that was seen once is granted for good, because the
+  // attempts of compactions fill the disk again and again for a moment.
+  bool HasRoomForTombstones(const Engine& rows) {
+    if (Given() == 0 || tombstone_bytes_ < allowed_bytes_) return true;
+    const uint64_t kept = Given() / 3;
+    allowed_bytes_ = tombstone_bytes_ + (std::max(Left(rows), kept) - kept) / 2;
+    return tombstone_bytes_ < std::max({allowed_bytes_, Given() / 16, kTombstoneBytesMin});
   }
 
   // Gives the reserve to the disk. Returns false if there was none.
@@ -62,8 +78,11 @@ class Reserve {
     const bool is_first = !std::exchange(tended_, true);
     if ((is_first && held == 0 && spent_bytes_ == 0) || lacking_bytes_ > 0) {
       const uint64_t whole = std::min(suited, space.total_bytes / 8);
-      lacking_bytes_ = space.free_bytes < whole + whole / 8 ? whole : 0;
-      if (lacking_bytes_ == 0 && whole > 0) files_->SetReserve(asked_bytes_ = whole, whole / 8);
+      if (held < whole && space.free_bytes + held >= whole + whole / 8)
+        files_->SetReserve(whole, whole / 8);
+      // The file grows in the background, and a compaction may take its space first.
+      const bool is_ample = is_first && space.free_bytes >= 3 * whole;
+      lacking_bytes_ = is_ample || files_->ReserveBytes() >= whole ? 0 : whole;
       return;
     }
     const uint64_t owed = std::min<uint64_t>(spent_bytes_, suited);
@@ -87,12 +106,25 @@ class Reserve {
   bool IsIdle() const { return Room(false) != DiskRoom::kFull && files_->ReserveBytes() == 0; }
 
  private:
+  // These are allowed even if another program has taken the space.
+  static constexpr uint64_t kTombstoneBytesMin = 1 << 20;
+
+  uint64_t Given() const { return std::max<uint64_t>(spent_bytes_, lacking_bytes_); }
+  // The unflushed rows will take their part too.
+  uint64_t Left(const Engine& rows) const {
+    const uint64_t free = files_->Space().free_bytes + files_->ReserveBytes();
+    return free - std::min(free, rows.UnflushedBytes());
+  }
+
   const BulkOptions* const options_;
   BulkFiles* const files_;
   // The disk counts as full until these are taken back.
   std::atomic<uint64_t> spent_bytes_{options_->reserve_spent_bytes};
   // The same holds for a reserve that did not fit at the start, until it does.
   std::atomic<uint64_t> lacking_bytes_{0};
+  // These count the keys that were deleted since the disk is full, and how far that may go.
+  uint64_t tombstone_bytes_ = 0;
+  uint64_t allowed_bytes_ = 0;
   bool tended_ = false;
   uint64_t asked_bytes_ = 0;  // The last attempt to grow to this size has not succeeded.
 };

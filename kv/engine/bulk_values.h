@@ -49,6 +49,9 @@ class BulkValues {
   virtual void SpendReserve() = 0;
   // Returns true if the reserve was spent, and less than half of its space is still free.
   virtual bool ReserveIsLow() const = 0;
+  // Returns false if the tombstones of further deletions would take the last third of the spent
+  // reserve, which purges and drops need.
+  virtual bool HasRoomForTombstones() = 0;
 
   // Lists, in key order, the values that reads have found damaged and that rows still name. It
   // costs nothing if there are none. At most 1,024 are remembered.

@@ -2,6 +2,8 @@
 
 #include "kv/engine/rocks_compactions.h"
 
+#include <rocksdb/db.h>
+
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -11,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_verify.h"
@@ -23,6 +26,7 @@ struct CompactionJob {
   int id = 0;
   ReadWatch::Team team;
   std::vector<std::string> outputs;  // These are its finished tables.
+  std::vector<std::string> unfinished;
 };
 
 // The thread that announces a compaction does its first part, and later installs the result. Each
@@ -53,6 +57,7 @@ class CompactionWatcher : public rocksdb::EventListener {
     if (job == nullptr || job->id != table.job_id) return;
     const std::lock_guard<std::mutex> lock(job->team.mutex);
     if (table.status.ok() && table.file_size > 0) job->outputs.push_back(table.file_path);
+    if (!table.status.ok()) job->unfinished.push_back(table.file_path);
   }
 
   void OnSubcompactionCompleted(const rocksdb::SubcompactionJobInfo& info) override {
@@ -61,8 +66,18 @@ class CompactionWatcher : public rocksdb::EventListener {
     own_compaction.job->team.has_misread = true;
   }
 
-  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+  // RocksDB removes the tables of a failed compaction only after its pause, just before the next
+  // attempt. They would thus fill the disk all the time. No manifest lists them.
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override {
     own_compaction.watch.reset();
+    const CompactionJob* const job = own_compaction.job.get();  // Its other threads have ended.
+    if (job == nullptr || job->id != info.job_id) return;
+    if (!absl::StrContains(info.status.ToString(), kNoRoomToCompact)) return;
+    for (const auto* paths : {&job->outputs, &job->unfinished}) {
+      for (const std::string& path : *paths) {
+        if (absl::EndsWith(path, ".sst")) db->GetEnv()->DeleteFile(path).PermitUncheckedError();
+      }
+    }
   }
 
   // The compaction has failed in any case. Without the error, RocksDB removes its outputs and goes

@@ -1,7 +1,8 @@
 // Guards RocksDB's compactions against failed reads and glitches.
 //
 // Each compaction in RocksDB's own threads runs under a ReadWatch. It is repeated if a corruption
-// was a wrong read [C-31] or lay in its own output [C-32]. Thread-safe.
+// was a wrong read [C-31] or lay in its own output [C-32]. One that finds no room gives its space
+// back at once. Thread-safe.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_COMPACTIONS_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_COMPACTIONS_H_

@@ -149,13 +149,15 @@ struct Parts {
     ++table_changes;
     const std::string path = absl::StrCat(db->GetName(), kStagingDirectory, kFlushFile);
     absl::Status status = before_flush ? before_flush() : absl::OkStatus();
-    if (status.ok()) status = FlushMemtable(memtable, path, db.get(), files.waits.get());
+    if (status.ok())
+      status = FlushMemtable(memtable, path, room != DiskRoom::kAmple, db.get(), files.waits.get());
     if (status.ok()) OpenTables(db.get());
     if (memtable.counts().deletions > kDeletionsPerWindowMax) reclaim.LookForDeletions();
     return status;
   }
 
   std::function<absl::Status()> before_flush;
+  std::atomic<DiskRoom> room{DiskRoom::kAmple};
   std::atomic<uint64_t> table_changes{0};  // It grows before each flush and each ingest.
   const bool read_only;
   const Environments files;
@@ -464,7 +466,7 @@ class RocksEngine : public Engine {
   const uint64_t leave_free_bytes_;
   const uint64_t reclaim_bytes_min_;
   const uint64_t level0_tables_due_ = db_->GetOptions().level0_file_num_compaction_trigger;
-  std::atomic<DiskRoom> room_{DiskRoom::kAmple};
+  std::atomic<DiskRoom>& room_ = parts_->room;
   uint64_t staged_ = 0;  // Numbers the staged files of this process.
 };
 

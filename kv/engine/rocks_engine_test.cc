@@ -16,6 +16,7 @@
 #include <filesystem>
 #include <fstream>
 #include <random>
+#include <set>
 #include <thread>
 
 #include "kv/engine/no_wait.h"
@@ -601,6 +602,35 @@ TEST_F(RocksEngineTest, ReportsPressureAndThenStopsWritesWhileCompactionsAreBehi
   EXPECT_TRUE(absl::IsResourceExhausted(status)) << status;
   rocksdb::Env::Default()->SetBackgroundThreads(1, rocksdb::Env::LOW);
   MustWrite(batch, engine.get());
+}
+
+TEST_F(RocksEngineTest, RunsOfDeletionsOnAFullDiskSpareTheRowsBetweenThem) {
+  std::mt19937 random(1);
+  std::set<std::string> model;
+  for (int round = 0; round < 20; ++round) {
+    const std::unique_ptr<Engine> engine = Open();  // Closing it flushes.
+    std::set<std::string> found;
+    const auto rows = engine->NewIterator("", "");
+    for (rows->Seek(""); rows->Valid(); rows->Next()) found.emplace(rows->key());
+    ASSERT_TRUE(found == model) << round;
+    engine->SetDiskRoom(DiskRoom::kFull);
+    EngineBatch batch;
+    for (int number = 1000; number < 3000; ++number) {
+      for (const std::string& key : {std::to_string(number), std::to_string(number) + '\0'}) {
+        const auto choice = random() % 100;
+        if (round % 3 == 0 || choice == 0) {
+          batch.Put(*model.insert(key).first, "value");
+        } else if (choice > 1) {
+          batch.Delete(key);
+          model.erase(key);
+        }
+      }
+    }
+    const std::string begin = std::to_string(100 + random() % 200);
+    batch.DeleteRange(begin, begin + "~");
+    model.erase(model.lower_bound(begin), model.lower_bound(begin + "~"));
+    MustWrite(batch, engine.get());
+  }
 }
 
 }  // namespace

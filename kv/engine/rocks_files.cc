@@ -161,7 +161,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
     if (!failure_.ok() || status.ok()) return failure_;
     failure_ = WithQuota(status);
     if (failure_.IsNoSpace() && Compacts()) {
-      failure_ = IOStatus::IOError("the disk has no room for this compaction");
+      failure_ = IOStatus::IOError(kNoRoomToCompact);
       failure_.SetRetryable(true);
     }
     return failure_;

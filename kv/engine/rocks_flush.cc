@@ -7,10 +7,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "kv/engine/deleted_spans.h"
 #include "kv/engine/rocks_ingest.h"
+#include "kv/engine/rocks_iterator.h"
 #include "kv/engine/rocks_status.h"
 
 namespace rasputin::kv {
@@ -22,19 +24,55 @@ constexpr uint64_t kDeletionSurplusMax = 2048;
 // Tables of larger rows leave the page cache while they are written. Filling new pages is half of
 // their cost, and a later read of such a row needs only one request to the disk.
 constexpr uint64_t kLargeRowBytes = 64 << 10;
+// Range deletions slow reads down, so shorter runs keep their tombstones.
+constexpr uint64_t kRunDeletionsMin = 32;
+
+// Returns spans in which the memtable deletes, one by one, every row that the tables show. Nothing
+// but this flush changes what they show. After a failed read, the tombstones simply stay.
+std::vector<KeySpan> FindDeletedRuns(const Memtable& memtable, rocksdb::DB* db) {
+  std::vector<KeySpan> runs;
+  absl::string_view first;
+  absl::string_view last;
+  uint64_t length = 0;
+  const auto end_run = [&] {
+    if (length >= kRunDeletionsMin) runs.push_back({std::string(first), std::string(last) + '\0'});
+    length = 0;
+  };
+  // During a run, it stands on the first row after `last`.
+  RocksIterator shown(db, "", "", /*passes_max=*/0, /*fill_cache=*/false);
+  memtable.ForEachRow([&](absl::string_view key, std::optional<absl::string_view> value) {
+    if (value.has_value()) {
+      end_run();
+      return true;
+    }
+    if (last.empty() || (shown.Valid() && shown.key() < key)) {
+      end_run();
+      shown.Seek(key);
+    }
+    if (shown.Valid() && shown.key() == key) shown.Next();
+    if (length++ == 0) first = key;
+    last = key;
+    return shown.status().ok();
+  });
+  end_run();
+  if (!shown.status().ok()) runs.clear();
+  return runs;
+}
 
 // Sets `*among_deletions` to a key in a run with too many deletions, if there is one.
-rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
-                          const rocksdb::Options& options, rocksdb::ExternalSstFileInfo* table,
-                          rocksdb::Slice* among_deletions) {
+rocksdb::Status WriteFile(const Memtable& memtable, const std::vector<KeySpan>& runs,
+                          const std::string& path, const rocksdb::Options& options,
+                          rocksdb::ExternalSstFileInfo* table, rocksdb::Slice* among_deletions) {
   const bool large = memtable.counts().written_bytes > memtable.counts().edits * kLargeRowBytes;
   rocksdb::SstFileWriter writer(rocksdb::EnvOptions(options), options, /*column_family=*/nullptr,
                                 /*invalidate_page_cache=*/large, rocksdb::Env::IO_HIGH);
   // If an earlier flush failed to remove this name, it is a second link to a live table.
   rocksdb::Status status = options.env->DeleteFile(path);
   if (status.ok() || status.IsPathNotFound()) status = writer.Open(path);
+  DeletedSpans deleted = memtable.deleted();
+  for (const KeySpan& run : runs) deleted.Add({run.begin, run.end});
   // A range deletion does not affect the rows of its own file.
-  for (const DeletedSpans::Span& span : memtable.deleted().spans()) {
+  for (const DeletedSpans::Span& span : deleted.spans()) {
     if (status.ok()) status = writer.DeleteRange(ToSlice(span.begin), ToSlice(span.end));
   }
   if (!status.ok()) return status;
@@ -43,7 +81,7 @@ rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
     if (value.has_value()) {
       status = writer.Put(ToSlice(key), ToSlice(*value));
       if (surplus > 0) --surplus;
-    } else {
+    } else if (runs.empty() || deleted.Find(key) == nullptr) {
       status = writer.Delete(ToSlice(key));
       if (++surplus == kDeletionSurplusMax) *among_deletions = ToSlice(key);
     }
@@ -54,14 +92,17 @@ rocksdb::Status WriteFile(const Memtable& memtable, const std::string& path,
 
 }  // namespace
 
-absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, rocksdb::DB* db,
-                           FileWaits* waits) {
+absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, bool saves_space,
+                           rocksdb::DB* db, FileWaits* waits) {
+  std::vector<KeySpan> runs;
+  if (saves_space && memtable.counts().deletions >= kRunDeletionsMin)
+    runs = FindDeletedRuns(memtable, db);
   rocksdb::ExternalSstFileInfo table;
   rocksdb::Slice among_deletions;
   rocksdb::Status status;
   for (int attempt = 0; attempt < kGlitchAttempts; ++attempt) {
     status = RepeatWhileLacking(waits, [&] {
-      return WriteFile(memtable, path, db->GetOptions(), &table, &among_deletions);
+      return WriteFile(memtable, runs, path, db->GetOptions(), &table, &among_deletions);
     });
     if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestTables({table}, db); });
     if (!IsGlitch(status)) break;

@@ -18,8 +18,9 @@ namespace rasputin::kv {
 
 // Writes `memtable`, which must not be empty, to `path` and moves that file into `db`. While space
 // or descriptors are lacking, it blocks and is counted in `waits`. After a glitch it begins anew.
-absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, rocksdb::DB* db,
-                           FileWaits* waits);
+// With `saves_space`, the deletions of many neighbouring rows become one range deletion.
+absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, bool saves_space,
+                           rocksdb::DB* db, FileWaits* waits);
 
 }  // namespace rasputin::kv
 

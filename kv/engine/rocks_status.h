@@ -18,6 +18,9 @@
 
 namespace rasputin::kv {
 
+// A compaction that gives up while it writes its tables fails with this text.
+inline constexpr char kNoRoomToCompact[] = "the disk has no room for this compaction";
+
 inline rocksdb::Slice ToSlice(absl::string_view view) { return {view.data(), view.size()}; }
 
 // `what` names the action that failed. A stall or a full disk becomes RESOURCE_EXHAUSTED, and

@@ -3,6 +3,7 @@
 #include "range/replica/disk_rules.h"
 
 #include <algorithm>
+#include <chrono>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,17 @@
 #include "range/replica/refusals.h"
 
 namespace rasputin::range {
+namespace {
+
+// These leave a tombstone for each key. The others delete spans, or finish what was begun.
+bool DeletesSingleKeys(kv::Operation operation) {
+  using kv::Operation;
+  return operation == Operation::kDelete || operation == Operation::kBatch ||
+         operation == Operation::kCommit || operation == Operation::kPrepare ||
+         operation == Operation::kDeleteSeries;
+}
+
+}  // namespace
 
 bool HasFullDisk(const ReplicaContext& context) {
   const kv::BulkValues* bulk = context.ports->engine->bulk();
@@ -68,7 +80,16 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
     return std::nullopt;
   }
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
-  if (growth == kv::Growth::kNone) return std::nullopt;
+  if (growth == kv::Growth::kNone) {
+    kv::BulkValues* bulk = context.ports->engine->bulk();
+    if (bulk == nullptr || !DeletesSingleKeys(request.operation) || bulk->HasRoomForTombstones())
+      return std::nullopt;
+    Response refusal =
+        refuse("is full, and its deletions have not freed their space yet: further ones",
+               "if that lasts, drop a collection, trim a log or enlarge the disk");
+    refusal.retry_after = std::chrono::seconds(1);
+    return refusal;
+  }
   if (is_full) return refuse("is full: writes", "deletions and reads go on");
   if (needed) {
     return Refuse(Outcome::kOverloaded,

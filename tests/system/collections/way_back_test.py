@@ -128,8 +128,10 @@ class SmallValues(Load):
     ITEM_BYTES = 1000
 
     def send(self, half, items):
-        answer = self.attempt("KvService/Batch", operations=[
-            dict(set=dict(key=key, value=value)) for key, value in items])
+        return self.batch([dict(set=dict(key=key, value=value)) for key, value in items])
+
+    def batch(self, operations):
+        answer = self.attempt("KvService/Batch", operations=operations)
         for result in answer.responses[0].results if answer.responses else ():
             if result.HasField("error"):
                 return Answer("RESOURCE_EXHAUSTED", [], result.error.message)
@@ -164,6 +166,13 @@ class ScatteredValues(SmallValues):
 
     def count(self, half):
         return len(self.keys(half))
+
+
+class ScatteredKeys(ScatteredValues):
+    """All data is in the keys, so a tombstone is as large as the row that it deletes."""
+
+    def send(self, half, items):
+        return super().send(half, [(key + value, b"") for key, value in items])
 
 
 class Records(Load):
@@ -353,6 +362,20 @@ class OneNodeTest(Case):
 
     def test_scattered_deletions_before_a_restart(self):
         self.delete_half(self.fill(ScatteredValues(self.cluster)), restarts=True)
+
+    def test_tombstones_leave_room_for_a_drop(self):
+        load = self.fill(ScatteredKeys(self.cluster))
+        keys = load.keys("a")
+        random.shuffle(keys)
+        while keys:
+            answer = load.batch([dict(delete=dict(key=key)) for key in keys[-500:]])
+            if answer.code != "OK":
+                self.assertIn("drop a collection", answer.message)
+                break
+            del keys[-500:]
+        print(f"  {len(keys)} keys are left, with {self.cluster.free_mib()} MiB free", flush=True)
+        self.drop()
+        self.expect_room(SmallValues(self.cluster))
 
     def test_the_hold_of_a_stopped_subscriber_yields(self):
         load = self.fill(Objects(self.cluster))

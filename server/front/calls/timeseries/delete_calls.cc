@@ -169,6 +169,10 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
   void OnDeleted(const ClockReading& now, RangeAnswer answer) {
     const auto result = DecodeRangeAnswer<storage::v1::DeleteSeriesResult>(&answer);
     if (answer.must_split) return Read(now, page_.rows(next_row_).key());
+    if (answer.response.outcome == range::Outcome::kOverloaded && has_deleted_) {
+      ends_ = now.boot;  // The caller learns how far it has got, and its next call waits.
+      return Continue(now);
+    }
     if (answer.response.outcome != range::Outcome::kOk) return Fail(std::move(answer));
     next_row_ += static_cast<int>(result.series_done());
     response_.set_series(response_.series() + result.series_removed());
