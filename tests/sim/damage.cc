@@ -283,7 +283,7 @@ void Damage::ReadEverything() {
 bool Damage::LooksLikeATear(MemoryDirectory* told) const {
   if (kind_ != DamageKind::kFlip && kind_ != DamageKind::kTruncate) return true;
   const auto bytes = told->ReadFile(file_);
-  CHECK(bytes.ok());
+  if (!bytes.ok()) return false;  // The segment has become a spare.
   if (kind_ == DamageKind::kTruncate) {
     return bytes->size() > cluster_->options().store.log_segment_bytes;
   }
@@ -301,6 +301,7 @@ void Damage::JudgeLog(int node) {
   if (node != victim_ || !directory->Damaged()) return;
   const std::unique_ptr<MemoryDirectory> told = directory->Clone();
   told->Mend();
+  const bool looks_like_a_tear = LooksLikeATear(told.get());  // Opening a log adds a frame.
   const std::unique_ptr<MemoryDirectory> held = directory->Clone();
   const consensus::log::LogOptions options = cluster_->node(node).LogOptions();
   Recovered expected;
@@ -313,7 +314,7 @@ void Damage::JudgeLog(int node) {
   // Peers that remember the sequence miss even a disk probe [S-10].
   const bool is_missed = !expected.notes.empty() && (*log)->DurableSequence() != sequence;
   if (SameState(expected, found) && !is_missed) return;
-  if (!LooksLikeATear(told.get())) {
+  if (!looks_like_a_tear) {
     cluster_->checkers().Report(
         "Silent Damage", absl::StrCat("store ", node + 1, " starts with less than it had, after ",
                                       ToString(kind_), " of its log"));
