@@ -503,6 +503,8 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   db.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionWindowKeys, kDeletionsPerWindowMax));
   db.bytes_per_sync = 1 << 20;
+  // Otherwise the end of an iterator may delete all inputs of a compaction within a turn.
+  db.avoid_unnecessary_blocking_io = true;
   db.max_open_files = options.open_tables_max;
   db.table_cache_numshardbits = 3;  // Smaller shards would close tables far below the limit.
   db.stats_dump_period_sec = 0;

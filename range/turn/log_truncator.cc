@@ -22,6 +22,7 @@ constexpr size_t kRangesPerRun = 128;
 // At kRunInterval, one pass over 10,000 ranges would take 39 s. Meanwhile the log would outgrow its
 // limit and force a flush in every run.
 constexpr consensus::Duration kBusyRunInterval = std::chrono::milliseconds(10);
+constexpr consensus::Duration kSmallFlushInterval = std::chrono::seconds(15);
 constexpr uint64_t kLongerLogBytesMax = uint64_t{4} << 30;
 // Each entry takes 32 bytes of memory, and `log_live_bytes_max` is fitted to the node's memory. So
 // a longer log may have one entry for so many bytes of that limit.
@@ -54,7 +55,9 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
   item_bytes_at_run_ = item_bytes();
   if (item_bytes() - item_bytes_at_flush_ > options_->flush_bytes) next_flush_ = now.boot;
   if (now.boot >= next_flush_ &&
-      (engine_->BytesAwaitingFlush() > options_->flush_bytes || IsLogTooLong())) {
+      (engine_->BytesAwaitingFlush() > options_->flush_bytes || ShouldFlushForLog(now))) {
+    log_bytes_at_flush_ = log_->stats().bytes_written;
+    next_small_flush_ = now.boot + kSmallFlushInterval;
     next_flush_ = now.boot + kRunInterval;
     item_bytes_at_flush_ = item_bytes();
     // On a full disk the flush waits for space like everything else: reads go on.
@@ -148,6 +151,14 @@ bool LogTruncator::IsLogTooLong() const {
   uint64_t limit = options_->log_live_bytes_max;
   for (const auto& [range, bytes] : longer_logs_) limit += bytes;
   return log_->stats().bytes_live > limit;
+}
+
+// No flush shortens a log that members or the own backlog still need. One in each run would flood
+// level 0 with tiny tables, so that a single slow follower would stall the engines of all others.
+bool LogTruncator::ShouldFlushForLog(const ClockReading& now) const {
+  if (!IsLogTooLong()) return false;
+  return log_->stats().bytes_written - log_bytes_at_flush_ >= options_->log_live_bytes_max / 4 ||
+         now.boot >= next_small_flush_ || IsShortOfSpace(replicas_->context());
 }
 
 bool LogTruncator::HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const {

@@ -55,6 +55,7 @@ class LogTruncator {
   bool IsLogTooLong() const;
 
  private:
+  bool ShouldFlushForLog(const ClockReading& now) const;
   uint64_t item_bytes() const { return replicas_->context().item_bytes_applied; }
   // Returns true if nothing is left to do until more is applied or the slowest member advances.
   absl::StatusOr<bool> Truncate(const ClockReading& now, Replica* replica);
@@ -76,6 +77,8 @@ class LogTruncator {
   consensus::Instant next_run_;
   consensus::Instant next_flush_ = consensus::Instant::min();  // No flush is started before this.
   uint64_t cuts_ = 0;                                          // Counts the truncations.
+  consensus::Instant next_small_flush_ = consensus::Instant::min();
+  uint64_t log_bytes_at_flush_ = 0;
   uint64_t item_bytes_at_run_ = 0;
   uint64_t item_bytes_at_flush_ = 0;
   std::vector<Replica*> dirty_;

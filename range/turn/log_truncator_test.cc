@@ -111,6 +111,22 @@ TEST_F(AbsentMemberTest, AKeyspaceKeepsALongerLogWithoutFlushingUntilTheDiskIsFu
   EXPECT_FALSE(KeepsTheEntry());
 }
 
+TEST_F(AbsentMemberTest, ALogThatStaysTooLongForcesFewFlushes) {
+  AddRange(type::v1::COLLECTION_TYPE_KV, 16);
+  options.log_live_bytes_max = 4096;
+  for (uint64_t id = 1000; log->stats().bytes_live <= 2 * options.log_live_bytes_max; ++id) {
+    AddLeader(Range(id, std::to_string(id), std::to_string(id + 1), {1}));
+  }
+  int flushes = 0;
+  for (int run = 0; run < 40; ++run, now.boot += std::chrono::milliseconds(500)) {
+    ASSERT_TRUE(truncator.Run(now).ok());
+    flushes += engine.FlushUnderWay() ? 1 : 0;
+    engine.CompleteFlush();
+  }
+  EXPECT_TRUE(truncator.IsLogTooLong());
+  EXPECT_EQ(flushes, 2);
+}
+
 TEST_F(AbsentMemberTest, AKeyspaceKeepsNoMoreThanAQuarterOfItsSize) {
   AddRange(type::v1::COLLECTION_TYPE_ETCD, 16);
   EXPECT_FALSE(KeepsTheEntry());
