@@ -22,6 +22,7 @@ constexpr Mix kMixes[] = {
     {"scan", Action::kScan},
     {"txn", Action::kTxn},
     {"transfer", Action::kTransferRead},
+    {"increment", Action::kIncrement},
     {"ycsb-a", Action::kGet, Action::kSet, 50, Distribution::kZipfian},
     {"ycsb-b", Action::kGet, Action::kSet, 5, Distribution::kZipfian},
     {"ycsb-c", Action::kGet, Action::kGet, 0, Distribution::kZipfian},

@@ -24,10 +24,13 @@ enum class Action : uint8_t {
   kInsert,      // It sets a new key behind all others.
   kGetThenSet,  // It takes two calls, and counts as one operation.
   kUpdate,      // It sets a key whose revision is above 0. Only etcd's protocol knows it.
-  // The remaining actions are transactions. They name one key in each third of all keys.
+  // The remaining actions are transactions. Most name one key in each third of all keys.
   kTxn,             // It compares the values as kCas does, and sets the keys.
   kTransferRead,    // It reads the keys, and goes on as kTransferCommit.
   kTransferCommit,  // It sets the keys if their versions are the same, or else begins again.
+  // It adds 1 to one key that all callers share. With etcd it compares the revision and puts, or
+  // else reads and tries again.
+  kIncrement,
 };
 
 inline constexpr size_t kTransactionKeys = 3;
@@ -38,7 +41,8 @@ inline bool IsTransaction(Action action) { return action >= Action::kTxn; }
 
 inline bool IsWrite(Action action) {
   return action == Action::kSet || action == Action::kCas || action == Action::kInsert ||
-         action == Action::kUpdate || action == Action::kTxn || action == Action::kTransferCommit;
+         action == Action::kUpdate || action == Action::kTxn || action == Action::kTransferCommit ||
+         action == Action::kIncrement;
 }
 
 enum class Distribution : uint8_t {
@@ -59,7 +63,7 @@ struct Mix {
   Distribution distribution = Distribution::kUniform;
 };
 
-// Knows get, set, cas, update, scan, txn, transfer, and ycsb-a to ycsb-f.
+// Knows get, set, cas, update, scan, txn, transfer, increment, and ycsb-a to ycsb-f.
 std::optional<Mix> FindMix(absl::string_view name);
 
 struct PlannedOperation {

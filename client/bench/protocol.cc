@@ -22,6 +22,7 @@ constexpr char kCasFailed[] = "a cas did not find the value that was loaded";
 constexpr char kNoVersion[] = "the answer to a write has no version";
 constexpr char kKeysStart[] = "bench-";
 constexpr char kKeysEnd[] = "bench.";
+constexpr char kCounterKey[] = "bench-counter";
 
 void AddKey(uint32_t field, uint64_t key, WireWriter* out) {
   WriteBenchKey(key, out->Space(field, kBenchKeyBytes));
@@ -50,7 +51,7 @@ uint64_t KeyOf(const WorkloadOptions& options, const PlannedOperation& transacti
 absl::string_view CheckSuccess(Action action, uint64_t success) {
   if (success != 0) return {};
   if (action == Action::kUpdate) return kNotFound;
-  return action == Action::kTransferCommit ? kConflict : kCasFailed;
+  return action == Action::kTransferCommit || action == Action::kIncrement ? kConflict : kCasFailed;
 }
 
 void AddRequestId(uint32_t field, const type::v1::RequestId& id, WireWriter* out) {
@@ -116,6 +117,7 @@ class Rasputin final : public Protocol {
   void Encode(const BenchRequest& request, WireWriter* out) const override {
     enum { kCollection = 1, kKey = 2, kRequestId = 3, kScanEnd = 3, kValue = 4, kExpected = 5 };
     const auto [action, rows, key] = request.operation;
+    if (action == Action::kIncrement) return EncodeIncrement(request, out);
     if (IsTransaction(action)) return EncodeTransaction(request, out);
     if (action == Action::kCas) AddValue(kExpected, key, options_.value_bytes, out);
     if (IsWrite(action)) AddValue(kValue, key, options_.value_bytes, out, request.stamp);
@@ -202,6 +204,17 @@ class Rasputin final : public Protocol {
     return action == Action::kCas ? kCas : IsWrite(action) ? kSet : kGet;
   }
 
+  void EncodeIncrement(const BenchRequest& request, WireWriter* out) const {
+    enum { kRequestId = 1, kOperations = 3, kCollection = 1, kAdd = 5, kKey = 2, kAmount = 4 };
+    const size_t mark = out->size();
+    out->Number(kAmount, 1);
+    out->Bytes(kKey, kCounterKey);
+    out->Wrap(kAdd, mark);
+    out->Bytes(kCollection, options_.collection);
+    out->Wrap(kOperations, mark);
+    AddRequestId(kRequestId, request.id, out);
+  }
+
   void EncodeTransaction(const BenchRequest& request, WireWriter* out) const {
     enum { kRequestId = 1, kComparisons = 2, kOperations = 3 };
     enum { kCollection = 1, kKey = 2, kComparedValue = 3, kComparedVersion = 4, kValue = 4 };
@@ -243,6 +256,7 @@ class Etcd final : public Protocol {
   void Encode(const BenchRequest& request, WireWriter* out) const override {
     enum { kKey = 1, kValue = 2, kRangeEnd = 2 };
     const auto [action, rows, key] = request.operation;
+    if (action == Action::kIncrement) return EncodeIncrement(request, out);
     if (IsTransaction(action)) return EncodeTransaction(request, out);
     if (action == Action::kUpdate) return EncodeUpdate(key, out);
     size_t mark = out->size();
@@ -334,6 +348,24 @@ class Etcd final : public Protocol {
   }
   static uint32_t FieldOf(Action action) {
     return IsConditional(action) ? kTxn : IsWrite(action) ? kPut : kRange;
+  }
+
+  // The revision that was read stands in for the count, which would cost etcd the same.
+  static void EncodeIncrement(const BenchRequest& request, WireWriter* out) {
+    enum { kFailure = 3, kKey = 1, kValue = 2, kTarget = 2, kComparedKey = 3, kRevision = 6 };
+    constexpr uint64_t kTargetIsModRevision = 2;
+    for (const Action action : {Action::kGet, Action::kSet}) {
+      const size_t mark = out->size();
+      if (IsWrite(action)) out->Bytes(kValue, absl::StrCat(request.versions[0]));
+      out->Bytes(kKey, kCounterKey);
+      out->Wrap(FieldOf(action), mark);
+      out->Wrap(IsWrite(action) ? uint32_t{kSuccess} : uint32_t{kFailure}, mark);
+    }
+    const size_t mark = out->size();
+    out->Number(kRevision, request.versions[0]);
+    out->Bytes(kComparedKey, kCounterKey);
+    out->Number(kTarget, kTargetIsModRevision);
+    out->Wrap(kCompare, mark);
   }
 
   // Kubernetes' update has this form, but asks for an equal revision, which only a read can tell.

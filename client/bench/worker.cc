@@ -30,6 +30,7 @@ uint32_t ShareOf(uint32_t total, uint32_t index, uint32_t parts) {
 }
 
 Action NextStepOf(Action action) {
+  if (action == Action::kIncrement) return action;
   if (action == Action::kTransferRead) return Action::kTransferCommit;
   return action == Action::kTransferCommit ? Action::kTransferRead : Action::kSet;
 }
@@ -201,6 +202,8 @@ void Worker::Finish(uint32_t place, LoopClock::time_point now, absl::string_view
     slot.session->Done(request.id);
     request.id.set_client_id(0);
   }
+  if (error == kConflict && request.operation.action == Action::kIncrement)
+    request.versions = protocol_->VersionsIn(dispatcher_.response());
   if (error == kConflict) return OnConflict(place, now);
   if (!error.empty()) return Fail(place, now, error);
   if (request.operation.action == Action::kTransferRead) {

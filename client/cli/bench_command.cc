@@ -52,7 +52,7 @@ absl::Status ReadOperations(const CommandLine& line, BenchOptions* options) {
     if (!mix.has_value()) {
       return absl::InvalidArgumentError(
           absl::StrCat("flag --operations must be a list of set, get, cas, scan, txn, transfer, "
-                       "update and ycsb-a to ycsb-f, not '",
+                       "increment, update and ycsb-a to ycsb-f, not '",
                        name, "'"));
     }
     mix->distribution = distribution.value_or(mix->distribution);

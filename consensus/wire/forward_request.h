@@ -67,6 +67,8 @@ enum class ForwardKind : uint8_t {
   // Succeeds if the store knows `real_time_order` as it is in `body`, a type.v1.Collection.
   // Otherwise the store begins to read that collection.
   kCollectionChanged = 11,
+  // Awaits or ends the turn that `body`, a storage.v1.TxnTurn, names [T-67].
+  kTurn = 12,
 };
 
 template <typename Operation, typename RequestId>

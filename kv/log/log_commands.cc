@@ -12,11 +12,13 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "kv/collection_type.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/change_sink.h"
 #include "kv/history/row_reader.h"
 #include "kv/history/row_writer.h"
+#include "kv/locks/lock_table.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
 #include "kv/range_state/apply_once.h"
@@ -91,11 +93,17 @@ bool ParseAppends(const absl::Cord& body, Appends* appends) {
   return fields.ok() && !appends->list.empty();
 }
 
+// [T-66] The transaction was promised the next offsets, and its version may lie below the
+// command's.
+bool IsHeadLocked(const RangeScope& scope, absl::string_view head_key) {
+  return scope.locks != nullptr && scope.locks->BlocksWrite(head_key) != nullptr;
+}
+
 // Makes one row of the appends of a command [C-10].
 class Appender {
  public:
-  Appender(const RangeScope& scope, const Command& command, const Appends& appends, LogHead* head,
-           IndexedBatch* edits)
+  Appender(const RangeScope& scope, const Command& command, const Appends& appends,
+           size_t record_bytes, LogHead* head, IndexedBatch* edits)
       : scope_(scope),
         version_(command.version),
         body_(command.body),
@@ -105,7 +113,7 @@ class Appender {
         sessions_(scope, command.version, edits) {
     summary_.first_offset = head->end().offset();
     summary_.bytes_before = head->end().size_bytes();
-    row_.reserve(kLogBatchesAt + command.body.size() + appends.list.size() * kBatchHeadBytesMax);
+    row_.reserve(kLogBatchesAt + record_bytes + appends.list.size() * kBatchHeadBytesMax);
     row_.resize(kLogBatchesAt);
   }
 
@@ -122,7 +130,7 @@ class Appender {
     AppendNumberField(AppendResponse::kVersionFieldNumber, version_, &response_);
     if (!holds) return response_;
     // A time in the future would keep all later records from expiring.
-    const uint64_t now_ms = version_ >> 16;
+    const uint64_t now_ms = (version_ >> 16) + sessions_.LeadMs();
     end.set_time_ms(
         std::max(end.time_ms(), append.time_ms == 0 ? now_ms : std::min(append.time_ms, now_ms)));
     if (empty()) summary_.first_time_ms = end.time_ms();
@@ -276,9 +284,10 @@ absl::StatusOr<Outcome> ApplyLogAppend(const RangeScope& scope, const Command& c
     return RefuseMalformedLogRequest();
   }
   const std::string head_key = LogHeadKey(appends.partition_key);
+  if (IsHeadLocked(scope, head_key)) return RefuseLocked();
   absl::StatusOr<LogHead> head = DecodeLogHead(ReadRow(scope, head_key, command.version, *edits));
   if (!head.ok()) return head.status();
-  Appender appender(scope, command, appends, &*head, edits);
+  Appender appender(scope, command, appends, command.body.size(), &*head, edits);
   const auto add_one = [&]() -> absl::StatusOr<Outcome> {
     return Outcome{OutcomeCode::kOk, absl::Cord(appender.Add(appends.list[0])), ""};
   };
@@ -316,9 +325,10 @@ absl::StatusOr<Outcome> ApplyLogTrim(const RangeScope& scope, const Command& com
   const uint64_t first =
       removes && trim.from_offset() < before ? trim.from_offset() : kLogTailOffset;
   if (!HasLogOffset(scope, trim.partition_key(), first)) return RefuseMalformedLogRequest();
+  const std::string head_key = LogHeadKey(trim.partition_key());
+  if (IsHeadLocked(scope, head_key)) return RefuseLocked();
   LogResult result;
   if (removes) result.set_next_offset(RemoveRows(scope, trim, edits));
-  const std::string head_key = LogHeadKey(trim.partition_key());
   if (!InLogRange(scope, head_key)) return ToOutcome(result);
 
   absl::StatusOr<LogHead> head = DecodeLogHead(ReadRow(scope, head_key, command.version, *edits));
@@ -335,6 +345,49 @@ absl::StatusOr<Outcome> ApplyLogTrim(const RangeScope& scope, const Command& com
   if (!status.ok()) return status;
   *result.mutable_head() = *std::move(head);
   return ToOutcome(result);
+}
+
+std::string HeadKeyOfLogCommand(const absl::Cord& body) {
+  static_assert(int{LogAppendCommand::kPartitionKeyFieldNumber} ==
+                int{LogTrimCommand::kPartitionKeyFieldNumber});
+  std::string partition_key;
+  for (WireReader fields(body); partition_key.empty() && fields.Next();) {
+    if (fields.field() == LogAppendCommand::kPartitionKeyFieldNumber &&
+        fields.type() == WireType::kBytes) {
+      CordBytes(body).AppendTo(fields.span(), &partition_key);
+    }
+  }
+  return LogHeadKey(partition_key);
+}
+
+bool IsLogAppendTo(const RangeScope& scope, absl::string_view head_key, absl::string_view body) {
+  Appends appends;
+  return scope.item_type != nullptr && scope.item_type->Owns(Operation::kLogAppend) &&
+         ParseAppends(absl::MakeCordFromExternal(body, [] {}), &appends) &&
+         LogHeadKey(appends.partition_key) == head_key &&
+         HasLogOffset(scope, appends.partition_key, kLogTailOffset) &&
+         std::all_of(appends.list.begin(), appends.list.end(),
+                     [](const Append& append) { return append.expected_successor == 0; });
+}
+
+// Each batch gets a row of its own, so that no row is too large for a reader's page.
+absl::Status CommitLogAppend(const RangeScope& scope, absl::string_view body, uint64_t version,
+                             RowWriter* writer, IndexedBatch* edits) {
+  Command command;
+  command.version = version;
+  command.body = absl::MakeCordFromExternal(body, [] {});
+  Appends appends;
+  if (!ParseAppends(command.body, &appends))
+    return absl::DataLossError("the append in a lock does not parse: the data is damaged");
+  const std::string head_key = LogHeadKey(appends.partition_key);
+  absl::StatusOr<LogHead> head = DecodeLogHead(ReadRow(scope, head_key, version, *edits));
+  if (!head.ok()) return head.status();
+  for (const Append& append : appends.list) {
+    Appender appender(scope, command, appends, append.records.size, &*head, edits);
+    appender.Add(append);
+    if (absl::Status status = appender.WriteRow(); !status.ok()) return status;
+  }
+  return writer->Put(head_key, {version}, head->SerializeAsString());
 }
 
 }  // namespace rasputin::kv

@@ -8,6 +8,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "kv/format/wire.h"
 #include "kv/range_state/session_table.h"
+#include "kv/txn/computed_writes.h"
 
 namespace rasputin::kv {
 namespace {
@@ -27,6 +28,11 @@ uint32_t EncodeResult(TxnOperation::Kind kind, const TxnRow& row, uint64_t versi
   if (kind == TxnOperation::KIND_SET) {
     AppendNumberField(1, version, out);
     return 2;
+  }
+  if (kind == TxnOperation::KIND_ADD) {
+    AppendNumberField(1, static_cast<uint64_t>(row.number()), out);
+    AppendNumberField(2, version, out);
+    return 6;
   }
   const bool is_get = kind == TxnOperation::KIND_GET;
   const uint32_t field = is_get ? 1 : 4;
@@ -63,6 +69,12 @@ std::string Encode(const TxnOutline& outline, const TxnVotes& seen, uint64_t ver
     const auto found = by_participant.find(outline.result_participants(i));
     const TxnRow& row = found == by_participant.end() ? TxnRow::default_instance() : *found->second;
     result.clear();
+    if (outline.result_kinds(i) == TxnOperation::KIND_APPEND) {  // The front end adds the names.
+      AppendNumberField(5, static_cast<uint64_t>(row.number()), &result);
+      AppendBytesHeader(5, result.size(), &answer);
+      answer.append(result);
+      continue;
+    }
     const uint32_t field = EncodeResult(outline.result_kinds(i), row, version, limits, &result);
     AppendBytesHeader(3, 1 + VarintSize(result.size()) + result.size(), &answer);
     AppendBytesHeader(field, result.size(), &answer);
@@ -85,9 +97,12 @@ ValueLimits RememberedLimits(uint64_t gets, uint64_t deletes) {
   return {bytes_max, bytes_max};
 }
 
+bool Stores(const TxnOperation& operation) {
+  return operation.kind() == TxnOperation::KIND_SET || IsComputed(operation);
+}
+
 bool Writes(const TxnOperation& operation) {
-  return operation.kind() == TxnOperation::KIND_SET ||
-         operation.kind() == TxnOperation::KIND_DELETE;
+  return Stores(operation) || operation.kind() == TxnOperation::KIND_DELETE;
 }
 
 bool HasResult(const TxnOperation& operation) {

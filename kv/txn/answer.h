@@ -18,6 +18,9 @@ inline constexpr uint64_t kTxnGetBytesMax = 16 << 20;
 inline constexpr char kTxnTooLargeMessage[] =
     "the gets of the transaction would return over 16 MiB: read fewer keys in it, or read them at "
     "the version of a snapshot; not executed";
+inline constexpr char kCannotAddMessage[] =
+    "an add has found a value that is no decimal integer, or its sum would not fit into 64 bits: "
+    "set the key to digits without spaces or a line break; not executed";
 inline constexpr char kGuardFailedMessage[] =
     "the client lease has ended: grant a new one; not executed";
 
@@ -31,7 +34,9 @@ struct ValueLimits {
 ValueLimits FirstAnswerLimits(uint64_t gets, uint64_t deletes);
 ValueLimits RememberedLimits(uint64_t gets, uint64_t deletes);
 
-// Returns true for a set and a deletion.
+// Returns true for a set, an add and an append.
+bool Stores(const storage::v1::TxnOperation& operation);
+// Returns true for those, and for a deletion.
 bool Writes(const storage::v1::TxnOperation& operation);
 bool HasResult(const storage::v1::TxnOperation& operation);
 

@@ -4,10 +4,13 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
+#include "kv/log/log_commands.h"
 #include "kv/txn/answer.h"
+#include "kv/txn/computed_writes.h"
 #include "kv/txn/judge.h"
 
 namespace rasputin::kv {
@@ -49,7 +52,7 @@ bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVot
     const auto number = static_cast<uint32_t>(outline->result_kinds_size());
     outline->add_result_kinds(operation.kind());
     outline->add_result_participants(number);
-    if (operation.kind() == TxnOperation::KIND_SET) continue;
+    if (Stores(operation)) continue;
     const bool is_get = operation.kind() == TxnOperation::KIND_GET;
     const uint64_t shown_max = is_get ? limits.get_bytes_max : limits.deleted_bytes_max;
     const std::optional<OwnedRow> row = judge->Read(operation.key(), shown_max);
@@ -59,6 +62,25 @@ bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVot
     storage::v1::TxnRow* shown = seen->add_rows();
     shown->set_participant(number);
     ShowRow(*row, shown_max, shown);
+  }
+  return true;
+}
+
+// Adds the rows of computed writes to `seen`, and lists the sets that adds amount to. Returns false
+// if an add must fail.
+bool ComputeWrites(const Branch& branch, Judge* judge, TxnVotes* seen,
+                   std::vector<TxnOperation>* sets) {
+  uint32_t results = 0;
+  for (const TxnOperation& operation : branch) {
+    if (IsComputed(operation)) {
+      storage::v1::TxnRow* shown = seen->add_rows();
+      shown->set_participant(results);
+      const std::optional<OwnedRow> row = judge->Read(operation.key(), kComputedRowBytesMax);
+      if (row.has_value()) ShowRow(*row, /*value_bytes_max=*/0, shown);
+      if (!judge->Compute(operation, row, shown)) return false;
+      if (operation.kind() == TxnOperation::KIND_ADD) sets->push_back(SetOfAdd(operation, *shown));
+    }
+    results += HasResult(operation) ? 1 : 0;
   }
   return true;
 }
@@ -95,13 +117,16 @@ absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTa
                               "out whether it was executed")};
 }
 
-absl::Status WriteRow(absl::string_view key, const TxnOperation& operation, uint64_t version,
-                      RowWriter* writer) {
+absl::Status WriteRow(const RangeScope& scope, absl::string_view key, const TxnOperation& operation,
+                      uint64_t version, RowWriter* writer, IndexedBatch* edits) {
   if (operation.kind() == TxnOperation::KIND_DELETE)
     return writer->Delete(key, version, /*needed_bytes=*/0).status();
+  if (operation.kind() == TxnOperation::KIND_APPEND)
+    return CommitLogAppend(scope, operation.value(), version, writer, edits);
   if (operation.kind() != TxnOperation::KIND_SET) return absl::OkStatus();
-  const RowHeader header{version, ExpiresAt(version, operation.expires_after_ms()),
-                         operation.lease_id()};
+  RowHeader header{version, operation.expires(), operation.lease_id()};
+  if (header.expires == 0)
+    header.expires = ExpiresAt(VersionAfter(version, scope.lead_ms), operation.expires_after_ms());
   return writer->Put(key, header, operation.value());
 }
 
@@ -131,14 +156,19 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
   const bool guards_hold = GuardsHold(branch, &judge);
   TxnVotes seen;
   const bool fits = ReadResults(branch, &judge, &outline, &seen);
+  std::vector<TxnOperation> sums;
+  const bool can_add = ComputeWrites(branch, &judge, &seen, &sums);
   if (!judge.status().ok()) return judge.status();
   if (!guards_hold) return remember("");
   if (!fits) return Outcome{OutcomeCode::kInvalidArgument, {}, kTxnTooLargeMessage};
+  if (!can_add) return Outcome{OutcomeCode::kFailedPrecondition, {}, kCannotAddMessage};
 
   RowWriter writer(scope, command.version, edits);
+  auto sum = sums.begin();
   for (const TxnOperation& operation : branch) {
+    const TxnOperation& write = operation.kind() == TxnOperation::KIND_ADD ? *sum++ : operation;
     const absl::Status status =
-        WriteRow(UserPart(operation.key()), operation, command.version, &writer);
+        WriteRow(scope, UserPart(operation.key()), write, command.version, &writer, edits);
     if (!status.ok()) return status;
   }
   Outcome remembered = remember(EncodeRememberedAnswer(outline, seen, command.version));

@@ -30,9 +30,10 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
 // is new, and `sessions` may remember its answer as that of a kCommit.
 absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTable* sessions);
 
-// Carries out a set or a deletion of a user's key. Other operations do nothing.
-absl::Status WriteRow(absl::string_view key, const storage::v1::TxnOperation& operation,
-                      uint64_t version, RowWriter* writer);
+// Carries out a set, a deletion or an append at a user's key. Other operations do nothing.
+absl::Status WriteRow(const RangeScope& scope, absl::string_view key,
+                      const storage::v1::TxnOperation& operation, uint64_t version,
+                      RowWriter* writer, IndexedBatch* edits);
 
 }  // namespace rasputin::kv
 

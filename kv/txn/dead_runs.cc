@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kv/format/key.h"
+#include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -90,13 +91,14 @@ class DeadRunFinder {
       if (!rows->status().ok()) return false;
       if (!rows->Valid()) break;
       next = std::string(rows->key()) + '\0';
-      if (RowView row; DecodeRow(rows->value_head(), &row).ok() && row.ExpiredAt(floor_)) {
+      RowView row;
+      if (DecodeRow(rows->value_head(), &row).ok() && row.ExpiredAt(floor_)) {
         ++dead;
         continue;
       }
       if (std::exchange(dead, 0) > rows_max_) found->push_back({run, std::string(rows->key())});
       run = next;
-      --span.rows;
+      if (!IsWaiterRow(rows->key(), row.lease_id)) --span.rows;
     }
     if (dead > rows_max_ && found != nullptr) found->push_back({run, end});
     return dead > rows_max_;

@@ -8,7 +8,9 @@
 
 #include "kv/engine/empty_spans.h"
 #include "kv/engine/no_wait.h"
+#include "kv/format/waiter_key.h"
 #include "kv/txn/answer.h"
+#include "kv/txn/computed_writes.h"
 
 namespace rasputin::kv {
 namespace {
@@ -77,8 +79,8 @@ bool NeedsRow(const TxnParticipant& participant) {
   return IsShown(participant) || !participant.guards().empty();
 }
 
-uint64_t ComparedBytes(const TxnParticipant& participant) {
-  uint64_t bytes = 0;
+uint64_t JudgedBytes(const TxnParticipant& participant) {
+  uint64_t bytes = IsComputed(participant.write()) ? kComputedRowBytesMax : 0;
   for (const TxnComparison& comparison : participant.comparisons()) {
     bytes = std::max<uint64_t>(bytes, comparison.value().size());
   }
@@ -96,7 +98,8 @@ void ShowRow(const OwnedRow& row, uint64_t value_bytes_max, TxnRow* out) {
 }
 
 bool IsShown(const TxnParticipant& participant) {
-  return participant.gets() > 0 || participant.write().kind() == TxnOperation::KIND_DELETE;
+  return participant.gets() > 0 || participant.write().kind() == TxnOperation::KIND_DELETE ||
+         IsComputed(participant.write());
 }
 
 std::optional<OwnedRow> Judge::Read(absl::string_view key, uint64_t needed_bytes) {
@@ -194,15 +197,27 @@ bool Judge::HasContent(const std::string& start, const storage::v1::TxnInterval&
   const int expected = std::min(content.keys_size(), content.versions_size());
   int next = 0;
   bool same = true;
+  uint64_t waiters = 0;
   const auto visit = [&](absl::string_view key, const RowHeader& row) {
+    const bool is_listed = next < expected && key == content.keys(next);
+    if (!is_listed && content.without_waiters() && IsWaiterRow(key, row.lease_id))
+      return same = ++waiters <= kWaiterRowsMax;
     seen->set_version(std::max(seen->version(), row.version));
     seen->set_expires(EarlierExpiry(seen->expires(), row.expires));
-    same = next < expected && key == content.keys(next) && row.version == content.versions(next);
+    same = is_listed && row.version == content.versions(next);
     ++next;
     return same;
   };
   Walk(start, content.end(), visit);
   return same && next == expected;
+}
+
+bool Judge::Compute(const TxnOperation& write, const std::optional<OwnedRow>& row, TxnRow* seen) {
+  const absl::StatusOr<std::optional<int64_t>> number = ComputeNumber(write, row);
+  status_.Update(number.status());
+  if (!number.ok() || !number->has_value()) return false;
+  seen->set_number(**number);
+  return true;
 }
 
 bool Judge::Holds(const TxnComparison& comparison) {
@@ -217,13 +232,14 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
   votes.set_version(version_);
   bool comparisons_hold = true;
   bool guards_hold = true;
+  bool can_add = true;
   uint64_t get_bytes = 0;
   for (const TxnParticipant& participant : part.participants()) {
     TxnRow* seen = votes.add_rows();
     seen->set_participant(participant.number());
     const bool may_show = IsShown(participant) && get_bytes <= part.get_bytes_max();
     const uint64_t shown_max = participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
-    const uint64_t needed = std::max(ComparedBytes(participant), may_show ? shown_max : 0);
+    const uint64_t needed = std::max(JudgedBytes(participant), may_show ? shown_max : 0);
     const std::optional<OwnedRow> row =
         NeedsRow(participant) ? Read(participant.key(), needed) : std::nullopt;
     if (row.has_value()) {
@@ -240,10 +256,12 @@ TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
       votes.set_failed_participant(participant.number());
       votes.set_failed_comparison(comparison.position());
     }
+    if (IsComputed(participant.write())) can_add &= Compute(participant.write(), row, seen);
     for (const uint64_t version : participant.guards()) guards_hold &= seen->version() == version;
     votes.set_expires(EarlierExpiry(votes.expires(), seen->expires()));
   }
   votes.set_verdict(TxnVotes::VERDICT_YES);
+  if (!can_add) votes.set_verdict(TxnVotes::VERDICT_CANNOT_ADD);
   if (get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
   if (!guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
   if (!comparisons_hold) votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);

@@ -44,6 +44,9 @@ class Judge {
 
   // See SparingReader for `needed_bytes`.
   std::optional<OwnedRow> Read(absl::string_view key, uint64_t needed_bytes);
+  // Puts the number of a computed write into `seen`. Returns false if an add must fail.
+  bool Compute(const storage::v1::TxnOperation& write, const std::optional<OwnedRow>& row,
+               storage::v1::TxnRow* seen);
   // Judges a comparison of a whole transaction.
   bool Holds(const storage::v1::TxnComparison& comparison);
   // Judges all participants. A yes has one row for each, in the same order.

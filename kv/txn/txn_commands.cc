@@ -13,6 +13,7 @@
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
 #include "kv/locks/lock_rows.h"
+#include "kv/log/log_commands.h"
 #include "kv/txn/answer.h"
 #include "kv/txn/commit.h"
 #include "kv/txn/judge.h"
@@ -104,6 +105,11 @@ bool IsBlocked(const RangeScope& scope, const TxnPart& part, uint64_t version) {
          ListClaims(part, part.attempt()).BlockerIn(*scope.locks, version) != nullptr;
 }
 
+bool SuitsRange(const RangeScope& scope, absl::string_view key, const TxnOperation& write) {
+  return write.kind() != TxnOperation::KIND_APPEND ||
+         IsLogAppendTo(scope, UserPart(key), write.value());
+}
+
 // A request is routed by its first and last key, so the end of an interval may lie outside.
 template <typename Message>
 std::optional<Outcome> RefuseUnfit(const RangeScope& scope, const Body<Message>& body) {
@@ -131,6 +137,11 @@ absl::StatusOr<Outcome> Commit(const RangeScope& scope, const Command& command,
                                IndexedBatch* edits) {
   const Body<Transaction> transaction(command.body);
   if (std::optional<Outcome> refusal = RefuseUnfit(scope, transaction)) return *std::move(refusal);
+  for (const auto* branch : {&transaction->operations(), &transaction->otherwise()}) {
+    for (const TxnOperation& operation : *branch) {
+      if (!SuitsRange(scope, operation.key(), operation)) return RefuseMalformed();
+    }
+  }
   if (HasLocks(scope) &&
       ClaimsOfCommit(*transaction, command.session).BlockerIn(*scope.locks, command.version) !=
           nullptr) {
@@ -149,6 +160,7 @@ absl::StatusOr<Outcome> Prepare(const RangeScope& scope, const Command& command,
   std::set<uint32_t> numbers;
   for (const auto& participant : part->participants()) {
     if (!numbers.insert(participant.number()).second) return RefuseMalformed();
+    if (!SuitsRange(scope, participant.key(), participant.write())) return RefuseMalformed();
   }
   const bool blocked = IsBlocked(scope, *part, command.version);
   if (blocked && part->waits()) return RefuseLocked();
@@ -183,8 +195,6 @@ Outcome End(const RangeScope& scope, const Command& command, IndexedBatch* edits
   for (const auto& attempt : end->attempts()) Voter(scope, command.version, attempt, edits).End();
   return {};
 }
-
-bool IsSet(const TxnOperation& operation) { return operation.kind() == TxnOperation::KIND_SET; }
 
 }  // namespace
 
@@ -231,12 +241,12 @@ bool AddsData(Operation operation, const absl::Cord& body) {
   if (operation == Operation::kPrepare) {
     const Body<TxnPart> part(body);
     return std::any_of(part->participants().begin(), part->participants().end(),
-                       [](const auto& participant) { return IsSet(participant.write()); });
+                       [](const auto& participant) { return Stores(participant.write()); });
   }
   if (operation != Operation::kCommit) return false;
   const Body<Transaction> whole(body);
-  return std::any_of(whole->operations().begin(), whole->operations().end(), IsSet) ||
-         std::any_of(whole->otherwise().begin(), whole->otherwise().end(), IsSet);
+  return std::any_of(whole->operations().begin(), whole->operations().end(), Stores) ||
+         std::any_of(whole->otherwise().begin(), whole->otherwise().end(), Stores);
 }
 
 const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {

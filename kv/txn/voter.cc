@@ -11,6 +11,7 @@
 #include "kv/locks/lock_rows.h"
 #include "kv/txn/answer.h"
 #include "kv/txn/commit.h"
+#include "kv/txn/computed_writes.h"
 #include "kv/txn/judge.h"
 
 namespace rasputin::kv {
@@ -199,7 +200,11 @@ void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
     lock.set_home(part.home());
     if (!participant.comparisons().empty())
       lock.set_end(participant.comparisons(0).interval().end());
-    if (participant.has_write()) *lock.mutable_write() = participant.write();
+    if (participant.write().kind() == storage::v1::TxnOperation::KIND_ADD) {
+      *lock.mutable_write() = SetOfAdd(participant.write(), vote->rows(0));
+    } else if (participant.has_write()) {
+      *lock.mutable_write() = participant.write();
+    }
     if (participant.number() == kHome) *lock.mutable_outline() = part.outline();
     WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
   }
@@ -285,7 +290,7 @@ void Voter::ReleaseLocks(uint64_t committed_at) {
     TxnLock row;
     if (committed_at != 0) {
       status_.Update(ReadListedLock(lock, *edits_, &row));
-      status_.Update(WriteRow(lock.key, row.write(), committed_at, &writer));
+      status_.Update(WriteRow(scope_, lock.key, row.write(), committed_at, &writer, edits_));
     }
     if (!row.has_outline()) {
       edits_->Delete(std::move(lock.row_key));

@@ -127,6 +127,7 @@ class RowLister {
     }
     for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
       for (const auto& operation : *branch) {
+        read_.finds_more |= operation.kind() == storage::v1::TxnOperation::KIND_APPEND;
         if (!IsBlind(operation)) AddFull(operation.key());
       }
     }

@@ -4,10 +4,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "kv/format/wire.h"
+#include "kv/history/reverse_reader.h"
+#include "kv/log/log_commands.h"
+#include "kv/log/log_keys.h"
 #include "kv/pairs/request_parser.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/txn.pb.h"
@@ -41,9 +45,27 @@ std::vector<Claim> ClaimsOfPairs(const Request& request) {
 
 std::vector<Claim> ClaimsOfScan(const PendingRequest& scan, const kv::LockTable& locks,
                                 uint64_t floor) {
-  const kv::Lock* first = locks.BlocksScan(UserKey(scan.request.first_key), {}, scan.at, floor);
+  kv::ParsedScan parsed;
+  const absl::Cord& body = scan.request.body;
+  const auto bound = [&](kv::ByteSpan span) {
+    return std::string(body.Subcord(span.offset, span.size));
+  };
+  const kv::Lock* first =
+      kv::ParseScan(body, &parsed).ok() && parsed.reverse
+          ? kv::LastLockOfScan(locks, {bound(parsed.start), bound(parsed.end), scan.at}, floor)
+          : locks.BlocksScan(UserKey(scan.request.first_key), {}, scan.at, floor);
   if (first == nullptr) return {};
   return {Claim{LockKind::kRead, first->key, {}}};
+}
+
+// Without this claim, transactions could pass a head on to each other and starve its readers.
+std::vector<Claim> ClaimsOfLogRead(const Request& read, const kv::LockTable& locks) {
+  const std::string key = WithoutCollection(read.first_key);
+  const std::optional<kv::LogKeyParts> parts = kv::ParseLogKey(key);
+  if (!parts.has_value()) return {};
+  std::string head = kv::LogHeadKey(kv::LogPartitionKey(parts->stream, parts->partition));
+  if (locks.BlocksRead(head) == nullptr) return {};
+  return {Claim{LockKind::kRead, std::move(head), {}}};
 }
 
 bool Covers(const Claim& claim, const std::string& key) {
@@ -79,6 +101,14 @@ kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, u
       if (request.first_key == request.last_key) {
         claims.claims.push_back({LockKind::kWrite, WithoutCollection(request.first_key), {}});
       }
+      break;
+    case Operation::kLogAppend:
+    case Operation::kLogTrim:
+    case Operation::kLogRemove:
+      claims.claims.push_back({LockKind::kWrite, kv::HeadKeyOfLogCommand(request.body), {}});
+      break;
+    case Operation::kLogRead:
+      if (locks != nullptr) claims.claims = ClaimsOfLogRead(request, *locks);
       break;
     case Operation::kScan:
       if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks, floor);

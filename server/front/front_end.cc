@@ -55,6 +55,7 @@
 #include "server/front/calls/timeseries/query_calls.h"
 #include "server/front/calls/timeseries/record_calls.h"
 #include "server/front/calls/timeseries/roll_up_job.h"
+#include "server/front/calls/turn_calls.h"
 #include "server/front/calls/txn_calls.h"
 #include "server/front/calls/upkeep.h"
 #include "server/front/client_leases/lease_ranges.h"
@@ -84,6 +85,7 @@
 #include "server/front/transactions/coordinator.h"
 #include "server/front/transactions/finisher.h"
 #include "server/front/transactions/resolver.h"
+#include "server/front/transactions/turn_queues.h"
 
 namespace rasputin::server {
 
@@ -94,7 +96,7 @@ class FrontEnd::Impl {
         decisions(ports.store->manifest().store_id()),
         heat(ports.store, &router),
         responder(&options, ports.store, &decisions, &cluster_version, &order, &coordinator,
-                  ReportsOfAutopilot(),
+                  &turn_queues, ReportsOfAutopilot(),
                   [this](const storage::v1::AccessPosition& change) {
                     return rights_follower.OnChange(change);
                   }),
@@ -130,13 +132,13 @@ class FrontEnd::Impl {
         upkeep(ports.store, &items),
         combiner(options, &calls, &dispatcher, &router, &counters, &cluster_version, &order),
         txn_calls(&options, &calls, &meta, &cluster_version, &coordinator, &order, &lease_ranges,
-                  &router),
+                  &turn_calls, &router),
         kv_calls(options, &calls, &meta, &dispatcher, &combiner, &router, &counters,
                  &cluster_version, &holds, &order, &txn_calls),
         pipeline_calls(&options, &calls, &kv_calls, &dispatcher, &router),
         snapshot_calls(&options, &calls, &meta, &holds, &order, &router),
-        log_calls(&items, &inner_calls, &upkeep, &coordinator, &lease_ranges, &holds,
-                  &counters.logs),
+        log_calls(ports.store, &cluster_version, &items, &inner_calls, &upkeep, &coordinator,
+                  &lease_ranges, &holds, &counters.logs),
         object_calls(&items, &upkeep, &holds, &cluster_version, &counters.objects),
         roll_up_job(ports.store, &items, &upkeep, &cluster_version, &counters.timeseries),
         etcd_calls(ports.store, &items, &upkeep),
@@ -226,6 +228,7 @@ class FrontEnd::Impl {
   Resolver resolver;
   Coordinator coordinator;
   Finisher finisher;
+  TurnQueues turn_queues{options.seed, &dispatcher};
 
   LeaseRanges lease_ranges;
   LeaseSweeper lease_sweeper;
@@ -245,6 +248,7 @@ class FrontEnd::Impl {
   Items items;
   Upkeep upkeep;
   SetCombiner combiner;
+  TurnCalls turn_calls{&items, &cluster_version};
   TxnCalls txn_calls;
   KvCalls kv_calls;
   KvPipelineCalls pipeline_calls;
@@ -298,6 +302,8 @@ void FrontEnd::Impl::Start(const ClockReading& now, CallId id, ClientCall call, 
       return pipeline_calls.Start(now, id, std::move(call));
     case Method::kCommit:
       return txn_calls.Commit(now, id, call.request, deadline);
+    case Method::kAwaitTurn:
+      return turn_calls.Await(now, id, call.request, deadline);
     case Method::kSnapshot:
       return snapshot_calls.Start(now, id, call.request, deadline);
     case Method::kListHolds:
@@ -615,8 +621,8 @@ void FrontEnd::ReportRefusedMetrics(const ClockReading& now,
 
 std::vector<uint64_t> FrontEnd::ListNearQuota() const { return impl_->quota_watch.ListNearQuota(); }
 
-void FrontEnd::ReportLogGroups(inspection::v1::StoreHealth* health) const {
-  impl_->log_calls.ReportGroups(health);
+void FrontEnd::ReportLogGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const {
+  impl_->log_calls.ReportGroups(now, health);
 }
 
 std::vector<inspection::v1::LargeMetric> FrontEnd::ListLargeMetrics(const ClockReading& now) const {

@@ -106,7 +106,8 @@ class FrontEnd {
   // See RollUpJob::ListLargeMetrics.
   std::vector<inspection::v1::LargeMetric> ListLargeMetrics(const ClockReading& now) const;
   void ReportRefusedMetrics(const ClockReading& now, inspection::v1::StoreHealth* health) const;
-  void ReportLogGroups(inspection::v1::StoreHealth* health) const;  // See GroupWarnings::Report.
+  // See GroupMonitor::Report.
+  void ReportLogGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const;
 
  private:
   class Impl;

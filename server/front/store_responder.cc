@@ -36,13 +36,15 @@ Response Success(const Message& message) {
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
                                RealTimeOrder* order, const Coordinator* coordinator,
-                               AutopilotReports autopilot, OnRightsChange on_rights_change)
+                               TurnQueues* turns, AutopilotReports autopilot,
+                               OnRightsChange on_rights_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
       version_(version),
       order_(order),
       coordinator_(coordinator),
+      turns_(turns),
       autopilot_(std::move(autopilot)),
       on_rights_change_(std::move(on_rights_change)) {}
 
@@ -69,13 +71,16 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return order_->OnAnnounced(now, request.body);
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
+    case ForwardKind::kTurn:
       break;
   }
   LOG(FATAL) << "this kind cannot be answered at once: " << static_cast<int>(kind);
 }
 
-void StoreResponder::ChangeReplicas(const ClockReading& now, const range::RangeRequest& request,
-                                    range::Completion* completion) {
+void StoreResponder::AnswerLater(const ClockReading& now, ForwardKind kind,
+                                 const range::RangeRequest& request,
+                                 range::Completion* completion) {
+  if (kind == ForwardKind::kTurn) return turns_->Submit(now, request.body, completion);
   const std::optional<range::ReplicaChange> change = DecodeReplicaChange(request.body);
   if (!change.has_value()) {
     return completion->Done(

@@ -22,6 +22,7 @@
 #include "server/front/routing/front_options.h"
 #include "server/front/routing/store_request_handler.h"
 #include "server/front/transactions/coordinator.h"
+#include "server/front/transactions/turn_queues.h"
 
 namespace rasputin::server {
 
@@ -47,12 +48,12 @@ class StoreResponder final : public StoreRequestHandler {
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
                  ClusterVersion* version, RealTimeOrder* order, const Coordinator* coordinator,
-                 AutopilotReports autopilot, OnRightsChange on_rights_change);
+                 TurnQueues* turns, AutopilotReports autopilot, OnRightsChange on_rights_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
-  void ChangeReplicas(const ClockReading& now, const range::RangeRequest& request,
-                      range::Completion* completion) override;
+  void AnswerLater(const ClockReading& now, ForwardKind kind, const range::RangeRequest& request,
+                   range::Completion* completion) override;
 
  private:
   range::Response DescribeStatus(const ClockReading& now) const;
@@ -73,6 +74,7 @@ class StoreResponder final : public StoreRequestHandler {
   ClusterVersion* const version_;
   RealTimeOrder* const order_;
   const Coordinator* const coordinator_;
+  TurnQueues* const turns_;
   const AutopilotReports autopilot_;
   const OnRightsChange on_rights_change_;
 };

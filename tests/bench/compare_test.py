@@ -107,9 +107,10 @@ class CompareTest(unittest.TestCase):
     def test_transactions_commit_and_every_subscriber_gets_every_set(self):
         with clusters.Rasputin(pathlib.Path("."), self.folder, nodes=1) as cluster:
             flags = "--keys 3 --ranges 3 --outstanding 2 --warmup 0 --seconds 0.3".split()
-            txn, transfer = cluster.bench("--operations", "txn,transfer", *flags)["results"]
+            txn, *others = cluster.bench("--operations", "txn,transfer,increment",
+                                         *flags)["results"]
             sets, = cluster.bench("--operations", "set", "--subscribers", 5, *flags)["results"]
-        for result in (txn, transfer, sets):
+        for result in (txn, *others, sets):
             self.assertEqual(result["errors"], 0, result)
             self.assertGreater(result["p50_ms"], 0)
         self.assertEqual(txn["conflicts_per_operation"], 0)

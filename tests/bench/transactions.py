@@ -12,6 +12,7 @@ _LOADS = {
     "txn, contended": "--operations txn --outstanding 16 --distribution hot",
     "transfer": "--operations transfer --outstanding 128",
     "transfer, contended": "--operations transfer --outstanding 16 --distribution hot",
+    "one counter": "--operations increment --outstanding 256 --connections 256",
 }
 
 

@@ -104,6 +104,14 @@ void LogPacks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->repeated = load->subscribers = 1;
 }
 
+// Commits hold the head of one partition for a while, among appends, trims and readers.
+void LogOrders(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("log", cluster, load, plan);
+  cluster->link.delay_min = 2 * kMillisecond;
+  load->settings = {{"log.partitions", 1}, {"log.orders", 2}, {"log.members", 0}};
+  load->subscribers = load->snapshots = 1;
+}
+
 // Many contenders come together, and their requests take long enough to race.
 void LockQueues(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Only("recipes", cluster, load, plan);
@@ -209,6 +217,7 @@ constexpr CollectionFocus kFocuses[] = {
     {"dying-collectors", DyingCollectors},
     {"log-splits", LogSplits},
     {"log-packs", LogPacks},
+    {"log-orders", LogOrders},
     {"lock-queues", LockQueues},
     {"groups", Groups},
     {"roll-ups", RollUps},

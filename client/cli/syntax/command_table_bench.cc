@@ -14,7 +14,8 @@ CommandRow BenchCommand() {
       {{"operations", "LIST", "set,get,cas",
         "What to do, each alone: set, get, cas, scan (1 to 100 rows), ycsb-a to ycsb-f, txn "
         "(compares and sets three keys), transfer (reads three keys, then sets them if "
-        "unchanged), update (with --etcd: compares a key's revision and sets it)."},
+        "unchanged), increment (of one counter; with --etcd by compare and put), "
+        "update (with --etcd: compares a key's revision and sets it)."},
        {"outstanding", "LIST", "1,64,256",
         "How many operations are under way at most; 1600 with --pipeline, or else 1024 with "
         "--rate."},

@@ -105,6 +105,7 @@ kv::Operation OperationOf(PipelineKind kind) {
   return kv::Operation::kNone;
 }
 
+// An add shows the value, and so needs the rights of a deletion.
 kv::Operation OperationOf(TxnOperation::Kind kind) {
   if (kind == TxnOperation::KIND_GET) return kv::Operation::kGet;
   return kind == TxnOperation::KIND_SET ? kv::Operation::kSet : kv::Operation::kDelete;
@@ -125,6 +126,7 @@ class Check {
   absl::Status Pipeline(absl::Cord* results);
   absl::Status Commit();
   absl::Status Snapshot();
+  absl::Status AwaitTurn();
   absl::Status Subscribe();
   absl::Status Watch();
   absl::Status Lock();
@@ -282,9 +284,21 @@ absl::Status Check::Commit() {
       if (!status.ok()) return status;
     }
   }
+  for (const TxnAppend& one : parsed.appends) {
+    absl::Status status =
+        Key(kv::Operation::kSet, parsed.collections[one.collection].name, one.stream);
+    if (!status.ok()) return status;
+  }
   return ForEachPayload(
       request_.Flatten(), txn::v1::CommitRequest::kPositionsFieldNumber,
       [this](absl::string_view position) { return Item(Demand::kReadAndWriteItem, position); });
+}
+
+// A queue begins with its collection and its key.
+absl::Status Check::AwaitTurn() {
+  if (principal_.has_all_keys()) return absl::OkStatus();
+  const auto queue = FindName(request_.Flatten(), txn::v1::AwaitTurnRequest::kQueueFieldNumber);
+  return queue.ok() ? Item(Demand::kReadAndWriteItem, *queue) : queue.status();
 }
 
 absl::Status Check::Snapshot() {
@@ -436,6 +450,8 @@ absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
       return check.Pipeline(results);
     case Demand::kCommit:
       return check.Commit();
+    case Demand::kAwaitTurn:
+      return check.AwaitTurn();
     case Demand::kSnapshot:
       return check.Snapshot();
     case Demand::kSubscribe:

@@ -20,6 +20,7 @@ constexpr std::pair<Rpc, Rule> kRules[] = {
     {Rpc::kKvPipeline, {Demand::kPipeline, Effect::kData}},
     {Rpc::kTxnCommit, {Demand::kCommit, Effect::kData}},
     {Rpc::kTxnSnapshot, {Demand::kSnapshot, Effect::kNone}},
+    {Rpc::kTxnAwaitTurn, {Demand::kAwaitTurn, Effect::kNone}},
     {Rpc::kChangeSubscribe, {Demand::kSubscribe, Effect::kNone}},
     {Rpc::kChangeWatch, {Demand::kWatch, Effect::kNone}},
     // The front end keeps a caller without `operate` to his own leases.

@@ -33,6 +33,7 @@ enum class Demand : uint8_t {
   kPipeline,
   kCommit,
   kSnapshot,
+  kAwaitTurn,
   kSubscribe,
   kWatch,
   kLock,

@@ -8,13 +8,17 @@
 #include <vector>
 
 #include "client/route/full_key.h"
+#include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
+#include "kv/txn/answer.h"
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/client_lease_calls.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/calls/turn_calls.h"
+#include "server/front/calls/txn_appends.h"
 #include "server/front/calls/txn_request.h"
 #include "server/front/client_leases/lease_attachment.h"
 #include "server/front/transactions/log_positions.h"
@@ -22,12 +26,15 @@
 namespace rasputin::server {
 namespace {
 
-// Returns CommitResponse.version.
-uint64_t VersionIn(const absl::Cord& response) {
+uint64_t NumberInResponse(const absl::Cord& response, uint32_t field) {
   for (kv::WireReader reader(response); reader.Next();) {
-    if (reader.field() == 2) return reader.number();
+    if (reader.field() == field) return reader.number();
   }
   return 0;
+}
+
+uint64_t VersionIn(const absl::Cord& response) {
+  return NumberInResponse(response, txn::v1::CommitResponse::kVersionFieldNumber);
 }
 
 // `write` is a SetRequest or a CasRequest, whose condition is left out.
@@ -63,14 +70,22 @@ std::string CasResponseOf(const absl::Cord& committed, const std::string& new_va
   return response.SerializeAsString();
 }
 
-// `collection` is a position in TxnRequest::collections.
-bool SetsKeyOf(uint64_t collection, const storage::v1::Transaction& transaction) {
-  const auto sets = [collection](const storage::v1::TxnOperation& operation) {
-    return operation.kind() == storage::v1::TxnOperation::KIND_SET &&
-           client::CollectionOf(operation.key()) == collection;
-  };
-  return std::any_of(transaction.operations().begin(), transaction.operations().end(), sets) ||
-         std::any_of(transaction.otherwise().begin(), transaction.otherwise().end(), sets);
+// The lists differ in length only if the client has used its request id for another call.
+void NameAppended(const std::vector<txn::v1::LogAppended>& places, absl::Cord* encoded) {
+  txn::v1::CommitResponse response;
+  if (places.empty() || !response.ParseFromString(std::string(*encoded))) return;
+  if (static_cast<size_t>(response.appended_size()) != places.size()) return;
+  for (int i = 0; i < response.appended_size(); ++i)
+    response.mutable_appended(i)->MergeFrom(places[i]);
+  *encoded = response.SerializeAsString();
+}
+
+// [T-29] Scans leave the waiters of locks out, so the comparisons of their intervals do too.
+void LeaveWaitersOut(storage::v1::Transaction* transaction) {
+  for (storage::v1::TxnComparison& one : *transaction->mutable_comparisons()) {
+    if (!one.has_interval()) continue;
+    one.mutable_interval()->set_without_waiters(!kv::IsQueue(one.key(), one.interval().end()));
+  }
 }
 
 // See TxnRequest::comparison_numbers.
@@ -94,6 +109,7 @@ struct TxnCalls::Call {
   CallId id = 0;
   Instant deadline;
   TxnRequest request;
+  std::vector<txn::v1::LogAppended> appended;
   size_t collections_found = 0;
   Convert convert;
   bool ordered_by_time = false;  // One of the collections has real-time order [T-26].
@@ -150,9 +166,11 @@ void TxnCalls::Begin(const ClockReading& now, CallId id, const absl::Cord& reque
   const absl::Status status = ParseTxnRequest(request, options_->limits, &call->request);
   if (!status.ok()) return calls_->Finish(id, RefuseInvalid(status));
   if (call->request.id.has_value()) calls_->MaskClientId(id, &*call->request.id);
-  if (cluster_version_->in_force() >= range::kTransactionsClusterVersion)
-    return FindCollections(now, call);
-  cluster_version_->Require(now, range::kTransactionsClusterVersion, deadline,
+  const uint32_t needed = call->request.has_adds || !call->request.appends.empty()
+                              ? range::kIntegrityClusterVersion
+                              : range::kTransactionsClusterVersion;
+  if (cluster_version_->in_force() >= needed) return FindCollections(now, call);
+  cluster_version_->Require(now, needed, deadline,
                             [this, call](const ClockReading& when, const RangeAnswer& answer) {
                               if (answer.response.outcome != range::Outcome::kOk)
                                 return Answer(when, *call, answer);
@@ -180,6 +198,11 @@ void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Ca
     return meta_->FindCollection(now, name, call->deadline, std::move(on_found));
   }
   call->request.BindCollections();
+  if (cluster_version_->in_force() >= range::kIntegrityClusterVersion)
+    LeaveWaitersOut(call->request.transaction.get());
+  auto placed = PlaceAppends(options_->logs.pack_bytes, &call->request);
+  if (!placed.ok()) return calls_->Finish(call->id, RefuseInvalid(placed.status()));
+  call->appended = *std::move(placed);
   if (NamesClientLeases(*call->request.transaction)) return AttachAndSend(now, call);
   Send(now, call);
 }
@@ -200,11 +223,11 @@ bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call
     calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
     return false;
   }
-  if (collection.over_quota() && collection.type() == type::v1::COLLECTION_TYPE_KV &&
-      SetsKeyOf(call->collections_found, *call->request.transaction)) {
+  if (collection.over_quota() && use.grows) {
     calls_->Finish(call->id, RefuseOverQuota(collection));
     return false;
   }
+  call->request.collections[call->collections_found].partitions = collection.options().partitions();
   call->request.collections[call->collections_found++].id = collection.id();
   call->ordered_by_time |= order_->AppliesTo(collection);
   return true;
@@ -232,8 +255,31 @@ void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) 
                        });
 }
 
+void TxnCalls::OfferQueue(const Call& call, absl::Cord* response) const {
+  using Response = txn::v1::CommitResponse;
+  if (NumberInResponse(*response, Response::kSuccessFieldNumber) != 0) return;
+  const storage::v1::Transaction& transaction = *call.request.transaction;
+  const uint64_t failed = NumberInResponse(*response, Response::kFailedComparisonFieldNumber);
+  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return;
+  const std::string& key = transaction.comparisons(static_cast<int>(failed)).key();
+  const auto writes_key = [&key](const storage::v1::TxnOperation& operation) {
+    return kv::Writes(operation) && !operation.hidden() && operation.key() == key;
+  };
+  if (std::none_of(transaction.operations().begin(), transaction.operations().end(), writes_key))
+    return;
+  Response offer;
+  for (const TxnRequest::Collection& collection : call.request.collections) {
+    if (collection.id == client::CollectionOf(key))
+      offer.set_queue(turns_->QueueOf(collection.name, client::UserKeyOf(key)));
+  }
+  response->Append(offer.SerializeAsString());
+}
+
 void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
   CallResult result = ToCallResult(answer, *router_);
+  if (!call.request.turn.empty()) turns_->End(now, call.request.turn);
+  if (result.code == absl::StatusCode::kOk) OfferQueue(call, &result.body);
+  NameAppended(call.appended, &result.body);
   RenumberFailedComparison(call.request.comparison_numbers, &result.body);
   if (call.convert != nullptr && result.code == absl::StatusCode::kOk)
     result.body = call.convert(answer.response.body);

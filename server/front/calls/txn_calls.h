@@ -21,13 +21,14 @@
 namespace rasputin::server {
 
 class LeaseRanges;
+class TurnCalls;
 
 class TxnCalls {
  public:
   // All pointers must outlive the object.
   TxnCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta,
            ClusterVersion* cluster_version, Coordinator* coordinator, RealTimeOrder* order,
-           LeaseRanges* leases, const client::Router* router)
+           LeaseRanges* leases, TurnCalls* turns, const client::Router* router)
       : options_(options),
         calls_(calls),
         meta_(meta),
@@ -35,6 +36,7 @@ class TxnCalls {
         coordinator_(coordinator),
         order_(order),
         leases_(leases),
+        turns_(turns),
         router_(router) {}
 
   void Commit(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
@@ -55,6 +57,8 @@ class TxnCalls {
   bool TakeCollection(const type::v1::Collection& collection, Call* call);
   void AttachAndSend(const ClockReading& now, const std::shared_ptr<Call>& call);
   void Send(const ClockReading& now, const std::shared_ptr<Call>& call);
+  // Adds `queue` to an encoded CommitResponse, if the transaction has lost a race [T-67].
+  void OfferQueue(const Call& call, absl::Cord* response) const;
   void Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer);
 
   const FrontOptions* const options_;
@@ -64,6 +68,7 @@ class TxnCalls {
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;
   LeaseRanges* const leases_;
+  TurnCalls* const turns_;
   const client::Router* const router_;
 };
 

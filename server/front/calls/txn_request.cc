@@ -16,6 +16,7 @@
 #include "kv/txn/answer.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/calls/record_check.h"
 #include "server/front/calls/strict_request.h"
 #include "server/front/transactions/log_positions.h"
 
@@ -36,6 +37,8 @@ constexpr uint64_t kIntervalRowsMax = 1000;
 constexpr uint64_t kRowsMax = 64'000;
 constexpr uint64_t kNameBytesMax = 255;
 constexpr uint64_t kPositionBytesMax = 8 << 10;
+constexpr uint64_t kAppendedRecordsMax = 65'536;
+constexpr uint64_t kTurnBytesMax = 64;
 
 // Keeps the messages of a small transaction in one allocation.
 struct Storage {
@@ -106,13 +109,16 @@ class Parser {
   absl::Status Parse() {
     Transaction& transaction = *request_->transaction;
     Limit(encoded_.size(), limits_.request_bytes_max, "the request", "bytes");
-    Fields fields(WireReader(encoded_), "CommitRequest", "brrrr", &status_);
+    Fields fields(WireReader(encoded_), "CommitRequest", "brrrrrb", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) status_ = kv::ParseRequestId(fields->Message(), &request_->id.emplace());
       if (field == 2) ParseComparison(fields->Message(), transaction.add_comparisons());
       if (field == 3) ParseOperation(fields->Message(), transaction.add_operations());
       if (field == 4) ParseOperation(fields->Message(), transaction.add_otherwise());
       if (field == 5) positions_.push_back(fields->span());
+      if (field == 6) ParseAppend(fields->Message(), &request_->appends.emplace_back());
+      if (field == 7 && Limit(fields->span().size, kTurnBytesMax, "the turn", "bytes"))
+        bytes_.AppendTo(fields->span(), &request_->turn);
       Limit(positions_.size(), kKeysMax / 2, "the transaction", "or more positions");
       Limit(transaction.comparisons_size(), kStepsMax, "the transaction", "or more comparisons");
       Limit(std::max(transaction.operations_size(), transaction.otherwise_size()), kStepsMax,
@@ -238,19 +244,25 @@ class Parser {
   void ParseOperation(const WireReader& reader, TxnOperation* operation) {
     kv::ByteSpan name;
     kv::ByteSpan key;
-    Fields fields(reader, "Operation", "bBBB", &status_);
+    Fields fields(reader, "Operation", "bBBBB", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) name = fields->span();
       if (field == 2) operation->set_kind(TxnOperation::KIND_GET);
       if (field == 3) operation->set_kind(TxnOperation::KIND_SET);
       if (field == 4) operation->set_kind(TxnOperation::KIND_DELETE);
-      if (field != 1) key = ParseArguments(fields->Message(), operation);
+      if (field == 5) {
+        key = ParseAdd(fields->Message(), operation);
+      } else if (field != 1) {
+        key = ParseArguments(fields->Message(), operation);
+      }
     }
     Require(operation->kind() != TxnOperation::KIND_UNSPECIFIED,
-            "an operation is empty: give get, set or delete");
+            "an operation is empty: give get, set, delete or add");
     Require(key.size > 0, "a key is empty: a key has at least 1 byte");
     Limit(operation->expires_after_ms(), kv::kExpiresAfterMsMax, "expires_after_ms", "ms");
-    CopyKey(CollectionAt(name), key, operation->mutable_key());
+    const uint64_t collection = CollectionAt(name);
+    if (status_.ok()) request_->collections[collection].grows |= kv::Stores(*operation);
+    CopyKey(collection, key, operation->mutable_key());
     keys_.emplace_back(operation->key(), "");
   }
 
@@ -269,6 +281,50 @@ class Parser {
     return key;
   }
 
+  // Returns the key.
+  kv::ByteSpan ParseAdd(const WireReader& reader, TxnOperation* operation) {
+    request_->has_adds = true;
+    operation->set_kind(TxnOperation::KIND_ADD);
+    kv::ByteSpan key;
+    Fields fields(reader, "AddOperation", "-b-nn", &status_);
+    while (const uint32_t field = fields.Next()) {
+      if (field == 2) key = fields->span();
+      if (field == 4) operation->set_amount(static_cast<int64_t>(fields->number()));
+      if (field == 5) operation->set_expires_after_ms(fields->number());
+    }
+    return key;
+  }
+
+  void ParseAppend(const WireReader& reader, TxnAppend* append) {
+    std::string name;
+    Fields fields(reader, "LogAppend", "bb-nr", &status_);
+    while (const uint32_t field = fields.Next()) {
+      if (field == 1) bytes_.AppendTo(fields->span(), &name);
+      if (field == 2) bytes_.AppendTo(fields->span(), &append->stream);
+      if (field == 4) append->partition = std::min<uint64_t>(fields->number(), ~uint32_t{0});
+      if (field != 5) continue;
+      TxnAppend::Record& record = append->records.emplace_back();
+      bytes_.AppendTo(fields->span(), &record.encoded);
+      Require(IsWellFormedRecord(record.encoded, &record.content_bytes),
+              "a record is malformed or has a field that is unknown to this server: is the client "
+              "newer?");
+      Limit(record.content_bytes, kBatchContentBytesMax, "a record", "bytes");
+      Limit(++records_, kAppendedRecordsMax, "the transaction", "or more records");
+    }
+    Require(!append->records.empty(), "an append has no records: give one, or leave it out");
+    status_.Update(CheckItemName("stream", append->stream));
+    append->collection = LogNamed(name, append->partition.value_or(0));
+    if (status_.ok()) request_->collections[append->collection].grows = true;
+  }
+
+  uint64_t LogNamed(absl::string_view name, uint32_t partition) {
+    const uint64_t collection = CollectionNamed(name);
+    if (!status_.ok()) return 0;
+    std::optional<uint32_t>& highest = request_->collections[collection].highest_partition;
+    highest = std::max(highest.value_or(0), partition);
+    return collection;
+  }
+
   // Their steps follow the client's own, whatever the order of the fields.
   void AddPositions(Transaction* transaction) {
     std::vector<uint32_t>& numbers = request_->comparison_numbers;
@@ -283,10 +339,8 @@ class Parser {
       status_.Update(ParseRequest(bytes_.View(span, &scratch), &position));
       status_.Update(CheckItemName("stream", position.stream()));
       status_.Update(CheckGroupName(position.group()));
-      const uint64_t collection = CollectionNamed(position.collection());
+      const uint64_t collection = LogNamed(position.collection(), position.partition());
       if (!status_.ok()) return;
-      std::optional<uint32_t>& highest = request_->collections[collection].highest_partition;
-      highest = std::max(highest.value_or(0), position.partition());
       const int claim = transaction->comparisons_size();
       AddLogPosition(collection, position, transaction);
       numbers.resize(transaction->comparisons_size(), number++);
@@ -330,6 +384,7 @@ class Parser {
   // Every key of the request, with its end if it begins an interval.
   absl::InlinedVector<std::pair<absl::string_view, absl::string_view>, 8> keys_;
   uint64_t rows_ = 0;
+  uint64_t records_ = 0;
   std::vector<kv::ByteSpan> positions_;
 };
 

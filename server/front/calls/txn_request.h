@@ -23,12 +23,27 @@
 
 namespace rasputin::server {
 
+// A txn.v1.LogAppend whose records were checked.
+struct TxnAppend {
+  struct Record {
+    std::string encoded;
+    uint64_t content_bytes = 0;
+  };
+
+  uint64_t collection = 0;  // This is a position in TxnRequest::collections.
+  std::string stream;
+  std::optional<uint32_t> partition;
+  std::vector<Record> records;
+};
+
 struct TxnRequest {
   struct Collection {
     std::string name;  // It is never empty.
     uint64_t id = 0;   // The caller fills this in.
     bool has_keys = false;
-    std::optional<uint32_t> highest_partition{};  // It is set if a position names the collection.
+    std::optional<uint32_t> highest_partition{};  // It is set if the collection must be a log.
+    bool grows = false;       // The transaction may store a value or a record there.
+    uint32_t partitions = 0;  // The caller fills this in too.
   };
 
   // Puts the ids of `collections` into the keys. Until then, their positions stand there.
@@ -40,6 +55,10 @@ struct TxnRequest {
   // A position can add two comparisons. If there are positions, this has the number by which the
   // client knows each comparison.
   std::vector<uint32_t> comparison_numbers;
+  // They are not part of `transaction` yet; see txn_appends.h.
+  std::vector<TxnAppend> appends;
+  bool has_adds = false;
+  std::string turn;
 };
 
 // Returns INVALID_ARGUMENT with a message for the user. `request` must be newly constructed.

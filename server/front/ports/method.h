@@ -34,6 +34,7 @@ enum class Method : uint8_t {
   kDropCollection = 20,
   kListHolds = 21,
   kEndHolds = 22,
+  kAwaitTurn = 23,
   kLookupRange = 24,
   kListRanges = 25,
   kFollowRanges = 26,

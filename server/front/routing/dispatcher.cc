@@ -256,8 +256,8 @@ void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
   pending->state = PendingCall::State::kSent;
   pending->admission_id = 0;
   pending->attempt_id = attempt->id;
-  if (call.kind == ForwardKind::kChangeReplicas) {
-    return handler_->ChangeReplicas(now, call, attempt);
+  if (IsAnsweredLater(call.kind)) {
+    return handler_->AnswerLater(now, call.kind, call, attempt);
   }
   if (call.kind != ForwardKind::kRange) {
     attempt->Done(handler_->Answer(now, call.kind, call, call.target));

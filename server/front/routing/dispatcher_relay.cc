@@ -30,17 +30,18 @@ constexpr Duration kTimeLeftMax = std::chrono::hours(24);
 }  // namespace
 
 void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
-  const bool changes_replicas = request.kind == ForwardKind::kChangeReplicas;
+  const bool is_answered_later = IsAnsweredLater(request.kind);
   const bool for_other = request.target.IsSet() && request.target != self_;
-  if (request.kind != ForwardKind::kRange && (!changes_replicas || for_other)) {
+  if (request.kind != ForwardKind::kRange && (!is_answered_later || for_other)) {
     return OnStoreRequest(now, from, std::move(request));
   }
   LocalAttempt* attempt = NewLocalAttempt();
   attempt->from = from;
   attempt->deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
-  if (changes_replicas) {
+  if (is_answered_later) {
     attempt->forwarded = std::move(request);
-    return handler_->ChangeReplicas(now, attempt->forwarded->payload, attempt);
+    return handler_->AnswerLater(now, attempt->forwarded->kind, attempt->forwarded->payload,
+                                 attempt);
   }
   range::Request local{request.payload, attempt->deadline, attempt};
   attempt->forwarded = std::move(request);

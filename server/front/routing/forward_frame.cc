@@ -102,8 +102,7 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
 }
 
 absl::StatusOr<ForwardRequest> FromFrame(wire::ForwardRequest frame) {
-  if (frame.kind < wire::ForwardKind::kRange ||
-      frame.kind > wire::ForwardKind::kCollectionChanged) {
+  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kTurn) {
     return absl::InvalidArgumentError("a forwarded request of an unknown kind");
   }
   const bool needs_operation = frame.kind == wire::ForwardKind::kRange;

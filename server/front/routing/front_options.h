@@ -117,6 +117,8 @@ struct RecordLogOptions {
   Duration idle_period = std::chrono::seconds(2);
   // The node refuses further reads while it has so many.
   uint32_t reads_max = 50'000;
+  // A member with a backlog is stuck if it moves no position for this long.
+  Duration stall_duration = std::chrono::minutes(5);
 };
 
 // Settings for objects; see server/front/calls/object/README.md.

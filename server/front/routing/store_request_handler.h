@@ -12,15 +12,19 @@
 
 namespace rasputin::server {
 
+constexpr bool IsAnsweredLater(ForwardKind kind) {
+  return kind == ForwardKind::kChangeReplicas || kind == ForwardKind::kTurn;
+}
+
 class StoreRequestHandler {
  public:
   virtual ~StoreRequestHandler() = default;
-  // Answers any kind but kRange and kChangeReplicas. `target` is the new leader for kTransferLease.
+  // Answers any store request but those above. `target` is the new leader for kTransferLease.
   virtual range::Response Answer(const ClockReading& now, ForwardKind kind,
                                  const range::RangeRequest& request, StoreId target) = 0;
-  // Executes kChangeReplicas. Answers to `completion` exactly once, during this call or later.
-  virtual void ChangeReplicas(const ClockReading& now, const range::RangeRequest& request,
-                              range::Completion* completion) = 0;
+  // Executes one of those. Answers to `completion` exactly once, during this call or later.
+  virtual void AnswerLater(const ClockReading& now, ForwardKind kind,
+                           const range::RangeRequest& request, range::Completion* completion) = 0;
 };
 
 }  // namespace rasputin::server

@@ -39,6 +39,8 @@ Kind KindOf(TxnVotes::Verdict verdict) {
       return Kind::kGuardFailed;
     case TxnVotes::VERDICT_TOO_LARGE:
       return Kind::kTooLarge;
+    case TxnVotes::VERDICT_CANNOT_ADD:
+      return Kind::kCannotAdd;
     case TxnVotes::VERDICT_ANSWERED:
       return Kind::kAnswered;
     default:

@@ -32,15 +32,16 @@ struct AttemptContext {
 struct AttemptResult {
   // If ranges answer differently, the highest kind counts.
   enum class Kind : uint8_t {
-    kDone = 1,         // The branch has run, and `votes` is what it saw.
-    kStale = 2,        // A route or the attempt's numbers were out of date.
-    kConflict = 3,     // Other transactions were in the way.
-    kUnavailable = 4,  // `failure` may pass.
-    kTooLarge = 5,
-    kGuardFailed = 6,
-    kComparisonFailed = 7,  // `votes` says which, and at which version.
-    kRefused = 8,           // `failure` is final.
-    kAnswered = 9,          // The request has ended with the outcome in `votes`.
+    kDone = 1,  // The branch has run, and `votes` is what it saw.
+    kCannotAdd = 2,
+    kStale = 3,        // A route or the attempt's numbers were out of date.
+    kConflict = 4,     // Other transactions were in the way.
+    kUnavailable = 5,  // `failure` may pass.
+    kTooLarge = 6,
+    kGuardFailed = 7,
+    kComparisonFailed = 8,  // `votes` says which, and at which version.
+    kRefused = 9,           // `failure` is final.
+    kAnswered = 10,         // The request has ended with the outcome in `votes`.
   };
 
   Kind kind = Kind::kDone;

@@ -246,6 +246,8 @@ void Job::OnResult(const ClockReading& now, const Plan& plan, AttemptResult resu
       return OnDone(now, plan, result.votes);
     case Kind::kAnswered:
       return Answer(now, AnswerOf(result.votes.outcome().answer()));
+    case Kind::kCannotAdd:
+      return Answer(now, RefusedAnswer(Outcome::kFailedPrecondition, kv::kCannotAddMessage));
     case Kind::kRefused:
       return Answer(now, *std::move(result.failure));
     case Kind::kComparisonFailed:

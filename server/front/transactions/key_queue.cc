@@ -18,7 +18,7 @@ constexpr int kSharedTurns = 32;
 // Returns whether the comparison holds for the key that `write` has written at `version`.
 bool HoldsAfter(const storage::v1::TxnComparison& comparison,
                 const storage::v1::TxnOperation& write, uint64_t version) {
-  const bool exists = write.kind() == storage::v1::TxnOperation::KIND_SET;
+  const bool exists = write.kind() != storage::v1::TxnOperation::KIND_DELETE;
   switch (comparison.expected_case()) {
     case storage::v1::TxnComparison::kValue:
       return exists && comparison.value() == write.value();

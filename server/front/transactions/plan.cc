@@ -105,6 +105,7 @@ class Planner {
       piece->set_position(position);
       piece->set_negated(negated);
       piece->mutable_interval()->set_end(end);
+      piece->mutable_interval()->set_without_waiters(whole.without_waiters());
       for (; row < whole.keys_size() && (is_last || whole.keys(row) < client::UserKeyOf(end));
            ++row) {
         piece->mutable_interval()->add_keys(whole.keys(row));

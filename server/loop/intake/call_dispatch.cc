@@ -47,6 +47,7 @@ constexpr FrontMethod kFrontMethods[] = {
     {"/rasputin.kv.v1.KvService/Batch", Method::kBatch},
     {"/rasputin.kv.v1.KvService/Pipeline", Method::kPipeline},
     {"/rasputin.txn.v1.TxnService/Commit", Method::kCommit},
+    {"/rasputin.txn.v1.TxnService/AwaitTurn", Method::kAwaitTurn},
     {"/rasputin.txn.v1.TxnService/Snapshot", Method::kSnapshot},
     {"/rasputin.change.v1.ChangeService/Subscribe", Method::kSubscribe},
     {"/rasputin.change.v1.ChangeService/Watch", Method::kWatch},
@@ -448,7 +449,8 @@ bool CallDispatch::Follows(const ServerCall* call) const {
          method == Method::kWatch || method == Method::kLogRead || method == Method::kEtcdWatch ||
          method == Method::kEtcdLeaseKeepAlive || method == Method::kEtcdObserve ||
          method == Method::kEtcdLock || method == Method::kEtcdCampaign ||
-         method == Method::kLockAcquire || method == Method::kLogPoll;
+         method == Method::kLockAcquire || method == Method::kLogPoll ||
+         method == Method::kAwaitTurn;
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {

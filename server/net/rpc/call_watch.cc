@@ -116,7 +116,7 @@ WatchedMethod WatchedMethod::Of(absl::string_view path, bool endless, TroubleTal
   if (tally == nullptr || HasAnyOf(path, {"/grpc.", ".ClusterService/"})) return method;
   method.tally = tally;
   method.label = std::string(path.substr(path.rfind('.') + 1));
-  if (!endless && method.label != "LogService/Poll") {
+  if (!endless && method.label != "LogService/Poll" && method.label != "TxnService/AwaitTurn") {
     const bool works_long =
         HasAnyOf(path, {"/Scan", "/List", "/Query", "RemoteStorage/Read", "/DeleteSeries", "Revoke",
                         "/Compact", "/Defragment", ".KeyspaceService/", ".AuthService/",
@@ -147,8 +147,8 @@ void CallWatch::ReadCollection(const absl::Cord& request) {
   if (method_.naming == Naming::kEnvelope) return SetCollection(OtlpCollection(request));
   api::CordFields fields(request);
   if (method_.naming != Naming::kFirstField) {
-    // The first comparison, operation, position or interval stands for all.
-    if (!SeekPayload(&fields, method_.naming == Naming::kCommit ? 2 : 1, 5)) return;
+    // The first comparison, operation, position, append or interval stands for all.
+    if (!SeekPayload(&fields, method_.naming == Naming::kCommit ? 2 : 1, 6)) return;
     fields = fields.Message();
   }
   // Encoders write the lowest field first, so a request without a name is not read to its end.

@@ -22,9 +22,9 @@ constexpr absl::string_view kDataServices[] = {
     "ObjectService", "TimeseriesService", "MetricsService", "RemoteStorage", "KV",
     "Lease"};
 // These wait on purpose, except for a pipeline, whose operations count as single calls already.
-constexpr absl::string_view kUncountedMethods[] = {"KvService/Pipeline", "LockService/Acquire",
-                                                   "LogService/Read", "LogService/Poll",
-                                                   "Lease/LeaseKeepAlive"};
+constexpr absl::string_view kUncountedMethods[] = {"KvService/Pipeline",   "LockService/Acquire",
+                                                   "LogService/Read",      "LogService/Poll",
+                                                   "Lease/LeaseKeepAlive", "TxnService/AwaitTurn"};
 
 absl::string_view MethodOfLabels(absl::string_view labels) {
   labels = absl::StripPrefix(labels, "method=\"");

@@ -23,6 +23,7 @@
 #include "rasputin/storage/v1/log.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/collections/log_ledger.h"
+#include "tests/sim/collections/order_book.h"
 
 namespace rasputin::sim::collections {
 namespace {
@@ -121,6 +122,7 @@ class LogClients final : public Workload {
         random_(stage->random),
         trims_(stage->Setting("log.trims", 0, 2)),
         members_(2 * stage->Setting("log.members", 0, 1)),
+        orders_(4 * stage->Setting("log.orders", 0, 2)),
         splits_(stage->Setting("log.splits", 0, 2)) {}
 
   void Prepare() override {
@@ -139,13 +141,15 @@ class LogClients final : public Workload {
       }
     }
     busy_ = random_.Below(ledgers_.size());
+    if (orders_ > 0) book_.Prepare();
   }
 
   void Act(Then done) override {
     LogLedger* const ledger = SomePartition();
     if (random_.Chance(0.04 * static_cast<double>(splits_)))
       stage_->Split(kLogCollection, SplitKey(kLogCollection));
-    int64_t draw = random_.Between(0, 11 + trims_ + members_);
+    int64_t draw = random_.Between(0, 11 + trims_ + members_ + orders_);
+    if ((draw -= orders_) < 0) return Order(ledger, done);
     if ((draw -= trims_) < 0) return Trim(ledger, done);
     if ((draw -= members_) < 0) return BeMember(ledger, done);
     if (draw < 4) return Read(ledger, DrawRead(*ledger), done);
@@ -204,6 +208,7 @@ class LogClients final : public Workload {
       stage_->Violate("Log", "the list of streams is wrong");
     }
     if (!receipts_.empty()) CheckReceipts();
+    if (orders_ > 0) book_.Finish();
   }
 
   void Judge(const std::vector<Feed>& feeds) override {
@@ -273,6 +278,16 @@ class LogClients final : public Workload {
                 });
     }
     Append(ledger, first, [=] { Append(ledger, second, done); });
+  }
+
+  // A read right after the answer comes before the resolve, and must see the event all the same.
+  void Order(LogLedger* ledger, const Then& done) {
+    OrderBook::Events events;
+    if (random_.Chance(0.85)) events.emplace_back(ledger, DrawAppend(ledger));
+    if (LogLedger* other = SomePartition(); other != ledger)
+      events.emplace_back(other, DrawAppend(other));
+    if (random_.Chance(0.7)) return book_.Place(events, done);
+    book_.Place(events, [=] { Read(ledger, DrawRead(*ledger), done); });
   }
 
   log::v1::ReadRequest DrawRead(const LogLedger& ledger) {
@@ -432,10 +447,12 @@ class LogClients final : public Workload {
   Random& random_;
   const int64_t trims_;
   const int64_t members_;
+  const int64_t orders_;
   const int64_t splits_;
   type::v1::CollectionOptions options_;
   uint64_t collection_ = 0;
   std::deque<LogLedger> ledgers_;
+  OrderBook book_{stage_};
   size_t busy_ = 0;  // This partition gets most actions.
   uint64_t records_ = 0;
   std::map<std::string, uint64_t> receipts_;  // Each must have this version, or 0 for none.
@@ -462,7 +479,8 @@ WorkloadKind LogWorkload() {
            "log: a batch in a feed", "log: a trimmed offset was refused",
            "log: a trim has overtaken a reader", "log: a trim went over several ranges",
            "log: a trim by age", "log: a trim by size", "log: a position was committed",
-           "log: an old claim was refused"},
+           "log: an old claim was refused", "log: an event was committed",
+           "log: an add has failed its commit"},
           TuneLogs,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<LogClients>(stage);

@@ -26,12 +26,16 @@ NEUTRAL_FIELDS = {
     "LogPosition": "partition next_offset claim expected_offset",
     "Cell": "labels time_ms histogram level",
     "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot "
-                   "at_least_version page_token",
+                   "at_least_version page_token reverse",
     "GetRequest": "at staleness_max_ms at_least_version offset length version",
     "SetRequest": "expires_after_ms durability",
     "SetOperation": "expires_after_ms",
     "CasOperation": "expires_after_ms",
-    "CommitRequest": "request_id",
+    "CommitRequest": "request_id turn",
+    "AddOperation": "amount expires_after_ms",
+    "LogAppend": "partition",
+    "Record": "key headers",
+    "AwaitTurnRequest": "waited_ms",
     "IntervalContent": "rows",
     "SnapshotRequest": "at hold_ms",
     "SubscribeRequest": "after by_key keys_only history",
@@ -199,6 +203,13 @@ def _commit_cases():
                            dict(operations=[inside], otherwise=[judged])):
                 rule = every(on_key(actions, "orders", b"k2"), on_key(actions, collection, key))
                 yield Case("TxnService/Commit", rule, fields, _codes_in(collection))
+        rule = on_key("read write", collection, key)
+        yield Case("TxnService/Commit", rule,
+                   dict(operations=[dict(collection=collection, add=dict(key=key))]), OK_OR_VOID)
+        queue = b"\n%c%s\x12%c%s" % (len(collection), collection.encode(), len(key), key)
+        if key in (START, END):
+            yield Case("TxnService/AwaitTurn", rule, dict(queue=queue + b"\x19" + b"\1" * 8),
+                       OK_OR_VOID)  # The number spoils the queue, so that nobody waits.
     for key in (START, END):
         for expected in (dict(value=b"x"), dict(version=1), dict(absent=True), dict(present=True)):
             yield Case("TxnService/Commit", on_key("read", "orders", key),
@@ -268,6 +279,8 @@ def _item_cases():
                        {"collection": collection, field: name, **more}, OK_OR_VOID)
         yield Case("TxnService/Commit", on_key("read write", collection, name), dict(
             positions=[dict(collection=collection, stream=name, group="g")]), OK_OR_VOID)
+        yield Case("TxnService/Commit", on_key("write", collection, name), dict(appends=[
+            dict(collection=collection, stream=name, records=[dict(value=b"x")])]), OK_OR_VOID)
         yield Case("TimeseriesService/Record", on_key("write", collection, name), dict(
             collection=collection,
             cells=[dict(metric=one, values=[1]) for one in (START, name, START)]), OK_OR_VOID)

@@ -24,6 +24,7 @@
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/calls/record_check.h"
 #include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -34,9 +35,6 @@ using log::v1::Record;
 using storage::v1::LogAppend;
 using storage::v1::LogAppendCommand;
 
-// log.proto states these limits to users.
-constexpr uint64_t kRecordsMax = 1024;
-constexpr uint64_t kContentBytesMax = 1 << 20;
 // Combining copies the records. Larger ones travel alone, by reference.
 constexpr uint64_t kCombinedBytesMax = 16 << 10;
 constexpr size_t kCommandAppendsMax = 256;
@@ -59,27 +57,6 @@ uint64_t CommandBytesMax(const FairOptions& fair) {
 bool IsFirst(uint64_t tag, uint32_t* seen) {
   const uint32_t bit = 1u << (tag >> 3);
   return (std::exchange(*seen, *seen | bit) & bit) == 0;
-}
-
-// Checks a Record, or a Header, which has the same first two fields. Readers get the bytes as they
-// are, so a malformed record would stop them all.
-bool IsWellFormed(absl::string_view message, bool is_record, uint64_t* content_bytes) {
-  uint32_t seen = 0;
-  api::FlatFields fields(message);
-  while (fields.Next()) {
-    const uint64_t tag = fields.tag();
-    if (tag == api::BytesTag(Record::kKeyFieldNumber) ||
-        tag == api::BytesTag(Record::kValueFieldNumber)) {
-      if (!IsFirst(tag, &seen)) return false;
-      if (is_record) *content_bytes += fields.bytes().size();
-    } else if (is_record && tag == api::BytesTag(Record::kHeadersFieldNumber) &&
-               IsWellFormed(fields.bytes(), /*is_record=*/false, content_bytes)) {
-      *content_bytes += fields.encoded().size();
-    } else {
-      return false;
-    }
-  }
-  return fields.ok();
 }
 
 // A repeat must choose the same partitions. The sequence is scrambled, because a client that takes
@@ -163,13 +140,13 @@ class LogAppends::Parser {
     if (!fields.ok())
       return Invalid("the bytes are not ", is_produce_ ? "a " : "an ", name(),
                      ": check that client and server agree on log.proto");
-    if (append_->count == 0 || append_->count > kRecordsMax) {
+    if (append_->count == 0 || append_->count > kBatchRecordsMax) {
       return Invalid("the append has ", append_->count, " records; it must have 1 to ",
-                     kRecordsMax);
+                     kBatchRecordsMax);
     }
-    if (content_bytes_ > kContentBytesMax) {
+    if (content_bytes_ > kBatchContentBytesMax) {
       return Invalid("the records have ", content_bytes_, " bytes; the limit is ",
-                     kContentBytesMax);
+                     kBatchContentBytesMax);
     }
     if (absl::Status status = CheckItemName("stream", stream_); !status.ok()) return status;
     if (is_produce_ && append_->id.has_value()) {
@@ -200,7 +177,7 @@ class LogAppends::Parser {
   }
 
   absl::Status TakeRecord(const api::FlatFields& field) {
-    if (!IsWellFormed(field.bytes(), /*is_record=*/true, &content_bytes_)) {
+    if (!IsWellFormedRecord(field.bytes(), &content_bytes_)) {
       return Invalid(
           "records[", append_->count,
           "] is malformed or has a field that is unknown to this server: is the client newer?");

@@ -20,8 +20,9 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	TxnService_Commit_FullMethodName   = "/rasputin.txn.v1.TxnService/Commit"
-	TxnService_Snapshot_FullMethodName = "/rasputin.txn.v1.TxnService/Snapshot"
+	TxnService_Commit_FullMethodName    = "/rasputin.txn.v1.TxnService/Commit"
+	TxnService_Snapshot_FullMethodName  = "/rasputin.txn.v1.TxnService/Snapshot"
+	TxnService_AwaitTurn_FullMethodName = "/rasputin.txn.v1.TxnService/AwaitTurn"
 )
 
 // TxnServiceClient is the client API for TxnService service.
@@ -34,6 +35,9 @@ type TxnServiceClient interface {
 	// Chooses one version for several intervals, and keeps it readable for a while. Pass it to Get
 	// and Scan as `at`, and to Subscribe as `after`.
 	Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (*SnapshotResponse, error)
+	// Waits among the transactions that have lost a race for one key, so that they run again one
+	// after another. This only saves work, and a client may go on after any error.
+	AwaitTurn(ctx context.Context, in *AwaitTurnRequest, opts ...grpc.CallOption) (*AwaitTurnResponse, error)
 }
 
 type txnServiceClient struct {
@@ -62,6 +66,15 @@ func (c *txnServiceClient) Snapshot(ctx context.Context, in *SnapshotRequest, op
 	return out, nil
 }
 
+func (c *txnServiceClient) AwaitTurn(ctx context.Context, in *AwaitTurnRequest, opts ...grpc.CallOption) (*AwaitTurnResponse, error) {
+	out := new(AwaitTurnResponse)
+	err := c.cc.Invoke(ctx, TxnService_AwaitTurn_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TxnServiceServer is the server API for TxnService service.
 // All implementations must embed UnimplementedTxnServiceServer
 // for forward compatibility
@@ -72,6 +85,9 @@ type TxnServiceServer interface {
 	// Chooses one version for several intervals, and keeps it readable for a while. Pass it to Get
 	// and Scan as `at`, and to Subscribe as `after`.
 	Snapshot(context.Context, *SnapshotRequest) (*SnapshotResponse, error)
+	// Waits among the transactions that have lost a race for one key, so that they run again one
+	// after another. This only saves work, and a client may go on after any error.
+	AwaitTurn(context.Context, *AwaitTurnRequest) (*AwaitTurnResponse, error)
 	mustEmbedUnimplementedTxnServiceServer()
 }
 
@@ -84,6 +100,9 @@ func (UnimplementedTxnServiceServer) Commit(context.Context, *CommitRequest) (*C
 }
 func (UnimplementedTxnServiceServer) Snapshot(context.Context, *SnapshotRequest) (*SnapshotResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Snapshot not implemented")
+}
+func (UnimplementedTxnServiceServer) AwaitTurn(context.Context, *AwaitTurnRequest) (*AwaitTurnResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method AwaitTurn not implemented")
 }
 func (UnimplementedTxnServiceServer) mustEmbedUnimplementedTxnServiceServer() {}
 
@@ -134,6 +153,24 @@ func _TxnService_Snapshot_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TxnService_AwaitTurn_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AwaitTurnRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TxnServiceServer).AwaitTurn(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TxnService_AwaitTurn_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TxnServiceServer).AwaitTurn(ctx, req.(*AwaitTurnRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TxnService_ServiceDesc is the grpc.ServiceDesc for TxnService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -148,6 +185,10 @@ var TxnService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Snapshot",
 			Handler:    _TxnService_Snapshot_Handler,
+		},
+		{
+			MethodName: "AwaitTurn",
+			Handler:    _TxnService_AwaitTurn_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1,0 +1,84 @@
+// See turn_queues.h.
+
+#include "server/front/transactions/turn_queues.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+#include "rasputin/storage/v1/txn.pb.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr Duration kTurnDuration = std::chrono::seconds(1);
+constexpr uint64_t kTurnAgeMsMax = 3'600'000;
+// Beyond these limits, clients back off instead.
+constexpr size_t kTurnQueuesMax = 4096;
+constexpr size_t kTurnWaitersMax = 65'536;
+
+}  // namespace
+
+void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
+                        range::Completion* completion) {
+  using std::chrono::milliseconds;
+  storage::v1::TxnTurn request;
+  if (!request.ParseFromString(std::string(body))) {
+    return completion->Done(
+        range::Refuse(range::Outcome::kInvalidArgument, "the turn is malformed"));
+  }
+  if (request.number() != 0) {
+    End(now, request.number());
+    return completion->Done({});
+  }
+  Name name(request.collection(), request.key());
+  if (by_waiter_.size() >= kTurnWaitersMax ||
+      (queues_.size() >= kTurnQueuesMax && queues_.count(name) == 0)) {
+    return completion->Done(range::Refuse(
+        range::Outcome::kOverloaded,
+        "too many transactions await their turns: run this one again without a turn"));
+  }
+  const auto [queue, is_new] = queues_.try_emplace(std::move(name));
+  const Place place(now.boot - milliseconds(std::min(request.waited_ms(), kTurnAgeMsMax)),
+                    ++arrivals_);
+  queue->second.waiters.emplace(place, completion);
+  by_waiter_.emplace(place, queue);
+  if (is_new) return PassOn(now, queue);
+  dispatcher_->After(now, milliseconds(std::min<uint64_t>(request.wait_ms(), kWaitMax.count())),
+                     [this, place](const ClockReading&) { GiveUp(place); });
+}
+
+uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
+
+void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
+  auto& [turn, waiters] = queue->second;
+  by_turn_.erase(turn);
+  if (waiters.empty()) {
+    queues_.erase(queue);
+    return;
+  }
+  const auto oldest = waiters.extract(waiters.begin());
+  by_waiter_.erase(oldest.key());
+  turn = NewNumber();
+  by_turn_.emplace(turn, queue);
+  CHECK_EQ(by_turn_.size(), queues_.size()) << "[T-67] each queue has one turn";
+  dispatcher_->After(now, kTurnDuration,
+                     [this, number = turn](const ClockReading& when) { End(when, number); });
+  storage::v1::TxnTurn given;
+  given.set_store(dispatcher_->self().value());
+  given.set_number(turn);
+  range::Response response;
+  response.body = given.SerializeAsString();
+  oldest.mapped()->Done(std::move(response));
+}
+
+void TurnQueues::End(const ClockReading& now, uint64_t turn) {
+  if (const auto found = by_turn_.find(turn); found != by_turn_.end()) PassOn(now, found->second);
+}
+
+void TurnQueues::GiveUp(Place place) {
+  const auto waiter = by_waiter_.extract(place);
+  if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped()->Done({});
+}
+
+}  // namespace rasputin::server

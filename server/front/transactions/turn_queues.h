@@ -1,0 +1,57 @@
+// Lets the transactions that have lost a race for a key run again one after another [T-67].
+//
+// The queues live in the memory of the key's leader. They only save work, so it does no harm if
+// they are lost or if two stores keep one. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_TURN_QUEUES_H_
+#define RASPUTIN_SERVER_FRONT_TRANSACTIONS_TURN_QUEUES_H_
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/strings/cord.h"
+#include "range/types/request.h"
+#include "server/front/routing/dispatcher.h"
+
+namespace rasputin::server {
+
+class TurnQueues {
+ public:
+  // No request waits longer than this.
+  static constexpr std::chrono::milliseconds kWaitMax{1500};
+
+  // The dispatcher must outlive the object.
+  TurnQueues(uint64_t seed, Dispatcher* dispatcher) : last_number_(seed), dispatcher_(dispatcher) {}
+
+  // Serves ForwardKind::kTurn. It answers exactly once, during this call or later.
+  void Submit(const ClockReading& now, const absl::Cord& body, range::Completion* completion);
+
+ private:
+  using Name = std::pair<std::string, std::string>;  // These are the collection and the key.
+  using Place = std::pair<Instant, uint64_t>;        // It begins with the start of the transaction.
+  struct Queue {
+    uint64_t turn = 0;
+    std::map<Place, range::Completion*> waiters;
+  };
+  using Queues = std::map<Name, Queue>;
+
+  uint64_t NewNumber();
+  // Ends the present turn, and gives the next one or removes the queue.
+  void PassOn(const ClockReading& now, Queues::iterator queue);
+  void End(const ClockReading& now, uint64_t turn);
+  void GiveUp(Place place);
+
+  uint64_t last_number_;
+  Dispatcher* const dispatcher_;
+  Queues queues_;  // In each of them somebody has the turn.
+  std::map<uint64_t, Queues::iterator> by_turn_;
+  std::map<Place, Queues::iterator> by_waiter_;
+  uint64_t arrivals_ = 0;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_TRANSACTIONS_TURN_QUEUES_H_
