@@ -346,7 +346,7 @@ groups:
         labels: {id: log-group-stuck, severity: warning}
         annotations:
           summary: A group of readers of {{ $labels.job }} has lost records, or cannot go on.
-          description: Run `rasputin doctor` to find it, and then `rasputin log describe`.
+          description: Run `rasputin doctor` to find the group, the cause and the remedy.
           runbook: docs/operate/troubleshooting.md#log-group-stuck
 
       - alert: RasputinLogGroupBehind
@@ -556,10 +556,10 @@ groups:
           sum by (job) (increase(rasputin_requests_total{
             code=~"2|4|13|14|15",
             method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)",
-            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)|.*/(Acquire|Poll)"
+            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)|.*/(Acquire|Poll|AwaitTurn)"
           }[5m])) > 5 > 0.05 * sum by (job) (increase(rasputin_requests_total{
             method!~"(ClusterService|Health)/.*|.*/(Subscribe|Watch|Read|FollowRanges|Pipeline)",
-            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)|.*/(Acquire|Poll)"
+            method!~"Lease/LeaseKeepAlive|Lock/Lock|Election/(Campaign|Observe)|.*/(Acquire|Poll|AwaitTurn)"
           }[5m]))
         for: 10m
         labels: {severity: critical}

@@ -24,11 +24,12 @@ inline constexpr size_t kLogPartitionBytes = 2;
 // No record has this offset. The partition's other rows, its *tail*, lie behind it.
 inline constexpr uint64_t kLogTailOffset = ~uint64_t{0};
 
-// The first three numbers stand in keys.
+// The first four numbers stand in keys.
 enum class LogRow : uint8_t {
   kPosition = 0,
   kClaim = 1,
   kMember = 2,
+  kSuspicion = 3,
   kBatches,
   kHead,
   kTrimNotice,
@@ -95,7 +96,7 @@ inline LogKeyParts ParseLogPosition(absl::string_view position) {
     const size_t end = rest.find('\0');
     if (end >= rest.size() - 1) return parts;
     const auto row = static_cast<LogRow>(rest[end + 1]);
-    if (row <= LogRow::kMember) parts.row = row;
+    if (row <= LogRow::kSuspicion) parts.row = row;
     parts.group = rest.substr(1, end - 1);
   }
   return parts;

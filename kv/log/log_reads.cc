@@ -35,6 +35,25 @@ constexpr uint64_t kDescribedBytes = 48;
 // A search for lags looks at so many rows of groups in a partition, and pauses after so many lags.
 constexpr int kGroupRowsMax = 1024;
 constexpr int kLaggingGroupsMax = 256;
+// It also pauses after so many standings of groups.
+constexpr int kStandingsMax = 2048;
+
+absl::Status DecodeSuspicion(const RowView& row, storage::v1::LogSuspicion* suspicion) {
+  if (suspicion->ParseFromString(std::string(row.payload))) return absl::OkStatus();
+  return absl::DataLossError("a row of a group of readers is damaged");
+}
+
+// The rows of one group follow each other.
+absl::Status AddStanding(const LogKeyParts& key, const RowView& row,
+                         storage::v1::LogStandings* standings) {
+  if (standings->groups().empty() || standings->groups().rbegin()->name() != key.group)
+    standings->add_groups()->set_name(std::string(key.group));
+  storage::v1::LogStandings::Group& group = *standings->mutable_groups()->rbegin();
+  if (key.row == LogRow::kSuspicion) return DecodeSuspicion(row, group.mutable_suspicion());
+  if (key.row == LogRow::kPosition) group.set_position(DecodeLogOffset(row.payload));
+  if (key.row == LogRow::kClaim) group.set_claimed(true);
+  return absl::OkStatus();
+}
 
 // Answers one read. Each public function serves the kind of its name.
 class Reader {
@@ -138,6 +157,9 @@ class Reader {
   absl::StatusOr<Outcome> List() {
     std::string prefix = ItemKey(read_.prefix());
     prefix.resize(prefix.size() - ItemKey("").size());
+    const absl::StatusOr<bool> undecided = HasUndecidedStream(prefix);
+    if (!undecided.ok()) return undecided.status();
+    if (*undecided) return RefuseLocked();
     absl::Status status = Leap([&](const LogKeyParts& row) -> absl::StatusOr<std::string> {
       if (!absl::StartsWith(row.stream, read_.prefix())) return std::string();
       result_.add_names(row.stream);
@@ -157,7 +179,8 @@ class Reader {
       if (!head.ok()) return head.status();
       NoteIfDue(partition, *head);
       if (absl::Status noted = NoteLags(partition, *head); !noted.ok()) return noted;
-      if (lagging_groups_ < kLaggingGroupsMax) return LogPartitionEnd(partition);
+      if (lagging_groups_ < kLaggingGroupsMax && standings_ < kStandingsMax)
+        return LogPartitionEnd(partition);
       paused_at = LogPartitionEnd(partition);
       return std::string();
     });
@@ -188,9 +211,31 @@ class Reader {
     return DecodeLogHead(TakeRow(*std::move(row)));
   }
 
+  // [T-14] A commit that was answered may hold the first records of a stream in its lock.
+  absl::StatusOr<bool> HasUndecidedStream(const std::string& prefix) const {
+    if (scope_.locks == nullptr) return false;
+    for (const auto& [attempt, locks] : scope_.locks->attempts()) {
+      for (const Lock& lock : locks) {
+        if (lock.kind != LockKind::kWrite || lock.key < read_.key() ||
+            !absl::StartsWith(lock.key, prefix) ||
+            ParseLogKey(lock.key).value_or(LogKeyParts()).row != LogRow::kHead) {
+          continue;
+        }
+        const auto head = engine_.Get(DataKey(scope_.collection_id, lock.key));
+        if (!head.ok()) return head.status();
+        if (!head->has_value()) return true;
+      }
+    }
+    return false;
+  }
+
   // Puts the head into the result if it lies in the range.
   absl::Status AddHead() {
     if (LogRangeEnd(scope_, read_.key()) != kLogTailOffset) return absl::OkStatus();
+    // [T-4] Followers watch the head from the floor on, and a commit may yet append below that.
+    const Lock* lock =
+        scope_.locks == nullptr ? nullptr : scope_.locks->BlocksRead(LogHeadKey(read_.key()));
+    if (lock != nullptr) result_.set_floor(std::min(result_.floor(), lock->version - 1));
     absl::StatusOr<LogHead> head = ReadHead(read_.key());
     if (head.ok()) result_.mutable_head()->Swap(&*head);
     return head.status();
@@ -300,6 +345,10 @@ class Reader {
       log::v1::Member* member = description_.add_members();
       member->set_group(std::string(key.group));
       member->set_lease_id(row.lease_id);
+    } else if (key.row == LogRow::kSuspicion && !read_.group().empty()) {
+      storage::v1::LogPartitionSuspicion* found = result_.add_suspicions();
+      found->set_partition(key.partition);
+      return DecodeSuspicion(row, found->mutable_suspicion());
     }
     return absl::OkStatus();
   }
@@ -353,12 +402,15 @@ class Reader {
     const std::unique_ptr<EngineIterator> rows = engine_.NewPausingIterator(
         first, DataKey(scope_.collection_id, LogTrimNoticeKey(partition)), kPassesMax);
     storage::v1::LogLag lag;
+    storage::v1::LogStandings standings;
     rows->Seek(first);
     for (int step = 0; rows->Valid() && step < kGroupRowsMax; rows->Next(), ++step) {
       const LogKeyParts key = ParseLogKey(UserKeyOf(rows->key())).value_or(LogKeyParts());
-      if (key.row != LogRow::kPosition) continue;
+      if (key.row == LogRow::kMember || key.row == LogRow::kNone) continue;
       RowView row;
       if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
+      if (absl::Status status = AddStanding(key, row, &standings); !status.ok()) return status;
+      if (key.row != LogRow::kPosition) continue;
       const uint64_t position = DecodeLogOffset(row.payload);
       const absl::StatusOr<bool> lags = MayLag(partition, head, position);
       if (!lags.ok()) return lags.status();
@@ -367,6 +419,12 @@ class Reader {
       lag.add_positions(position);
     }
     if (!rows->status().ok() && rows->paused_at().empty()) return rows->status();
+    if (standings.groups().empty()) return absl::OkStatus();
+    standings_ += standings.groups_size();
+    standings.set_partition_key(partition);
+    standings.set_oldest_offset(head.oldest().offset());
+    standings.set_end_offset(head.end().offset());
+    *result_.add_standings() = std::move(standings);
     if (lag.groups().empty()) return absl::OkStatus();
     lagging_groups_ += lag.groups_size();
     lag.set_partition_key(partition);
@@ -404,6 +462,7 @@ class Reader {
   const Engine& engine_;
   LogResult result_;
   int lagging_groups_ = 0;
+  int standings_ = 0;
   // These belong to Describe.
   log::v1::DescribeResponse description_;
   uint64_t described_bytes_ = 0;

@@ -4,8 +4,10 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -15,6 +17,7 @@
 
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/inspection/v1/inspection.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
 #include "rasputin/lock/v1/lock.pb.h"
@@ -34,12 +37,13 @@ class RecipeCalls : public testing::Test {
  protected:
   using Pending = std::optional<FrontAnswer>;
 
-  RecipeCalls() {
+  explicit RecipeCalls(uint32_t version = range::kNewestClusterVersion) {
     ClusterOptions options;
     options.front_ends = options.patient_connections = true;
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 256 << 10;
     options.sample_interval = kSecond;
-    options.cluster_version = range::kNewestClusterVersion;
+    options.cluster_version = version;
+    options.front.logs.stall_duration = std::chrono::seconds(20);
     cluster_ = std::make_unique<Cluster>(options);
     cluster_->Start();
     Run(5 * kSecond);
@@ -104,7 +108,9 @@ class RecipeCalls : public testing::Test {
   }
   int CountKeys() {
     int keys = 0;
-    for (const absl::Cord& page : Await(Start(Method::kScan, kv::v1::ScanRequest())).pages)
+    kv::v1::ScanRequest scan;
+    scan.set_end(std::string("door\0queue0", 11));  // This end shows the waiters too [T-29].
+    for (const absl::Cord& page : Await(Start(Method::kScan, scan)).pages)
       keys += Parse<kv::v1::ScanResponse>(page).rows_size();
     return keys;
   }
@@ -300,6 +306,206 @@ TEST_F(RecipeCalls, ATrimmedPositionFailsAPollUnlessItSkips) {
   ASSERT_EQ(Poll(&member).size(), 1u);
   EXPECT_EQ(member.processed(0).expected_offset(), 1u);
   EXPECT_EQ(member.processed(0).next_offset(), 3u);
+}
+
+// [C-40]
+class FailingMembers : public RecipeCalls {
+ protected:
+  using RecipeCalls::RecipeCalls;
+  using Place = std::pair<uint32_t, uint64_t>;  // A partition and an offset.
+
+  // Waits for deliveries, and marks none.
+  PollResponse Receive(PollRequest* member) {
+    for (int polls = 0;; ++polls) {
+      CHECK_LT(polls, 300);
+      auto response = As<PollResponse>(Start(Method::kLogPoll, *member));
+      member->set_cursor(response.cursor());
+      member->clear_processed();
+      if (!response.deliveries().empty()) return response;
+    }
+  }
+  // A new member ends with its first delivery in hand. Returns the failures of that.
+  uint32_t Crash() {
+    PollRequest member = NewMember();
+    const uint32_t failures = Receive(&member).deliveries(0).failures();
+    Revoke(member.lease_id());
+    return failures;
+  }
+  // Returns false if the delivery crashes the handler.
+  bool Handle(const log::v1::Delivery& delivery, uint32_t failures_max) {
+    const log::v1::Progress& at = delivery.progress();
+    const Place first(at.partition(), at.expected_offset());
+    if (delivery.failures() != 0) {
+      EXPECT_EQ(at.next_offset(), at.expected_offset() + 1);
+      EXPECT_EQ(poison_.count(first), 1u);
+      EXPECT_EQ(delivery.failures(), ++failures_[first]);
+    }
+    return delivery.failures() >= failures_max ||
+           poison_.lower_bound(first) == poison_.lower_bound({at.partition(), at.next_offset()});
+  }
+  // Restarts a worker, which loses its marks at each crash, until the positions have this sum.
+  void Supervise(uint32_t failures_max, uint64_t sum) {
+    PollRequest member = NewMember();
+    for (int polls = 0; SumOfPositions() < sum; ++polls) {
+      ASSERT_LT(polls, 300);
+      member.set_limit(10);
+      const Pending& call = Start(Method::kLogPoll, member);
+      Take(call, &member);
+      const auto response = As<PollResponse>(call);
+      for (const log::v1::Delivery& delivery : response.deliveries()) {
+        if (Handle(delivery, failures_max)) continue;
+        Revoke(std::exchange(member, NewMember()).lease_id());
+        break;
+      }
+    }
+    Revoke(member.lease_id());
+  }
+  uint64_t SumOfPositions() {
+    const log::v1::DescribeResponse stream = Describe();
+    uint64_t sum = 0;
+    for (const log::v1::Position& one : stream.positions()) sum += one.next_offset();
+    return sum;
+  }
+  void SetPosition(const std::string& group, uint64_t offset) {
+    auto set = Jobs<log::v1::SetPositionRequest>();
+    set.set_group(group);
+    set.set_next_offset(offset);
+    ASSERT_TRUE(As<log::v1::SetPositionResponse>(Start(Method::kLogSetPosition, set)).success());
+  }
+  inspection::v1::StoreHealth HealthAfter(RealTime length) {
+    Run(length);
+    inspection::v1::StoreHealth health;
+    for (int i = 0; i < 3; ++i) {
+      Node& node = cluster_->node(i);
+      node.front_desk()->front().ReportLogGroups(node.clock()->At(cluster_->scheduler().now()),
+                                                 &health);
+    }
+    return health;
+  }
+
+  std::set<Place> poison_;
+  std::map<Place, uint32_t> failures_;
+};
+
+TEST_F(FailingMembers, OtherPartitionsGoOnAndOnlyThePoisonIsBlamed) {
+  CreateJobs(4);
+  for (uint32_t partition = 0; partition < 4; ++partition) Append(partition, 50);
+  poison_ = {{0, 3}, {0, 4}, {2, 27}};
+  Supervise(UINT32_MAX, 3 + 50 + 27 + 50);
+  Supervise(3, 200);
+  EXPECT_EQ(failures_.size(), poison_.size());
+}
+
+TEST_F(FailingMembers, ThePauseDoublesUpToItsBoundAndTheRecordIsReported) {
+  CreateJobs(1);
+  Append(0, 5);
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(Crash(), 0u);
+  EXPECT_EQ(HealthAfter(3 * kSecond).log_stalls_size(), 0);
+  uint32_t failures = 0;
+  for (const int seconds : {1, 2, 4, 8, 16, 32, 64, 128, 256, 256}) {
+    const RealTime before = cluster_->scheduler().now();
+    EXPECT_EQ(Crash(), ++failures);
+    EXPECT_EQ((cluster_->scheduler().now() - before + kSecond / 2) / kSecond, seconds);
+  }
+  const auto health = HealthAfter(3 * kSecond);
+  ASSERT_EQ(health.log_stalls_size(), 1);
+  EXPECT_EQ(health.log_stalls(0).failures(), failures);
+  SetPosition("workers", 0);
+  EXPECT_EQ(HealthAfter(3 * kSecond).log_stalls_size(), 0);
+  EXPECT_EQ(Crash(), 0u);
+}
+
+TEST_F(FailingMembers, RestartsWithProgressChangeNoDelivery) {
+  CreateJobs(2);
+  for (const uint32_t partition : {0, 1}) Append(partition, 50);
+  for (int i = 0; i < 6; ++i) {
+    PollRequest member = NewMember();
+    member.set_limit(2);
+    for (int poll = 0; poll < 2; ++poll) EXPECT_EQ(Poll(&member).size(), 2u);
+    Revoke(member.lease_id());
+  }
+}
+
+TEST_F(FailingMembers, HandOversAndMembersThatGotNothingCountNoFailure) {
+  CreateJobs(2);
+  Append(1);
+  for (int i = 0; i < 2; ++i) Crash();
+  PollRequest member = NewMember();
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_EQ(Receive(&member).deliveries(0).failures(), 0u);
+    PollRequest other = NewMember();
+    EXPECT_TRUE(Poll(&other).empty() && Poll(&member).empty());
+    Revoke(other.lease_id());
+  }
+  Receive(&member);
+  for (int i = 0; i < 2; ++i) {
+    Revoke(std::exchange(member, NewMember()).lease_id());
+    EXPECT_TRUE(Take(Start(Method::kLogPoll, member, 200 * kMillisecond), &member).empty());
+  }
+  EXPECT_EQ(Receive(&member).deliveries(0).failures(), 1u);
+}
+
+TEST_F(FailingMembers, ALoneDeliveryComesAgainBeforeAnyOther) {
+  CreateJobs(3);
+  for (const uint32_t partition : {0, 1, 2}) Append(partition);
+  Crash();
+  PollRequest member = NewMember();
+  for (int i = 0; i < 3; ++i) {
+    member.clear_processed();
+    EXPECT_EQ(Poll(&member), std::vector<uint32_t>{0});
+  }
+  EXPECT_EQ(Poll(&member), std::vector<uint32_t>{1});
+}
+
+TEST_F(FailingMembers, AHungMemberIsReportedButNoSlowOrAbsentOne) {
+  CreateJobs(8);
+  for (uint32_t partition = 0; partition < 8; ++partition) Append(partition, 5);
+  PollRequest member = NewMember();
+  member.set_limit(1);
+  for (int i = 0; i < 9; ++i) {
+    const PollResponse response = Receive(&member);
+    EXPECT_EQ(HealthAfter(15 * kSecond).log_stalls_size(), 0);
+    *member.add_processed() = response.deliveries(0).progress();
+  }
+  auto health = HealthAfter(20 * kSecond);
+  ASSERT_EQ(health.log_stalls_size(), 8);
+  EXPECT_EQ(health.log_stalls(7).lease_id(), member.lease_id());
+  EXPECT_EQ(health.log_stalls(7).offset(), 1u);
+  Revoke(member.lease_id());
+  health = HealthAfter(40 * kSecond);
+  EXPECT_EQ(health.log_stalls_size(), 0);
+  ASSERT_EQ(health.log_lags_size(), 1);
+  EXPECT_EQ(health.log_lags(0).records(), 32u);
+}
+
+TEST_F(FailingMembers, OnlyTheHundredLargestLagsHaveNames) {
+  CreateJobs(1);
+  Append(0, 104);
+  for (int i = 1; i <= 103; ++i) SetPosition(std::to_string(i), i);
+  const auto health = HealthAfter(3 * kSecond);
+  ASSERT_EQ(health.log_lags_size(), 101);
+  EXPECT_EQ(health.log_lags(0).group(), "1");
+  EXPECT_EQ(health.log_lags(100).records(), 3u + 2 + 1);
+}
+
+TEST_F(FailingMembers, AThousandPartitionsWithBacklogsAreTakenOver) {
+  CreateJobs(1024);
+  for (uint32_t partition = 0; partition < 1024; ++partition) Append(partition);
+  for (int i = 0; i < 2; ++i) Crash();
+  PollRequest member = NewMember();
+  EXPECT_EQ(Receive(&member).deliveries_size(), 1);
+  EXPECT_EQ(Describe().claims_size(), 1024);
+}
+
+class FailingMembersBeforeTheUpgrade : public FailingMembers {
+ protected:
+  FailingMembersBeforeTheUpgrade() : FailingMembers(range::kIntegrityClusterVersion - 1) {}
+};
+
+TEST_F(FailingMembersBeforeTheUpgrade, NothingIsCounted) {
+  CreateJobs(1);
+  Append(0);
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(Crash(), 0u);
 }
 
 TEST_F(RecipeCalls, BadRequestsAreRefused) {

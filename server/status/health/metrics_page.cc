@@ -15,6 +15,7 @@
 #include "server/loop/turn/event_loop.h"
 #include "server/os/clock/clock.h"
 #include "server/status/health/bulk_metrics.h"
+#include "server/status/health/group_lag_text.h"
 #include "server/telemetry/metrics/keyspace_uses.h"
 #include "server/telemetry/metrics/load_text.h"
 
@@ -175,6 +176,9 @@ void MetricsPage::Sample() {
   activity.ranges = store->ListLoads(ReadClocks(), kRangesShown);
   activity.operations = store->ListOperations();
   std::string text = RenderActivity(activity);
+  inspection::v1::StoreHealth groups;
+  loop->front()->ReportLogGroups(ReadClocks(), &groups);
+  text += RenderGroupLags(groups, shows_names_);
   if (const auto keyspaces = loop->front()->ListKeyspaces(); !keyspaces.empty()) {
     text += RenderKeyspaceUses(DescribeKeyspaceUses(keyspaces, store->TakeCensus(ReadClocks())));
   }

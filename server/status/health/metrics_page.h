@@ -25,9 +25,10 @@ namespace rasputin::server {
 
 class MetricsPage {
  public:
-  // The registry and the runtime must outlive this object.
-  MetricsPage(MetricsRegistry* registry, StoreRuntime* runtime)
-      : registry_(registry), runtime_(runtime) {}
+  // The registry and the runtime must outlive this object. `shows_names` lets labels name groups of
+  // readers.
+  MetricsPage(MetricsRegistry* registry, StoreRuntime* runtime, bool shows_names = false)
+      : registry_(registry), runtime_(runtime), shows_names_(shows_names) {}
 
   // Call it once, when the store is attached. The metrics refer to the store's log and engine, so
   // the registry must not be rendered after the runtime has stopped.
@@ -46,6 +47,7 @@ class MetricsPage {
 
   MetricsRegistry* const registry_;
   StoreRuntime* const runtime_;
+  const bool shows_names_;
   std::atomic<uint64_t> replicas_{0};
   std::atomic<uint64_t> ranges_led_{0};
   std::atomic<uint64_t> lock_waits_{0};
@@ -59,7 +61,7 @@ class MetricsPage {
   std::atomic<uint64_t> unapplied_entries_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
-  std::string activity_text_;  // It shows the store's load, busiest ranges and keyspaces.
+  std::string activity_text_;  // It shows the store's load, busiest ranges, keyspaces and lags.
   std::atomic<bool> sampled_{false};
   std::once_flag async_added_;
   AsyncMetrics async_;

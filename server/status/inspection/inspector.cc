@@ -2,6 +2,8 @@
 
 #include "server/status/inspection/inspector.h"
 
+#include <glog/logging.h>
+
 #include <chrono>
 #include <map>
 #include <optional>
@@ -20,6 +22,7 @@
 #include "server/loop/intake/call_result.h"
 #include "server/os/clock/clock.h"
 #include "server/status/inspection/call_figures.h"
+#include "server/status/inspection/log_problems.h"
 #include "server/status/inspection/overview.h"
 
 namespace rasputin::server {
@@ -33,6 +36,8 @@ constexpr char kGetHeatMapPath[] = "/rasputin.admin.v1.ClusterService/GetHeatMap
 
 // Of the past of a store that dies, the console's first map lacks at most so much.
 constexpr std::chrono::seconds kHeatMemoryPeriod(30);
+constexpr std::chrono::seconds kGroupReviewPeriod(30);
+constexpr uint64_t kGroupReviewsPerLine = 10;
 
 int64_t WallMs() { return static_cast<int64_t>(ReadClocks().wall_us / 1000); }
 
@@ -100,6 +105,23 @@ Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller 
   KeepSamplingCalls();
   KeepRememberingHeat();
   KeepReviewingClients();
+  KeepReviewingGroups(0);
+}
+
+// The name of a stream is a key, so the log leaves the names to the doctor.
+void Inspector::KeepReviewingGroups(uint64_t stuck_looks) {
+  reviews_.AddAfter(kGroupReviewPeriod, [this, stuck_looks] {
+    inspection::v1::StoreHealth health;
+    reporter_->ReadLoop([&health](const ClockReading& now, EventLoop* loop) {
+      loop->front()->ReportLogGroups(now, &health);
+    });
+    if (health.log_stalls().empty()) return KeepReviewingGroups(0);
+    const inspection::v1::LogGroupStall& first = health.log_stalls(0);
+    LOG_IF(WARNING, stuck_looks % kGroupReviewsPerLine == 0)
+        << "A group of readers in collection " << first.names().collection_id() << " "
+        << DescribeStall(first) << ". Run `rasputin doctor`. event=log-group-stuck";
+    KeepReviewingGroups(stuck_looks + 1);
+  });
 }
 
 void Inspector::KeepReviewingClients() {

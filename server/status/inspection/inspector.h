@@ -49,10 +49,12 @@ class Inspector {
   inspection::v1::InspectResponse Report(const inspection::v1::InspectRequest& request);
   CallResult MapHeat(const absl::Cord& request);
   Survey SurveyHeat(const admin::v1::GetHeatMapRequest& request);
-  // These three go on for as long as the process runs.
+  // These four go on for as long as the process runs.
   void KeepSamplingCalls();
   void KeepRememberingHeat();
   void KeepReviewingClients();
+  // `stuck_looks` counts the last looks in a row that found a stuck group of readers.
+  void KeepReviewingGroups(uint64_t stuck_looks);
 
   NodeReporter* const reporter_;
   ClientMonitor* const clients_;

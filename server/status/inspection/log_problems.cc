@@ -8,7 +8,6 @@
 #include <string>
 #include <tuple>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -29,9 +28,10 @@ class TroubledGroups {
       return absl::StrCat("'", ToUtf8(absl::Utf8SafeCHexEscape(name)), "'");
     };
     ids_.insert(group.collection_id());
-    lines_.push_back(absl::StrCat("Group ", quoted(group.group()), " of stream ",
-                                  quoted(group.stream()), " in collection ",
-                                  quoted(group.collection()), " ", trouble, "."));
+    const size_t rank = counts_[{group.collection_id(), group.stream(), group.group()}]++;
+    lines_.emplace(
+        rank, absl::StrCat("Group ", quoted(group.group()), " of stream ", quoted(group.stream()),
+                           " in collection ", quoted(group.collection()), " ", trouble, "."));
   }
 
   void Report(const char* id, const char* trouble, const char* advice, Problems* problems) const {
@@ -39,22 +39,56 @@ class TroubledGroups {
     admin::v1::Problem problem = MakeProblem(
         id, 0, absl::StrCat("Groups of readers in ", NameIds("collection", ids_), " ", trouble),
         advice);
-    for (size_t i = 0; i < lines_.size() && i < kGroupsNamedMax; ++i)
-      problem.add_details(lines_[i]);
-    if (lines_.size() > kGroupsNamedMax) problem.add_details("There are more such groups.");
+    size_t named = 0;
+    for (const auto& [rank, line] : lines_) {
+      if (++named <= kGroupsNamedMax) problem.add_details(line);
+    }
+    if (named > kGroupsNamedMax) problem.add_details("There are more such cases.");
     problems->push_back(std::move(problem));
   }
 
  private:
   std::set<uint64_t> ids_;
-  std::vector<std::string> lines_;
+  std::map<std::tuple<uint64_t, std::string, std::string>, size_t> counts_;
+  std::multimap<size_t, std::string> lines_;  // Each group's first line precedes any second one.
 };
 
 std::string UnreadRecords(uint64_t count) {
   return absl::StrCat(count, count == 1 ? " unread record" : " unread records");
 }
 
+void FindGroupStalls(const Survey& survey, Problems* problems) {
+  TroubledGroups failing;
+  TroubledGroups hung;
+  for (const SurveyedStore& store : survey.stores) {
+    if (!store.answered()) continue;
+    for (const inspection::v1::LogGroupStall& stall : store.answer.health().store().log_stalls())
+      (stall.lease_id() == 0 ? failing : hung).Add(stall.names(), DescribeStall(stall));
+  }
+  failing.Report("log-group-stuck", "have records at which their members keep ending.",
+                 "`rasputin log read STREAM --collection NAME --partition N --from OFFSET --limit "
+                 "1` shows the record. Mend the handler, or let it move deliveries with `failures` "
+                 "to a dead-letter stream. To skip the record, stop the members and give the next "
+                 "offset to `rasputin log set-position`.",
+                 problems);
+  hung.Report(
+      "log-group-stuck", "have members that hold unread records and do not move on.",
+      "Restart the member, or free its partitions with `rasputin client-lease revoke LEASE`. A "
+      "member with a processing timeout does that by itself. If one delivery rightly takes so "
+      "long, lower the member's limit of records, or raise --group-stall-seconds.",
+      problems);
+}
+
 }  // namespace
+
+std::string DescribeStall(const inspection::v1::LogGroupStall& stall) {
+  const std::string place =
+      absl::StrCat("at offset ", stall.offset(), " of partition ", stall.partition());
+  if (stall.lease_id() == 0)
+    return absl::StrCat("keeps failing ", place, " (", stall.failures(), " failures)");
+  return absl::StrCat("has stood ", place, " for ", stall.seconds(),
+                      " s, and its member has the lease ", stall.lease_id());
+}
 
 void FindLogProblems(const Survey& survey, Problems* problems) {
   std::map<std::tuple<uint64_t, std::string, std::string>, LogGroupWarning> groups;
@@ -83,6 +117,7 @@ void FindLogProblems(const Survey& survey, Problems* problems) {
                "go on. `rasputin log set-position STREAM --collection NAME --group GROUP "
                "--skip-trimmed` accepts a loss, and lets the group go on at the oldest record.",
                problems);
+  FindGroupStalls(survey, problems);
   behind.Report("log-group-behind", "have unread records that have used 80% of their retention.",
                 "Start more members, or raise the retention with `rasputin collection update "
                 "NAME` and --retention or --retention-bytes. For a group that nobody needs, remove "

@@ -312,7 +312,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   for (inspection::v1::LargeMetric& metric : loop->front()->ListLargeMetrics(now))
     *health.add_large_metrics() = std::move(metric);
   loop->front()->ReportRefusedMetrics(now, &health);
-  loop->front()->ReportLogGroups(&health);
+  loop->front()->ReportLogGroups(now, &health);
   return health;
 }
 

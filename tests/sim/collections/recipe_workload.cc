@@ -114,7 +114,8 @@ class DoorClients {
   void AwaitNoKeys() {
     kv::v1::ScanRequest scan;
     scan.set_collection(kDoors);
-    scan.set_end(kJobReceipts);
+    // This end shows the waiters too [T-29].
+    scan.set_end(kJobReceipts + std::string("\0queue0", 7));
     stage_->Insist(
         "waiting for the keys of the lock to end with their leases",
         [=](const Stage::Tried& tried) {
@@ -256,7 +257,8 @@ class JobClients {
   JobClients(Stage* stage, LeaseTender* leases)
       : partitions(static_cast<uint32_t>(stage->Setting("recipes.partitions", 1, 20))),
         stage_(stage),
-        leases_(leases) {}
+        leases_(leases),
+        poison_share_(stage->Setting("recipes.poison", 0, 2) == 2 ? 0.3 : 0) {}
 
   void Produce(const Then& done) {
     auto produce = JobRequest<log::v1::ProduceRequest>();
@@ -265,7 +267,7 @@ class JobClients {
       log::v1::Record* record = produce.add_records();
       record->set_value(absl::StrCat(jobs_.size()));
       if (stage_->random.Chance(0.4)) record->set_key(absl::StrCat("k", stage_->random.Below(3)));
-      jobs_[record->value()];
+      jobs_[record->value()].is_poison = stage_->random.Chance(poison_share_);
     }
     stage_->Write(Method::kLogProduce, produce, [=](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
@@ -315,6 +317,11 @@ class JobClients {
       Require(job.copies >= job.copies_min && job.copies <= job.copies_max,
               absl::StrCat("record ", value, " was appended ", job.copies, " times"));
       Require(job.commits <= 1, absl::StrCat("record ", value, " was processed twice"));
+      const auto may_have_had_it = [&name = value](const auto& member) {
+        return member.second.is_unsure || member.second.single == name;
+      };
+      Require(job.failures <= std::count_if(hands_.begin(), hands_.end(), may_have_had_it),
+              absl::StrCat("record ", value, " is blamed for members that did not end with it"));
     }
   }
 
@@ -327,6 +334,13 @@ class JobClients {
     int copies = 0;
     int commits = 0;
     bool is_marked = false;  // A member has taken it without a commit.
+    bool is_poison = false;  // It ends its members until it has a failure.
+    int64_t failures = 0;
+  };
+  // [C-40] What a member has got last.
+  struct Hand {
+    std::string single;      // The response had only this record.
+    bool is_unsure = false;  // A poll has failed, and may have noted any delivery.
   };
 
   template <typename Request>
@@ -349,16 +363,17 @@ class JobClients {
 
   void Poll(log::v1::PollRequest poll, int left, const Then& done) {
     poll.set_leaving(left == 0 || (is_draining_ ? !HasOpenJobs() : stage_->ending));
-    // Pages may have one row here, so the poll may read each head, claim, position and member
-    // alone.
-    stage_->explained_turns += 4 * partitions;
+    // Pages may have one row here, and a poll may read each row of the group more than once.
+    stage_->explained_turns += 10 * partitions;
     stage_->Call(Method::kLogPoll, poll, [=](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument &&
                   reply.code != absl::StatusCode::kOutOfRange,
               reply.message);
+      hands_[poll.lease_id()].is_unsure |= !reply.ok();
       if (poll.leaving() || reply.code == absl::StatusCode::kNotFound) return done();
       if (!reply.ok()) return Poll(poll, left - 1, done);
       const auto response = Parse<log::v1::PollResponse>(reply.body);
+      if (Crashes(poll.lease_id(), response)) return done();
       log::v1::PollRequest next = poll;
       next.clear_processed();
       if (is_draining_ || stage_->random.Chance(0.9)) next.set_cursor(response.cursor());
@@ -367,6 +382,29 @@ class JobClients {
       stage_->After(stage_->random.ExponentialNs(10 * kMillisecond),
                     [=] { Poll(next, left - 1, done); });
     });
+  }
+
+  bool Crashes(uint64_t lease, const log::v1::PollResponse& response) {
+    std::vector<std::string> values;
+    int64_t failures = 0;
+    for (const log::v1::Delivery& delivery : response.deliveries()) {
+      failures += delivery.failures();
+      for (const log::v1::Batch& batch : delivery.batches()) {
+        for (const log::v1::Record& record : batch.records()) values.push_back(record.value());
+      }
+    }
+    // An empty response may be that of a member whose claims have just ended.
+    if (values.empty()) return false;
+    hands_[lease].single = values.size() == 1 ? values[0] : "";
+    if (failures != 0) {
+      stage_->Hit("recipes: a record was singled out");
+      Require(values.size() == 1, "a record with failures does not come alone");
+      jobs_[values[0]].failures = std::max(jobs_[values[0]].failures, failures);
+      return false;
+    }
+    return !is_draining_ &&
+           std::any_of(values.begin(), values.end(),
+                       [this](const std::string& value) { return jobs_[value].is_poison; });
   }
 
   void Take(const log::v1::PollRequest& poll, const log::v1::Delivery& delivery,
@@ -430,6 +468,8 @@ class JobClients {
 
   Stage* const stage_;
   LeaseTender* const leases_;
+  const double poison_share_;
+  std::map<uint64_t, Hand> hands_;  // The key is the lease.
   std::map<std::string, Job> jobs_;
   std::map<std::string, std::vector<std::string>> receipts_;  // Each key stands for these records.
   bool is_draining_ = false;
@@ -490,7 +530,7 @@ WorkloadKind RecipeWorkload() {
   return {"recipes",
           {"recipes: two waiters were served in order", "recipes: a cas took the lock",
            "recipes: a lease was listed", "recipes: a delivery was committed",
-           "recipes: an outdated delivery was refused"},
+           "recipes: an outdated delivery was refused", "recipes: a record was singled out"},
           nullptr,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<RecipeClients>(stage);

@@ -444,6 +444,41 @@ def _log_group_stuck(stage: Stage, watch: Watch) -> None:
     watch.see("log-group-stuck", r"in collection \d+ have positions outside")
     stage.do(f"log set-position {stream} --group billing --skip-trimmed")
     watch.see_end("log-group-stuck")
+    _hang_a_member(stage, watch)
+    _crash_members(stage, watch, stream)
+
+
+def _take_a_delivery(caller: Caller, collection: str) -> int:
+    """Returns the lease of a new member, which has a delivery in hand."""
+    lease: int = caller.ok("LeaseService/Grant", ttl_ms=600_000).lease_id
+    until(lambda: caller.ok("LogService/Poll", collection=collection, stream=b"sales",
+                            group="billing", lease_id=lease).deliveries, "a delivery")
+    return lease
+
+
+def _hang_a_member(stage: Stage, watch: Watch) -> None:
+    _let_a_group_lag(stage, "hung")
+    lease = _take_a_delivery(Caller(stage.endpoint(0)), "hung")
+    problem = watch.see("log-group-stuck", "do not move on")
+    assert re.search(f"'billing' of stream 'sales' .* offset 1 of partition 0 .* lease {lease}",
+                     problem["details"][0]), problem
+    collection = re.findall(r"collection (\d+)", problem["text"])[0]
+    watch.await_value(
+        f'sum(rasputin_group_lag_records{{collection="{collection}",group="billing"}})', 9)
+    until(lambda: any("event=log-group-stuck" in pathlib.Path(stage.log(node)).read_text()
+                      for node in range(stage.count)), "the line in the log", 120)
+    stage.do(f"client-lease revoke {lease}")
+    watch.see_end("log-group-stuck")
+
+
+def _crash_members(stage: Stage, watch: Watch, stream: str) -> None:
+    caller = Caller(stage.endpoint(0))
+    for _ in range(6):
+        caller.ok("LeaseService/Revoke", lease_id=_take_a_delivery(caller, "trimmed"))
+    details = watch.see("log-group-stuck", "members keep ending")["details"]
+    assert "keeps failing at offset 5 of partition 0 (3 failures)" in details[0], details
+    stage.do(f"log set-position {stream} 6 --group billing")
+    watch.see_end("log-group-stuck")
 
 
 def _crowd_a_metric(stage: Stage, watch: Watch, series: int, name: str, text: str) -> None:
@@ -599,7 +634,8 @@ PLAYS = {
     "clients": Play(26450, _with_tls, ["clients-suffer", "token-expires"]),
     "keyspaces": Play(26600, _with_etcd_ports,
                       ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted"]),
-    "logs": Play(26700, _plain(), ["log-group-behind", "log-group-stuck", "metrics-refused"]),
+    "logs": Play(26700, _plain("--group-stall-seconds=5"),
+                 ["log-group-behind", "log-group-stuck", "metrics-refused"]),
     "series": Play(26850, _plain("--metric-series-max=5"),
                    ["metric-many-series", "metric-at-series-limit"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),

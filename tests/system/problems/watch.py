@@ -64,6 +64,11 @@ class Watch:
                           for alert in self._prometheus.firing(name)),
               lambda: f"'{pattern}' in {self._prometheus.firing(name)}")
 
+    def await_value(self, query: str, value: float) -> None:
+        """Waits until Prometheus answers the query with this one value."""
+        until(lambda: [found for _, found in self._prometheus.query(query)] == [value],
+              lambda: f"{value} in {self._prometheus.query(query)}")
+
     def await_health(self) -> None:
         """Waits until no view shows a problem."""
         self._await_exactly(set())

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <iterator>
-#include <set>
 
 #include "kv/log/log_keys.h"
 
@@ -57,22 +55,10 @@ std::vector<LogGroupWarning> RangeGroupWarnings::List() const {
   return list;
 }
 
-void GroupWarnings::Set(uint64_t range_id, std::vector<LogGroupWarning> warnings) {
-  by_range_.erase(range_id);
-  if (!warnings.empty()) by_range_.emplace(range_id, std::move(warnings));
-}
-
-void GroupWarnings::Report(inspection::v1::StoreHealth* health) {
-  if (by_range_.empty()) return;
-  const std::set<uint64_t> led(health->led_range_ids().begin(), health->led_range_ids().end());
-  const std::set<uint64_t> held(health->other_range_ids().begin(), health->other_range_ids().end());
-  for (auto range = by_range_.begin(); range != by_range_.end();) {
-    const bool leads = led.count(range->first) != 0;
-    for (const LogGroupWarning& warning : range->second) {
-      if (leads && HasRoomFor(warning, health->log_groups().size(), kWarningsOfStoreMax))
-        *health->add_log_groups() = warning;
-    }
-    range = leads || held.count(range->first) != 0 ? std::next(range) : by_range_.erase(range);
+void ReportGroupWarnings(const RangeGroupWarnings& range, inspection::v1::StoreHealth* health) {
+  for (LogGroupWarning& warning : range.List()) {
+    if (HasRoomFor(warning, health->log_groups().size(), kWarningsOfStoreMax))
+      *health->add_log_groups() = std::move(warning);
   }
 }
 

@@ -1,7 +1,7 @@
 // Remembers the groups of readers that have lost records, or soon will, for `rasputin doctor`.
 //
 // The job of retention fills it at each visit of a range. Memory is bounded for each range. The
-// classes are not thread-safe.
+// class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_GROUP_WARNINGS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_GROUP_WARNINGS_H_
@@ -29,22 +29,13 @@ class RangeGroupWarnings {
   std::vector<inspection::v1::LogGroupWarning> List() const;
 
  private:
-  const uint64_t collection_id_;
-  const std::string collection_;
+  uint64_t collection_id_;
+  std::string collection_;
   std::map<std::pair<std::string, std::string>, inspection::v1::LogGroupWarning> warnings_;
 };
 
-class GroupWarnings {
- public:
-  // Replaces what is known of a range.
-  void Set(uint64_t range_id, std::vector<inspection::v1::LogGroupWarning> warnings);
-  // Adds at most 256 warnings of the ranges that `health` lists as led, and forgets the ranges of
-  // which it lists no replica.
-  void Report(inspection::v1::StoreHealth* health);
-
- private:
-  std::map<uint64_t, std::vector<inspection::v1::LogGroupWarning>> by_range_;
-};
+// Adds the warnings of one range, as long as `health` has fewer than 256.
+void ReportGroupWarnings(const RangeGroupWarnings& range, inspection::v1::StoreHealth* health);
 
 }  // namespace rasputin::server
 

@@ -20,7 +20,7 @@
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/log/group_warnings.h"
+#include "server/front/calls/log/group_monitor.h"
 #include "server/front/calls/log/log_appends.h"
 #include "server/front/calls/log/log_groups.h"
 #include "server/front/calls/log/log_poll.h"
@@ -141,18 +141,20 @@ absl::Status Check(const log_v1::PollRequest& poll, uint32_t partitions) {
 
 class LogCalls::Impl {
  public:
-  Impl(Items* items, InnerCalls* inner, Coordinator* coordinator, LeaseRanges* leases,
-       const Holds* holds, RecordLogCounters* counters)
+  Impl(const StorePort* store, const ClusterVersion* version, Items* items, InnerCalls* inner,
+       Coordinator* coordinator, LeaseRanges* leases, const Holds* holds,
+       RecordLogCounters* counters)
       : items_(items),
         holds_(holds),
         ranges_(items),
-        groups_(items, coordinator, leases),
+        groups_(items, coordinator, leases, version),
         appends_(items, inner, counters),
         readers_(items, &ranges_, counters),
+        monitor_(store, items, &ranges_),
         poll_parts_{items, inner, &ranges_, &groups_, leases} {}
 
   LogAppends& appends() { return appends_; }
-  GroupWarnings& warnings() { return warnings_; }
+  GroupMonitor& monitor() { return monitor_; }
   LogReaders& readers() { return readers_; }
 
   // Positions are exempt from the quota, so that readers can work a full collection off.
@@ -349,15 +351,17 @@ class LogCalls::Impl {
   LogGroups groups_;
   LogAppends appends_;
   LogReaders readers_;
-  GroupWarnings warnings_;
+  GroupMonitor monitor_;
   const PollParts poll_parts_;
 };
 
-LogCalls::LogCalls(Items* items, InnerCalls* inner, Upkeep* upkeep, Coordinator* coordinator,
-                   LeaseRanges* leases, const Holds* holds, RecordLogCounters* counters)
-    : impl_(std::make_unique<Impl>(items, inner, coordinator, leases, holds, counters)) {
+LogCalls::LogCalls(const StorePort* store, const ClusterVersion* version, Items* items,
+                   InnerCalls* inner, Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases,
+                   const Holds* holds, RecordLogCounters* counters)
+    : impl_(std::make_unique<Impl>(store, version, items, inner, coordinator, leases, holds,
+                                   counters)) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_LOG,
-                 LogRetentionJob(items, counters, &impl_->warnings()));
+                 LogRetentionJob(items, counters, &impl_->monitor()));
 }
 
 LogCalls::~LogCalls() = default;
@@ -399,8 +403,8 @@ void LogCalls::CountWaits(const ClockReading& now, WaitTally* tally) const {
   impl_->readers().CountWaits(now, tally);
 }
 
-void LogCalls::ReportGroups(inspection::v1::StoreHealth* health) const {
-  impl_->warnings().Report(health);
+void LogCalls::ReportGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const {
+  impl_->monitor().Report(now, health);
 }
 
 bool LogCalls::Run(const ClockReading& now) { return impl_->appends().Run(now); }

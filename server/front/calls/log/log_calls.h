@@ -21,6 +21,7 @@ class StoreHealth;
 
 namespace rasputin::server {
 
+class ClusterVersion;
 class Coordinator;
 class Holds;
 class LeaseRanges;
@@ -28,8 +29,9 @@ class LeaseRanges;
 class LogCalls {
  public:
   // All pointers must outlive the object.
-  LogCalls(Items* items, InnerCalls* inner, Upkeep* upkeep, Coordinator* coordinator,
-           LeaseRanges* leases, const Holds* holds, RecordLogCounters* counters);
+  LogCalls(const StorePort* store, const ClusterVersion* version, Items* items, InnerCalls* inner,
+           Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases, const Holds* holds,
+           RecordLogCounters* counters);
   ~LogCalls();
 
   static bool Serves(Method method) {
@@ -46,8 +48,8 @@ class LogCalls {
   bool Run(const ClockReading& now);
   bool HasWork() const;
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
-  // See GroupWarnings::Report.
-  void ReportGroups(inspection::v1::StoreHealth* health) const;
+  // See GroupMonitor::Report.
+  void ReportGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const;
 
  private:
   class Impl;

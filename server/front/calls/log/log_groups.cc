@@ -8,6 +8,7 @@
 #include "client/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
+#include "range/types/formats.h"
 #include "server/front/calls/client_lease_calls.h"
 #include "server/front/client_leases/lease_attachment.h"
 #include "server/front/transactions/log_positions.h"
@@ -65,6 +66,11 @@ void LogGroups::Start(const ClockReading& now, const Call& call,
   if (request.has_expected_offset()) position.set_expected_offset(request.expected_offset());
   Transaction transaction;
   AddLogPosition(call.collection, position, &transaction);
+  if (request.next_offset() == 0 && HasSuspicions()) {
+    TxnOperation& forget = *transaction.add_operations();
+    forget = Step(TxnOperation::KIND_DELETE, KeyOf(call, request, LogRow::kSuspicion));
+    forget.set_hidden(true);
+  }
   OtherwiseGetRows(call, request, &transaction);
   Commit(now, call, std::move(transaction), [position](const CommitResponse& commit) {
     log::v1::SetPositionResponse response;
@@ -118,19 +124,32 @@ void LogGroups::Start(const ClockReading& now, const Call& call,
   Commit(now, call, std::move(transaction), nullptr);
 }
 
-void LogGroups::ChangeClaims(const ClockReading& now, const Call& call,
-                             const log::v1::PollRequest& member, const Claims& changes) {
+void LogGroups::ChangePartitions(const ClockReading& now, const Call& call,
+                                 const log::v1::PollRequest& member, const Changes& changes) {
   Transaction transaction;
-  for (const auto& [partition, number] : changes) {
-    const std::string key = client::FullKey(
-        call.collection, kv::LogGroupKey(kv::LogPartitionKey(member.stream(), partition),
-                                         member.group(), LogRow::kClaim));
-    CompareClaim(key, number, &transaction);
-    *transaction.add_operations() = number == 0
-                                        ? Step(TxnOperation::KIND_SET, key, member.lease_id())
-                                        : Step(TxnOperation::KIND_DELETE, key);
+  for (const auto& [partition, change] : changes) {
+    const std::string prefix =
+        client::FullKey(call.collection, kv::LogPartitionKey(member.stream(), partition));
+    const std::string claim = kv::LogGroupKey(prefix, member.group(), LogRow::kClaim);
+    const std::string suspicion = kv::LogGroupKey(prefix, member.group(), LogRow::kSuspicion);
+    CompareClaim(claim, change.claim, &transaction);
+    if (change.claim == 0)
+      *transaction.add_operations() = Step(TxnOperation::KIND_SET, claim, member.lease_id());
+    if (change.releases) *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, claim);
+    // A row proves the cluster version, even if this node has not heard of it yet.
+    if (change.suspicion.has_value() && (change.had_suspicion || HasSuspicions())) {
+      TxnOperation& note = *transaction.add_operations();
+      note = Step(TxnOperation::KIND_SET, suspicion);
+      note.set_value(change.suspicion->SerializeAsString());
+    } else if (change.had_suspicion) {
+      *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, suspicion);
+    }
   }
   Commit(now, call, std::move(transaction), nullptr);
+}
+
+bool LogGroups::HasSuspicions() const {
+  return version_->in_force() >= range::kIntegrityClusterVersion;
 }
 
 void LogGroups::Commit(const ClockReading& now, const Call& call, Transaction transaction,

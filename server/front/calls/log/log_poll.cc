@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -25,6 +26,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/client_lease_calls.h"
 #include "server/front/calls/log/poll_cursor.h"
+#include "server/front/calls/log/suspicion.h"
 
 namespace rasputin::server {
 namespace {
@@ -32,6 +34,8 @@ namespace {
 // One transaction takes or gives up at most so many claims, and one call makes at most so many.
 constexpr size_t kClaimsAtOnce = 256;
 constexpr int kClaimRoundsMax = 8;
+// A member reads all claims at least once in so many waits for records.
+constexpr int kWaitsPerBalance = 6;
 constexpr size_t kDeliveriesMax = 32;
 // No further partition is read once the records are estimated to have this size.
 constexpr uint64_t kDeliveredBytesWanted = 2 << 20;
@@ -40,16 +44,20 @@ constexpr uint64_t kDeliveredBytesMax = (4 << 20) - (64 << 10);
 
 // The first members take the remainder, as in client/log_group_member.cc. Returns nullopt for a
 // lease that is no member.
-std::optional<uint32_t> ShareOfLease(uint64_t lease_id, const log::v1::DescribeResponse& group,
+std::optional<uint32_t> ShareOfLease(uint64_t lease_id, const LogGroupRows& group,
                                      uint32_t partitions) {
-  const auto members = static_cast<uint32_t>(group.members_size());
+  const auto members = static_cast<uint32_t>(group.members.size());
   uint32_t rank = 0;
-  for (const log::v1::Member& member : group.members()) {
-    if (member.lease_id() == lease_id) return (partitions + members - 1 - rank) / members;
+  for (const uint64_t member : group.members) {
+    if (member == lease_id) return (partitions + members - 1 - rank) / members;
     ++rank;
   }
   return std::nullopt;
 }
+
+uint64_t WholeMsOf(Duration duration) { return duration / std::chrono::milliseconds(1); }
+
+Suspicion SuspicionOf(const LogGroupRows::Partition& rows) { return {rows.suspicion, rows.next()}; }
 
 // A partition of the member in which the group has not reached the end.
 struct Backlog {
@@ -70,6 +78,8 @@ struct Backlog {
     std::string fields;
     kv::AppendBytesField(log::v1::Delivery::kProgressFieldNumber, behind.SerializeAsString(),
                          &fields);
+    if (failures != 0)
+      kv::AppendNumberField(log::v1::Delivery::kFailuresFieldNumber, failures, &fields);
     delivery.Append(fields);
     fields.clear();
     kv::AppendBytesHeader(log::v1::PollResponse::kDeliveriesFieldNumber, delivery.size(), &fields);
@@ -82,6 +92,7 @@ struct Backlog {
   uint64_t records = 0;  // So many are to be read, with about so many bytes.
   uint64_t bytes = 0;
   bool skips_trimmed = false;
+  uint32_t failures = 0;
   absl::Cord pages;
 };
 
@@ -95,7 +106,8 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
         request_(std::move(request)),
         wait_(parts.items->options().logs.idle_period / 2),
         until_(now.boot + std::min(wait_, (call.deadline - now.boot) / 2)),
-        cursor_(PollCursor::Decode(request_.cursor(), Owner(), partitions)) {}
+        cursor_(PollCursor::Decode(request_.cursor(), Owner(), partitions)),
+        repeat_balances_(IsBalanceOlder(now, kWaitsPerBalance * wait_)) {}
 
   void Start(const ClockReading& now) {
     parts_.leases->Ask(
@@ -112,10 +124,9 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   }
 
  private:
-  using Group = log::v1::DescribeResponse;
+  using Group = LogGroupRows;
   using Span = PollCursor::Span;
-  // The description includes every change up to the version `floor`.
-  using Described = std::function<void(const ClockReading& now, const Group&, uint64_t floor)>;
+  using Described = std::function<void(const ClockReading& now, const Group&)>;
 
   template <typename Then>
   struct Guarded {
@@ -153,6 +164,10 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
         client::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
   }
   uint64_t WallMs(const ClockReading& now) const { return parts_.items->ClockVersion(now) >> 16; }
+  // A time in the future gives a huge age.
+  bool IsBalanceOlder(const ClockReading& now, Duration age) const {
+    return WallMs(now) - cursor_.balanced_at_ms >= WholeMsOf(age);
+  }
   template <typename Request>
   Request NewRequest() const {
     Request request;
@@ -163,30 +178,19 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
 
   // Reads bounds, positions and claims of the partitions [first, end). Partition 0 has the members.
   void Describe(const ClockReading& now, uint32_t first, uint32_t end, const Described& then) {
-    storage::v1::LogRead read;
-    read.set_kind(storage::v1::LogRead::KIND_DESCRIBE);
-    read.set_key(kv::LogHeadKey(PartitionKey(first)));
-    read.set_group(request_.group());
-    read.set_partition_count(end);
-    read.set_steps_max(parts_.items->options().logs.steps_max);
-    read.set_size_bytes(parts_.items->options().logs.page_bytes);
-    DescribeRest(now, read, std::make_shared<Group>(), ~uint64_t{0}, then);
+    const auto done = [this, then](const ClockReading& when, const LogAnswer& last,
+                                   const Group& group) {
+      if (!last.ok()) return End(ToCallResult(last.range, parts_.items->router()));
+      then(when, group);
+    };
+    parts_.ranges->ReadGroup(now, {call_.collection, PartitionKey(first)}, end, request_.group(),
+                             call_.deadline, IfOpen(done));
   }
 
-  void DescribeRest(const ClockReading& now, const storage::v1::LogRead& read,
-                    const std::shared_ptr<Group>& group, uint64_t floor, const Described& then) {
-    const auto on_page = [this, read, group, floor, then](const ClockReading& when,
-                                                          LogAnswer page) {
-      page.range.response.body = std::move(page.response);
-      group->MergeFrom(DecodeRangeAnswer<Group>(&page.range));
-      if (!page.ok()) return End(ToCallResult(page.range, parts_.items->router()));
-      const uint64_t lowest = std::min(floor, page.result.floor());
-      if (page.result.resume_key().empty()) return then(when, *group, lowest);
-      storage::v1::LogRead rest = read;
-      rest.set_key(page.result.resume_key());
-      DescribeRest(when, rest, group, lowest, then);
-    };
-    parts_.ranges->Read(now, call_.collection, read, call_.deadline, IfOpen(on_page));
+  void Change(const ClockReading& now, const LogGroups::Changes& changes, Dispatcher::Timer then) {
+    LogGroups::Call change = call_;
+    change.id = parts_.inner->Open(call_.id, IfDone(std::move(then)));
+    parts_.groups->ChangePartitions(now, change, request_, changes);
   }
 
   void NotePositions(const ClockReading& now) {
@@ -213,16 +217,11 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
     // A slow member polls again before it has taken all deliveries. The others come first then.
     if (!request_.processed().empty())
       cursor_.next = (request_.processed().rbegin()->partition() + 1) % partitions_;
-    Describe(now, 0, 1, [this](const ClockReading& when, const Group& group, uint64_t) {
+    Describe(now, 0, 1, [this](const ClockReading& when, const Group& group) {
       const std::optional<uint32_t> share = ShareOfLease(request_.lease_id(), group, partitions_);
       if (!share.has_value()) return Join(when);
-      const Duration period = cursor_.claims < *share ? wait_ / 2 : 6 * wait_;
-      // A time in the future gives a huge age.
-      const uint64_t age_ms = WallMs(when) - cursor_.balanced_at_ms;
-      if (cursor_.claims > *share ||
-          age_ms >= static_cast<uint64_t>(period / std::chrono::milliseconds(1))) {
-        return Balance(when);
-      }
+      const Duration period = cursor_.claims < *share ? wait_ / 2 : kWaitsPerBalance * wait_;
+      if (cursor_.claims > *share || IsBalanceOlder(when, period)) return Balance(when);
       BeginSearch(when, *share);
     });
   }
@@ -236,44 +235,107 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   }
 
   void Balance(const ClockReading& now) {
-    Describe(now, 0, partitions_, [this](const ClockReading& when, const Group& group, uint64_t) {
+    Describe(now, 0, partitions_, [this](const ClockReading& when, const Group& group) {
       const std::optional<uint32_t> share = ShareOfLease(request_.lease_id(), group, partitions_);
       if (!share.has_value()) return Join(when);
       std::vector<uint32_t> own;
-      for (const log::v1::Claim& claim : group.claims()) {
-        if (claim.lease_id() == request_.lease_id()) own.push_back(claim.partition());
+      for (const auto& [partition, rows] : group.partitions) {
+        if (rows.lease_id == request_.lease_id()) own.push_back(partition);
       }
-      const LogGroups::Claims changes = ChangesFor(group, own, *share);
-      if (!changes.empty() && ++claim_rounds_ <= kClaimRoundsMax) {
-        LogGroups::Call change = call_;
-        change.id = parts_.inner->Open(
-            call_.id, IfDone([this](const ClockReading& later) { Balance(later); }));
-        return parts_.groups->ChangeClaims(when, change, request_, changes);
-      }
+      const LogGroups::Changes changes = ChangesFor(when, group, own, *share);
+      if (!changes.empty() && ++claim_rounds_ <= kClaimRoundsMax)
+        return Change(when, changes, [this](const ClockReading& later) { Balance(later); });
       cursor_.balanced_at_ms = WallMs(when);
       cursor_.Divide(own, [this](uint32_t partition) {
         const range::RangeDescriptor* range = RangeOfHead(partition);
         return range == nullptr ? 0 : range->range_id();
       });
-      BeginSearch(when, *share);
+      const std::optional<uint32_t> suspect = ChooseSuspect(when, group, own);
+      if (!suspect.has_value()) return BeginSearch(when, *share);
+      if (!repeat_balances_) return Answer();
+      DeliverAlone(when, *suspect, group.partitions.at(*suspect));
     });
   }
 
-  // A member gives up its highest partitions, and takes the lowest free ones.
-  LogGroups::Claims ChangesFor(const Group& group, const std::vector<uint32_t>& own,
-                               size_t share) const {
-    std::vector<uint64_t> numbers(partitions_);
-    for (const log::v1::Claim& claim : group.claims())
-      numbers.at(claim.partition()) = claim.number();
-    LogGroups::Claims changes;
-    for (size_t i = own.size(); i > share && changes.size() < kClaimsAtOnce; --i)
-      changes[own[i - 1]] = numbers[own[i - 1]];
-    for (uint32_t i = 0;
-         i < partitions_ && own.size() + changes.size() < share && changes.size() < kClaimsAtOnce;
-         ++i) {
-      if (numbers[i] == 0) changes[i] = 0;
+  // A member gives up its highest partitions, and takes the lowest free ones. It also removes the
+  // suspicions that its progress has settled.
+  LogGroups::Changes ChangesFor(const ClockReading& now, const Group& group,
+                                const std::vector<uint32_t>& own, size_t share) const {
+    LogGroups::Changes changes;
+    for (size_t i = own.size(); i > 0 && changes.size() < kClaimsAtOnce; --i) {
+      const Group::Partition& rows = group.partitions.at(own[i - 1]);
+      Suspicion suspicion = SuspicionOf(rows);
+      const bool releases = i > share;
+      if (releases) suspicion.Release();
+      if (releases || rows.suspicion.has_value() != suspicion.row().has_value())
+        changes[own[i - 1]] = {rows.claim, releases, rows.suspicion.has_value(), suspicion.row()};
+    }
+    const Group::Partition unused;
+    size_t claims = own.size();
+    for (uint32_t i = 0; i < partitions_ && claims < share && changes.size() < kClaimsAtOnce; ++i) {
+      const auto found = group.partitions.find(i);
+      const Group::Partition& rows = found == group.partitions.end() ? unused : found->second;
+      if (rows.claim != 0) continue;
+      Suspicion suspicion = SuspicionOf(rows);
+      if (IsReadable(rows)) suspicion.Claim(BacklogOf(i, rows).records, WallMs(now));
+      changes[i] = {0, false, rows.suspicion.has_value(), suspicion.row()};
+      ++claims;
     }
     return changes;
+  }
+
+  // Returns whether the member can get records of the partition.
+  bool IsReadable(const Group::Partition& rows) const {
+    return rows.next() < rows.bounds.end_offset() &&
+           (rows.position == rows.next() || SkipsTrimmed(rows));
+  }
+  bool SkipsTrimmed(const Group::Partition& rows) const {
+    return rows.position <= rows.bounds.end_offset() &&
+           (rows.position == 0 || request_.skip_trimmed());
+  }
+  bool IsSuspect(const Group::Partition& rows) const {
+    return IsReadable(rows) && SuspicionOf(rows).comes_alone();
+  }
+
+  // [C-40] Returns the partition whose records now come alone. For one whose pause ends soon, it
+  // shortens the wait. A delivery in hand comes again first: if its response was lost and the
+  // member got others instead, it would be blamed for what those do.
+  std::optional<uint32_t> ChooseSuspect(const ClockReading& now, const Group& group,
+                                        const std::vector<uint32_t>& own) {
+    const bool is_busy = std::any_of(own.begin(), own.end(), [&](uint32_t partition) {
+      const Group::Partition& rows = group.partitions.at(partition);
+      return IsReadable(rows) && !IsSuspect(rows);
+    });
+    std::map<std::tuple<bool, uint64_t, uint32_t>, uint32_t> due;
+    for (const uint32_t partition : own) {
+      const Group::Partition& rows = group.partitions.at(partition);
+      if (!IsSuspect(rows)) continue;
+      const Suspicion suspicion = SuspicionOf(rows);
+      const Duration pause = std::chrono::milliseconds(
+          suspicion.PauseLeftMs(WallMs(now), is_busy ? rows.claim >> 16 : 0, WholeMsOf(wait_)));
+      if (pause < kWaitsPerBalance * wait_) cursor_.balanced_at_ms = 0;
+      until_ = std::min(until_, now.boot + pause);
+      if (pause == Duration::zero())
+        due[{suspicion.in_hand() == 0, suspicion.failed_ms(), TurnOf(partition)}] = partition;
+    }
+    if (due.empty()) return std::nullopt;
+    return due.begin()->second;
+  }
+
+  // The note follows the read, so that records which cannot be read are not blamed.
+  void DeliverAlone(const ClockReading& now, uint32_t partition, const Group::Partition& rows) {
+    CHECK(backlogs_.empty()) << "[C-40]";
+    Suspicion suspicion = SuspicionOf(rows);
+    Backlog* const backlog = &(backlogs_[0] = BacklogOf(partition, rows));
+    backlog->records = std::min(backlog->records, suspicion.RecordsMax());
+    backlog->failures = suspicion.failures();
+    const bool is_noted = suspicion.in_hand() == backlog->records;
+    suspicion.Deliver(backlog->records);
+    const LogGroups::Changes note = {{partition, {rows.claim, false, true, suspicion.row()}}};
+    ReadRecords(now, [this, backlog, is_noted, note](const ClockReading& when) {
+      if (is_noted || backlog->pages.empty()) return Answer();
+      Change(when, note, [this](const ClockReading&) { Answer(); });
+    });
   }
 
   void BeginSearch(const ClockReading& now, uint32_t share) {
@@ -364,44 +426,37 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
           std::next(backlogs_.begin(), kDeliveriesMax - 1)->first < TurnOf(span->first);
       if (is_full) break;
       return Describe(now, span->first, span->end,
-                      [=](const ClockReading& when, const Group& group, uint64_t floor) {
-                        if (!AddBacklogs(group)) span->idle_at = std::max<uint64_t>(floor, 1);
+                      [=](const ClockReading& when, const Group& group) {
+                        if (!AddBacklogs(group)) span->idle_at = std::max<uint64_t>(group.floor, 1);
                         CollectFrom(when, index + 1, left - 1);
                       });
     }
-    if (!backlogs_.empty()) return ReadRecords(now);
+    if (!backlogs_.empty()) return ReadRecords(now, [this](const ClockReading&) { Answer(); });
     if (now.boot >= until_) return Answer();
     Search(now);
   }
 
   // Returns true if there were any.
   bool AddBacklogs(const Group& group) {
-    std::map<uint32_t, const log::v1::Partition*> bounds;
-    for (const log::v1::Partition& one : group.partitions()) bounds[one.partition()] = &one;
-    std::map<uint32_t, uint64_t> positions;
-    for (const log::v1::Position& one : group.positions())
-      positions[one.partition()] = one.next_offset();
     const size_t before = backlogs_.size();
-    for (const log::v1::Claim& claim : group.claims()) {
-      if (claim.lease_id() != request_.lease_id()) continue;
-      const log::v1::Partition* found = bounds[claim.partition()];
-      AddBacklog(claim, found == nullptr ? log::v1::Partition::default_instance() : *found,
-                 positions[claim.partition()]);
+    for (const auto& [partition, rows] : group.partitions) {
+      if (rows.lease_id != request_.lease_id() || IsSuspect(rows)) continue;
+      Backlog backlog = BacklogOf(partition, rows);
+      if (backlog.records != 0) backlogs_[TurnOf(partition)] = std::move(backlog);
     }
     return backlogs_.size() > before;
   }
 
   // A position outside the bounds counts as a backlog, so that its read gives the error.
-  void AddBacklog(const log::v1::Claim& claim, const log::v1::Partition& bounds,
-                  uint64_t position) {
+  Backlog BacklogOf(uint32_t partition, const Group::Partition& rows) const {
+    const log::v1::Partition& bounds = rows.bounds;
     const uint64_t end = bounds.end_offset();
-    const bool skips = position <= end && (position == 0 || request_.skip_trimmed());
-    const uint64_t from = skips ? std::max(position, bounds.oldest_offset()) : position;
-    if (from == end) return;
-    Backlog& backlog = backlogs_[TurnOf(claim.partition())];
-    backlog.progress.set_partition(claim.partition());
-    backlog.progress.set_claim(claim.number());
-    backlog.progress.set_expected_offset(position);
+    const bool skips = SkipsTrimmed(rows);
+    const uint64_t from = skips ? rows.next() : rows.position;
+    Backlog backlog;
+    backlog.progress.set_partition(partition);
+    backlog.progress.set_claim(rows.claim);
+    backlog.progress.set_expected_offset(rows.position);
     backlog.from = from;
     backlog.skips_trimmed = skips;
     const uint64_t record_bytes =
@@ -410,9 +465,10 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
     if (request_.limit() != 0)
       backlog.records = std::min<uint64_t>(backlog.records, request_.limit());
     backlog.bytes = backlog.records * record_bytes;
+    return backlog;
   }
 
-  void ReadRecords(const ClockReading& now) {
+  void ReadRecords(const ClockReading& now, const Dispatcher::Timer& done) {
     uint64_t bytes = 0;
     for (auto& [turn, backlog] : backlogs_) {
       if (unanswered_ == kDeliveriesMax || bytes >= kDeliveredBytesWanted) break;
@@ -423,12 +479,12 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
       read.set_from_offset(backlog.from);
       read.set_limit(backlog.records);
       // The read does not skip by itself, because a delivery has no gap. The next call does.
-      const auto then = [this, own = &backlog](const ClockReading&, CallResult result) {
+      const auto then = [this, own = &backlog, done](const ClockReading& when, CallResult result) {
         const bool is_overtaken =
             own->skips_trimmed && result.code == absl::StatusCode::kOutOfRange;
         if (result.code != absl::StatusCode::kOk && !is_overtaken) return End(std::move(result));
         own->pages = std::move(result.body);
-        if (--unanswered_ == 0) Answer();
+        if (--unanswered_ == 0) done(when);
       };
       parts_.inner->Call(now, call_.id, Method::kLogRead, read, call_.deadline, IfOpen(then));
     }
@@ -462,6 +518,8 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   const Duration wait_;
   Instant until_;  // Without records, the call is answered then.
   PollCursor cursor_;
+  // The same request would read all claims again, and so find the note of a lone delivery.
+  const bool repeat_balances_;
   int claim_rounds_ = 0;
   size_t unanswered_ = 0;      // The present step waits for so many answers.
   std::vector<bool> watched_;  // Says for each span whether a watch is under way.

@@ -52,6 +52,22 @@ LogAnswer Decode(RangeAnswer range) {
   return answer;
 }
 
+void AddGroupPage(LogAnswer* answer, LogGroupRows* rows) {
+  answer->range.response.body = std::move(answer->response);
+  const auto page = DecodeRangeAnswer<log::v1::DescribeResponse>(&answer->range);
+  for (const auto& one : page.partitions()) rows->partitions[one.partition()].bounds = one;
+  for (const auto& one : page.positions())
+    rows->partitions[one.partition()].position = one.next_offset();
+  for (const auto& one : page.claims()) {
+    rows->partitions[one.partition()].claim = one.number();
+    rows->partitions[one.partition()].lease_id = one.lease_id();
+  }
+  for (const auto& one : page.members()) rows->members.push_back(one.lease_id());
+  for (const auto& one : answer->result.suspicions())
+    rows->partitions[one.partition()].suspicion = one.suspicion();
+  rows->floor = std::min(rows->floor, answer->result.floor());
+}
+
 }  // namespace
 
 CallResult RefuseOffset(uint64_t offset, const LogHead& head) {
@@ -115,6 +131,31 @@ void LogRanges::ReadHead(const ClockReading& now, const LogPartition& partition,
                          Done done) {
   Read(now, partition.collection, NewRead(LogRead::KIND_HEAD, partition), deadline,
        std::move(done));
+}
+
+void LogRanges::ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
+                          const std::string& group, Instant deadline, const GroupDone& done) {
+  LogRead read;
+  read.set_kind(LogRead::KIND_DESCRIBE);
+  read.set_key(kv::LogHeadKey(first.key));
+  read.set_group(group);
+  read.set_partition_count(end);
+  read.set_steps_max(items_->options().logs.steps_max);
+  read.set_size_bytes(items_->options().logs.page_bytes);
+  ReadGroupPages(now, first.collection, std::move(read), deadline, std::make_shared<LogGroupRows>(),
+                 done);
+}
+
+void LogRanges::ReadGroupPages(const ClockReading& now, uint64_t collection, LogRead read,
+                               Instant deadline, const std::shared_ptr<LogGroupRows>& rows,
+                               const GroupDone& done) {
+  Done on_page = [=](const ClockReading& when, LogAnswer page) mutable {
+    AddGroupPage(&page, rows.get());
+    if (!page.ok() || page.result.resume_key().empty()) return done(when, page, *rows);
+    read.set_key(page.result.resume_key());
+    ReadGroupPages(when, collection, read, deadline, rows, done);
+  };
+  Read(now, collection, std::move(read), deadline, std::move(on_page));
 }
 
 void LogRanges::MoveOldest(const ClockReading& now, const LogPartition& partition,

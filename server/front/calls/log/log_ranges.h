@@ -6,11 +6,17 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RANGES_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RANGES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/cord.h"
+#include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/items.h"
 #include "server/front/ports/ports.h"
@@ -31,12 +37,33 @@ struct LogAnswer {
   absl::Cord response;  // This takes the place of the result's field of the same name.
 };
 
+// The rows of one group in some partitions of a stream.
+struct LogGroupRows {
+  struct Partition {
+    // Returns the offset of the oldest record that the group has not read, or at least the end.
+    uint64_t next() const { return std::max(position, bounds.oldest_offset()); }
+
+    log::v1::Partition bounds;
+    uint64_t position = 0;
+    uint64_t claim = 0;  // Both are 0 if the partition is free.
+    uint64_t lease_id = 0;
+    std::optional<storage::v1::LogSuspicion> suspicion;
+  };
+
+  std::map<uint32_t, Partition> partitions;  // Those without rows are left out.
+  std::vector<uint64_t> members;             // These leases ascend. They come with partition 0.
+  uint64_t floor = ~uint64_t{0};             // The rows include every change up to this version.
+};
+
 // Returns OUT_OF_RANGE for an offset that lies outside the bounds of `head`.
 CallResult RefuseOffset(uint64_t offset, const storage::v1::LogHead& head);
 
 class LogRanges {
  public:
   using Done = std::function<void(const ClockReading& now, LogAnswer answer)>;
+  // The rows are complete if `last` is ok.
+  using GroupDone =
+      std::function<void(const ClockReading& now, const LogAnswer& last, const LogGroupRows& rows)>;
 
   // `items` must outlive the object.
   explicit LogRanges(Items* items) : items_(items) {}
@@ -46,6 +73,9 @@ class LogRanges {
             Instant deadline, Done done);
   void ReadHead(const ClockReading& now, const LogPartition& partition, Instant deadline,
                 Done done);
+  // Reads the partitions from `first` to before the one with the number `end`, page by page.
+  void ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
+                 const std::string& group, Instant deadline, const GroupDone& done);
   // [C-12] These are the two steps of a trim. Both answer with the head. Remove takes the head of
   // an earlier answer, and deletes the rows below its oldest offset.
   void MoveOldest(const ClockReading& now, const LogPartition& partition,
@@ -62,6 +92,9 @@ class LogRanges {
 
  private:
   void Send(const ClockReading& now, RangeCall call, Done done);
+  void ReadGroupPages(const ClockReading& now, uint64_t collection, storage::v1::LogRead read,
+                      Instant deadline, const std::shared_ptr<LogGroupRows>& rows,
+                      const GroupDone& done);
 
   Items* const items_;
 };

@@ -41,7 +41,7 @@ using VisitDone = std::function<void(const ClockReading& now, Duration rest, int
 class Visit : public std::enable_shared_from_this<Visit> {
  public:
   Visit(const ClockReading& now, const UpkeepRange& range, VisitDone done, Items* items,
-        RecordLogCounters* counters, GroupWarnings* groups)
+        RecordLogCounters* counters, GroupMonitor* monitor)
       : collection_(range.collection.id()),
         range_id_(range.descriptor.range_id()),
         retention_ms_(range.collection.options().retention_ms()),
@@ -49,8 +49,8 @@ class Visit : public std::enable_shared_from_this<Visit> {
         done_(std::move(done)),
         ranges_(items),
         counters_(counters),
-        groups_(groups),
-        lagging_(range.collection) {
+        monitor_(monitor),
+        findings_(range.collection) {
     const uint64_t now_ms = items->ClockVersion(now) >> 16;
     trims_ = RetentionLimits::OfTrims(range.collection.options(), now_ms);
     warnings_ = RetentionLimits::OfWarnings(range.collection.options(), now_ms);
@@ -95,6 +95,7 @@ class Visit : public std::enable_shared_from_this<Visit> {
       ranges_.ReadHead(now, partition, Instant::max(), Then(partition, &Visit::Search));
     }
     for (const storage::v1::LogLag& lag : answer.result.lags()) Judge(now, lag);
+    for (const storage::v1::LogStandings& one : answer.result.standings()) findings_.Add(one);
     EndOne(now);
   }
 
@@ -118,13 +119,13 @@ class Visit : public std::enable_shared_from_this<Visit> {
   void Judge(const ClockReading& now, const storage::v1::LogLag& lag) {
     const std::optional<LogRead> find =
         warnings_.SearchIn({collection_, lag.partition_key()}, lag.head());
-    if (!find.has_value()) return lagging_.Add(lag, 0);
+    if (!find.has_value()) return findings_.warnings().Add(lag, 0);
     ++under_way_;
     ++searches_;
     ranges_.Read(
         now, collection_, *find, now.boot + kLagSearchTimeMax,
         [self = shared_from_this(), lag](const ClockReading& when, const LogAnswer& found) {
-          self->lagging_.Add(lag, found.result.found().offset());
+          self->findings_.warnings().Add(lag, found.result.found().offset());
           if (!found.ok()) self->rest_ = kOnePeriod;
           self->EndOne(when);
         });
@@ -146,7 +147,7 @@ class Visit : public std::enable_shared_from_this<Visit> {
   void EndOne(const ClockReading& now) {
     if (--under_way_ > 0) return;
     if (!due_.key().empty() && (end_.empty() || due_.key() < end_)) return NextPage(now);
-    groups_->Set(range_id_, lagging_.List());
+    rest_ = std::min(rest_, monitor_->Update(now, range_id_, std::move(findings_)));
     done_(now, rest_, work_ + searches_ / kSearchesPerWork);
   }
 
@@ -157,8 +158,8 @@ class Visit : public std::enable_shared_from_this<Visit> {
   const VisitDone done_;
   LogRanges ranges_;
   RecordLogCounters* const counters_;
-  GroupWarnings* const groups_;
-  RangeGroupWarnings lagging_;
+  GroupMonitor* const monitor_;
+  GroupMonitor::Findings findings_;
   RetentionLimits trims_;
   RetentionLimits warnings_;
   LogRead due_;  // Asks for the next page.
@@ -170,10 +171,10 @@ class Visit : public std::enable_shared_from_this<Visit> {
 
 }  // namespace
 
-Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupWarnings* groups) {
+Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupMonitor* monitor) {
   const auto pausing = std::make_shared<std::set<uint64_t>>();
-  return [items, counters, groups, pausing](const ClockReading& now, const UpkeepRange& range,
-                                            const Upkeep::Done& done) {
+  return [items, counters, monitor, pausing](const ClockReading& now, const UpkeepRange& range,
+                                             const Upkeep::Done& done) {
     const uint64_t id = range.descriptor.range_id();
     if (pausing->count(id) != 0) return done(now, kOnePeriod);
     const auto then = [items, pausing, id, done](const ClockReading& when, Duration rest,
@@ -188,7 +189,7 @@ Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupWarn
       }
       done(when, rest);
     };
-    std::make_shared<Visit>(now, range, then, items, counters, groups)->NextPage(now);
+    std::make_shared<Visit>(now, range, then, items, counters, monitor)->NextPage(now);
   };
 }
 

@@ -8,13 +8,13 @@
 
 #include "server/front/admission/front_counters.h"
 #include "server/front/calls/items.h"
-#include "server/front/calls/log/group_warnings.h"
+#include "server/front/calls/log/group_monitor.h"
 #include "server/front/calls/upkeep.h"
 
 namespace rasputin::server {
 
 // All pointers must outlive the job.
-Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupWarnings* groups);
+Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupMonitor* monitor);
 
 }  // namespace rasputin::server
 

@@ -32,10 +32,11 @@ struct PollCursor {
   // Sets `claims` and `spans` from the member's partitions, which ascend.
   void Divide(const std::vector<uint32_t>& own, absl::FunctionRef<uint64_t(uint32_t)> range_of);
 
-  uint64_t balanced_at_ms = 0;  // All claims of the group were read at this wall time.
-  uint32_t claims = 0;          // The member had so many then.
-  uint32_t next = 0;            // The deliveries begin at this partition.
-  std::vector<Span> spans;      // They ascend and do not overlap.
+  // All claims of the group were read at this wall time. With 0, the next call reads them again.
+  uint64_t balanced_at_ms = 0;
+  uint32_t claims = 0;      // The member had so many then.
+  uint32_t next = 0;        // The deliveries begin at this partition.
+  std::vector<Span> spans;  // They ascend and do not overlap.
 };
 
 }  // namespace rasputin::server

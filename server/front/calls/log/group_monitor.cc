@@ -1,0 +1,184 @@
+// See group_monitor.h.
+
+#include "server/front/calls/log/group_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <iterator>
+#include <optional>
+#include <vector>
+
+#include "kv/log/log_keys.h"
+#include "server/front/calls/log/suspicion.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr uint32_t kReportedFailuresMin = 3;
+constexpr int kChecksPerStall = 10;
+constexpr int kGroupChecksAtOnceMax = 32;
+// Partitions without a member get half of this room, so that they cannot hide the others.
+constexpr size_t kWaitsOfRangeMax = 4096;
+constexpr size_t kLagsOfRangeMax = 1024;
+constexpr size_t kLagsOfStoreMax = 100;
+constexpr int kStallsOfGroupMax = 16;
+constexpr int kStallsOfStoreMax = 256;
+
+// The key is the id of a collection with the name of a group.
+using GroupLags = std::map<std::pair<uint64_t, std::string>, uint64_t>;
+
+void ReportLargestLags(const GroupLags& lags, inspection::v1::StoreHealth* health) {
+  std::vector<std::pair<GroupLags::key_type, uint64_t>> sorted(lags.begin(), lags.end());
+  std::stable_sort(sorted.begin(), sorted.end(),
+                   [](const auto& one, const auto& other) { return one.second > other.second; });
+  uint64_t others = 0;
+  size_t named = 0;
+  for (const auto& [name, records] : sorted) {
+    if (name.second.empty() || ++named > kLagsOfStoreMax) {
+      others += records;
+      continue;
+    }
+    inspection::v1::LogGroupLag* lag = health->add_log_lags();
+    lag->set_collection_id(name.first);
+    lag->set_group(name.second);
+    lag->set_records(records);
+  }
+  if (others != 0) health->add_log_lags()->set_records(others);
+}
+
+}  // namespace
+
+void GroupMonitor::Findings::Add(const storage::v1::LogStandings& standings) {
+  const kv::LogKeyParts key =
+      kv::ParseLogKey(standings.partition_key()).value_or(kv::LogKeyParts());
+  for (const storage::v1::LogStandings::Group& group : standings.groups()) {
+    const uint64_t next = std::max(group.position(), standings.oldest_offset());
+    const uint64_t unread = standings.end_offset() - std::min(standings.end_offset(), next);
+    const bool has_room = lags_.size() < kLagsOfRangeMax || lags_.count(group.name()) != 0;
+    lags_[has_room ? group.name() : ""] += unread;
+    const Suspicion suspicion(group.suspicion(), next);
+    const bool matters = group.claimed() || suspicion.failures() != 0;
+    if (unread == 0 || waits_ >= (matters ? kWaitsOfRangeMax : kWaitsOfRangeMax / 2)) continue;
+    ++waits_;
+    Wait& wait = groups_[{key.stream, group.name()}].waits[key.partition];
+    wait.offset = next;
+    wait.failures = suspicion.failures();
+    wait.is_held = group.claimed() && (suspicion.failures() == 0 || suspicion.in_hand() != 0);
+  }
+}
+
+Duration GroupMonitor::CheckPeriod() const {
+  return items_->options().logs.stall_duration / kChecksPerStall;
+}
+
+Duration GroupMonitor::Update(const ClockReading& now, uint64_t range_id, Findings found) {
+  found.visited_ = now.boot;
+  if (const auto former = by_range_.extract(range_id)) CarryOver(former.mapped(), &found);
+  Duration rest = Duration::max();
+  if (found.lags_.empty()) return rest;
+  for (auto& [name, group] : by_range_.emplace(range_id, std::move(found)).first->second.groups_) {
+    bool stands_still = false;
+    for (const auto& [partition, wait] : group.waits) {
+      if (wait.is_held) rest = std::min(rest, CheckPeriod());
+      stands_still |= wait.is_held && wait.held >= CheckPeriod();
+    }
+    if (!stands_still || now.boot < group.next_check) continue;
+    if (checks_ >= kGroupChecksAtOnceMax) return items_->options().upkeep_period;
+    group.next_check = now.boot + CheckPeriod();
+    Check(now, range_id, name);
+  }
+  return rest;
+}
+
+// A long gap between two visits may have been an outage, so only a part of it counts. The time goes
+// on over changes of the member, since members that keep crashing move nothing either.
+void GroupMonitor::CarryOver(const Findings& former, Findings* found) const {
+  const Duration passed = std::min(found->visited_ - former.visited_, 2 * CheckPeriod());
+  for (auto& [name, group] : found->groups_) {
+    const auto known = former.groups_.find(name);
+    if (known == former.groups_.end()) continue;
+    group.next_check = known->second.next_check;
+    for (auto& [partition, wait] : group.waits) {
+      const auto old = known->second.waits.find(partition);
+      if (old == known->second.waits.end() || old->second.offset != wait.offset) continue;
+      wait.held = old->second.held;
+      wait.positions_sum = old->second.positions_sum;
+      if (!wait.is_held || !old->second.is_held) continue;
+      wait.held += passed;
+      wait.stuck_lease_id = old->second.stuck_lease_id;
+    }
+  }
+}
+
+void GroupMonitor::Check(const ClockReading& now, uint64_t range_id, const Findings::Name& name) {
+  const auto done = [this, range_id, name](const ClockReading&, const LogAnswer& last,
+                                           const LogGroupRows& rows) {
+    --checks_;
+    const auto range = by_range_.find(range_id);
+    if (range == by_range_.end()) return;
+    const auto group = range->second.groups_.find(name);
+    if (group == range->second.groups_.end()) return;
+    // What cannot be read here holds the members up too, so their time begins anew.
+    if (!last.ok()) return group->second.waits.clear();
+    Judge(rows, &group->second);
+  };
+  const Findings& found = by_range_.at(range_id);
+  ++checks_;
+  ranges_->ReadGroup(now, {found.collection_id_, kv::LogPartitionKey(name.first, 0)},
+                     found.partitions_, name.second, Instant::max(), done);
+}
+
+void GroupMonitor::Judge(const LogGroupRows& rows, Findings::Group* group) const {
+  std::map<uint64_t, uint64_t> sums;  // The key is the lease.
+  for (const auto& [partition, one] : rows.partitions) sums[one.lease_id] += one.position;
+  for (auto& [partition, wait] : group->waits) {
+    wait.stuck_lease_id = 0;
+    const auto one = rows.partitions.find(partition);
+    if (!wait.is_held || one == rows.partitions.end() || one->second.lease_id == 0) continue;
+    const uint64_t sum = sums[one->second.lease_id];
+    if (std::exchange(wait.positions_sum, sum) != sum) wait.held = {};
+    if (wait.held >= items_->options().logs.stall_duration)
+      wait.stuck_lease_id = one->second.lease_id;
+  }
+}
+
+void GroupMonitor::Report(const ClockReading& now, inspection::v1::StoreHealth* health) {
+  GroupLags lags;
+  for (auto range = by_range_.begin(); range != by_range_.end();) {
+    const std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(range->first));
+    const bool leads = replica.has_value() && !replica->descriptor.dropped() &&
+                       replica->leader_store == items_->dispatcher().self();
+    if (leads && replica->serving) {
+      const Findings& found = range->second;
+      for (const auto& [group, records] : found.lags_)
+        lags[{found.collection_id_, group}] += records;
+      ReportStalls(found, health);
+      ReportGroupWarnings(found.warnings_, health);
+    }
+    range = leads ? std::next(range) : by_range_.erase(range);
+  }
+  ReportLargestLags(lags, health);
+}
+
+void GroupMonitor::ReportStalls(const Findings& found, inspection::v1::StoreHealth* health) {
+  for (const auto& [name, group] : found.groups_) {
+    const int size_max = std::min(health->log_stalls_size() + kStallsOfGroupMax, kStallsOfStoreMax);
+    for (const auto& [partition, wait] : group.waits) {
+      if (health->log_stalls_size() >= size_max) break;
+      if (wait.stuck_lease_id == 0 && wait.failures < kReportedFailuresMin) continue;
+      inspection::v1::LogGroupStall* stall = health->add_log_stalls();
+      stall->mutable_names()->set_collection_id(found.collection_id_);
+      stall->mutable_names()->set_collection(found.collection_);
+      stall->mutable_names()->set_stream(name.first);
+      stall->mutable_names()->set_group(name.second);
+      stall->set_partition(partition);
+      stall->set_offset(wait.offset);
+      stall->set_failures(wait.failures);
+      stall->set_lease_id(wait.stuck_lease_id);
+      stall->set_seconds(wait.held / std::chrono::seconds(1));
+    }
+  }
+}
+
+}  // namespace rasputin::server
