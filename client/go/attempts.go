@@ -21,7 +21,8 @@ type attempts struct {
 	least    time.Duration // No attempt begins with less time left.
 	last     *Error
 	// sentAs is set once a write may have been executed. It has the credentials of that attempt.
-	sentAs *credentialSet
+	sentAs       *credentialSet
+	failingSince time.Time
 
 	waits, overloads, rejections int
 }

@@ -68,6 +68,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 		}
 		f := c.attemptOnce(ctx, p, &a, credentials, attempt)
 		if f == nil {
+			c.noteAnswer()
 			return nil
 		}
 		p.target = target{}
@@ -80,6 +81,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 		if f.progress && f.repeat == repeatAlways {
 			return nil
 		}
+		c.noteFailure(f, &a.failingSince)
 		if p.outlastsOverload {
 			a.overloads = 0
 		}

@@ -44,12 +44,13 @@ type trouble struct {
 }
 
 // openChannel does not wait for the network.
-func openChannel(address, ip string, config *tls.Config) (*channel, error) {
+func openChannel(address, ip string, config *tls.Config, extra []grpc.DialOption) (
+	*channel, error) {
 	ch := &channel{ip: ip, tls: config}
-	return ch, ch.open(address)
+	return ch, ch.open(address, extra)
 }
 
-func (ch *channel) open(address string) error {
+func (ch *channel) open(address string, extra []grpc.DialOption) error {
 	ch.made = time.Now()
 	ch.users.Store(1)
 	security := insecure.NewCredentials()
@@ -61,12 +62,12 @@ func (ch *channel) open(address string) error {
 	target := url.URL{Scheme: "passthrough", Path: "/" + address}
 	var err error
 	//lint:ignore SA1019 NewClient would not compile with a gRPC before 1.63.
-	ch.conn, err = grpc.Dial(target.String(),
+	ch.conn, err = grpc.Dial(target.String(), append([]grpc.DialOption{
 		grpc.WithTransportCredentials(security),
 		grpc.WithContextDialer(ch.dial),
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
-		grpc.WithUserAgent("rasputin-go/"+LibraryVersion),
+		grpc.WithUserAgent("rasputin-go/" + LibraryVersion),
 		// By default gRPC would wait for up to two minutes before it tries a node again.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
@@ -77,11 +78,11 @@ func (ch *channel) open(address string) error {
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 10 * time.Second}),
 		// Fixed windows bound what a stream reads ahead, and spare the pings that measure them.
-		grpc.WithInitialWindowSize(4<<20),
-		grpc.WithInitialConnWindowSize(16<<20),
+		grpc.WithInitialWindowSize(4 << 20),
+		grpc.WithInitialConnWindowSize(16 << 20),
 		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}),
 			grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-	)
+	}, extra...)...)
 	return err
 }
 

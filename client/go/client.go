@@ -5,9 +5,13 @@ package rasputin
 import (
 	"cmp"
 	"context"
+	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc"
 )
 
 // LibraryVersion is the version of this library.
@@ -28,7 +32,7 @@ type Config struct {
 	// Collection is used by calls on keys that name no other. The default is "default".
 	Collection string
 	// Timeout is the time of a call with all its attempts. The default is 10 s, but five minutes
-	// for the batches of a producer and the operations of a pipeline.
+	// for the batches of a producer, the operations of a pipeline and a transaction that has queued.
 	Timeout time.Duration
 	// AttemptTimeout is the time of one attempt. The default is 3 s.
 	AttemptTimeout time.Duration
@@ -45,6 +49,14 @@ type Config struct {
 	DisableRouting bool
 	// ForceRouting calls the leaders that can be reached, whatever the endpoints are.
 	ForceRouting bool
+	// Logger gets repeats at the debug level, and outages as warnings. The default is
+	// [slog.Default]. Its handler must not call this client.
+	Logger *slog.Logger
+	// UnaryInterceptors see each attempt of a call with one response, and the first is the
+	// outermost. They can read the request as a proto.Message, but cannot change it.
+	UnaryInterceptors []grpc.UnaryClientInterceptor
+	// StreamInterceptors do the same for streams, such as scans and pipelines.
+	StreamInterceptors []grpc.StreamClientInterceptor
 }
 
 // Client calls a Rasputin cluster. It is safe for concurrent use, and a program needs only one.
@@ -58,6 +70,7 @@ type Client struct {
 	partitions  sync.Map      // It maps the names of log collections to their partitionCount.
 	producing   sync.Map      // Its keys are the producers that have unanswered records.
 	ownAddress  ownAddress
+	outage      outage
 	delivery    time.Duration // It is the timeout in producers and pipelines.
 
 	lifetime   context.Context // It ends when the client is closed.
@@ -89,6 +102,9 @@ func New(config Config) (*Client, error) {
 		return nil, err
 	}
 	c.config.Endpoints = nil
+	c.endpoints.dialOptions = []grpc.DialOption{
+		grpc.WithChainUnaryInterceptor(slices.Clone(config.UnaryInterceptors)...),
+		grpc.WithChainStreamInterceptor(slices.Clone(config.StreamInterceptors)...)}
 	c.lifetime, c.endLife = context.WithCancel(context.Background())
 	return c, nil
 }

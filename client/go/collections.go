@@ -1,9 +1,11 @@
-// This file creates and drops collections.
+// This file creates, describes, changes and drops collections.
 
 package rasputin
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	adminv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/admin/v1"
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
@@ -34,10 +36,11 @@ var collectionTypes = map[CollectionType]typev1.CollectionType{
 }
 
 // CreateCollection creates a collection, and returns when it serves. One that exists with the same
-// type is not an error. It takes [WithPartitions].
+// type is not an error, and keeps its options. It takes [WithPartitions] and
+// [WithCollectionOptions].
 func (c *Client) CreateCollection(ctx context.Context, name string, kind CollectionType,
 	options ...Option) error {
-	s, err := c.settings(options, "CreateCollection", partitionsOption)
+	s, err := c.settings(options, "CreateCollection", partitionsOption|creationOption)
 	if err != nil {
 		return err
 	}
@@ -45,8 +48,13 @@ func (c *Client) CreateCollection(ctx context.Context, name string, kind Collect
 	if request.Type == typev1.CollectionType_COLLECTION_TYPE_UNSPECIFIED {
 		return invalid("there is no type of collection %q", kind)
 	}
-	if s.partitions != 0 {
-		request.Options = &typev1.CollectionOptions{Partitions: uint32(s.partitions)}
+	if s.has(partitionsOption | creationOption) {
+		wanted := *cmp.Or(s.creation, &CollectionOptions{})
+		wanted.Partitions = cmp.Or(uint32(s.partitions), wanted.Partitions)
+		request.Options = &typev1.CollectionOptions{}
+		if err := wanted.writeTo(request.Options); err != nil {
+			return err
+		}
 	}
 	defer c.partitions.Delete(name)
 	return c.call(ctx, s.plan.writing(), adminv1.CollectionService_CreateCollection_FullMethodName,
@@ -63,4 +71,98 @@ func (c *Client) DropCollection(ctx context.Context, name string, options ...Opt
 	defer c.partitions.Delete(name)
 	return c.call(ctx, s.plan.writing(), adminv1.CollectionService_DropCollection_FullMethodName,
 		&adminv1.DropCollectionRequest{Name: name}, &adminv1.DropCollectionResponse{})
+}
+
+// CollectionInfo describes a collection.
+type CollectionInfo struct {
+	// ID is never given to another collection.
+	ID uint64
+	// Name is the name.
+	Name string
+	// Type may also be one that only the cluster creates, such as "client_leases".
+	Type CollectionType
+	// Options are the present ones.
+	Options CollectionOptions
+	// Ready is false while the collection is being created.
+	Ready bool
+	// Dropping says that it is being dropped.
+	Dropping bool
+	// OverQuota says that writes which add data are refused.
+	OverQuota bool
+}
+
+// CollectionList describes the collections of a cluster.
+type CollectionList struct {
+	// Collections are the first 1,000, ordered by id.
+	Collections []CollectionInfo
+	// More says that there are further ones.
+	More bool
+}
+
+func collectionInfoOf(c *typev1.Collection) CollectionInfo {
+	if c == nil {
+		return CollectionInfo{}
+	}
+	kind := strings.ToLower(strings.TrimPrefix(c.Type.String(), "COLLECTION_TYPE_"))
+	return CollectionInfo{ID: c.Id, Name: c.Name, Type: CollectionType(kind), Ready: c.Ready,
+		Options: collectionOptionsOf(c.Options), Dropping: c.Dropping, OverQuota: c.OverQuota}
+}
+
+// GetCollection describes a collection. The error is [ErrNotFound] if there is none.
+func (c *Client) GetCollection(ctx context.Context, name string, options ...Option) (
+	CollectionInfo, error) {
+	s, err := c.settings(options, "GetCollection", 0)
+	if err != nil {
+		return CollectionInfo{}, err
+	}
+	found, err := c.getCollection(ctx, s.plan, name)
+	return collectionInfoOf(found), err
+}
+
+func (c *Client) getCollection(ctx context.Context, p plan, name string) (
+	*typev1.Collection, error) {
+	var response adminv1.GetCollectionResponse
+	err := c.call(ctx, p, adminv1.CollectionService_GetCollection_FullMethodName,
+		&adminv1.GetCollectionRequest{Name: name}, &response)
+	return response.Collection, err
+}
+
+// ListCollections describes the collections.
+func (c *Client) ListCollections(ctx context.Context, options ...Option) (CollectionList, error) {
+	s, err := c.settings(options, "ListCollections", 0)
+	if err != nil {
+		return CollectionList{}, err
+	}
+	var response adminv1.ListCollectionsResponse
+	err = c.call(ctx, s.plan, adminv1.CollectionService_ListCollections_FullMethodName,
+		&adminv1.ListCollectionsRequest{}, &response)
+	list := CollectionList{More: response.More}
+	for _, one := range response.Collections {
+		list.Collections = append(list.Collections, collectionInfoOf(one))
+	}
+	return list, err
+}
+
+// UpdateCollection reads the options of a collection, lets a function change them, and stores them.
+// Of two updates at the same time, one may undo the other.
+func (c *Client) UpdateCollection(ctx context.Context, name string, change func(*CollectionOptions),
+	options ...Option) (CollectionInfo, error) {
+	s, err := c.settings(options, "UpdateCollection", 0)
+	if err != nil {
+		return CollectionInfo{}, err
+	}
+	found, err := c.getCollection(ctx, s.plan, name)
+	if err != nil {
+		return CollectionInfo{}, err
+	}
+	stored := cmp.Or(found.GetOptions(), &typev1.CollectionOptions{})
+	wanted := collectionOptionsOf(stored)
+	change(&wanted)
+	if err := wanted.writeTo(stored); err != nil {
+		return CollectionInfo{}, err
+	}
+	var response adminv1.UpdateCollectionResponse
+	err = c.call(ctx, s.plan.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
+		&adminv1.UpdateCollectionRequest{Name: name, Options: stored}, &response)
+	return collectionInfoOf(response.Collection), err
 }

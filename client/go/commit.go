@@ -30,6 +30,8 @@ type Commit struct {
 	Else []Op
 	// Positions are set together with Then. Their conditions count as further comparisons.
 	Positions []LogPosition
+	// Appends run together with Then.
+	Appends []LogAppend
 }
 
 // CommitResult says what a commit has done.
@@ -43,6 +45,8 @@ type CommitResult struct {
 	// FailedComparison is the index of a comparison that failed, unless Success is true. Positions
 	// are counted behind the comparisons.
 	FailedComparison int
+	// Appended has one entry for each partition that got records.
+	Appended []LogAppended
 }
 
 // Commit compares, reads and writes several keys as one. A failed comparison is not an error. It
@@ -53,18 +57,21 @@ func (c *Client) Commit(ctx context.Context, commit Commit, options ...Option) (
 	if err != nil {
 		return CommitResult{}, err
 	}
-	return c.commit(ctx, &s, commit)
+	return c.commit(ctx, &s, commit, new(turn))
 }
 
-func (c *Client) commit(ctx context.Context, s *settings, commit Commit) (CommitResult, error) {
+// commit uses the turn up, and notes there where the next one can be had.
+func (c *Client) commit(ctx context.Context, s *settings, commit Commit, t *turn) (
+	CommitResult, error) {
 	request, err := commit.request(s.collection)
 	if err != nil {
 		return CommitResult{}, err
 	}
+	request.Turn = t.granted
 	const method = txnv1.TxnService_Commit_FullMethodName
 	var response txnv1.CommitResponse
-	writes := len(commit.Positions) > 0 || slices.ContainsFunc(commit.Then, Op.writes) ||
-		slices.ContainsFunc(commit.Else, Op.writes)
+	writes := len(request.Positions)+len(request.Appends) > 0 ||
+		slices.ContainsFunc(commit.Then, Op.writes) || slices.ContainsFunc(commit.Else, Op.writes)
 	if writes {
 		err = c.write(ctx, s.plan, method, &request.RequestId, request, &response)
 	} else {
@@ -73,6 +80,7 @@ func (c *Client) commit(ctx context.Context, s *settings, commit Commit) (Commit
 	if err != nil {
 		return CommitResult{}, err
 	}
+	*t = turn{queue: response.Queue}
 	result, f := commit.result(&response)
 	if f != nil && writes {
 		return CommitResult{}, f.err.afterUnknown()
@@ -85,13 +93,14 @@ func (c *Client) commit(ctx context.Context, s *settings, commit Commit) (Commit
 func (c Commit) request(collection string) (*txnv1.CommitRequest, error) {
 	inCommit := func(op Op) (*txnv1.Operation, error) { return op.inCommit(collection) }
 	var request txnv1.CommitRequest
-	var errs [4]error
+	var errs [5]error
 	request.Comparisons, errs[0] = convertAll(c.If, func(c Comparison) (*txnv1.Comparison, error) {
 		return c.encode(collection)
 	})
 	request.Operations, errs[1] = convertAll(c.Then, inCommit)
 	request.Otherwise, errs[2] = convertAll(c.Else, inCommit)
 	request.Positions, errs[3] = convertAll(c.Positions, LogPosition.inCommit)
+	request.Appends, errs[4] = encodeAppends(c.Appends)
 	return &request, cmp.Or(errs[:]...)
 }
 
@@ -116,6 +125,10 @@ func (c Commit) result(response *txnv1.CommitResponse) (CommitResult, *failure) 
 	}
 	result := CommitResult{Success: response.Success, Version: Version(response.Version),
 		Results: make([]OpResult, len(ran)), FailedComparison: int(response.FailedComparison)}
+	for _, a := range response.Appended {
+		result.Appended = append(result.Appended,
+			LogAppended{a.Collection, string(a.Stream), int(a.Partition), a.FirstOffset})
+	}
 	for i, op := range ran {
 		var f *failure
 		if result.Results[i], f = op.result(response.Results[i]); f != nil {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 )
 
@@ -52,6 +53,8 @@ func (node *endpoint) String() string {
 
 // endpoints is safe for concurrent use.
 type endpoints struct {
+	dialOptions []grpc.DialOption
+
 	mu      sync.Mutex
 	names   []*name
 	all     []*endpoint
@@ -154,7 +157,7 @@ func (e *endpoints) acquire(lane lane, credentials *credentialSet) (link, *Error
 		return lane == shortCalls || ch.users.Load() <= waitingCallsMax
 	})
 	if chosen < 0 {
-		fresh, err := openChannel(node.address, node.ip, credentials.tls)
+		fresh, err := openChannel(node.address, node.ip, credentials.tls, e.dialOptions)
 		if err != nil {
 			return link{}, e.unreachable(err.Error())
 		}
@@ -244,13 +247,18 @@ func (e *endpoints) allHandshakesFail(lane lane, credentials *credentialSet) boo
 	return len(refused) == len(e.names)
 }
 
-func (e *endpoints) unreachable(cause string) *Error {
+// String lists the addresses that the user has named.
+func (e *endpoints) String() string {
 	addresses := make([]string, len(e.names))
 	for i, n := range e.names {
 		addresses[i] = n.address
 	}
+	return strings.Join(addresses, ", ")
+}
+
+func (e *endpoints) unreachable(cause string) *Error {
 	return newError(codes.Unavailable, ReasonStoreUnreachable,
-		"no node could be reached at %s; the last cause: %s", strings.Join(addresses, ", "), cause)
+		"no node could be reached at %s; the last cause: %s", e, cause)
 }
 
 // close ends all lookups and connections, and with them their calls.

@@ -119,6 +119,7 @@ func (f *follower[R]) leave(ctx context.Context, broke *failure, left time.Durat
 	if broke.repeat == repeatNever && broke.err.Code != codes.PermissionDenied {
 		return broke.err
 	}
+	f.client.noteFailure(broke, new(time.Time))
 	if broke.moveOn {
 		f.client.endpoints.leave(f.link)
 	}

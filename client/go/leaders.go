@@ -73,7 +73,7 @@ func (c *Client) lookUpLeader(t target, former string) {
 func (c *Client) connectLeader(ctx context.Context, node *endpoint, cluster uint64,
 	credentials *credentialSet, t target) *channel {
 	ch := &channel{tls: credentials.tls, toLeader: true, cluster: cluster}
-	if ch.open(node.address) != nil {
+	if ch.open(node.address, c.endpoints.dialOptions) != nil {
 		return nil
 	}
 	if answer := (link{channel: ch, credentials: credentials}).lookUp(ctx, t); answer != nil {

@@ -32,8 +32,8 @@ func WithHolder(holder []byte) Option {
 
 // Lock waits for a lock behind those who asked earlier, also through outages. The context applies
 // only to this wait. After the time of [WithMaxWait], which may be 0, the error is
-// [ErrNotAcquired]. The lock has a lease of its own, whose time is 10 s or that of [WithTTL]. It
-// also takes [InCollection] and [WithHolder].
+// [ErrNotAcquired], or [ErrUnavailable] if no node has answered. The lock has a lease of its own,
+// whose time is 10 s or that of [WithTTL]. It also takes [InCollection] and [WithHolder].
 func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock, error) {
 	s, err := c.settings(options, "Lock", collectionOption|holderOption|expiryOption|maxWaitOption)
 	if err := cmp.Or(err, checkKey(key)); err != nil {
@@ -58,7 +58,7 @@ func (t *tenant) acquire(ctx context.Context, s *settings, key string) (Version,
 		return &lockv1.AcquireRequest{Collection: s.collection, Key: []byte(key),
 			LeaseId: uint64(lease), Holder: s.holder, NoWait: noWait}
 	}
-	for {
+	for first, heard := true, false; ; first = false {
 		p := t.plan
 		if limited && !noWait {
 			p.timeout = min(p.timeout, max(time.Until(until), farPollTime)) // [L-13]
@@ -68,18 +68,24 @@ func (t *tenant) acquire(ctx context.Context, s *settings, key string) (Version,
 		if answered && response.Acquired {
 			return Version(response.Token), nil
 		}
-		if !noWait {
-			err = t.client.endure(ctx, err)
-		}
-		if err != nil {
+		if heard = heard || answered; noWait && err != nil {
 			return 0, err
 		}
-		if limited && time.Until(until) <= 0 {
+		if err := t.client.endure(ctx, err); err != nil {
+			return 0, err
+		}
+		switch {
+		case !limited || time.Until(until) > 0:
+		case heard:
 			return 0, newError(codes.Aborted, "", "the lock was not acquired within %v; "+
 				"try again, or wait longer", s.maxWait).because(ErrNotAcquired)
+		case !first || t.lease == nil: // A far node that has granted the lease is asked twice.
+			return 0, t.client.endpoints.unreachable(cmp.Or(err, errLeaseLost).Error())
 		}
 	}
 }
+
+var errLeaseLost = errors.New("the lease of the lock was lost before the answer")
 
 // watch runs as a goroutine, and gives the lease up when the key is no longer the lock's.
 func (l *Lock) watch() {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	adminv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/admin/v1"
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
 )
 
@@ -75,6 +74,16 @@ func WithExpectedOffset(offset uint64) Option {
 // WithSpread lets appends without a key and an expected offset take the partitions in turn.
 func WithSpread() Option { return Option{name: "WithSpread", kind: spreadOption} }
 
+// WithRecordTime gives copied records their original time. The times of a partition never fall.
+func WithRecordTime(t time.Time) Option {
+	ms, err := nonZeroMilliseconds("the time of the records", t)
+	return Option{"WithRecordTime", recordTimeOption, err, func(s *settings) { s.recordTimeMs = ms }}
+}
+
+// WithBeyondEnd lets a trim pass the end of the partition. The next record then gets that offset,
+// so a copy can keep the offsets of its original.
+func WithBeyondEnd() Option { return Option{name: "WithBeyondEnd", kind: beyondEndOption} }
+
 // PartitionOf returns the partition of a key among so many, as all clients of Rasputin choose it.
 // The count must be positive.
 func PartitionOf(key string, count int) int {
@@ -83,11 +92,11 @@ func PartitionOf(key string, count int) int {
 
 // Append adds 1 to 1,024 records to the end of one partition, all or none. Their keys choose the
 // partition and must agree on it, and appends without any key go to partition 0. It takes
-// [InPartition], [WithSpread], [WithQuorum] and [WithExpectedOffset].
+// [InPartition], [WithSpread], [WithQuorum], [WithRecordTime] and [WithExpectedOffset].
 func (l *Log) Append(ctx context.Context, stream string, records []Record, options ...Option) (
 	AppendResult, error) {
 	s, err := l.client.settings(options, "Append",
-		partitionOption|expectedOffsetOption|quorumOption|spreadOption)
+		partitionOption|expectedOffsetOption|quorumOption|spreadOption|recordTimeOption)
 	if err == nil && !s.has(partitionOption) {
 		s.partition, err = l.choosePartition(ctx, &s, records)
 	}
@@ -95,7 +104,7 @@ func (l *Log) Append(ctx context.Context, stream string, records []Record, optio
 		return AppendResult{}, err
 	}
 	request := &logv1.AppendRequest{Collection: l.collection, Stream: []byte(stream),
-		Partition: uint32(s.partition), Durability: s.durability}
+		Partition: uint32(s.partition), Durability: s.durability, TimeMs: s.recordTimeMs}
 	for _, record := range records {
 		request.Records = append(request.Records, record.encode())
 	}
@@ -172,13 +181,11 @@ func (l *Log) partitionCount(ctx context.Context, p plan) (int, error) {
 			return known.count, nil
 		}
 	}
-	var response adminv1.GetCollectionResponse
-	err := l.client.call(ctx, p, adminv1.CollectionService_GetCollection_FullMethodName,
-		&adminv1.GetCollectionRequest{Name: l.collection}, &response)
+	found, err := l.client.getCollection(ctx, p, l.collection)
 	if err != nil {
 		return 0, err
 	}
-	count := int(response.GetCollection().GetOptions().GetPartitions())
+	count := int(found.GetOptions().GetPartitions())
 	if count == 0 {
 		return 0, invalid("the collection %q is not of the type log", l.collection)
 	}
@@ -187,17 +194,18 @@ func (l *Log) partitionCount(ctx context.Context, p plan) (int, error) {
 }
 
 // Trim removes the records below an offset, and returns the offset at which the partition now
-// begins.
+// begins. It takes [WithBeyondEnd].
 func (l *Log) Trim(ctx context.Context, stream string, partition int, before uint64,
 	options ...Option) (uint64, error) {
-	s, err := l.client.settings(options, "Trim", 0)
+	s, err := l.client.settings(options, "Trim", beyondEndOption)
 	if err := cmp.Or(err, checkPartition(partition)); err != nil {
 		return 0, err
 	}
 	var response logv1.TrimResponse
 	err = l.client.call(ctx, s.plan.writing(), logv1.LogService_Trim_FullMethodName,
 		&logv1.TrimRequest{Collection: l.collection, Stream: []byte(stream),
-			Partition: uint32(partition), Before: before}, &response)
+			Partition: uint32(partition), Before: before, BeyondEnd: s.has(beyondEndOption)},
+		&response)
 	return response.OldestOffset, err
 }
 

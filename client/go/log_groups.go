@@ -184,14 +184,20 @@ type MemberInfo struct {
 	Lease LeaseID
 }
 
-// Describe returns the partitions of a stream and its groups. It takes [At].
+// OfGroup leaves all other groups out of the description of a stream.
+func OfGroup(group string) Option {
+	return Option{"OfGroup", groupOption, nil, func(s *settings) { s.group = group }}
+}
+
+// Describe returns the partitions of a stream and its groups. It takes [At] and [OfGroup].
 func (l *Log) Describe(ctx context.Context, stream string, options ...Option) (StreamInfo, error) {
-	s, err := l.client.settings(options, "Describe", atOption)
+	s, err := l.client.settings(options, "Describe", atOption|groupOption)
 	if err != nil {
 		return StreamInfo{}, err
 	}
 	var info StreamInfo
-	request := &logv1.DescribeRequest{Collection: l.collection, Stream: []byte(stream), At: s.at}
+	request := &logv1.DescribeRequest{Collection: l.collection, Stream: []byte(stream), At: s.at,
+		Group: s.group}
 	for {
 		var page logv1.DescribeResponse
 		err := l.client.call(ctx, s.plan, logv1.LogService_Describe_FullMethodName, request, &page)

@@ -31,6 +31,9 @@ type Member struct {
 	polled  time.Time
 	inHand  *logv1.Progress
 	err     error
+
+	processing time.Duration
+	alarm      *time.Timer // It runs while the program has a delivery [L-22].
 }
 
 // Delivery has the next records of one partition.
@@ -42,17 +45,31 @@ type Delivery struct {
 	// Position lies behind the records. A transaction that passes it to [Tx.SetPosition] takes
 	// effect exactly once.
 	Position LogPosition
+	// Failures says how many members have ended with only this record in hand. Unless it is 0, the
+	// delivery has one record, which you may move to a dead-letter stream.
+	Failures int
+}
+
+// WithProcessingTimeout makes a member leave its group if a delivery is in hand for longer, so that
+// others take its partitions. A commit of that delivery's position then fails, and [Member.Next]
+// joins again. With 0, which is the default, there is no limit.
+func WithProcessingTimeout(limit time.Duration) Option {
+	return Option{"WithProcessingTimeout", processingOption,
+		checkNotNegative("the processing timeout", limit),
+		func(s *settings) { s.processing = limit }}
 }
 
 // Member makes a member of a group, which joins with the first [Member.Next]. Its lease has 10 s or
-// the time of [WithTTL]. It also takes [WithSkipTrimmed], and [WithLimit] for each delivery,
-// which has at most 500 records otherwise.
+// the time of [WithTTL]. It also takes [WithSkipTrimmed], [WithProcessingTimeout], and [WithLimit]
+// for each delivery, which has at most 500 records otherwise.
 func (l *Log) Member(stream, group string, options ...Option) *Member {
-	s, err := l.client.settings(options, "Member", expiryOption|limitOption|skipTrimmedOption)
+	s, err := l.client.settings(options, "Member",
+		processingOption|expiryOption|limitOption|skipTrimmedOption)
 	return &Member{tenant: newTenant(l.client, &s), err: err, request: &logv1.PollRequest{
 		Collection: l.collection, Stream: []byte(stream), Group: group,
 		SkipTrimmed: s.has(skipTrimmedOption),
-		Limit:       uint32(min(cmp.Or(s.limit, deliveryRecords), math.MaxUint32))}}
+		Limit:       uint32(min(cmp.Or(s.limit, deliveryRecords), math.MaxUint32))},
+		processing: s.processing}
 }
 
 // Next marks the former delivery as processed, and waits for the next one.
@@ -60,6 +77,7 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	if err := cmp.Or(m.err, m.tenant.client.ended(ctx)); err != nil {
 		return Delivery{}, err
 	}
+	m.stopAlarm()
 	if m.inHand != nil {
 		m.request.Processed, m.inHand = append(m.request.Processed, m.inHand), nil
 	}
@@ -74,11 +92,35 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	next, progress := m.waiting[0], m.waiting[0].GetProgress()
 	m.waiting, m.inHand = m.waiting[1:], progress
 	partition, expected := int(progress.GetPartition()), progress.GetExpectedOffset()
-	return Delivery{Partition: partition,
+	m.setAlarm(partition)
+	return Delivery{Partition: partition, Failures: int(next.Failures),
 		Records: slices.Collect(recordsOf(next.Batches, math.MaxUint64)),
 		Position: LogPosition{Collection: m.request.Collection, Stream: string(m.request.Stream),
 			Partition: partition, Group: m.request.Group, NextOffset: progress.GetNextOffset(),
 			Claim: progress.GetClaim(), ExpectedOffset: &expected}}, nil
+}
+
+func (m *Member) setAlarm(partition int) {
+	if m.processing == 0 {
+		return
+	}
+	c, lease, group := m.tenant.client, m.tenant.lease, m.request.Group
+	m.alarm = time.AfterFunc(m.processing, func() {
+		_ = c.spawn(func() { // A closed client no longer renews the lease.
+			c.logger().Warn("a Rasputin member leaves its group, because a delivery has taken too "+
+				"long; mend the handler, lower the limit or raise the processing timeout",
+				"group", group, "partition", partition, "timeout", m.processing)
+			_ = lease.Revoke(context.Background()) // Otherwise it ends by itself.
+		})
+	})
+}
+
+// stopAlarm makes sure that a delivery which was late is not marked.
+func (m *Member) stopAlarm() {
+	if m.alarm != nil && !m.alarm.Stop() {
+		m.tenant.lease.Close()
+	}
+	m.alarm = nil
 }
 
 func (m *Member) poll(ctx context.Context) error {
@@ -113,6 +155,7 @@ func (m *Member) Deliveries(ctx context.Context) iter.Seq2[Delivery, error] {
 // an error, earlier ones may come again too.
 func (m *Member) Close() error {
 	m.err = closedError("member")
+	m.stopAlarm()
 	defer m.tenant.leave()
 	if len(m.request.Processed) == 0 || !m.tenant.hasLease() {
 		return nil

@@ -5,7 +5,6 @@ package rasputin
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -102,7 +101,8 @@ func (p *Producer) run() {
 		p.mu.Unlock()
 		err := p.produce(batch.records)
 		if err != nil {
-			slog.Warn("a Rasputin producer has given up; Unconfirmed has its records", "error", err)
+			p.log.client.logger().Warn(
+				"a Rasputin producer has given up; Unconfirmed has its records", "error", err)
 		}
 		p.mu.Lock()
 		if p.err = err; err == nil {

@@ -15,6 +15,7 @@ type Op struct {
 	kind      opKind
 	key       string
 	value     []byte
+	amount    int64
 	condition Condition
 	options   []Option
 }
@@ -26,6 +27,7 @@ const (
 	setOp
 	compareAndSetOp
 	deleteOp
+	addOp
 )
 
 // GetOp reads a key. In a commit it takes [InCollection].
@@ -59,6 +61,8 @@ type OpResult struct {
 	CompareAndSet CompareAndSetResult
 	// Delete is the result of [DeleteOp].
 	Delete DeleteResult
+	// Add is the result of [AddOp].
+	Add AddResult
 }
 
 func (op Op) writes() bool { return op.kind != getOp }
@@ -72,6 +76,8 @@ func (op Op) settings(where, collection string, extra optionKinds) (settings, er
 		err = invalid("an operation is empty; make it with GetOp, SetOp or their like")
 	case setOp:
 		allowed = extra | expiryOption
+	case addOp:
+		allowed |= expiryOption
 	case compareAndSetOp:
 		allowed, err = expiryOption, checkCompareAndSet(op.key, op.value, op.condition)
 	}
@@ -101,6 +107,8 @@ func (op Op) inBatch() (*kvv1.BatchOperation, error) {
 		encoded.Operation = &kvv1.BatchOperation_Cas{Cas: cas}
 	case deleteOp:
 		encoded.Operation = &kvv1.BatchOperation_Delete{Delete: &kvv1.DeleteOperation{Key: key}}
+	case addOp:
+		err = invalid("a batch takes no AddOp; use Add or a commit")
 	}
 	return encoded, err
 }
@@ -118,6 +126,9 @@ func (op Op) inCommit(collection string) (*txnv1.Operation, error) {
 		err = invalid("a commit takes no CompareAndSetOp; use a Comparison and SetOp")
 	case deleteOp:
 		encoded.Operation = &txnv1.Operation_Delete{Delete: &kvv1.DeleteOperation{Key: key}}
+	case addOp:
+		encoded.Operation = &txnv1.Operation_Add{
+			Add: &kvv1.AddOperation{Key: key, Amount: op.amount, ExpiresAfterMs: s.expiryMs}}
 	}
 	return encoded, err
 }
@@ -133,6 +144,8 @@ func (op Op) result(answer *kvv1.BatchResult) (OpResult, *failure) {
 		return OpResult{CompareAndSet: compareAndSetResultOf(answer.GetCas())}, nil
 	case op.kind == deleteOp && answer.GetDelete() != nil:
 		return OpResult{Delete: deleteResultOf(answer.GetDelete())}, nil
+	case op.kind == addOp && answer.GetAdd() != nil:
+		return OpResult{Add: AddResult{answer.GetAdd().Sum, Version(answer.GetAdd().Version)}}, nil
 	case answer.GetError() != nil:
 		return OpResult{}, failureOfOperation(answer.GetError())
 	}

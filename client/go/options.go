@@ -19,7 +19,7 @@ type Option struct {
 	apply func(*settings)
 }
 
-type optionKinds uint32
+type optionKinds uint64
 
 const (
 	timeoutOption optionKinds = 1 << iota
@@ -50,6 +50,12 @@ const (
 	holderOption
 	maxBytesOption
 	spreadOption
+	reverseOption
+	processingOption
+	creationOption
+	recordTimeOption
+	beyondEndOption
+	groupOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -64,10 +70,13 @@ type settings struct {
 	stalenessMs, expiryMs, holdMs      uint64
 	consistency                        typev1.Consistency
 	durability                         typev1.Durability
-	maxWait                            time.Duration
+	maxWait, processing                time.Duration
 	pageSize, partition, partitions    int
 	snapshotVersion                    *Version
 	expectedOffset, offset, byteLength uint64
+	recordTimeMs                       uint64
+	group                              string
+	creation                           *CollectionOptions
 	holder                             []byte
 	maxBytes                           int
 	log                                *logSettings
@@ -189,6 +198,9 @@ func WithLimit(count int) Option {
 
 // WithKeysOnly leaves the values out of a scan or a subscription.
 func WithKeysOnly() Option { return Option{name: "WithKeysOnly", kind: keysOnlyOption} }
+
+// WithReverse makes a scan descend from the end of its interval, where [WithLimit] then begins.
+func WithReverse() Option { return Option{name: "WithReverse", kind: reverseOption} }
 
 // WithPageSize makes a scan fetch at most so many keys at a time. The default and the most is
 // 1,000.

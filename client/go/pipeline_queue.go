@@ -169,6 +169,7 @@ func (p *Pipeline) fail(op *pipelineOp, f *failure, used *credentialSet) {
 	if rejected && p.client.credentials.current.Load() != used { // [L-10]
 		f = &failure{verdict: heldUp, err: f.err}
 	}
+	p.client.noteFailure(f, &op.attempts.failingSince)
 	wait, err := op.attempts.next(f, p.client.endpoints.count())
 	if err != nil {
 		p.finish(op, err)

@@ -126,7 +126,7 @@ func (p *Pipeline) sendMessage(s *pipelineStream) {
 	// Keys and values are checked, and the size is bounded, so the encoding cannot fail.
 	encoded, _ := encode(&kvv1.PipelineRequest{Operations: m.operations,
 		TimeoutMs: uint32(milliseconds(limit - limit/10))})
-	clear(m.operations)
+	defer clear(m.operations)
 	s.message = pipelineMessage{operations: m.operations[:0]}
 	if s.stream.SendMsg(encoded) != nil { // The receiver learns why.
 		p.mu.Lock()
@@ -220,6 +220,7 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 			continue
 		}
 		if op.future.accept(op.key, result) {
+			p.client.noteAnswer()
 			p.finish(op, nil)
 			continue
 		}

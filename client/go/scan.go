@@ -17,12 +17,14 @@ const (
 	scanHold        = 10 * time.Minute
 	scanProlongTime = time.Minute
 
-	scanOptions = readOptions | limitOption | keysOnlyOption | pageSizeOption | snapshotOption
+	scanOptions = readOptions | limitOption | keysOnlyOption | pageSizeOption | snapshotOption |
+		reverseOption
 )
 
 // Scan reads the keys of an interval in ascending order. The entries are of one state only with
 // [WithSnapshot] or [At]. The timeout applies to each page, so the loop may take its time. It takes
-// the options of [Client.Get], and [WithLimit], [WithKeysOnly], [WithPageSize] and [WithSnapshot].
+// the options of [Client.Get], and [WithLimit], [WithKeysOnly], [WithPageSize], [WithReverse] and
+// [WithSnapshot].
 func (c *Client) Scan(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[Entry, error] {
 	s, err := c.settings(options, "Scan", scanOptions)
@@ -52,7 +54,7 @@ func iterate[T any](refusal error, run func(yield func(T) bool) error) iter.Seq2
 func (c *Client) scan(ctx context.Context, s settings, interval Interval,
 	yield func(Entry) bool) error {
 	interval.Collection = cmp.Or(interval.Collection, s.collection)
-	reader := &pageReader{client: c, settings: s, whole: interval, start: interval.Start}
+	reader := &pageReader{client: c, settings: s, whole: interval, rest: interval}
 	if s.has(snapshotOption) {
 		if err := reader.holdSnapshot(ctx); err != nil {
 			return err
@@ -94,7 +96,7 @@ type pageReader struct {
 	client   *Client
 	settings settings
 	whole    Interval
-	start    string
+	rest     Interval
 	count    uint64
 	heldAt   time.Time
 	done     bool
@@ -124,11 +126,11 @@ func (r *pageReader) read(ctx context.Context) page {
 		if r.done {
 			return nil
 		}
-		start := r.start
+		before := r.rest
 		f := readStream(ctx, l, kvv1.KvService_Scan_FullMethodName, r.request(),
 			func(response *kvv1.ScanResponse) bool { return r.take(response, &p) })
 		if f != nil {
-			f.progress = len(p.entries) > 0 || r.start != start
+			f.progress = len(p.entries) > 0 || r.rest != before
 		}
 		return f
 	})
@@ -141,10 +143,10 @@ func (r *pageReader) request() *kvv1.ScanRequest {
 	if s.limit != 0 {
 		limit = min(limit, s.limit-r.count)
 	}
-	return &kvv1.ScanRequest{Collection: r.whole.Collection, Start: []byte(r.start),
-		End: []byte(r.whole.End), Limit: limit, KeysOnly: s.has(keysOnlyOption),
+	return &kvv1.ScanRequest{Collection: r.whole.Collection, Start: []byte(r.rest.Start),
+		End: []byte(r.rest.End), Limit: limit, KeysOnly: s.has(keysOnlyOption),
 		Consistency: s.consistency, At: s.at, StalenessMaxMs: s.stalenessMs,
-		AtLeastVersion: s.atLeast}
+		AtLeastVersion: s.atLeast, Reverse: s.has(reverseOption)}
 }
 
 // take adds a response to the page, and reports whether the page has room for more.
@@ -161,11 +163,16 @@ func (r *pageReader) take(response *kvv1.ScanResponse, p *page) bool {
 	}
 	r.count += uint64(len(response.Rows))
 	r.done = !response.More || r.settings.limit != 0 && r.count >= r.settings.limit
-	if len(response.Rows) > 0 {
-		r.start = keyAfter(p.entries[len(p.entries)-1].Key)
-		r.done = r.done || r.start == ""
-	} else {
-		r.start = max(r.start, string(response.ResumeKey))
+	switch reverse, resume := r.settings.has(reverseOption), string(response.ResumeKey); {
+	case len(response.Rows) > 0 && reverse:
+		r.rest.End = p.entries[len(p.entries)-1].Key
+	case len(response.Rows) > 0:
+		r.rest.Start = keyAfter(p.entries[len(p.entries)-1].Key)
+		r.done = r.done || r.rest.Start == ""
+	case !reverse:
+		r.rest.Start = max(r.rest.Start, resume)
+	case resume != "":
+		r.rest.End = min(cmp.Or(r.rest.End, resume), resume)
 	}
 	return p.bytes < pageBytesMax
 }

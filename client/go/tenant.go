@@ -45,7 +45,9 @@ func (t *tenant) ask(ctx context.Context, p plan, method string,
 	c, timeout := t.client, WithTimeout(t.plan.timeout)
 	if !t.hasLease() {
 		t.leave()
-		if t.lease, err = c.GrantLease(ctx, t.ttl, timeout); err != nil {
+		// A short wait must not last for the whole timeout, but a new connection needs some time.
+		limit := WithTimeout(min(t.plan.timeout, max(p.timeout, c.config.AttemptTimeout)))
+		if t.lease, err = c.GrantLease(ctx, t.ttl, limit); err != nil {
 			return false, err
 		}
 	}

@@ -37,6 +37,8 @@ type LabelCondition struct {
 	Values []string
 	// Negated means that it must have none of them instead.
 	Negated bool
+	// Pattern takes the place of Values. It is a regular expression of RE2 for the whole value.
+	Pattern string
 }
 
 // Point has the values of one group in one step.
@@ -106,7 +108,8 @@ func (q Query) request() (*tsv1.QueryRequest, error) {
 func encodeLabelConditions(where []LabelCondition) []*tsv1.Condition {
 	all := make([]*tsv1.Condition, len(where))
 	for i, c := range where {
-		all[i] = &tsv1.Condition{Label: c.Label, Values: c.Values, Negated: c.Negated}
+		all[i] = &tsv1.Condition{Label: c.Label, Values: c.Values, Negated: c.Negated,
+			Pattern: c.Pattern}
 	}
 	return all
 }

@@ -32,6 +32,8 @@ type Tx struct {
 	reads     []Comparison
 	required  []Comparison
 	positions []LogPosition
+	appends   []LogAppend
+	turn      turn
 	mistake   error
 	ended     bool
 }
@@ -47,18 +49,33 @@ func placeOf(collection, key string) place { return place{cmp.Or(collection, "de
 // have no other effects. When the timeout has passed, the error is [ErrConflict]. If the function
 // returns an error, nothing is written, and Transact returns that error unless the reads were out
 // of date. An unknown outcome never leads to another run. It takes [InCollection].
+//
+// Transactions that collide on a key which they write queue for it, and the oldest goes first. They
+// then have five minutes, unless the call or the client names a timeout.
 func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, options ...Option) (
 	Version, error) {
 	s, err := c.settings(options, "Transact", collectionOption)
 	if err := cmp.Or(err, c.ended(ctx)); err != nil {
 		return 0, err
 	}
-	runs := beginAttempts(ctx, time.Now(), s.plan.timeout)
+	began := time.Now()
+	runs := beginAttempts(ctx, began, s.plan.timeout)
+	var granted []byte
 	for waits := 0; ; waits++ {
 		tx := &Tx{client: c, settings: s, known: map[place]Entry{}, writes: map[place]Op{}}
+		tx.turn.granted, granted = granted, nil
 		version, outdated, err := tx.finish(ctx, function(tx))
 		if !outdated {
 			return version, err
+		}
+		if len(tx.turn.queue) > 0 {
+			runs = beginAttempts(ctx, began, c.deliveryTimeout(&s))
+			granted = c.awaitTurn(ctx, s.plan, tx.turn.queue, began, &runs)
+			if err := c.interruption(ctx); err != nil {
+				return 0, err
+			} else if granted != nil {
+				continue
+			}
 		}
 		left := time.Until(runs.deadline)
 		wait, ok := waitBeforeRepeat(waits, conflictWaitMax, 0, left)
@@ -81,17 +98,18 @@ func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated boo
 		if len(tx.reads) == 0 {
 			return 0, false, failed
 		}
-		result, err := tx.client.commit(ctx, &tx.settings, Commit{If: tx.reads})
+		result, err := tx.client.commit(ctx, &tx.settings, Commit{If: tx.reads}, &tx.turn)
 		return 0, err == nil && !result.Success, failed
 	}
-	commit := Commit{If: slices.Concat(tx.required, tx.reads), Positions: tx.positions}
+	commit := Commit{If: slices.Concat(tx.required, tx.reads), Positions: tx.positions,
+		Appends: tx.appends}
 	for _, where := range slices.SortedFunc(maps.Keys(tx.writes), comparePlaces) {
 		commit.Then = append(commit.Then, tx.writes[where])
 	}
-	if len(commit.If)+len(commit.Then)+len(commit.Positions) == 0 {
+	if len(commit.If)+len(commit.Then)+len(commit.Positions)+len(commit.Appends) == 0 {
 		return 0, false, nil
 	}
-	result, err := tx.client.commit(ctx, &tx.settings, commit)
+	result, err := tx.client.commit(ctx, &tx.settings, commit, &tx.turn)
 	switch {
 	case err != nil || result.Success:
 		return result.Version, false, err
@@ -125,7 +143,8 @@ func (tx *Tx) Get(ctx context.Context, key string, options ...Option) (Entry, er
 		return Entry{}, err
 	}
 	where := placeOf(s.collection, key)
-	if op, ok := tx.writes[where]; ok {
+	op, written := tx.writes[where]
+	if written && op.kind != addOp {
 		return op.writtenEntry(), nil
 	}
 	entry, ok := tx.known[where]
@@ -139,6 +158,9 @@ func (tx *Tx) Get(ctx context.Context, key string, options ...Option) (Entry, er
 		}
 		tx.known[where] = entry
 		tx.reads = append(tx.reads, Comparison{where.collection, key, condition})
+	}
+	if written {
+		return op.addedTo(entry)
 	}
 	entry.Value = bytes.Clone(entry.Value)
 	return entry, nil
@@ -166,9 +188,12 @@ func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([
 	if err != nil {
 		return nil, err
 	}
+	replaced := map[string]Entry{}
 	for _, entry := range stored {
 		if _, written := tx.writes[place{interval.Collection, entry.Key}]; !written {
 			entries = append(entries, entry)
+		} else {
+			replaced[entry.Key] = entry
 		}
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
@@ -179,6 +204,13 @@ func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([
 		stored = slices.DeleteFunc(stored, func(e Entry) bool { return !interval.contains(e.Key) })
 	}
 	tx.protect(interval, stored)
+	for i, entry := range entries {
+		if op := tx.writes[place{interval.Collection, entry.Key}]; op.kind == addOp {
+			if entries[i], err = op.addedTo(replaced[entry.Key]); err != nil {
+				return nil, err
+			}
+		}
+	}
 	return entries, nil
 }
 
@@ -186,7 +218,7 @@ func (tx *Tx) writtenIn(interval Interval) (entries []Entry, deletions int) {
 	for where, op := range tx.writes {
 		switch {
 		case where.collection != interval.Collection || !interval.contains(where.key):
-		case op.kind == setOp:
+		case op.kind != deleteOp:
 			entries = append(entries, op.writtenEntry())
 		default:
 			deletions++
@@ -233,12 +265,15 @@ func (tx *Tx) Delete(key string, options ...Option) {
 	tx.write(DeleteOp(key, slices.Clone(options)...))
 }
 
-func (tx *Tx) write(op Op) {
+func (tx *Tx) write(op Op) { tx.writes[tx.placeOfWrite(op)] = op }
+
+// placeOfWrite also checks the operation.
+func (tx *Tx) placeOfWrite(op Op) place {
 	tx.checkOpen()
 	s, err := op.settings("this write of a transaction", tx.settings.collection,
 		collectionOption|leaseOption)
 	tx.mistake = cmp.Or(tx.mistake, err)
-	tx.writes[placeOf(s.collection, op.key)] = op
+	return placeOf(s.collection, op.key)
 }
 
 // Require adds a condition that must hold at the commit, such as that a lock is still held. If it

@@ -21,6 +21,8 @@ var (
 
 // A payload is an encoded request.
 type payload struct {
+	proto.Message // Only interceptors read it.
+
 	bytes []byte
 	taken bool // Unless gRPC has taken the bytes, it cannot have sent them.
 }
@@ -30,7 +32,7 @@ func encode(request proto.Message) (*payload, error) {
 	if err != nil {
 		return nil, invalid("the request cannot be encoded: %v", err)
 	}
-	return &payload{bytes: bytes}, checkSize("request", len(bytes), MaxRequestBytes)
+	return &payload{Message: request, bytes: bytes}, checkSize("request", len(bytes), MaxRequestBytes)
 }
 
 // codec sends payloads and receives messages.
@@ -40,7 +42,10 @@ type codec struct{}
 func (codec) Name() string { return "" }
 
 func (codec) Marshal(request any) ([]byte, error) {
-	p := request.(*payload)
+	p, ok := request.(*payload)
+	if !ok {
+		return nil, errors.New("an interceptor has replaced the request; pass it on unchanged")
+	}
 	p.taken = true
 	return p.bytes, nil
 }

@@ -49,16 +49,20 @@ lint() {
   use_staticcheck
   # The benchmark is vetted when it is built, because it alone needs etcd's client.
   cd "$here"
-  go vet "$module" ./driver
-  staticcheck -checks inherit,ST1000,ST1020,ST1021,ST1022 "$module"
+  go vet "$module"{,/rasputintest} ./driver
+  staticcheck -checks inherit,ST1000,ST1020,ST1021,ST1022 "$module"{,/rasputintest}
 }
 
 unit() {
+  RASPUTIND="$(PYTHONPATH="$root" /usr/bin/python3 -B -c \
+    'from tests.harness.programs import RASPUTIND; print(RASPUTIND)')"
+  RASPUTIND="$(realpath "$RASPUTIND")"
+  export RASPUTIND
   if $long; then cd "$library"; else cd "$here"; fi
   if [[ "${RASPUTIN_GO_RACE:-}" == true ]]; then
-    CGO_ENABLED=1 go test -vet=off -race "$module"
+    CGO_ENABLED=1 go test -count=1 -vet=off -race "$module"{,/rasputintest}
   else
-    go test -vet=off "$module"
+    go test -count=1 -vet=off "$module"{,/rasputintest}
   fi
 }
 

@@ -16,8 +16,9 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 	log, stream, partition := d.client.Log(c.Collection), string(c.Stream), valueOf(c.Partition)
 	switch c.Op {
 	case "log_append":
-		all := optional(c.timeout(), c.Partition, rasputin.InPartition)
+		all := optional(c.guarantees(), c.Partition, rasputin.InPartition)
 		all = optional(all, c.ExpectedOffset, rasputin.WithExpectedOffset)
+		all = append(all, rasputin.WithRecordTime(timeOf(c.TimeMs)))
 		if c.Spread {
 			all = append(all, rasputin.WithSpread())
 		}
@@ -29,21 +30,22 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 			return log.Read(ctx, stream, partition, c.logReadOptions()...)
 		}, recordOf)
 	case "log_trim":
-		oldest, err := log.Trim(ctx, stream, partition, c.Before, c.timeout()...)
+		oldest, err := log.Trim(ctx, stream, partition, c.Before,
+			flagged(c.timeout(), c.BeyondEnd, rasputin.WithBeyondEnd)...)
 		return object{"oldest_offset": oldest}, err
 	case "log_describe":
-		info, err := log.Describe(ctx, stream, c.timeout()...)
+		info, err := log.Describe(ctx, stream, append(c.guarantees(), rasputin.OfGroup(c.Group))...)
 		return streamInfoOf(info), err
 	case "log_list":
 		return open(d, func(ctx context.Context) iter.Seq2[string, error] {
-			return log.List(ctx, c.prefix(), c.timeout()...)
+			return log.List(ctx, c.prefix(), c.guarantees()...)
 		}, func(name string) object { return object{"stream": []byte(name)} })
 	}
 	return nil, errUnknownCommand
 }
 
 func (c *command) logReadOptions() options {
-	all := optional(c.timeout(), c.Limit, rasputin.WithLimit)
+	all := optional(c.guarantees(), c.Limit, rasputin.WithLimit)
 	all = optional(all, c.FromOffset, rasputin.FromOffset)
 	all = optional(all, c.FromGroup, rasputin.FromGroup)
 	all = optional(all, c.FromTimeMs,
@@ -87,15 +89,15 @@ func (d *driver) groups(ctx context.Context, c *command) (any, error) {
 	log, stream, partition := d.client.Log(c.Collection), string(c.Stream), valueOf(c.Partition)
 	switch c.Op {
 	case "log_set_position":
-		r, err := log.SetPosition(ctx, c.position(), c.timeout()...)
+		r, err := log.SetPosition(ctx, c.position(), c.guarantees()...)
 		return object{"success": r.Success, "next_offset": r.NextOffset}, err
 	case "log_join":
-		return nil, log.Join(ctx, stream, c.Group, valueOf(c.Lease), c.timeout()...)
+		return nil, log.Join(ctx, stream, c.Group, valueOf(c.Lease), c.guarantees()...)
 	case "log_claim":
-		r, err := log.Claim(ctx, stream, partition, c.Group, valueOf(c.Lease), c.timeout()...)
+		r, err := log.Claim(ctx, stream, partition, c.Group, valueOf(c.Lease), c.guarantees()...)
 		return object{"success": r.Success, "claim": r.Claim, "next_offset": r.NextOffset}, err
 	case "log_release":
-		return nil, log.Release(ctx, stream, partition, c.Group, c.Claim, c.timeout()...)
+		return nil, log.Release(ctx, stream, partition, c.Group, c.Claim, c.guarantees()...)
 	}
 	return nil, errUnknownCommand
 }
@@ -116,7 +118,7 @@ func folderEntryOf(entry rasputin.FolderEntry) any {
 }
 
 func (c *command) objectOptions() options {
-	all := optional(c.timeout(), c.ContentType, rasputin.WithContentType)
+	all := optional(c.guarantees(), c.ContentType, rasputin.WithContentType)
 	if c.Metadata != nil {
 		all = append(all, rasputin.WithMetadata(c.Metadata))
 	}
@@ -149,7 +151,7 @@ func (d *driver) objects(ctx context.Context, c *command) (any, error) {
 	case "object_list":
 		if c.Delimiter != nil {
 			return open(d, func(ctx context.Context) iter.Seq2[rasputin.FolderEntry, error] {
-				return objects.ListByFolder(ctx, c.prefix(), string(*c.Delimiter))
+				return objects.ListByFolder(ctx, c.prefix(), string(*c.Delimiter), c.guarantees()...)
 			}, folderEntryOf)
 		}
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.ObjectInfo, error] {
@@ -200,29 +202,30 @@ func (d *driver) timeSeries(ctx context.Context, c *command) (any, error) {
 	case "timeseries_record":
 		r, err := series.Record(ctx, each(c.Cells, func(c cell) rasputin.Cell {
 			return rasputin.Cell{Metric: c.Metric, Labels: c.Labels, Time: timeOf(c.TimeMs),
-				Values: c.Values}
-		}), c.timeout()...)
+				Values: c.Values, Histogram: c.Histogram}
+		}), c.guarantees()...)
 		return object{"refusals": each(r.Refusals, func(r rasputin.Refusal) object {
 			return object{"reason": r.Reason, "cells": r.Cells}
 		})}, err
 	case "timeseries_query":
 		r, err := series.Query(ctx, rasputin.Query{Metric: c.Metric, Where: c.Conditions,
 			From: timeOf(c.FromMs), To: timeOf(c.ToMs), Step: c.StepMs.duration(),
-			Quantiles: c.Quantiles, GroupBy: c.GroupBy}, c.timeout()...)
+			Quantiles: c.Quantiles, GroupBy: c.GroupBy, WithBuckets: c.WithBuckets},
+			c.guarantees()...)
 		return object{"points": each(r.Points, pointOf), "notes": r.Notes}, err
 	case "timeseries_delete":
 		r, err := series.DeleteSeries(ctx, rasputin.SeriesDeletion{Metric: c.Metric,
-			Where: c.Conditions, DryRun: c.DryRun}, c.timeout()...)
+			Where: c.Conditions, DryRun: c.DryRun}, c.guarantees()...)
 		return object{"series": r.Series, "cells": r.Cells}, err
 	case "timeseries_scan":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Cell, error] {
-			return series.Scan(ctx, c.MetricPrefix, c.timeout()...)
+			return series.Scan(ctx, c.MetricPrefix, c.guarantees()...)
 		}, func(c rasputin.Cell) object {
 			return object{"metric": c.Metric, "labels": c.Labels, "time_ms": c.Time.UnixMilli(),
 				"count": c.Histogram.Count}
 		})
 	case "timeseries_metrics":
-		list, err := series.ListMetrics(ctx, c.MetricPrefix, c.timeout()...)
+		list, err := series.ListMetrics(ctx, c.MetricPrefix, c.guarantees()...)
 		return object{"metrics": each(list.Metrics, func(m rasputin.MetricInfo) object {
 			return object{"metric": m.Metric, "series": m.Series}
 		})}, err

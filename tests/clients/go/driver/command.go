@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"time"
 
 	rasputin "rasputin.example/rasputin.git/client/go"
@@ -42,13 +43,15 @@ type command struct {
 	Offset, Length                      int64
 	Quorum, Snapshot, Follow, Spread    bool
 	Absent, Present, Routing, Campaign  bool
+	Reverse, Observed                   bool
+	Options                             json.RawMessage
 	Metadata                            map[string]string
 	Quantiles                           []float64
 	Conditions                          []rasputin.LabelCondition
 	Records                             []record
 	Cells                               []cell
 
-	Operations, Otherwise, Comparisons, Steps, Commands []command
+	Operations, Otherwise, Comparisons, Steps, Commands, Appends []command
 
 	At              *rasputin.Version `json:"at,string"`
 	After           *rasputin.Version `json:"after,string"`
@@ -67,6 +70,7 @@ type command struct {
 	HoldMs           *milliseconds `json:"hold_ms"`
 	WaitMs           *milliseconds `json:"wait_ms"`
 	TTLMs            *milliseconds `json:"ttl_ms"`
+	ProcessingMs     *milliseconds `json:"processing_timeout_ms"`
 	StepMs           *milliseconds `json:"step_ms"`
 
 	CertsDir       string   `json:"certs_dir"`
@@ -95,6 +99,9 @@ type command struct {
 	GroupBy        []string `json:"group_by"`
 	MetricPrefix   string   `json:"metric_prefix"`
 	DryRun         bool     `json:"dry_run"`
+	TimeMs         int64    `json:"time_ms"`
+	BeyondEnd      bool     `json:"beyond_end"`
+	WithBuckets    bool     `json:"with_buckets"`
 }
 
 type record struct {
@@ -104,10 +111,11 @@ type record struct {
 }
 
 type cell struct {
-	Metric string
-	Labels map[string]string
-	TimeMs int64 `json:"time_ms"`
-	Values []float64
+	Metric    string
+	Labels    map[string]string
+	TimeMs    int64 `json:"time_ms"`
+	Values    []float64
+	Histogram rasputin.Histogram
 }
 
 type options = []rasputin.Option
@@ -142,21 +150,26 @@ func (c *command) inCollection() options {
 	return append(c.timeout(), rasputin.InCollection(c.Collection))
 }
 
+// guarantees returns the options that all types of collections share.
+func (c *command) guarantees() options {
+	all := optional(c.timeout(), c.At, rasputin.At)
+	all = optional(all, c.AtLeastVersion, rasputin.AtLeast)
+	all = timed(all, c.StalenessMs, rasputin.WithStaleness)
+	all = flagged(all, c.ReadIndex, rasputin.WithReadIndex)
+	return flagged(all, c.Quorum, rasputin.WithQuorum)
+}
+
 // keyOptions returns all options of a command on keys.
 func (c *command) keyOptions() options {
-	all := c.inCollection()
-	all = optional(all, c.At, rasputin.At)
-	all = optional(all, c.AtLeastVersion, rasputin.AtLeast)
+	all := append(c.inCollection(), c.guarantees()...)
 	all = optional(all, c.After, rasputin.After)
 	all = optional(all, c.Lease, rasputin.WithLease)
 	all = optional(all, c.Limit, rasputin.WithLimit)
 	all = optional(all, c.PageSize, rasputin.WithPageSize)
-	all = timed(all, c.StalenessMs, rasputin.WithStaleness)
 	all = timed(all, c.ExpiresAfterMs, rasputin.WithTTL)
 	all = timed(all, c.HoldMs, rasputin.WithHold)
 	all = timed(all, c.WaitMs, rasputin.WithMaxWait)
-	all = flagged(all, c.ReadIndex, rasputin.WithReadIndex)
-	all = flagged(all, c.Quorum, rasputin.WithQuorum)
+	all = flagged(all, c.Reverse, rasputin.WithReverse)
 	all = flagged(all, c.KeysOnly, rasputin.WithKeysOnly)
 	all = flagged(all, c.ByKey, rasputin.WithOrderByKey)
 	return flagged(all, c.Snapshot, func() rasputin.Option { return rasputin.WithSnapshot(nil) })

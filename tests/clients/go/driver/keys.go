@@ -55,6 +55,15 @@ func (d *driver) keys(ctx context.Context, c *command) (any, error) {
 	case "delete":
 		result, err := d.client.Delete(ctx, key, c.keyOptions()...)
 		return deleteOf(result), err
+	case "atomic_add":
+		sum, err := d.client.Add(ctx, key, c.Amount, c.keyOptions()...)
+		return object{"sum": sum}, err
+	case "count":
+		count, err := d.client.Count(ctx, c.interval(), c.keyOptions()...)
+		return object{"count": count}, err
+	case "delete_interval":
+		count, err := d.client.DeleteInterval(ctx, c.interval(), c.keyOptions()...)
+		return object{"count": count}, err
 	case "batch":
 		results, err := d.client.Batch(ctx, each(c.Operations, opOf), c.keyOptions()...)
 		return answersOf(c.Operations, results), err
@@ -74,6 +83,8 @@ func opOf(c command) rasputin.Op {
 		return rasputin.GetOp(key, c.keyOptions()...)
 	case "set":
 		return rasputin.SetOp(key, c.Value, c.keyOptions()...)
+	case "atomic_add":
+		return rasputin.AddOp(key, c.Amount, c.keyOptions()...)
 	case "cas":
 		return rasputin.CompareAndSetOp(key, c.Value, c.expectation(), c.keyOptions()...)
 	}
@@ -84,7 +95,8 @@ func answersOf(operations []command, results []rasputin.OpResult) []object {
 	answers := make([]object, len(results))
 	for i, r := range results {
 		answers[i] = answerOf(object{"get": entryOf(r.Get), "set": setOf(r.Set),
-			"cas": casOf(r.CompareAndSet), "delete": deleteOf(r.Delete)}[operations[i].Op], r.Err)
+			"cas": casOf(r.CompareAndSet), "delete": deleteOf(r.Delete),
+			"atomic_add": object{"sum": r.Add.Sum}}[operations[i].Op], r.Err)
 	}
 	return answers
 }
@@ -120,13 +132,15 @@ func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 	switch c.Op {
 	case "commit":
 		r, err := d.client.Commit(ctx, rasputin.Commit{If: each(c.Comparisons, command.comparison),
-			Then: each(c.Operations, opOf), Else: each(c.Otherwise, opOf)}, c.keyOptions()...)
+			Then: each(c.Operations, opOf), Else: each(c.Otherwise, opOf),
+			Appends: each(c.Appends, appendOf)}, c.keyOptions()...)
 		ran := c.Otherwise
 		if r.Success {
 			ran = c.Operations
 		}
 		return object{"success": r.Success, "version": r.Version,
-			"failed_comparison": r.FailedComparison, "results": answersOf(ran, r.Results)}, err
+			"failed_comparison": r.FailedComparison, "results": answersOf(ran, r.Results),
+			"appended": each(r.Appended, appendedOf)}, err
 	case "transaction":
 		return d.transaction(ctx, c)
 	case "snapshot":
@@ -139,6 +153,15 @@ func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 		return object{"version": version}, err
 	}
 	return nil, errUnknownCommand
+}
+
+func appendOf(c command) rasputin.LogAppend {
+	return rasputin.LogAppend{Collection: c.Collection, Stream: string(c.Stream),
+		Partition: c.Partition, Records: each(c.Records, record.forLibrary)}
+}
+
+func appendedOf(a rasputin.LogAppended) object {
+	return object{"stream": []byte(a.Stream), "partition": a.Partition, "first_offset": a.FirstOffset}
 }
 
 func (d *driver) transaction(ctx context.Context, c *command) (any, error) {
@@ -180,6 +203,11 @@ func step(ctx context.Context, tx *rasputin.Tx, c *command, reads *[]any) error 
 		tx.Set(key, c.Value, c.keyOptions()...)
 	case "delete":
 		tx.Delete(key, c.keyOptions()...)
+	case "atomic_add":
+		tx.Add(key, c.Amount, c.keyOptions()...)
+	case "log_append":
+		tx.Append(c.Collection, string(c.Stream), each(c.Records, record.forLibrary),
+			optional(nil, c.Partition, rasputin.InPartition)...)
 	case "require":
 		tx.Require(c.comparison())
 	case "log_set_position":

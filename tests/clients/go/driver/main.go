@@ -24,6 +24,7 @@ type object = map[string]any
 type driver struct {
 	client   *rasputin.Client
 	iterator *iterator
+	observer *observer
 	lease    *rasputin.Lease
 	lock     *rasputin.Lock
 	cache    *rasputin.Cache
@@ -86,7 +87,7 @@ var errUnknownCommand = errors.New("unknown command")
 func (d *driver) run(ctx context.Context, c *command) (any, error) {
 	for _, topic := range []func(context.Context, *command) (any, error){
 		d.session, d.keys, d.transactions, d.changes, d.leases, d.logs, d.groups, d.objects,
-		d.timeSeries, d.locks, d.caches, d.workers,
+		d.timeSeries, d.locks, d.caches, d.workers, d.catalog,
 	} {
 		if result, err := topic(ctx, c); err != errUnknownCommand {
 			return result, err
@@ -101,11 +102,15 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 		return object{"runtime": runtimeVersions(), "fork": "none"}, nil
 	case "connect":
 		d.disconnect()
-		client, err := rasputin.New(rasputin.Config{Endpoints: c.Endpoints,
+		config := rasputin.Config{Endpoints: c.Endpoints,
 			Timeout: c.TimeoutMs.duration(), AttemptTimeout: c.AttemptTimeoutMs.duration(),
 			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir,
 			TokenFile: c.TokenFile, ForceRouting: c.Routing,
-			DisableRouting: !c.Routing && !c.UsualRouting})
+			DisableRouting: !c.Routing && !c.UsualRouting}
+		if d.observer = new(observer); c.Observed {
+			d.observer.attach(&config)
+		}
+		client, err := rasputin.New(config)
 		d.client = client
 		return nil, err
 	case "close":
@@ -115,11 +120,8 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 	case "stop":
 		d.stop()
 		return nil, nil
-	case "create_collection":
-		options := optional(c.timeout(), c.Partitions, rasputin.WithPartitions)
-		return nil, d.client.CreateCollection(ctx, c.Collection, c.Type, options...)
-	case "drop_collection":
-		return nil, d.client.DropCollection(ctx, c.Collection, c.timeout()...)
+	case "logged":
+		return d.observer.logged(), nil
 	case "parallel":
 		answers := make([]object, len(c.Commands))
 		var all sync.WaitGroup

@@ -85,7 +85,7 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 	log, stream := d.client.Log(c.Collection), string(c.Stream)
 	switch c.Op {
 	case "produce":
-		producer := log.Producer(stream, c.timeout()...)
+		producer := log.Producer(stream, c.guarantees()...)
 		for i := 0; i < len(c.Records) && err == nil; i++ {
 			err = producer.Send(ctx, c.Records[i].forLibrary())
 		}
@@ -101,6 +101,7 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 		return object{"appended": producer.Appended()}, err
 	case "member":
 		all := timed(c.logReadOptions(), c.TTLMs, rasputin.WithTTL)
+		all = timed(all, c.ProcessingMs, rasputin.WithProcessingTimeout)
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Delivery, error] {
 			return func(yield func(rasputin.Delivery, error) bool) {
 				member := log.Member(stream, c.Group, all...)
@@ -109,12 +110,17 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 			}
 		}, func(delivery rasputin.Delivery) object {
 			d.position = delivery.Position
-			return object{"partition": delivery.Partition,
+			return object{"partition": delivery.Partition, "failures": delivery.Failures,
 				"records": each(delivery.Records, recordOf)}
 		})
 	case "member_commit":
 		_, err := d.client.Transact(ctx, func(tx *rasputin.Tx) error {
 			tx.SetPosition(d.position)
+			for _, s := range c.Steps {
+				if err := step(ctx, tx, &s, new([]any)); err != nil {
+					return err
+				}
+			}
 			return step(ctx, tx, &command{Op: "add", Key: c.Key, Amount: c.Amount}, nil)
 		}, c.timeout()...)
 		return nil, err
