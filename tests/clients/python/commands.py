@@ -5,6 +5,7 @@ import contextlib
 import google.protobuf
 import grpc
 
+import observers
 import rasputin
 import wire
 from rasputin.aio import Client
@@ -44,9 +45,13 @@ class Commands:
         runtime = f"grpcio {grpc.__version__}, protobuf {google.protobuf.__version__}"
         return {"runtime": runtime, "fork": self._runner.fork_support}
 
-    async def connect(self, routing=False, **options):
+    async def connect(self, routing=False, observed=False, **options):
         await self.close()
-        self._client = Client(**options)
+        self._lines = observers.collect_lines(observed)
+        self._client = Client(interceptors=self._runner.interceptors if observed else (), **options)
+
+    async def logged(self):
+        return self._lines
 
     async def close(self):
         if self._client:
@@ -63,6 +68,15 @@ class Commands:
 
     async def delete(self, **fields):
         return await self._client.delete(**fields)
+
+    async def atomic_add(self, **fields):
+        return {"sum": await self._client.add(**fields)}
+
+    async def count(self, **fields):
+        return {"count": await self._client.count(**fields)}
+
+    async def delete_interval(self, **fields):
+        return {"count": await self._client.delete_interval(**fields)}
 
     async def batch(self, operations, **options):
         results = await self._client.batch([wire.operation(**one) for one in operations], **options)
@@ -119,11 +133,14 @@ class Commands:
         interval = rasputin.Interval(prefix=prefix, collection=collection)
         return {"version": await self._client.snapshot(interval, **options)}
 
-    async def commit(self, comparisons=(), operations=(), otherwise=(), timeout=None, **shared):
+    async def commit(
+        self, comparisons=(), operations=(), otherwise=(), appends=(), timeout=None, **shared
+    ):
         result = await self._client.commit(
             [wire.operation(**shared | one) for one in operations],
             when=[wire.comparison(**shared | one) for one in comparisons],
             otherwise=[wire.operation(**shared | one) for one in otherwise],
+            appends=[rasputin.Append(**wire.with_records(one)) for one in appends],
             timeout=timeout,
         )
         return wire.result(result) | {"results": list(map(wire.outcome, result.results))}
@@ -151,6 +168,10 @@ class Commands:
             reads.append([{"key": key, "value": value} for key, value in rows.items()])
         elif op == "add":
             transaction.set(value=str(int(await transaction.get(**fields) or 0) + amount), **fields)
+        elif op == "atomic_add":
+            transaction.add(amount=amount, **fields)
+        elif op == "log_append":
+            transaction.append(**wire.with_records(fields))
         elif op == "require":
             transaction.require(wire.comparison(**fields))
         elif op == "log_set_position":
@@ -221,8 +242,8 @@ class Commands:
     async def produce(self, collection, records, close_client=False, hand_back=False, **fields):
         try:
             async with self._client.logs(collection).producer(**fields) as producer:
-                for record in records:
-                    await producer.send(rasputin.NewRecord(**{"value": b""} | record))
+                for record in wire.records(records):
+                    await producer.send(record)
                 if close_client:
                     await self.close()
         except rasputin.RasputinError:
@@ -238,22 +259,33 @@ class Commands:
 
         await self._open(self._client.logs(collection).member(**fields), keep)
 
-    async def member_commit(self, key, amount, timeout=None):
+    async def member_commit(self, key, amount, steps=(), timeout=None):
         async def function(transaction):
             await self._step(transaction, [], "add", amount, key=key)
+            for step in steps:
+                await self._step(transaction, [], **step)
             transaction.set_position(self._delivery.position)
 
         await self._client.transaction(function, timeout=timeout)
 
-    async def create_collection(self, collection, **options):
-        await self._client.create_collection(collection, **options)
+    async def create_collection(self, collection, options=(), **fields):
+        await self._client.create_collection(collection, **fields, **wire.options(**dict(options)))
+
+    async def update_collection(self, collection, options, **fields):
+        await self._client.update_collection(collection, **fields, **wire.options(**options))
+
+    async def get_collection(self, collection, **fields):
+        return wire.collection(await self._client.get_collection(collection, **fields))
+
+    async def list_collections(self, **fields):
+        listed = await self._client.list_collections(**fields)
+        return list(map(wire.collection, listed.collections))
 
     async def drop_collection(self, collection, **options):
         await self._client.drop_collection(collection, **options)
 
     async def log_append(self, collection, records, **fields):
-        records = [rasputin.NewRecord(**{"value": b""} | record) for record in records]
-        return await self._client.logs(collection).append(records=records, **fields)
+        return await self._client.logs(collection).append(records=wire.records(records), **fields)
 
     async def log_read(self, collection, **fields):
         await self._open(self._client.logs(collection).read(**fields))
@@ -306,7 +338,7 @@ class Commands:
         await self._open(listing(**fields))
 
     async def timeseries_record(self, collection, cells, **options):
-        measurements = [rasputin.Measurement(**cell) for cell in cells]
+        measurements = [wire.measurement(**cell) for cell in cells]
         return await self._client.timeseries(collection).record(measurements, **options)
 
     async def timeseries_query(self, collection, conditions=(), **fields):

@@ -16,12 +16,14 @@ import sys
 import traceback
 
 import commands
+import observers
 
 HERE = pathlib.Path(__file__).resolve().parent
 
 
 class AsyncioRunner:
     fork_support = "unused"
+    interceptors = (observers.UnaryUnary(), observers.UnaryStream(), observers.StreamStream())
 
     def __init__(self):
         self.commands = commands.Commands(self)
@@ -53,6 +55,7 @@ class AsyncioRunner:
 
 class BlockingRunner:
     fork_support = "full"
+    interceptors = (observers.Blocking(),)
 
     def __init__(self):
         sys.path.append(str(HERE.parents[2] / "client/python"))

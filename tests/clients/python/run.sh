@@ -60,6 +60,8 @@ lint() {
 }
 
 unit() {
+  local programs="${RASPUTIN_BIN:-$root/bazel-bin}"
+  export PATH="$programs/server:$programs:$PATH"
   cd "$library"
   for runtime in "${runtimes[@]}"; do
     "$runtime"

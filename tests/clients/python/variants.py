@@ -164,6 +164,16 @@ def trusts_a_lease_for_too_long():
     lease._TRUSTED_PART = 3
 
 
+@caught_by("a_turn_is_awaited_and_used_once")
+def transaction_does_not_hand_its_turn_on():
+    replace(transaction.Transaction, "__init__")(lambda right, *args: right(*args[:3]))
+
+
+@caught_by("each_call_and_field_is_reachable_or_excused")
+def drops_the_expiry_of_an_add():
+    replace(_kv_messages, "add_fields")(lambda right, key, amount, _: right(key, amount, None))
+
+
 if __name__ == "__main__":
     for name, variant in VARIANTS.items():
         print(name, variant.scenario)

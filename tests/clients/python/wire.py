@@ -25,12 +25,13 @@ _BYTES = {
 }
 _LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
 _TIMES = {"time_ms": "time", "from_time_ms": "from_time", "from_ms": "start", "to_ms": "end"}
-_MAPS = {"labels", "metadata"}
+_MAPS = {"labels", "metadata", "required_labels"}
 _OPERATIONS = {
     "get": rasputin.Get,
     "set": rasputin.Set,
     "cas": rasputin.CompareAndSet,
     "delete": rasputin.Delete,
+    "atomic_add": rasputin.Add,
 }
 _RENAMED = {"value_or_none": "value", "indexes": "cells"}
 _LEFT_OUT = {"position", "user"}
@@ -67,6 +68,38 @@ def operation(op, **fields):
 
 def comparison(absent=False, present=False, **fields):
     return rasputin.Compare(exists=present if absent or present else None, **fields)
+
+
+def records(given):
+    return [rasputin.NewRecord(**{"value": b""} | record) for record in given]
+
+
+def with_records(fields):
+    return fields | {"records": records(fields["records"])}
+
+
+def measurement(histogram=None, **fields):
+    if histogram:
+        buckets = dict(zip(histogram.pop("buckets"), histogram.pop("counts"), strict=True))
+        histogram = rasputin.Histogram(buckets=buckets, **histogram)
+    return rasputin.Measurement(histogram=histogram, **fields)
+
+
+def options(placement=(), split=None, keyspace=None, levels=None, durability=None, **others):
+    return others | dict(
+        placement,
+        split=split and rasputin.SplitThresholds(**split),
+        keyspace=keyspace and rasputin.KeyspaceOptions(**keyspace),
+        levels=levels and [rasputin.Level(**level) for level in levels],
+        durability=durability and durability.removeprefix("DURABILITY_").lower(),
+    )
+
+
+def collection(info):
+    given = dict(info.options)
+    for name in ("history_retention", "retention", "keep"):
+        given[name + "_ms"] = given.pop(name) // _MILLISECOND
+    return {"collection": info.name, "type": info.type, "options": given}
 
 
 def result(value):

@@ -23,6 +23,14 @@ from rasputin.blocking import (
     TimeSeries,
     Transaction,
 )
+from rasputin.collection import (
+    CollectionInfo,
+    CollectionList,
+    CollectionOptions,
+    KeyspaceOptions,
+    Level,
+    SplitThresholds,
+)
 from rasputin.errors import (
     AlreadyExistsError,
     CacheTooLargeError,
@@ -48,6 +56,7 @@ from rasputin.errors import (
     ValueOmittedError,
 )
 from rasputin.logs import (
+    Append,
     AppendResult,
     ClaimInfo,
     ClaimResult,
@@ -76,6 +85,7 @@ from rasputin.metrics import (
 )
 from rasputin.objects import ObjectDeleteResult, ObjectFolder, ObjectInfo, PutResult, StoredObject
 from rasputin.operations import (
+    Add,
     Compare,
     CompareAndSet,
     CompareInterval,
@@ -86,6 +96,8 @@ from rasputin.operations import (
     SetPosition,
 )
 from rasputin.results import (
+    AddResult,
+    Appended,
     Change,
     ChangeBatch,
     CommitResult,
@@ -106,8 +118,12 @@ __path__ = pkgutil.extend_path(__path__, __name__)
 __version__ = "0.3.0"
 
 __all__ = [
+    "Add",
+    "AddResult",
     "AlreadyExistsError",
+    "Append",
     "AppendResult",
+    "Appended",
     "Cache",
     "CacheTooLargeError",
     "Cell",
@@ -118,6 +134,9 @@ __all__ = [
     "Client",
     "ClosedError",
     "Code",
+    "CollectionInfo",
+    "CollectionList",
+    "CollectionOptions",
     "CommitResult",
     "Compare",
     "CompareAndSet",
@@ -141,11 +160,13 @@ __all__ = [
     "HistoryGoneError",
     "Interval",
     "InvalidArgumentError",
+    "KeyspaceOptions",
     "LabelCondition",
     "Leader",
     "Lease",
     "LeaseInfo",
     "LeasedKey",
+    "Level",
     "ListedLease",
     "Lock",
     "Logs",
@@ -184,6 +205,7 @@ __all__ = [
     "Set",
     "SetPosition",
     "SetResult",
+    "SplitThresholds",
     "StoredObject",
     "StreamInfo",
     "Time",

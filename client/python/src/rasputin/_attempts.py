@@ -3,6 +3,7 @@
 This module sends nothing and does not wait. An Attempts belongs to one call.
 """
 
+import math
 import random
 import time
 
@@ -33,6 +34,7 @@ class Attempts:
 
     # Most calls never fail, so these begin as attributes of the class.
     last: Failure | None = None
+    failing_since = math.inf
     unknown = False
     # Request ids count for each user, so the write must not be repeated as another one [L-10].
     bound_to: bytes | None = None
@@ -54,6 +56,7 @@ class Attempts:
         """Remembers the failure of an attempt that was made with this identity."""
         # The traceback leads back here, and that cycle would keep the user's cursor alive.
         self.last = failure.with_traceback(None)
+        self.failing_since = min(self.failing_since, time.monotonic())
         if self.write and failure.verdict.unknown:
             self.unknown = True
             self.bound_to = identity

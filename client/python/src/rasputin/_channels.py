@@ -21,15 +21,15 @@ _OPTIONS = (
 )
 
 
-def open_channel(module: Any, address: Address, credentials: Credentials) -> Any:
+def open_channel(module: Any, address: Address, credentials: Credentials, **more: Any) -> Any:
     """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
     # Without a scheme, gRPC would take a host named "unix" for one.
     target = f"dns:///{address.target}"
     # gRPC checks the node's certificate against the authority.
     options = [*_OPTIONS, ("grpc.default_authority", address.endpoint)] if address.ip else _OPTIONS
     if not credentials.authority:
-        return module.insecure_channel(target, options)
+        return module.insecure_channel(target, options, **more)
     tls = grpc.ssl_channel_credentials(
         credentials.authority, credentials.key or None, credentials.certificate or None
     )
-    return module.secure_channel(target, tls, options)
+    return module.secure_channel(target, tls, options, **more)

@@ -12,6 +12,7 @@ from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._protocol import Message
 from rasputin.errors import InvalidArgumentError
 from rasputin.operations import (
+    Add,
     Compare,
     CompareAndSet,
     CompareInterval,
@@ -21,7 +22,14 @@ from rasputin.operations import (
     Set,
     SetPosition,
 )
-from rasputin.results import CompareAndSetResult, DeleteResult, Entry, OperationResult, SetResult
+from rasputin.results import (
+    AddResult,
+    CompareAndSetResult,
+    DeleteResult,
+    Entry,
+    OperationResult,
+    SetResult,
+)
 
 Operation = Get | Set | CompareAndSet | Delete
 Fields = dict[str, Any]
@@ -83,12 +91,23 @@ def cas_fields(
     return fields
 
 
+def add_fields(key: Data, amount: int, expires_after: Duration | None) -> Fields:
+    """Returns the fields of an AddOperation."""
+    return {
+        "key": arguments.key(key),
+        "amount": arguments.number("amount", amount, least=-(1 << 63), bits=63),
+        "expires_after_ms": arguments.milliseconds("expires_after", expires_after),
+    }
+
+
 def operation_fields(operation: Operation) -> Fields:
     """Returns the fields of a BatchOperation."""
     if isinstance(operation, Get):
         return {"get": {"key": arguments.key(operation.key)}}
     if isinstance(operation, Delete):
         return {"delete": {"key": arguments.key(operation.key)}}
+    if isinstance(operation, Add):
+        raise InvalidArgumentError("a batch takes no Add; pass it to `commit`")
     if not isinstance(operation, Set | CompareAndSet):
         raise TypeError(f"expected an operation, not {type(operation).__name__}")
     lease = operation.lease if isinstance(operation, Set) else None
@@ -157,13 +176,17 @@ def position_fields(position: SetPosition) -> Fields:
     return fields
 
 
-def branch_fields(operations: Iterable[Operation]) -> list[Fields]:
+def branch_fields(operations: Iterable[Operation | Add]) -> list[Fields]:
     """Returns the fields of each Operation of a commit."""
     branch = []
     for operation in operations:
         if isinstance(operation, CompareAndSet):
             raise InvalidArgumentError("a commit takes a Compare and a Set, not a CompareAndSet")
-        branch.append({**operation_fields(operation), "collection": operation.collection})
+        if isinstance(operation, Add):
+            fields = {"add": add_fields(operation.key, operation.amount, operation.expires_after)}
+        else:
+            fields = operation_fields(operation)
+        branch.append({**fields, "collection": operation.collection})
     return branch
 
 
@@ -202,4 +225,6 @@ def operation_result(kind: str, request: Message, result: Message) -> OperationR
         return entry(request.key, result.get)
     if kind == "set":
         return set_result(result.set)
+    if kind == "add":
+        return AddResult(result.add.sum, result.add.version)
     return cas_result(result.cas) if kind == "cas" else delete_result(result.delete)

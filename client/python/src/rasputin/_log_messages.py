@@ -1,10 +1,12 @@
 """Turns the records of logs into the API's messages, and back."""
 
+from collections.abc import Iterable
+
 from rasputin import _arguments as arguments
 from rasputin._arguments import Data, as_bytes
 from rasputin._kv_messages import Fields
 from rasputin._protocol import Message
-from rasputin.logs import NewRecord, Record
+from rasputin.logs import Append, NewRecord, Record
 
 
 def record_fields(record: NewRecord | Data) -> Fields:
@@ -19,6 +21,22 @@ def record_fields(record: NewRecord | Data) -> Fields:
         name, value = header
         headers.append({"name": as_bytes(name), "value": as_bytes(value)})
     return {"key": as_bytes(record.key), "value": as_bytes(record.value), "headers": headers}
+
+
+def append_fields(appends: Iterable[Append]) -> list[Fields]:
+    """Returns the fields of a LogAppend for each append that has records."""
+    result = []
+    for append in appends:
+        fields: Fields = {
+            "collection": append.collection,
+            "stream": as_bytes(append.stream),
+            "records": list(map(record_fields, arguments.listed("records", append.records))),
+        }
+        if append.partition is not None:
+            fields["partition"] = arguments.partition(append.partition)
+        if fields["records"]:
+            result.append(fields)
+    return result
 
 
 def records(batch: Message) -> list[Record]:

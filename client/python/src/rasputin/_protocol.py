@@ -53,9 +53,11 @@ Status = _class_of(_POOL.FindMessageTypeByName("google.rpc.Status"))
 ErrorDetail = _class_of(_POOL.FindMessageTypeByName("rasputin.v1.ErrorDetail"))
 LogRecord = _class_of(_POOL.FindMessageTypeByName("rasputin.log.v1.Record"))
 REFUSAL_REASONS = _enum("rasputin.timeseries.v1.RefusalReason", "REFUSAL_REASON_")
+COLLECTION_TYPE_NAMES = _enum("rasputin.type.v1.CollectionType", "COLLECTION_TYPE_")
 COLLECTION_TYPES = {"kv": 1, "log": 3, "object": 4, "timeseries": 5, "etcd": 6}
 CONSISTENCY_READ_INDEX = 2
 DURABILITY_QUORUM = 1
+DURABILITY_ASYNC = 2
 HEALTH_CHECK_PATH = "/grpc.health.v1.Health/Check"
 
 GET = _method("kv", "Kv", "Get")
@@ -67,6 +69,7 @@ BATCH = _method("kv", "Kv", "Batch")
 PIPELINE = _method("kv", "Kv", "Pipeline")
 
 COMMIT = _method("txn", "Txn", "Commit")
+AWAIT_TURN = _method("txn", "Txn", "AwaitTurn")
 SNAPSHOT = _method("txn", "Txn", "Snapshot")
 SUBSCRIBE = _method("change", "Change", "Subscribe")
 WATCH = _method("change", "Change", "Watch")
@@ -80,6 +83,8 @@ LOCK_ACQUIRE = _method("lock", "Lock", "Acquire")
 
 COLLECTION_CREATE = _method("admin", "Collection", "CreateCollection")
 COLLECTION_GET = _method("admin", "Collection", "GetCollection")
+COLLECTION_LIST = _method("admin", "Collection", "ListCollections")
+COLLECTION_UPDATE = _method("admin", "Collection", "UpdateCollection")
 COLLECTION_DROP = _method("admin", "Collection", "DropCollection")
 
 LOG_APPEND = _method("log", "Log", "Append")

@@ -51,8 +51,12 @@ def cell_fields(measurement: Measurement) -> Fields:
 
 def condition_fields(condition: LabelCondition) -> Fields:
     """Returns the fields of a Condition."""
-    values = texts(condition.values)
-    return {"label": condition.label, "values": values, "negated": condition.negated}
+    return {
+        "label": condition.label,
+        "values": texts(condition.values),
+        "negated": condition.negated,
+        "pattern": condition.pattern,
+    }
 
 
 def record_result(response: Message) -> RecordResult:

@@ -26,6 +26,20 @@ class NewRecord:
 
 
 @dataclass(frozen=True, slots=True)
+class Append:
+    """Appends records together with the writes of a commit.
+
+    Without a `partition`, each record goes to that of its key, and one without a key goes to 0.
+    """
+
+    collection: str
+    stream: Data
+    records: Sequence[NewRecord | Data]
+    _: KW_ONLY
+    partition: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Record:
     """A record that was read, with the time and the version of its append."""
 
@@ -39,11 +53,16 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class Delivery:
-    """Records of one partition. Writes that are committed with `position` happen exactly once."""
+    """Records of one partition. Writes that are committed with `position` happen exactly once.
+
+    `failures` counts the members that have ended with the first record in hand. From some number
+    on, move that record to a dead-letter stream.
+    """
 
     partition: int
     records: tuple[Record, ...]
     position: SetPosition
+    failures: int = 0
 
 
 @dataclass(frozen=True, slots=True)

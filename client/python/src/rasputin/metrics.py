@@ -79,12 +79,16 @@ class RecordResult:
 
 @dataclass(frozen=True, slots=True)
 class LabelCondition:
-    """A label has one of these values, or with `negated` none of them."""
+    """A label has one of these values, or with `negated` none of them.
+
+    In the place of values, a `pattern` in the syntax of RE2 can match the whole value.
+    """
 
     label: str
-    values: str | Sequence[str]
+    values: str | Sequence[str] = ()
     _: KW_ONLY
     negated: bool = False
+    pattern: str = ""
 
 
 @dataclass(frozen=True, slots=True)

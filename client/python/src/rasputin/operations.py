@@ -50,6 +50,17 @@ class Delete:
 
 
 @dataclass(frozen=True, slots=True)
+class Add:
+    """Adds to the number in a key, in a commit. Its result is an `AddResult`. See `Client.add`."""
+
+    key: Data
+    amount: int = 1
+    _: KW_ONLY
+    collection: str = ""
+    expires_after: Duration | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Compare:
     """A condition on a key. Give exactly one of `value`, `version` and `exists`."""
 

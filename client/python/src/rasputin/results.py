@@ -119,7 +119,25 @@ class DeleteResult:
         return self.found
 
 
-OperationResult = Entry | SetResult | CompareAndSetResult | DeleteResult | None
+@dataclass(frozen=True, slots=True)
+class AddResult:
+    """The number that a key holds after an add, and the version of that write."""
+
+    sum: int
+    version: int
+
+
+@dataclass(frozen=True, slots=True)
+class Appended:
+    """Says where the records of a commit begin in one partition."""
+
+    collection: str
+    stream: bytes
+    partition: int
+    first_offset: int
+
+
+OperationResult = Entry | SetResult | CompareAndSetResult | DeleteResult | AddResult | None
 """The result of one operation of a batch or a commit."""
 
 
@@ -132,11 +150,13 @@ class CommitResult(Conditional):
         results: One result for each operation of the branch that ran.
         failed_comparison: The index of a comparison that failed, or None with success. Positions
             count behind the comparisons.
+        appended: One item for each partition that got records.
     """
 
     version: int
     results: tuple[OperationResult, ...]
     failed_comparison: int | None
+    appended: tuple[Appended, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

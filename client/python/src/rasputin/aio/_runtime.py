@@ -5,10 +5,20 @@
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import sys
-from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
-from typing import Any, Protocol, TypeVar
+from collections.abc import (
+    AsyncIterable,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Coroutine,
+    Generator,
+    Iterable,
+    Sequence,
+)
+from typing import Any, ParamSpec, Protocol, TypeVar
 
 import grpc
 
@@ -16,11 +26,14 @@ from rasputin import _channels, _failure, _forks
 from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
-from rasputin.errors import FailedPreconditionError
+from rasputin.errors import DeadlineExceededError, FailedPreconditionError
 
 T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+P = ParamSpec("P")
 Future = asyncio.Future
 Worker = asyncio.Task[None]
+INTERCEPTOR_KINDS = (grpc.aio.ClientInterceptor,)
 
 
 class _Readable(Protocol):
@@ -81,6 +94,52 @@ class Condition(Lock):
 def _wake(waiter: asyncio.Future[None]) -> None:
     if not waiter.done():
         waiter.set_result(None)
+
+
+class Enterable(Coroutine[Any, Any, T_co]):
+    """A coroutine that `async with` also takes, to enter its result."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, T_co]) -> None:
+        self._coroutine = coroutine
+        self._entered: Any = None
+
+    def __await__(self) -> Generator[Any, None, T_co]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    async def __aenter__(self: "Enterable[T | None]") -> T:
+        self._entered = await self._coroutine
+        if self._entered is None:
+            # The block must not run without its lock.
+            raise DeadlineExceededError("another held the lock until the wait ended; try again")
+        result: T = await self._entered.__aenter__()
+        return result
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._entered.__aexit__(*error)
+
+
+def enterable(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Enterable[T]]:
+    """Lets both `await` and `async with` take the calls of a function."""
+
+    @functools.wraps(function)
+    def begin(*arguments: P.args, **options: P.kwargs) -> Enterable[T]:
+        return Enterable(function(*arguments, **options))
+
+    # A mock of the client must still take it for a coroutine function.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(begin)
+    else:
+        vars(begin)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return begin
 
 
 def start(function: Callable[[], Coroutine[Any, Any, None]], name: str) -> Worker:
@@ -159,6 +218,18 @@ def _keep_cancellation(before: int) -> None:
         raise asyncio.CancelledError
 
 
+class _SingleCall:
+    """Lets a Stream read a call with one response."""
+
+    def __init__(self, call: Any) -> None:
+        self._unread = call
+        self.cancel = call.cancel
+
+    async def read(self) -> object:
+        call, self._unread = self._unread, None
+        return None if call is None else await call
+
+
 class Stream:
     """A call whose responses are read one by one. Whoever opens it must cancel it in the end."""
 
@@ -185,6 +256,8 @@ class Stream:
         cancellations = _cancellations()
         try:
             response = await self._call.read()
+        except StopAsyncIteration:
+            return None  # Old versions of gRPC end an intercepted stream in this way.
         except grpc.RpcError as error:
             raise self._cause or _failure.of_rpc(error) from None
         except asyncio.CancelledError:
@@ -210,10 +283,15 @@ class Stream:
 class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
-    def __init__(self, address: Address, credentials: Credentials) -> None:
+    def __init__(
+        self, address: Address, credentials: Credentials, interceptors: Sequence[Any]
+    ) -> None:
+        self._intercepted = bool(interceptors)
         self.closed = False
         self._loop = asyncio.get_running_loop()
-        self._channel = _channels.open_channel(grpc.aio, address, credentials)
+        self._channel = _channels.open_channel(
+            grpc.aio, address, credentials, interceptors=interceptors
+        )
         self._metadata = credentials.metadata
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
@@ -262,6 +340,14 @@ class Connection:
         self._check()
         call = self._channel.unary_stream(path)(request, timeout=timeout, metadata=self._metadata)
         return Stream(call, self._calls, None)
+
+    def open_single(self, path: str, request: bytes, timeout: float) -> Stream:
+        """Begins a call with one response. Only interceptors can tell it from a stream."""
+        if not self._intercepted:
+            return self.open(path, request, timeout)
+        self._check()
+        call = self._channel.unary_unary(path)(request, timeout=timeout, metadata=self._metadata)
+        return Stream(_SingleCall(call), self._calls, None)
 
     def open_duplex(self, path: str, requests: AsyncIterator[bytes]) -> Stream:
         """Begins a call that takes the next request whenever it can send one."""

@@ -1,6 +1,7 @@
 """The lease of a lock or a member, and the waiting calls that are made with it [L-14] [L-16]."""
 
 import contextlib
+import copy
 
 from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
@@ -23,6 +24,8 @@ class Tenure:
         self._caller = caller
         self.scope = Scope(caller.scope)
         self.lease: Lease | None = None
+        # This is the last error that a patient call has kept to itself.
+        self.outage: RasputinError | None = None
 
     async def call(
         self, method: Method, request: Message, timeout: float, *, patient: bool = True
@@ -36,6 +39,7 @@ class Tenure:
         except RasputinError as error:
             if not (patient and is_outage(error)):
                 raise
+            self.outage = copy.copy(error)  # A traceback would keep the user's cursor alive.
         await self.scope.pause(PAUSE_SECONDS)
         return None
 
@@ -73,6 +77,10 @@ class Tenure:
     async def revoke(self, timeout: float) -> None:
         """Gives the present lease up. One that cannot be revoked ends by itself."""
         lease, self.lease = self.lease, None
+        await self.revoke_former(lease, timeout)
+
+    async def revoke_former(self, lease: Lease | None, timeout: float) -> None:
+        """Gives up a lease that is no longer the present one."""
         if lease is not None and not self.scope.inherited:
             with contextlib.suppress(RasputinError):
                 await lease.revoke(timeout=min(timeout, self._ttl_ms / 1000))

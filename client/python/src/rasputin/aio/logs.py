@@ -118,6 +118,7 @@ class Logs:
         ttl: Duration = 10.0,
         skip_trimmed: bool = False,
         limit: int | None = None,
+        processing_timeout: Duration | None = None,
     ) -> Member:
         """Returns a new member of a group, which joins when it is asked for its first delivery.
 
@@ -127,11 +128,15 @@ class Logs:
             ttl: Others take over the partitions of a dead member after this time.
             skip_trimmed: Goes on at the oldest record instead of raising `OffsetOutOfRangeError`.
             limit: The most records in one delivery. The default is 500, which fit into one commit.
+            processing_timeout: If a delivery is in hand for longer, others get the partitions. Its
+                commit then fails, and the member joins again when it is asked for the next one.
         """
         template = self._request(protocol.LOG_POLL, stream, group=group, skip_trimmed=skip_trimmed)
         limit = _DELIVERY_RECORDS if limit is None else limit
         template.limit = arguments.number("limit", limit, least=1, bits=32)
-        return Member(self._caller, template, ttl)
+        if processing_timeout is not None:
+            processing_timeout = arguments.timeout("processing_timeout", processing_timeout)
+        return Member(self._caller, template, ttl, processing_timeout)
 
     def read(
         self,

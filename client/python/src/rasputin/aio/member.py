@@ -1,12 +1,14 @@
-"""A member of a group of readers [L-16]."""
+"""A member of a group of readers [L-16] [L-22]."""
 
 import collections
+import math
 import time
 from typing import Self
 
 from rasputin import _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
+from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
@@ -23,7 +25,9 @@ _POLL_AGAIN_SECONDS = 1.0
 class _Polls:
     """The state of a member. Another thread may make it leave while it polls."""
 
-    def __init__(self, caller: Caller, template: Message, ttl: Duration) -> None:
+    def __init__(
+        self, caller: Caller, template: Message, ttl: Duration, processing_timeout: float | None
+    ) -> None:
         self.tenure = Tenure(caller, ttl)
         self._caller = caller
         self._template = template
@@ -34,12 +38,16 @@ class _Polls:
         # These are the Progress of the user's delivery, and those that no poll has noted yet.
         self._in_hand: list[Message] = []
         self._processed: list[Message] = []
+        self._processing_timeout = processing_timeout or math.inf
+        self._needs_watchdog = processing_timeout is not None
+        # The delivery in hand is given up at this time.
+        self._due = math.inf
 
     async def next(self) -> list[Delivery]:
         """Returns the next delivery, or none after a poll without any."""
         with self._lock:
             self._processed += self._in_hand
-            self._in_hand = []
+            self._in_hand, self._due = [], math.inf
             if time.monotonic() - self._polled_at >= _POLL_AGAIN_SECONDS:
                 self._waiting.clear()
             if self.tenure.lease is None or self.tenure.lease.lost:
@@ -57,6 +65,10 @@ class _Polls:
             return []
         delivery = self._waiting.popleft()
         self._in_hand = [delivery.progress]
+        self._due = time.monotonic() + self._processing_timeout
+        if self._needs_watchdog:
+            self._needs_watchdog = False
+            self.tenure.scope.start(self._watch_handler, "member")
         return [self._convert(delivery)]
 
     async def leave(self) -> None:
@@ -73,6 +85,27 @@ class _Polls:
             pass  # The lease has ended, and other members have the partitions.
         finally:
             await self.tenure.revoke(self._caller.timeout)
+
+    async def _watch_handler(self) -> None:
+        tenure, seconds = self.tenure, self._processing_timeout
+        while True:
+            await tenure.scope.pause(min(self._due - time.monotonic(), seconds))
+            with self._lock:
+                if tenure.scope.ended:
+                    return
+                if time.monotonic() < self._due:
+                    continue
+                (progress,), self._in_hand, self._due = self._in_hand, [], math.inf
+                lease, tenure.lease = tenure.lease, None
+            logger.warning(
+                "a member of the Rasputin group %s gives up its partitions, because a delivery of "
+                "partition %d is in hand for over %g s; mend the handler, or raise "
+                "processing_timeout",
+                self._template.group,
+                progress.partition,
+                seconds,
+            )
+            await tenure.revoke_former(lease, self._caller.timeout)
 
     def _request(self) -> Message:
         request = protocol.LOG_POLL.request(processed=self._processed, cursor=self._cursor)
@@ -91,7 +124,7 @@ class _Polls:
             expected_offset=progress.expected_offset,
         )
         records = [one for batch in delivery.batches for one in _log_messages.records(batch)]
-        return Delivery(progress.partition, tuple(records), position)
+        return Delivery(progress.partition, tuple(records), position, delivery.failures)
 
 
 class Member(Cursor[Delivery]):
@@ -103,8 +136,10 @@ class Member(Cursor[Delivery]):
     partitions for its time to live.
     """
 
-    def __init__(self, caller: Caller, template: Message, ttl: Duration) -> None:
-        polls = self._polls = _Polls(caller, template, ttl)
+    def __init__(
+        self, caller: Caller, template: Message, ttl: Duration, processing_timeout: float | None
+    ) -> None:
+        polls = self._polls = _Polls(caller, template, ttl, processing_timeout)
         super().__init__(polls.tenure.scope, polls.next)
 
     async def close(self) -> None:

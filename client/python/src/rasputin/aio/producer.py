@@ -1,7 +1,6 @@
 """Appends records in the background, many in one call [L-16]."""
 
 import collections
-import logging
 from typing import Self
 
 from rasputin import _arguments as arguments
@@ -9,6 +8,7 @@ from rasputin import _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data
 from rasputin._failure import Closed
+from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
@@ -139,7 +139,7 @@ class Producer:
                 self._caller.producers.discard(self._finish)
                 self._changed.notify_all()
             if self._error:
-                logging.getLogger("rasputin").warning(
+                logger.warning(
                     "a Rasputin producer has given up; `unconfirmed` has its records: %s",
                     self._error,
                 )

@@ -1,5 +1,6 @@
 """Transactions: a function reads and writes, and commits if nothing that it read has changed."""
 
+import re
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar
@@ -10,15 +11,19 @@ from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._attempts import next_wait
 from rasputin._kv_messages import Fields
+from rasputin._log_messages import append_fields
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller
 from rasputin.aio.scan import Pages, Scan
 from rasputin.errors import (
+    ClosedError,
     ConflictError,
     FailedPreconditionError,
     InvalidArgumentError,
     OutcomeUnknownError,
+    RasputinError,
 )
+from rasputin.logs import Append, NewRecord
 from rasputin.operations import Compare, CompareInterval, SetPosition
 from rasputin.results import Entry
 
@@ -29,12 +34,24 @@ _INTERVAL_ROWS_MAX = 1000
 _KEY_BYTES_MAX = 1 << 20
 # A longer wait would leave a busy key to those who have just won it.
 _WAIT_MAX = 0.064
+_NUMBER = re.compile(rb"(-?)0*([0-9]{1,19})")
+_INT64 = range(-(1 << 63), 1 << 63)
+
+
+def _sum(value: bytes | None, amount: int) -> bytes:
+    """Adds as the cluster does [L-20]."""
+    match = _NUMBER.fullmatch(b"0" if value is None else value)
+    if match is None or (number := int(match[1] + match[2])) not in _INT64:
+        raise FailedPreconditionError("the value is no decimal integer of 64 bits; set it to one")
+    if number + amount not in _INT64:
+        raise FailedPreconditionError("the sum does not fit into 64 bits; add a smaller amount")
+    return b"%d" % (number + amount)
 
 
 async def send_commit(caller: Caller, request: Message, timeout: Duration | None) -> Message:
     """Sends a commit. One that cannot write is a read, and has no unknown outcome."""
     operations = (*request.operations, *request.otherwise)
-    if request.positions or not all(operation.HasField("get") for operation in operations):
+    if request.positions or request.appends or not all(one.HasField("get") for one in operations):
         return await caller.write(protocol.COMMIT, request, timeout)
     return await caller.call(protocol.COMMIT, request, timeout)
 
@@ -45,16 +62,22 @@ class Transaction:
     It sees its own writes. Nothing is written before the function has returned.
     """
 
-    def __init__(self, caller: Caller, timeout: float) -> None:
+    def __init__(self, caller: Caller, timeout: float, turn: bytes = b"") -> None:
         self._caller = caller
         self._timeout = timeout
+        self._turn = turn
+        # After a conflict, the next run can wait for its turn in this queue [L-21].
+        self._queue = b""
         self._ended = False
         self._required: list[Fields] = []
         self._reads: list[Fields] = []
         self._positions: list[Fields] = []
-        # Both have the name of the collection and the key. A write of None is a deletion.
+        self._appends: list[Fields] = []
+        # These have the name of the collection and the key. A write of None is a deletion.
         self._values: dict[tuple[str, bytes], bytes | None] = {}
         self._writes: dict[tuple[str, bytes], Fields | None] = {}
+        # No key is both here and among the writes.
+        self._adds: dict[tuple[str, bytes], Fields] = {}
 
     async def get(self, key: Data, *, collection: str = "") -> bytes | None:
         """Returns the value of a key, or None if it is absent."""
@@ -68,6 +91,8 @@ class Transaction:
         if place in self._writes:
             write = self._writes[place]
             return None if write is None else bytes(write["value"])
+        if place in self._adds:
+            return _sum(self._values[place], self._adds[place]["amount"])
         return self._values[place]
 
     async def scan(
@@ -84,22 +109,29 @@ class Transaction:
         first, last = arguments.interval(prefix, start, end)
         if (limit is not None and not arguments.number("limit", limit)) or b"" < last <= first:
             return {}
-        own = {
-            key: write
-            for (other, key), write in self._writes.items()
-            if other == name and first <= key and (not last or key < last)
-        }
+
+        def within(places: dict[tuple[str, bytes], T]) -> dict[bytes, T]:
+            return {
+                key: change
+                for (other, key), change in places.items()
+                if other == name and first <= key and (not last or key < last)
+            }
+
+        own, adds = within(self._writes), within(self._adds)
         deletions = list(own.values()).count(None)
         seen = await self._read_interval(name, first, last, limit and limit + deletions)
         rows = {entry.key: entry.value for entry in seen if entry.key not in own}
         rows.update((key, write["value"]) for key, write in own.items() if write is not None)
-        keys = sorted(rows)[:limit]
+        keys = sorted({*rows, *adds})[:limit]
         if len(keys) == limit:
             # What lies behind the last row has no effect on the result, and may change.
             last = arguments.key_after(keys[-1])
             seen = [entry for entry in seen if entry.key <= keys[-1]]
         self._protect(name, first, last, seen)
-        return {key: rows[key] for key in keys}
+        return {
+            key: _sum(rows.get(key), adds[key]["amount"]) if key in adds else rows[key]
+            for key in keys
+        }
 
     def set(
         self,
@@ -112,11 +144,43 @@ class Transaction:
     ) -> None:
         """Writes a key when the transaction commits. The options are those of `Client.set`."""
         fields = messages.set_fields(key, value, expires_after, lease)
-        self._writes[self._name(collection), fields["key"]] = fields
+        self._write(collection, fields["key"], fields)
 
     def delete(self, key: Data, *, collection: str = "") -> None:
         """Removes a key when the transaction commits."""
-        self._writes[self._name(collection), arguments.key(key)] = None
+        self._write(collection, arguments.key(key), None)
+
+    def add(
+        self,
+        key: Data,
+        amount: int = 1,
+        *,
+        collection: str = "",
+        expires_after: Duration | None = None,
+    ) -> None:
+        """Adds as `Client.add` does when the transaction commits. It does not read the key."""
+        add = messages.add_fields(key, amount, expires_after)
+        place, amount = (self._name(collection), add["key"]), add["amount"]
+        if place in self._writes:
+            write = self._writes[place] or messages.set_fields(key, b"0", expires_after, None)
+            self._writes[place] = write | {"value": _sum(write["value"], amount)}
+        elif earlier := self._adds.get(place):
+            earlier["amount"] = int(_sum(b"%d" % earlier["amount"], amount))
+        else:
+            self._adds[place] = add
+
+    def append(
+        self,
+        collection: str,
+        stream: Data,
+        records: Iterable[NewRecord | Data],
+        *,
+        partition: int | None = None,
+    ) -> None:
+        """Appends to a log when the transaction commits. See `rasputin.Append`."""
+        self._check_open()
+        records = arguments.listed("records", records)
+        self._appends += append_fields([Append(collection, stream, records, partition=partition)])
 
     def require(self, condition: Compare | CompareInterval) -> None:
         """Adds a condition. If it fails, `FailedPreconditionError` ends the transaction."""
@@ -135,6 +199,11 @@ class Transaction:
     def _name(self, collection: str) -> str:
         self._check_open()
         return collection or "default"
+
+    def _write(self, collection: str, key: bytes, fields: Fields | None) -> None:
+        place = self._name(collection), key
+        self._adds.pop(place, None)
+        self._writes[place] = fields
 
     async def _read_interval(
         self, name: str, start: bytes, end: bytes, limit: int | None
@@ -171,12 +240,15 @@ class Transaction:
             {"collection": name, **({"set": write} if write else {"delete": {"key": key}})}
             for (name, key), write in self._writes.items()
         ]
-        if not (comparisons or operations or self._positions):
+        operations += [{"collection": name, "add": add} for (name, _), add in self._adds.items()]
+        if not (comparisons or operations or self._positions or self._appends):
             return True
-        request = protocol.COMMIT.request(
-            comparisons=comparisons, operations=operations, positions=self._positions
+        response = await self._send(
+            comparisons=comparisons,
+            operations=operations,
+            positions=self._positions,
+            appends=self._appends,
         )
-        response = await send_commit(self._caller, request, self._timeout)
         if response.success:
             return True
         if response.failed_comparison < len(self._required):
@@ -192,18 +264,39 @@ class Transaction:
         return False
 
     async def _is_out_of_date(self) -> bool:
-        if not self._reads:
-            return False
-        request = protocol.COMMIT.request(comparisons=self._reads)
-        return not (await send_commit(self._caller, request, self._timeout)).success
+        return bool(self._reads) and not (await self._send(comparisons=self._reads)).success
+
+    async def _send(self, **fields: object) -> Message:
+        request = protocol.COMMIT.request(turn=self._turn, **fields)
+        response = await send_commit(self._caller, request, self._timeout)
+        self._queue = response.queue
+        return response
 
 
-async def run(caller: Caller, function: Callable[[Transaction], Awaitable[T]], timeout: float) -> T:
+async def _await_turn(caller: Caller, queue: bytes, began: float, deadline: float) -> bytes:
+    """Returns a turn, or nothing if the time has passed or the cluster gives none [L-21]."""
+    method, turn = protocol.AWAIT_TURN, b""
+    while not turn and (now := time.monotonic()) < deadline:
+        request = method.request(queue=queue, waited_ms=round((now - began) * 1000))
+        seconds = min(caller.timeout, deadline - now)
+        try:
+            turn = (await caller.call_waiting(method, request, seconds, caller.scope)).turn
+        except ClosedError:
+            raise
+        except RasputinError:
+            break
+    return turn
+
+
+async def run(
+    caller: Caller, function: Callable[[Transaction], Awaitable[T]], timeout: Duration | None
+) -> T:
     """Runs the function until it commits."""
-    deadline = time.monotonic() + timeout
-    waits = 0
+    began, seconds = time.monotonic(), caller.seconds(timeout)
+    deadline = began + seconds
+    waits, turn = 0, b""
     while True:
-        transaction = Transaction(caller, timeout)
+        transaction = Transaction(caller, seconds, turn)
         try:
             result = await function(transaction)
         except Exception as error:
@@ -215,6 +308,10 @@ async def run(caller: Caller, function: Callable[[Transaction], Awaitable[T]], t
                 return result
         finally:
             transaction._ended = True
+        turn = b""
+        if transaction._queue:
+            deadline = began + caller.delivery_seconds(timeout)
+            turn = await _await_turn(caller, transaction._queue, began, deadline)
         wait = next_wait(waits, 0, deadline - time.monotonic(), _WAIT_MAX)
         if wait is None:
             raise ConflictError(
@@ -222,4 +319,5 @@ async def run(caller: Caller, function: Callable[[Transaction], Awaitable[T]], t
                 "nothing was written; try again"
             )
         waits += 1
-        await caller.scope.pause(wait)
+        if not turn:
+            await caller.scope.pause(wait)

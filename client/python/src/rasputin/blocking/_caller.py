@@ -46,6 +46,7 @@ class Caller:
         timeout: float | None,
         attempt_timeout: float,
         silence_timeout: float,
+        interceptors: Sequence[object],
     ) -> None:
         self.endpoints = endpoints
         self.timeout = timeout or _CALL_SECONDS
@@ -55,8 +56,9 @@ class Caller:
         self.attempt_timeout = attempt_timeout
         self.silence_timeout = silence_timeout
         self._files = files
+        self._interceptors = interceptors
         self.scope = Scope()
-        self.nodes = Nodes(endpoints, files)
+        self.nodes = Nodes(endpoints, files, interceptors)
         self.ids = RequestIds()
         with _forks.lock:
             _forks.clients.add(self)
@@ -67,7 +69,7 @@ class Caller:
         self.scope.disown()
         _forks.heirlooms.append(self.nodes)
         self.scope = Scope()
-        self.nodes = Nodes(self.endpoints, self._files)
+        self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
         self.ids = RequestIds()
         self.producers = set()
         if closed:
@@ -89,7 +91,7 @@ class Caller:
         return self.timeout if timeout is None else arguments.timeout("timeout", timeout)
 
     def delivery_seconds(self, timeout: Duration | None) -> float:
-        """Returns the timeout in a producer or a pipeline."""
+        """Returns the timeout in a producer, a pipeline, or a transaction that has queued."""
         return self._delivery_timeout if timeout is None else self.seconds(timeout)
 
     def patience(self, timeout: Duration | None) -> float:
@@ -131,12 +133,14 @@ class Caller:
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
-                return attempt(link, min(left, attempt_timeout or self.attempt_timeout))
+                result = attempt(link, min(left, attempt_timeout or self.attempt_timeout))
+                self.nodes.outages.note_success(repeated=attempts.last is not None)
+                return result
             except Failure as failure:
                 attempts.note(failure, link.credentials.identity if link else b"")
                 if scope.ended:
                     break
-                renewed = self.nodes.blame(link, turn, failure)
+                renewed = self.nodes.blame(link, turn, failure, attempts.failing_since)
                 wait = attempts.wait_after(failure, address, renewed=renewed)
                 if wait is None:
                     raise attempts.error() from None

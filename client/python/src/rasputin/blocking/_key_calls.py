@@ -111,6 +111,7 @@ class KeyCalls:
         start: Data | None = None,
         end: Data | None = None,
         limit: int | None = None,
+        reverse: bool = False,
         keys_only: bool = False,
         snapshot: bool = False,
         page_size: int = PAGE_ROWS_MAX,
@@ -125,13 +126,13 @@ class KeyCalls:
 
         They come in the order of their keys, and at most `limit` of them. With `snapshot` or `at`
         they are one state, and otherwise each page is read at its own instant. The timeout applies
-        to each page. The other options are those of `get`.
+        to each page. With `reverse` they descend from the end. The other options are as for `get`.
         """
         if snapshot and (at is not None or staleness or at_least_version):
             raise InvalidArgumentError("snapshot excludes at, staleness and at_least_version")
         first, last = arguments.interval(prefix, start, end)
         request = protocol.SCAN.request(
-            collection=collection, start=first, end=last, keys_only=keys_only
+            collection=collection, start=first, end=last, keys_only=keys_only, reverse=reverse
         )
         messages.set_read_options(request, at, staleness, read_index, at_least_version)
         arguments.number("limit", limit or 0)
@@ -140,6 +141,65 @@ class KeyCalls:
         return Scan(
             Pages(self._caller, request, seconds, limit=limit, page_size=rows, snapshot=snapshot)
         )
+
+    def count(
+        self,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        snapshot: bool = False,
+        collection: str = "",
+        at: int | None = None,
+        timeout: Duration | None = None,
+    ) -> int:
+        """Counts the keys that `scan` would return. It reads them all, without their values."""
+        count = 0
+        with self.scan(
+            prefix=prefix,
+            start=start,
+            end=end,
+            keys_only=True,
+            snapshot=snapshot,
+            collection=collection,
+            at=at,
+            timeout=timeout,
+        ) as entries:
+            for _ in entries:
+                count += 1
+        return count
+
+    def delete_interval(
+        self,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        collection: str = "",
+        timeout: Duration | None = None,
+    ) -> int:
+        r"""Removes the keys that `scan` would return, and counts them.
+
+        It works in pages, which each have the timeout. After any error some keys may be gone, and
+        the call is safe to repeat. An empty prefix is refused; `start=b"\0"` means all keys.
+        """
+        first, last = arguments.interval(prefix, start, end)
+        if not (first or last):
+            raise InvalidArgumentError(r'give a prefix, start or end; start=b"\0" deletes all keys')
+        request = protocol.SCAN.request(
+            collection=collection, start=first, end=last, keys_only=True
+        )
+        pages, count = Pages(self._caller, request, self._caller.seconds(timeout)), 0
+        try:
+            while (page := pages.next()) is not None:
+                deletes = [Delete(entry.key) for entry in page]
+                for result in self.batch(deletes, collection=collection, timeout=timeout):
+                    if isinstance(result, RasputinError):
+                        raise result
+                    count += bool(result)
+        finally:
+            pages.scope.close()
+        return count
 
     def batch(
         self,

@@ -8,6 +8,7 @@ may also lead the next one to another node.
 
 import contextlib
 import functools
+import math
 import time
 from collections.abc import Iterator, Sequence
 
@@ -15,6 +16,7 @@ from rasputin import _failure, _forks, _protocol
 from rasputin._credentials import CredentialFiles, Credentials
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, Interrupted, NoConnection
+from rasputin._outages import Outages
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._gate import Gate
 from rasputin.blocking._scope import Scope
@@ -31,10 +33,12 @@ _NAME_POLL_SECONDS = 0.001
 class Link:
     """A connection to a node with certain credentials."""
 
-    def __init__(self, address: Address, credentials: Credentials) -> None:
+    def __init__(
+        self, address: Address, credentials: Credentials, interceptors: Sequence[object]
+    ) -> None:
         self.address = address
         self.credentials = credentials
-        self.connection = runtime.Connection(address, credentials)
+        self.connection = runtime.Connection(address, credentials, interceptors)
         self.made = time.monotonic()
         # These waiting calls have chosen the link, and may not have begun yet.
         self.waiters: set[object] = set()
@@ -49,10 +53,11 @@ class Link:
 
     @contextlib.contextmanager
     def stream(
-        self, scope: Scope, path: str, request: bytes, timeout: float
+        self, scope: Scope, path: str, request: bytes, timeout: float, *, single: bool = False
     ) -> Iterator[runtime.Stream]:
         """Opens a call that ends with the block or with the scope."""
-        stream = self.connection.open(path, request, timeout)
+        begin = self.connection.open_single if single else self.connection.open
+        stream = begin(path, request, timeout)
         try:
             scope.at_end(stream.cancel)
             yield stream
@@ -62,7 +67,7 @@ class Link:
 
     def call(self, scope: Scope, path: str, request: bytes, timeout: float) -> bytes:
         """Makes a single call that ends with the scope."""
-        with self.stream(scope, path, request, timeout) as stream:
+        with self.stream(scope, path, request, timeout, single=True) as stream:
             response = stream.read()
             if response is None:
                 raise _failure.early_end()
@@ -130,10 +135,14 @@ class Link:
 class Nodes:
     """The links of a client in one process."""
 
-    def __init__(self, endpoints: Sequence[str], files: CredentialFiles) -> None:
+    def __init__(
+        self, endpoints: Sequence[str], files: CredentialFiles, interceptors: Sequence[object]
+    ) -> None:
         self.rotation = Rotation(endpoints)
         self.gate = Gate()
+        self.outages = Outages(endpoints)
         self._files = files
+        self._interceptors = interceptors
         self._lock = runtime.Lock()
         self._links: dict[Address, Link] = {}
         # Calls that wait have links of their own, and so cannot keep the others out.
@@ -173,14 +182,14 @@ class Nodes:
             self._retire_unfit(credentials, {address, *self.rotation.addresses})
             if waiter is None:
                 if address not in self._links:
-                    self._links[address] = Link(address, credentials)
+                    self._links[address] = Link(address, credentials, self._interceptors)
                 return self._links[address]
             for link in self._waiting_links:
                 calls = len(link.waiters) + link.connection.streams()
                 if link.address == address and calls < _WAITING_CALLS_MAX:
                     break
             else:
-                link = Link(address, credentials)
+                link = Link(address, credentials, self._interceptors)
                 self._waiting_links.append(link)
             link.waiters.add(waiter)
             return link
@@ -201,10 +210,16 @@ class Nodes:
         for link in idle:
             link.connection.close()
 
-    def blame(self, link: Link | None, turn: int, failure: Failure) -> bool:
-        """Draws the consequences of a failure. Returns whether there are newer credentials."""
+    def blame(
+        self, link: Link | None, turn: int, failure: Failure, since: float = math.inf
+    ) -> bool:
+        """Draws the consequences of a failure. Returns whether there are newer credentials.
+
+        `since` is the time of the call's first failure.
+        """
         if link is None:
             return False
+        self.outages.note_failure(link.address, failure, since)
         if failure.code is Code.UNAUTHENTICATED and (
             self._files.present(read_now=True) is not link.credentials
         ):

@@ -212,6 +212,8 @@ class Pump:
             self.scope.at_end(stream.cancel)
             while (encoded := stream.read()) is not None:
                 response = protocol.PIPELINE.response.FromString(encoded)
+                if not all(result.HasField("error") for result in response.results):
+                    self._caller.nodes.outages.note_success(repeated=self._breaks > 0)
                 self._breaks = 0
                 with self._lock:
                     backlog.take_response(response, lambda failure: self._blame(leg, failure))

@@ -7,8 +7,8 @@ import concurrent.futures
 import math
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Protocol
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, Protocol, TypeVar
 
 import grpc
 
@@ -16,10 +16,19 @@ from rasputin import _channels, _failure, _forks
 from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
+from rasputin._intercepted_call import InterceptedCall
 
+T = TypeVar("T")
 Future = concurrent.futures.Future
 Lock = threading.RLock
 Condition = threading.Condition
+
+INTERCEPTOR_KINDS = (
+    grpc.UnaryUnaryClientInterceptor,
+    grpc.UnaryStreamClientInterceptor,
+    grpc.StreamUnaryClientInterceptor,
+    grpc.StreamStreamClientInterceptor,
+)
 
 _LEAVE_SECONDS = 2.0
 
@@ -51,6 +60,11 @@ class Worker(threading.Thread):
             super().run()
         finally:
             self.ended.set()
+
+
+def enterable(function: T) -> T:
+    """Marks a function whose result is a context manager. Only asyncio needs help with that."""
+    return function
 
 
 def start(function: Callable[[], None], name: str) -> Worker:
@@ -127,6 +141,8 @@ class Stream:
             error.__traceback__ = None
             raise self._cause or _failure.of_rpc(error) from None
         except ValueError:
+            if self._cause is None and isinstance(self._call, InterceptedCall):
+                raise
             raise self._cause or Interrupted(sent=True) from None
         finally:
             self._read_ends = math.inf
@@ -163,7 +179,10 @@ class Stream:
 class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
-    def __init__(self, address: Address, credentials: Credentials) -> None:
+    def __init__(
+        self, address: Address, credentials: Credentials, interceptors: Sequence[Any]
+    ) -> None:
+        self._interceptors = interceptors
         self.closed = False
         self._address = address
         self._metadata = credentials.metadata
@@ -195,7 +214,8 @@ class Connection:
                 raise Interrupted(sent=False)
             method = self._methods.get(path)
             if method is None:
-                method = self._methods[path] = self._channel.unary_unary(path)
+                channel = grpc.intercept_channel(self._channel, *self._interceptors)
+                method = self._methods[path] = channel.unary_unary(path)
             response: bytes = method(request, timeout=timeout, metadata=self._metadata)
         except grpc.RpcError as error:
             raise Interrupted(sent=True) if self.closed else _failure.of_rpc(error) from None
@@ -209,18 +229,31 @@ class Connection:
 
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
         """Begins a call with one request."""
-        return self._open(lambda: self._channel.unary_stream(path), request, timeout)
+        options = {"timeout": timeout, "metadata": self._metadata}
+        return self._open(lambda channel: channel.unary_stream(path)(request, **options))
+
+    def open_single(self, path: str, request: bytes, timeout: float) -> Stream:
+        """Begins a call with one response. Only interceptors can tell it from a stream."""
+        if not self._interceptors:
+            return self.open(path, request, timeout)
+        options = {"timeout": timeout, "metadata": self._metadata}
+        return self._open(
+            lambda channel: [channel.unary_unary(path).future(request, **options).result()]
+        )
 
     def open_duplex(self, path: str, requests: Iterator[bytes]) -> Stream:
         """Begins a call that takes the next request whenever it can send one."""
-        return self._open(lambda: self._channel.stream_stream(path), requests, None)
+        return self._open(
+            lambda channel: channel.stream_stream(path)(requests, metadata=self._metadata)
+        )
 
-    def _open(self, method: Callable[[], Any], request: object, timeout: float | None) -> Stream:
+    def _open(self, begin: Callable[[Any], Any]) -> Stream:
         with _forks.lock:
             if self.closed:
                 raise Interrupted(sent=False)
-            call = method()(request, timeout=timeout, metadata=self._metadata)
-            return Stream(call, self._streams)
+            if not self._interceptors:
+                return Stream(begin(self._channel), self._streams)
+            return Stream(InterceptedCall(self._channel, self._interceptors, begin), self._streams)
 
     def close(self) -> None:
         """Ends all calls, and the connection."""

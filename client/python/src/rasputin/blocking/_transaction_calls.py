@@ -9,14 +9,25 @@ from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
+from rasputin._log_messages import append_fields
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Subscription, Wait, Watch
 from rasputin.blocking._feed import Feed
 from rasputin.blocking.cursor import Cursor
 from rasputin.blocking.transaction import Transaction, run, send_commit
 from rasputin.errors import InvalidArgumentError
-from rasputin.operations import Compare, CompareInterval, Delete, Get, Interval, Set, SetPosition
-from rasputin.results import ChangeBatch, CommitResult, Entry, WaitResult
+from rasputin.logs import Append
+from rasputin.operations import (
+    Add,
+    Compare,
+    CompareInterval,
+    Delete,
+    Get,
+    Interval,
+    Set,
+    SetPosition,
+)
+from rasputin.results import Appended, ChangeBatch, CommitResult, Entry, WaitResult
 
 T = TypeVar("T")
 
@@ -36,28 +47,52 @@ class TransactionCalls:
         the commit may take the timeout by themselves. If the function raises an error, nothing is
         written and the error comes out. If its reads cannot be checked then, the error of that
         check comes out instead.
+
+        Transactions that conflict on a key which they write take turns. Those have five minutes in
+        all, unless this call or the client names a timeout.
         """
-        return run(self._caller, function, self._caller.seconds(timeout))
+        return run(self._caller, function, timeout)
+
+    def add(
+        self,
+        key: Data,
+        amount: int = 1,
+        *,
+        collection: str = "",
+        expires_after: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> int:
+        """Adds to the number in a key, and returns the sum. Adds do not conflict with each other.
+
+        The value is a decimal integer of 64 bits, and an absent key counts as 0. Any other value,
+        or an overflow, raises `FailedPreconditionError`. `expires_after` applies only if the add
+        creates the key.
+        """
+        add = Add(key, amount, collection=collection, expires_after=expires_after)
+        request = protocol.COMMIT.request(operations=messages.branch_fields([add]))
+        return int((send_commit(self._caller, request, timeout)).results[0].add.sum)
 
     def commit(
         self,
-        operations: Iterable[Get | Set | Delete] = (),
+        operations: Iterable[Get | Set | Delete | Add] = (),
         *,
         when: Iterable[Compare | CompareInterval] = (),
-        otherwise: Iterable[Get | Set | Delete] = (),
+        otherwise: Iterable[Get | Set | Delete | Add] = (),
         positions: Iterable[SetPosition] = (),
+        appends: Iterable[Append] = (),
         timeout: Duration | None = None,
     ) -> CommitResult:
         """Carries out the operations as one if all comparisons hold, and else those of `otherwise`.
 
-        Gets see the state before the writes. The positions are set together with the operations,
-        and their conditions count as further comparisons.
+        Gets see the state before the writes. The positions and appends go with the operations,
+        and the conditions of positions count as further comparisons.
         """
         request = protocol.COMMIT.request(
             comparisons=[messages.comparison_fields(comparison) for comparison in when],
             operations=messages.branch_fields(operations),
             otherwise=messages.branch_fields(otherwise),
             positions=[messages.position_fields(position) for position in positions],
+            appends=append_fields(appends),
         )
         response = send_commit(self._caller, request, timeout)
         branch = request.operations if response.success else request.otherwise
@@ -66,7 +101,11 @@ class TransactionCalls:
             kind = operation.WhichOneof("operation")
             results.append(messages.operation_result(kind, getattr(operation, kind), result))
         failed = None if response.success else response.failed_comparison
-        return CommitResult(response.success, response.version, tuple(results), failed)
+        appended = tuple(
+            Appended(one.collection, one.stream, one.partition, one.first_offset)
+            for one in response.appended
+        )
+        return CommitResult(response.success, response.version, tuple(results), failed, appended)
 
     def snapshot(
         self,

@@ -4,13 +4,15 @@
 import datetime
 import itertools
 from collections.abc import Iterable
-from typing import Literal, Self, overload
+from typing import Literal, Self, Unpack, overload
 
 from rasputin import _arguments as arguments
 from rasputin import _endpoints
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin._collection_messages import collection_info, option_fields
 from rasputin._credentials import CredentialFiles, Path
+from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._key_calls import KeyCalls
 from rasputin.blocking._scope import Scope
@@ -22,6 +24,7 @@ from rasputin.blocking.lock import Election, Lock, acquire
 from rasputin.blocking.logs import Logs, PartitionCounts
 from rasputin.blocking.objects import Objects
 from rasputin.blocking.timeseries import TimeSeries
+from rasputin.collection import CollectionInfo, CollectionList, CollectionOptions
 from rasputin.errors import InvalidArgumentError
 from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
@@ -31,17 +34,19 @@ class Client(KeyCalls, TransactionCalls):
 
     It connects at its first call, and repeats calls so that a write takes effect once. Text is
     taken as UTF-8, and a duration is a number of seconds or a timedelta. A call that fails raises a
-    `RasputinError`.
+    `RasputinError`. Repeats and outages go to the logger "rasputin".
 
     Args:
         endpoints: One "host:port", or a list of them. A host without a port has 8880.
         timeout: The time of a call with all its attempts. The default is 10 s, but five minutes
-            for the batches of a producer and the operations of a pipeline.
+            for the batches of a producer, the operations of a pipeline, and a transaction that
+            waits for its turn.
         attempt_timeout: The time of one attempt.
         silence_timeout: A subscription or a read of a log leaves a node that is silent so long.
         certs_dir: Switches TLS on. The folder holds ca.crt, and tls.crt with tls.key unless a
             token is used. Renewed files are noticed.
         token_file: The file holds a token. It needs `certs_dir`.
+        interceptors: Client interceptors of gRPC. They see each attempt, with messages as bytes.
     """
 
     def __init__(
@@ -53,13 +58,20 @@ class Client(KeyCalls, TransactionCalls):
         silence_timeout: Duration = 10.0,
         certs_dir: Path | None = None,
         token_file: Path | None = None,
+        interceptors: Iterable[object] = (),
     ) -> None:
+        interceptors = tuple(interceptors)
+        if not all(isinstance(one, runtime.INTERCEPTOR_KINDS) for one in interceptors):
+            raise TypeError(
+                "pass interceptors of grpc, or those of grpc.aio to a client for asyncio"
+            )
         self._caller = Caller(
             _endpoints.parse(endpoints),
             CredentialFiles(certs_dir, token_file),
             None if timeout is None else arguments.timeout("timeout", timeout),
             arguments.timeout("attempt_timeout", attempt_timeout),
             arguments.timeout("silence_timeout", silence_timeout),
+            interceptors,
         )
         self._partition_counts: PartitionCounts = {}
         self._turns = itertools.count()
@@ -80,11 +92,13 @@ class Client(KeyCalls, TransactionCalls):
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {', '.join(self._caller.endpoints)}>"
 
+    @runtime.enterable
     def grant_lease(self, ttl: Duration, *, timeout: Duration | None = None) -> Lease:
         """Creates a lease that lives for at least a second, and keeps it alive."""
         ttl_ms = arguments.milliseconds("ttl", ttl)
         return grant(self._caller, ttl_ms, timeout, self._caller.scope)
 
+    @runtime.enterable
     def keep_lease(self, lease_id: int, *, timeout: Duration | None = None) -> Lease:
         """Keeps an existing lease alive. Raises `NotFoundError` if it has ended."""
         request = protocol.LEASE_KEEP_ALIVE.request(lease_id=arguments.lease_id(lease_id))
@@ -126,6 +140,7 @@ class Client(KeyCalls, TransactionCalls):
         return paged(caller, fetch)
 
     @overload
+    @runtime.enterable
     def lock(
         self,
         key: Data,
@@ -137,6 +152,7 @@ class Client(KeyCalls, TransactionCalls):
     ) -> Lock: ...
 
     @overload
+    @runtime.enterable
     def lock(
         self,
         key: Data,
@@ -147,6 +163,7 @@ class Client(KeyCalls, TransactionCalls):
         collection: str = ...,
     ) -> Lock | None: ...
 
+    @runtime.enterable
     def lock(
         self,
         key: Data,
@@ -162,7 +179,8 @@ class Client(KeyCalls, TransactionCalls):
             key: The key of the lock. Waiters have further keys that begin with it.
             holder: The key gets this value, of up to 64 KiB.
             ttl: The lock of a dead holder is free after this time.
-            wait: Returns None after this time. With 0 it asks once, and an outage is an error.
+            wait: Returns None after this time, or raises `UnavailableError` if no node has
+                answered. With 0 it asks once.
             collection: The name of the collection. Without it, that is "default".
         """
         return acquire(self._caller, collection, key, holder, ttl, wait)
@@ -171,6 +189,7 @@ class Client(KeyCalls, TransactionCalls):
         """Returns the calls on the election that this key holds."""
         return Election(self._caller, collection, key)
 
+    @runtime.enterable
     def cache(self, prefix: Data, *, collection: str = "", bytes_max: int = 1 << 30) -> Cache:
         """Loads the keys with a prefix into memory, and keeps them up to date.
 
@@ -185,23 +204,46 @@ class Client(KeyCalls, TransactionCalls):
         name: str,
         type: Literal["kv", "log", "object", "timeseries", "etcd"] = "kv",
         *,
-        partitions: int | None = None,
         timeout: Duration | None = None,
+        **options: Unpack[CollectionOptions],
     ) -> None:
         """Creates a collection, unless there is one of this name and type.
 
-        Each stream of a log has so many `partitions`, by default one.
+        `rasputin.CollectionOptions` explains the options.
         """
         if type not in protocol.COLLECTION_TYPES:
             known = ", ".join(protocol.COLLECTION_TYPES)
             raise InvalidArgumentError(f"the type of a collection is one of {known}, not {type!r}")
         request = protocol.COLLECTION_CREATE.request(
-            name=name, type=protocol.COLLECTION_TYPES[type]
+            name=name, type=protocol.COLLECTION_TYPES[type], options=option_fields(options)
         )
-        if partitions is not None:
-            request.options.partitions = arguments.number("partitions", partitions, bits=32)
         self._partition_counts.pop(name, None)
         self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+
+    def update_collection(
+        self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
+    ) -> CollectionInfo:
+        """Changes the given options, and keeps the others.
+
+        It reads all options and writes them back, so of two updates at one time only one may stay.
+        """
+        fields, method = option_fields(options), protocol.COLLECTION_UPDATE
+        request = method.request(name=name, options=(self._collection(name, timeout)).options)
+        for field in fields:
+            request.options.ClearField(field)
+        request.MergeFrom(method.request(options=fields))
+        response = self._caller.call(method, request, timeout, write=True)
+        return collection_info(response.collection)
+
+    def get_collection(self, name: str, *, timeout: Duration | None = None) -> CollectionInfo:
+        """Describes a collection. Raises `NotFoundError` if there is none."""
+        return collection_info(self._collection(name, timeout))
+
+    def list_collections(self, *, timeout: Duration | None = None) -> CollectionList:
+        """Describes the collections."""
+        method = protocol.COLLECTION_LIST
+        response = self._caller.call(method, method.request(), timeout)
+        return CollectionList(tuple(map(collection_info, response.collections)), response.more)
 
     def drop_collection(self, name: str, *, timeout: Duration | None = None) -> None:
         """Drops a collection with all its data. Raises `NotFoundError` if there is none."""
@@ -220,3 +262,7 @@ class Client(KeyCalls, TransactionCalls):
     def timeseries(self, collection: str) -> TimeSeries:
         """Returns the calls on a collection of the type "timeseries"."""
         return TimeSeries(self._caller, collection)
+
+    def _collection(self, name: str, timeout: Duration | None) -> protocol.Message:
+        request = protocol.COLLECTION_GET.request(name=name)
+        return (self._caller.call(protocol.COLLECTION_GET, request, timeout)).collection

@@ -9,13 +9,14 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
 from rasputin._protocol import Message
+from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Watch
 from rasputin.blocking._scope import Scope
 from rasputin.blocking._tenure import PAUSE_SECONDS, Tenure
 from rasputin.blocking.cursor import Cursor
 from rasputin.blocking.lease import Lease
-from rasputin.errors import RasputinError
+from rasputin.errors import RasputinError, UnavailableError
 from rasputin.operations import Compare
 from rasputin.results import Leader
 
@@ -86,7 +87,7 @@ class Lock:
 def acquire(
     caller: Caller, collection: str, key: Data, holder: Data, ttl: Duration, wait: Duration | None
 ) -> Lock | None:
-    """Returns the lock, or None if the wait ends first."""
+    """Returns the lock, or None if a node has said that another holds it and the wait has ended."""
     seconds = math.inf if wait is None else arguments.seconds("wait", wait)
     until = time.monotonic() + seconds
     request = protocol.LOCK_ACQUIRE.request(
@@ -96,16 +97,28 @@ def acquire(
         no_wait=not seconds,
     )
     tenure, lock, timeout = Tenure(caller, ttl), None, caller.timeout
+    answered = False
     try:
         while True:
-            if seconds:
+            if not request.no_wait:
                 timeout = min(timeout, max(until - time.monotonic(), _ASK_SECONDS_MIN))
             answer = tenure.call(protocol.LOCK_ACQUIRE, request, timeout, patient=seconds > 0)
             if answer is not None and answer.acquired and tenure.lease is not None:
                 lock = Lock(caller, tenure.scope, tenure.lease, request, answer.token)
                 return lock
-            if time.monotonic() >= until and (seconds or answer is not None):
+            answered |= answer is not None
+            if time.monotonic() < until:
+                continue
+            if answered:
                 return None
+            if seconds:
+                if request.no_wait or tenure.lease is None:
+                    raise UnavailableError(
+                        "no node has said whether the lock is free, so try again: "
+                        f"{tenure.outage or 'the lease has ended'}"
+                    )
+                # A node is there, but the wait may have been too short for its answer.
+                request.no_wait, timeout = True, min(caller.timeout, caller.attempt_timeout)
     finally:
         if lock is None:
             tenure.scope.end()
@@ -121,11 +134,14 @@ class Election:
         self._key = arguments.key(key)
 
     @overload
+    @runtime.enterable
     def campaign(self, name: Data, *, ttl: Duration = ..., wait: None = None) -> Lock: ...
 
     @overload
+    @runtime.enterable
     def campaign(self, name: Data, *, ttl: Duration = ..., wait: Duration) -> Lock | None: ...
 
+    @runtime.enterable
     def campaign(
         self, name: Data, *, ttl: Duration = 10.0, wait: Duration | None = None
     ) -> Lock | None:

@@ -39,7 +39,11 @@ class Pages:
         self._page_size = page_size
         self._interval = None
         if snapshot:
-            self._interval = {"collection": request.collection, "start": request.start}
+            self._interval = {
+                "collection": request.collection,
+                "start": request.start,
+                "end": request.end,
+            }
         self._held_at = 0.0
         self._more = limit != 0 and not (request.end and request.start >= request.end)
         # This worker fetches the next page, in a scope that a cancelled reader ends.
@@ -89,7 +93,7 @@ class Pages:
             request,
             self._timeout,
             scope,
-            has_data=lambda response: bool(response.rows) or response.resume_key > request.start,
+            has_data=lambda response: bool(response.rows) or self._is_ahead(response.resume_key),
             bytes_max=_PAGE_BYTES_MAX,
         )
         values = not request.keys_only
@@ -107,15 +111,28 @@ class Pages:
         self._more = not ended or len(page) == request.limit
         if page:
             self._go_behind(page)
-        if responses and not responses[-1].rows:
-            request.start = max(request.start, responses[-1].resume_key)
+        if responses and not responses[-1].rows and self._is_ahead(responses[-1].resume_key):
+            self._go_to(responses[-1].resume_key)
         return page
 
+    def _is_ahead(self, bound: bytes) -> bool:
+        if self.request.reverse:
+            return bool(bound) and (not self.request.end or bound < self.request.end)
+        return bool(bound > self.request.start)
+
     def _go_behind(self, page: list[Entry]) -> None:
-        start = self.request.start = arguments.key_after(page[-1].key)
+        key = page[-1].key
+        self._go_to(key if self.request.reverse else arguments.key_after(key))
         if self._left is not None:
             self._left -= len(page)
-        if self._left == 0 or not start or (self.request.end and start >= self.request.end):
+            self._more &= self._left > 0
+
+    def _go_to(self, bound: bytes) -> None:
+        if self.request.reverse:
+            self.request.end = bound
+        else:
+            self.request.start = bound
+        if not bound or b"" < self.request.end <= self.request.start:
             self._more = False
 
     def _hold_snapshot(self, scope: Scope) -> None:
@@ -123,15 +140,14 @@ class Pages:
         at = self.request.at
         if self._interval is None or (at and now - self._held_at < _PROLONG_AFTER_SECONDS):
             return
-        intervals = [{**self._interval, "end": self.request.end}]
-        request = protocol.SNAPSHOT.request(intervals=intervals, at=at, hold_ms=_HOLD_MS)
+        request = protocol.SNAPSHOT.request(intervals=[self._interval], at=at, hold_ms=_HOLD_MS)
         response = self._caller.call(protocol.SNAPSHOT, request, self._timeout, scope=scope)
         self.request.at = response.version
         self._held_at = now
 
 
 class Scan(Cursor[Entry]):
-    """An iterator over entries in the order of their keys."""
+    """An iterator over entries in the order of their keys, or in reverse."""
 
     def __init__(self, pages: Pages) -> None:
         super().__init__(pages.scope, pages.next)
