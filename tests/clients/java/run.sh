@@ -58,7 +58,7 @@ build_library() {
 
 build_driver() {
   rm -rf "$build/driver"
-  compile -d "$build/driver" -cp "$jar:$jars/gson/*" "$here"/driver/*.java
+  compile -d "$build/driver" -cp "$jar:$jars/gson/*:$jars/oldest/*" "$here"/driver/*.java
 }
 
 build_bench() {

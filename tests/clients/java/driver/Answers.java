@@ -15,6 +15,7 @@ import rasputin.client.Bytes;
 import rasputin.client.Cell;
 import rasputin.client.Change;
 import rasputin.client.ChangeBatch;
+import rasputin.client.CommitResult;
 import rasputin.client.CompareAndSetResult;
 import rasputin.client.DeleteResult;
 import rasputin.client.Election;
@@ -50,6 +51,11 @@ final class Answers {
     } catch (RasputinException e) {
       return fields("error", e);
     }
+  }
+
+  /** Takes the result of an operation. That of an add is the only number with a sign. */
+  static Object outcome(Object result) {
+    return result instanceof Long sum ? fields("sum", sum.toString()) : result;
   }
 
   static Object of(Object value) {
@@ -88,8 +94,11 @@ final class Answers {
           "value_omitted", gone.found() && gone.previousValue().isEmpty());
     } else if (value instanceof Results results) {
       return IntStream.range(0, results.size())
-          .mapToObj(index -> attempt(() -> results.get(index)))
+          .mapToObj(index -> attempt(() -> outcome(results.get(index))))
           .toList();
+    } else if (value instanceof CommitResult.Appended one) {
+      return fields(
+          "stream", one.stream(), "partition", one.partition(), "first_offset", one.firstOffset());
     } else if (value instanceof Election.Leader leader) {
       return fields("name", leader.name(), "term", leader.term());
     } else if (value instanceof ChangeBatch batch) {

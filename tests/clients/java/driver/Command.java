@@ -40,6 +40,10 @@ record Command(JsonObject json) {
     return Math.toIntExact(number(field));
   }
 
+  double real(String field) {
+    return json.get(field).getAsDouble();
+  }
+
   Duration duration(String field) {
     return Duration.ofNanos(json.get(field).getAsBigDecimal().movePointRight(6).longValue());
   }
@@ -54,6 +58,10 @@ record Command(JsonObject json) {
 
   List<JsonElement> list(String field) {
     return has(field) ? json.getAsJsonArray(field).asList() : List.of();
+  }
+
+  Command part(String field) {
+    return new Command(has(field) ? json.getAsJsonObject(field) : new JsonObject());
   }
 
   List<Command> parts(String field) {

@@ -15,7 +15,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
@@ -28,8 +27,6 @@ import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import rasputin.client.Catalog;
-import rasputin.client.CollectionType;
 import rasputin.client.Cursor;
 import rasputin.client.Lease;
 import rasputin.client.LeaseInfo;
@@ -49,6 +46,7 @@ public final class Driver {
   private Cursor<?> cursor;
   private UnaryOperator<Object> shape;
   private Lease lease;
+  private Observer observer;
 
   private Driver(boolean async) {
     this.async = async;
@@ -131,6 +129,9 @@ public final class Driver {
 
   private Object dispatch(Command command) {
     String op = command.op();
+    if (op.contains("_collection")) {
+      return new CatalogCommands(this, command).run();
+    }
     return switch (op.contains("_") ? op.substring(0, op.indexOf('_')) : op) {
       case "hello" -> Answers.fields("runtime", runtime(), "fork", "none");
       case "connect" -> connect(command);
@@ -139,8 +140,7 @@ public final class Driver {
       case "stop" -> stop();
       case "parallel" -> parallel(command.parts("commands"));
       case "lease" -> lease(command, command.timed(client.leases(), Leases::withTimeout));
-      case "create", "drop" ->
-          catalog(command, command.timed(client.catalog(), Catalog::withTimeout));
+      case "logged" -> observer.logged();
       case "lock", "unlock", "leader", "observe", "cache", "produce", "member" ->
           recipes.run(command);
       case "log" -> new LogCommands(this, command).run();
@@ -165,6 +165,8 @@ public final class Driver {
     options = c.with(options, "silence_timeout_ms", (o, f) -> o.silenceTimeout(c.duration(f)));
     options = c.with(options, "certs_dir", (o, f) -> o.certsDir(Path.of(c.text(f))));
     options = c.with(options, "token_file", (o, f) -> o.tokenFile(Path.of(c.text(f))));
+    observer = new Observer();
+    options = c.with(options, "observed", (o, f) -> o.logger(observer).intercept(observer));
     client = (c.flag("usual_routing") ? options : options.routing(c.flag("routing"))).build();
     return null;
   }
@@ -243,19 +245,5 @@ public final class Driver {
     } catch (InterruptedException e) {
       throw new CancellationException();
     }
-  }
-
-  private Object catalog(Command c, Catalog catalog) {
-    String name = c.text("collection");
-    if (c.op().equals("drop_collection")) {
-      return run(() -> catalog.drop(name), () -> catalog.async().drop(name));
-    }
-    if (c.has("partitions")) {
-      int count = c.integer("partitions");
-      return run(
-          () -> catalog.createLog(name, count), () -> catalog.async().createLog(name, count));
-    }
-    var type = CollectionType.valueOf(c.text("type").toUpperCase(Locale.ROOT));
-    return run(() -> catalog.create(name, type), () -> catalog.async().create(name, type));
   }
 }

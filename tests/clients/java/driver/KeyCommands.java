@@ -5,6 +5,7 @@ package driver;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import rasputin.client.AddOperation;
 import rasputin.client.Bytes;
 import rasputin.client.ChangeBatch;
 import rasputin.client.ChangeWait;
@@ -16,6 +17,7 @@ import rasputin.client.Cursor;
 import rasputin.client.Expected;
 import rasputin.client.GetOperation;
 import rasputin.client.KeyCollection;
+import rasputin.client.LogAppend;
 import rasputin.client.Operation;
 import rasputin.client.Pipeline;
 import rasputin.client.RasputinException;
@@ -49,7 +51,13 @@ final class KeyCommands {
 
   Object run() {
     return switch (command.op()) {
-      case "batch" -> batch(operations("operations"));
+      case "batch" -> batch(operations("operations").stream().<Operation<?>>map(this::inBatch)
+          .toList());
+      case "count" -> Answers.fields("count", driver.call(
+          () -> keys.count(command.range()), () -> keys.async().count(command.range())));
+      case "delete_interval" -> Answers.fields("count", driver.call(
+          () -> keys.deleteRange(command.range()),
+          () -> keys.async().deleteRange(command.range())));
       case "pipeline" -> pipeline();
       case "scan" -> driver.open(() -> keys.scan(command.range(), scanOptions(command)));
       case "commit" -> commit();
@@ -58,12 +66,20 @@ final class KeyCommands {
       case "subscribe" -> driver.open(() -> subscribe(command));
       case "watch" -> driver.open(() -> keys.watch(command.bytes("key")));
       case "wait_for_change" -> waitForChange(command);
-      default -> execute(operation(command));
+      default -> Answers.outcome(execute(operation(command)));
     };
   }
 
   private <R> R execute(Operation<R> operation) {
     return driver.call(() -> keys.execute(operation), () -> keys.async().execute(operation));
+  }
+
+  /** The library takes the options of a batch from its operations. */
+  private Operation<?> inBatch(Operation<?> one) {
+    if (one instanceof GetOperation get && command.flag("read_index")) {
+      return get.readIndex();
+    }
+    return one instanceof SetOperation set && command.flag("quorum") ? set.quorum() : one;
   }
 
   private Results batch(List<Operation<?>> operations) {
@@ -90,21 +106,24 @@ final class KeyCommands {
   }
 
   private Object commit() {
-    Commit commit = Commit.when(command.parts("comparisons").stream().map(this::condition).toList())
+    Commit built = Commit.when(command.parts("comparisons").stream().map(this::condition).toList())
         .then(operations("operations"))
         .otherwise(operations("otherwise"));
+    for (Command one : command.parts("appends")) {
+      built = built.append(append(one));
+    }
+    Commit commit = built;
     CommitResult result = driver.call(() -> keys.commit(commit), () -> keys.async().commit(commit));
     return Answers.fields("success", result.success(), "version", result.version(),
-        "failed_comparison", result.failedCondition().orElse(0), "results", result.results());
+        "failed_comparison", result.failedCondition().orElse(0), "results", result.results(),
+        "appended", result.appended());
   }
 
   private Object transaction() {
     Transaction.Body<Void, RuntimeException> body = transaction -> {
       runs++;
       reads.clear();
-      for (Command step : command.parts("steps")) {
-        step(step.with(transaction, "collection", (t, f) -> t.in(step.text(f))), step);
-      }
+      steps(transaction);
       return null;
     };
     boolean failed = false;
@@ -114,6 +133,12 @@ final class KeyCommands {
       failed = true;
     }
     return Answers.fields("runs", runs, "failed", failed, "reads", reads);
+  }
+
+  void steps(Transaction transaction) {
+    for (Command step : command.parts("steps")) {
+      step(step.with(transaction, "collection", (t, f) -> t.in(step.text(f))), step);
+    }
   }
 
   private void step(Transaction transaction, Command c) {
@@ -131,6 +156,8 @@ final class KeyCommands {
             .toList());
       }
       case "add" -> add(transaction, c);
+      case "atomic_add" -> transaction.add(atomicAdd(c));
+      case "log_append" -> transaction.append(append(c));
       case "require" -> transaction.require(condition(c));
       case "log_set_position" -> transaction.setPosition(new LogCommands(driver, c).position());
       default -> throw new Failed();
@@ -182,11 +209,23 @@ final class KeyCommands {
     Operation<?> operation = switch (c.op()) {
       case "get" -> get(c);
       case "set" -> set(c);
+      case "atomic_add" -> atomicAdd(c);
       case "cas" -> compareAndSet(c);
       case "delete" -> Operation.delete(c.bytes("key"));
       default -> throw new IllegalArgumentException("unknown command " + c.op());
     };
     return c.has("collection") ? operation.in(c.text("collection")) : operation;
+  }
+
+  private static AddOperation atomicAdd(Command c) {
+    AddOperation add = Operation.add(c.bytes("key"), c.number("amount"));
+    return c.with(add, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
+  }
+
+  private static LogAppend append(Command c) {
+    LogAppend append = LogAppend.of(c.text("collection"), c.bytes("stream"),
+        c.parts("records").stream().map(LogCommands::record).toList());
+    return c.with(append, "partition", (o, f) -> o.partition(c.integer(f)));
   }
 
   private static GetOperation get(Command c) {
@@ -219,6 +258,10 @@ final class KeyCommands {
     options = c.with(options, "keys_only", (o, f) -> o.keysOnly());
     options = c.with(options, "snapshot", (o, f) -> o.snapshot());
     options = c.with(options, "at", (o, f) -> o.at(c.number(f)));
+    options = c.with(options, "reverse", (o, f) -> o.reverse());
+    options = c.with(options, "staleness_ms", (o, f) -> o.staleness(c.duration(f)));
+    options = c.with(options, "at_least_version", (o, f) -> o.atLeastVersion(c.number(f)));
+    options = c.with(options, "read_index", (o, f) -> o.readIndex());
     return c.with(options, "page_size", (o, f) -> o.pageSize(c.integer(f)));
   }
 }

@@ -7,6 +7,7 @@ import java.util.List;
 import rasputin.client.AppendOptions;
 import rasputin.client.AppendResult;
 import rasputin.client.ClaimResult;
+import rasputin.client.DescribeOptions;
 import rasputin.client.GroupPosition;
 import rasputin.client.LogCollection;
 import rasputin.client.LogRecord;
@@ -42,8 +43,7 @@ final class LogCommands {
     return switch (c.op()) {
       case "log_append" -> append();
       case "log_read" -> driver.open(() -> stream.read(readOptions()));
-      case "log_trim" -> Answers.fields("oldest_offset",
-          driver.call(() -> stream.trim(partition, before), () -> async.trim(partition, before)));
+      case "log_trim" -> Answers.fields("oldest_offset", trim(before));
       case "log_describe" -> describe();
       case "log_list" ->
           driver.open(() -> logs.list(c.bytes("prefix")), name -> Answers.fields("stream", name));
@@ -65,6 +65,8 @@ final class LogCommands {
   private Object append() {
     List<LogRecord> records = c.parts("records").stream().map(LogCommands::record).toList();
     var placed = c.with(AppendOptions.defaults(), "partition", (o, f) -> o.partition(partition));
+    placed = c.with(placed, "quorum", (o, f) -> o.quorum());
+    placed = c.with(placed, "time_ms", (o, f) -> o.time(c.time(f)));
     var spread = c.with(placed, "spread", (o, f) -> o.spread());
     var options = c.with(spread, "expected_offset", (o, f) -> o.expectedOffset(c.number(f)));
     AppendResult result =
@@ -73,8 +75,16 @@ final class LogCommands {
         "first_offset", result.firstOffset());
   }
 
+  private long trim(long before) {
+    return c.flag("beyond_end")
+        ? driver.call(() -> stream.trimBeyondEnd(partition, before),
+            () -> async.trimBeyondEnd(partition, before))
+        : driver.call(() -> stream.trim(partition, before), () -> async.trim(partition, before));
+  }
+
   private Object describe() {
-    StreamInfo info = driver.call(stream::describe, async::describe);
+    var what = c.with(DescribeOptions.defaults().group(group), "at", (o, f) -> o.at(c.number(f)));
+    StreamInfo info = driver.call(() -> stream.describeWith(what), () -> async.describeWith(what));
     return Answers.fields("partition_count", info.partitionCount(), "partitions", info.partitions(),
         "positions", info.positions(), "members", info.members());
   }
@@ -100,6 +110,9 @@ final class LogCommands {
     options = c.with(options, "from_offset", (o, f) -> o.fromOffset(c.number(f)));
     options = c.with(options, "from_time_ms", (o, f) -> o.fromTime(c.time(f)));
     options = c.with(options, "from_end", (o, f) -> o.fromEnd());
+    options = c.with(options, "at", (o, f) -> o.at(c.number(f)));
+    options = c.with(options, "staleness_ms", (o, f) -> o.staleness(c.duration(f)));
+    options = c.with(options, "at_least_version", (o, f) -> o.atLeastVersion(c.number(f)));
     return c.with(options, "from_group", (o, f) -> o.fromGroup(c.text(f)));
   }
 

@@ -29,12 +29,15 @@ final class ObjectCommands {
   private final Command c;
   private final ObjectCollection objects;
   private final Bytes name;
+  private final ObjectReadOptions reading;
 
   ObjectCommands(Driver driver, Command command) {
     this.driver = driver;
     c = command;
     objects = c.timed(driver.client.objects(c.text("collection")), ObjectCollection::withTimeout);
     name = c.bytes("name");
+    var dated = c.with(ObjectReadOptions.defaults(), "at", (o, f) -> o.at(c.number(f)));
+    reading = c.with(dated, "read_index", (o, f) -> o.readIndex());
   }
 
   Object run() {
@@ -42,8 +45,8 @@ final class ObjectCommands {
       return switch (c.op()) {
         case "object_put" -> put(options());
         case "object_get" -> get();
-        case "object_stat" ->
-            driver.call(() -> objects.stat(name), () -> objects.async().stat(name));
+        case "object_stat" -> driver.call(
+            () -> objects.stat(name, reading), () -> objects.async().stat(name, reading));
         case "object_delete" -> Answers.fields("success", delete(c.number("expected_version")));
         default -> list(c.bytes("prefix"));
       };
@@ -57,10 +60,10 @@ final class ObjectCommands {
 
   private Object list(Bytes prefix) {
     if (!c.has("delimiter")) {
-      return driver.open(() -> objects.list(prefix));
+      return driver.open(() -> objects.list(prefix, reading));
     }
     return driver.open(
-        () -> objects.listByFolder(prefix, c.bytes("delimiter"), ObjectReadOptions.defaults()),
+        () -> objects.listByFolder(prefix, c.bytes("delimiter"), reading),
         item -> item instanceof FolderEntry entry && entry.isFolder()
             ? Answers.fields("name", entry.name())
             : ((FolderEntry) item).info());
@@ -124,12 +127,12 @@ final class ObjectCommands {
         ? Files.newOutputStream(Path.of(c.text("path")))
         : OutputStream.nullOutputStream()) {
       if (driver.async && !c.has("offset") && !c.has("length")) {
-        Optional<StoredObject> found = Driver.await(objects.async().get(name));
+        Optional<StoredObject> found = Driver.await(objects.async().get(name, reading));
         sink.write(found.map(StoredObject::data).orElse(Bytes.EMPTY).toByteArray());
         return found.map(StoredObject::info);
       }
       long length = c.has("length") ? c.number("length") : Long.MAX_VALUE;
-      Optional<ObjectStream> found = objects.open(name, c.number("offset"), length);
+      Optional<ObjectStream> found = objects.open(name, c.number("offset"), length, reading);
       if (found.isPresent()) {
         try (ObjectStream bytes = found.get()) {
           bytes.transferTo(sink);

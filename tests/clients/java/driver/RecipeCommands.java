@@ -18,8 +18,8 @@ import rasputin.client.LockOptions;
 import rasputin.client.LogProducer;
 import rasputin.client.LogStream;
 import rasputin.client.MemberOptions;
-import rasputin.client.RasputinException;
 import rasputin.client.Operation;
+import rasputin.client.RasputinException;
 
 /** Keeps the lock, the cache and the position of the last delivery between commands. */
 final class RecipeCommands {
@@ -103,7 +103,7 @@ final class RecipeCommands {
   }
 
   private Object produce(LogStream stream, Command c) {
-    LogProducer producer = stream.producer();
+    LogProducer producer = c.flag("quorum") ? stream.quorumProducer() : stream.producer();
     try (producer) {
       c.parts("records").forEach(record -> producer.send(LogCommands.record(record)));
       if (c.flag("close_client")) {
@@ -122,18 +122,21 @@ final class RecipeCommands {
 
   private Object join(LogStream stream, Command c) {
     var timed = c.with(MemberOptions.defaults(), "ttl_ms", (o, f) -> o.timeToLive(c.duration(f)));
+    timed = c.with(timed, "processing_timeout_ms", (o, f) -> o.processingTimeout(c.duration(f)));
     var limited = c.with(timed, "limit", (o, f) -> o.limit(c.integer(f)));
     var options = c.with(limited, "skip_trimmed", (o, f) -> o.skipTrimmed());
     return driver.open(() -> stream.member(c.text("group"), options), item -> {
       Delivery delivery = (Delivery) item;
       position = delivery.position();
-      return Answers.fields("partition", delivery.partition(), "records", delivery.records());
+      return Answers.fields("partition", delivery.partition(), "records", delivery.records(),
+          "failures", delivery.failures());
     });
   }
 
   private void commit(Command c) {
     c.timed(driver.client.collection(""), KeyCollection::withTimeout).useTransaction(one -> {
       KeyCommands.add(one, c);
+      new KeyCommands(driver, c).steps(one);
       one.setPosition(position);
     });
   }

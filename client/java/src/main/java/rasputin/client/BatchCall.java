@@ -51,7 +51,12 @@ final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
       if (operation instanceof SetOperation set && set.request.getDurabilityValue() != 0) {
         request.setDurability(set.request.getDurability());
       }
-      request.addOperations(operation.inBatch());
+      if (operation instanceof GetOperation get && get.request.getConsistencyValue() != 0) {
+        request.setConsistency(get.request.getConsistency())
+            .addOperations(get.with(get.request.toBuilder().clearConsistency()).inBatch());
+      } else {
+        request.addOperations(operation.inBatch());
+      }
     }
     return Limits.request(request.build());
   }

@@ -82,6 +82,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   }
 
   final void succeed(T value) {
+    caller.cluster().outage.noteAnswer();
     release();
     complete(value);
   }

@@ -1,25 +1,39 @@
-// Creates and drops collections.
+// Creates, describes, changes and drops collections.
 
 package rasputin.client;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
 import rasputin.client.internal.AdminProto;
 import rasputin.client.internal.CollectionProto;
 
-/** The calls that create and drop collections. This is a cheap view of its client. */
+/** The calls on collections as a whole. This is a cheap view of its client. */
 public final class Catalog {
   private static final String SERVICE = "admin.v1.CollectionService/";
   private static final Method<AdminProto.CreateCollectionResponse> CREATE =
       Method.of(SERVICE + "CreateCollection", AdminProto.CreateCollectionResponse.parser());
   private static final Method<AdminProto.GetCollectionResponse> GET =
       Method.of(SERVICE + "GetCollection", AdminProto.GetCollectionResponse.parser());
+  private static final Method<AdminProto.ListCollectionsResponse> LIST =
+      Method.of(SERVICE + "ListCollections", AdminProto.ListCollectionsResponse.parser());
+  private static final Method<AdminProto.UpdateCollectionResponse> UPDATE =
+      Method.of(SERVICE + "UpdateCollection", AdminProto.UpdateCollectionResponse.parser());
   private static final Method<AdminProto.DropCollectionResponse> DROP =
       Method.of(SERVICE + "DropCollection", AdminProto.DropCollectionResponse.parser());
 
   /** Others may drop a collection and create it with more partitions, which no error would show. */
   private static final long COUNT_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
+
+  /**
+   * The collections of a cluster.
+   *
+   * @param collections The first 1,000, ordered by id.
+   * @param more There are further ones.
+   */
+  public record Listing(List<CollectionInfo> collections, boolean more) {}
 
   record PartitionCount(int count, Stopwatch age) {}
 
@@ -41,12 +55,44 @@ public final class Catalog {
 
   /** Creates a collection, unless one of this name and type exists. A log gets one partition. */
   public void create(String name, CollectionType type) {
-    caller.await(() -> startCreate(name, type, 0));
+    create(name, type, CollectionOptions.defaults());
+  }
+
+  /** Creates a collection with options. One of this name and type that exists keeps its own. */
+  public void create(String name, CollectionType type, CollectionOptions options) {
+    caller.await(() -> startCreate(name, type, options));
   }
 
   /** Creates a collection of logs whose streams have so many partitions, from 1 to 1,024. */
   public void createLog(String name, int partitions) {
     caller.await(() -> startCreateLog(name, partitions));
+  }
+
+  /**
+   * Describes a collection.
+   *
+   * @throws RasputinException.NotFound There is none of this name.
+   */
+  public CollectionInfo get(String name) {
+    return caller.await(() -> startGet(name));
+  }
+
+  /** Describes the collections. */
+  public Listing list() {
+    return caller.await(this::startList);
+  }
+
+  /**
+   * Reads the options of a collection, and stores what a function makes of them. Of two updates at
+   * the same time, one may undo the other.
+   */
+  public CollectionInfo update(String name, UnaryOperator<CollectionOptions> change) {
+    var request = AdminProto.UpdateCollectionRequest.newBuilder()
+        .setName(name)
+        .setOptions(change.apply(get(name).options()).message)
+        .build();
+    return caller.await(
+        () -> caller.change(UPDATE, request, done -> CollectionInfo.of(done.getCollection())));
   }
 
   /** Drops a collection with all its data. */
@@ -61,11 +107,10 @@ public final class Catalog {
     if (known != null && known.age.elapsedNanos() < COUNT_NANOS_MAX) {
       return Work.done(known.count);
     }
-    var request = AdminProto.GetCollectionRequest.newBuilder().setName(name).build();
-    return caller.read(GET, request, AdminProto.GetCollectionResponse::getCollection).map(found -> {
-      int count = found.getOptions().getPartitions();
+    return new Catalog(caller).startGet(name).map(found -> {
+      int count = found.options().partitions();
       if (count == 0) {
-        throw Limits.invalid("the collection " + found.getName() + " is not of the type log");
+        throw Limits.invalid("the collection " + found.name() + " is not of the type log");
       }
       Cluster cluster = caller.cluster();
       cluster.partitionCounts.put(name, new PartitionCount(count, cluster.startStopwatch()));
@@ -73,15 +118,27 @@ public final class Catalog {
     });
   }
 
-  private Work<Void> startCreateLog(String name, int partitions) {
-    return startCreate(name, CollectionType.LOG, (int) Limits.positive("partitions", partitions));
+  private Work<CollectionInfo> startGet(String name) {
+    var request = AdminProto.GetCollectionRequest.newBuilder().setName(name).build();
+    return caller.read(GET, request, found -> CollectionInfo.of(found.getCollection()));
   }
 
-  private Work<Void> startCreate(String name, CollectionType type, int partitions) {
+  private Work<Listing> startList() {
+    return caller.read(LIST, AdminProto.ListCollectionsRequest.getDefaultInstance(),
+        all -> new Listing(
+            all.getCollectionsList().stream().map(CollectionInfo::of).toList(), all.getMore()));
+  }
+
+  private Work<Void> startCreateLog(String name, int partitions) {
+    return startCreate(name, CollectionType.LOG,
+        CollectionOptions.defaults().partitions((int) Limits.positive("partitions", partitions)));
+  }
+
+  private Work<Void> startCreate(String name, CollectionType type, CollectionOptions options) {
     var request = AdminProto.CreateCollectionRequest.newBuilder()
         .setName(name)
         .setType(CollectionProto.CollectionType.valueOf("COLLECTION_TYPE_" + type))
-        .setOptions(CollectionProto.CollectionOptions.newBuilder().setPartitions(partitions));
+        .setOptions(options.message);
     return caller.change(CREATE, request.build(), response -> forget(name));
   }
 
@@ -99,14 +156,36 @@ public final class Catalog {
   public final class Async {
     private Async() {}
 
-    /** Starts {@link Catalog#create}. */
+    /** Starts {@link Catalog#create(String, CollectionType)}. */
     public CompletableFuture<Void> create(String name, CollectionType type) {
-      return caller.async(() -> startCreate(name, type, 0));
+      return create(name, type, CollectionOptions.defaults());
+    }
+
+    /** Starts {@link Catalog#create(String, CollectionType, CollectionOptions)}. */
+    public CompletableFuture<Void> create(
+        String name, CollectionType type, CollectionOptions options) {
+      return caller.async(() -> startCreate(name, type, options));
     }
 
     /** Starts {@link Catalog#createLog}. */
     public CompletableFuture<Void> createLog(String name, int partitions) {
       return caller.async(() -> startCreateLog(name, partitions));
+    }
+
+    /** Starts {@link Catalog#get}. */
+    public CompletableFuture<CollectionInfo> get(String name) {
+      return caller.async(() -> startGet(name));
+    }
+
+    /** Starts {@link Catalog#list}. */
+    public CompletableFuture<Listing> list() {
+      return caller.async(Catalog.this::startList);
+    }
+
+    /** Starts {@link Catalog#update} on a thread of the client. */
+    public CompletableFuture<CollectionInfo> update(
+        String name, UnaryOperator<CollectionOptions> change) {
+      return caller.onThread(() -> Catalog.this.update(name, change));
     }
 
     /** Starts {@link Catalog#drop}. */

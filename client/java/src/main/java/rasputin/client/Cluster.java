@@ -2,6 +2,7 @@
 
 package rasputin.client;
 
+import io.grpc.ClientInterceptor;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
@@ -22,6 +23,9 @@ final class Cluster {
   /** This is null if routing is switched off. */
   final Leaders leaders;
   final long silenceNanos;
+  final System.Logger logger;
+  final Outage outage;
+  final List<ClientInterceptor> interceptors;
   /** This counts the appends that have taken the partitions in turn. */
   final AtomicLong appendTurn = new AtomicLong();
   /** This holds the numbers of partitions of the logs that were appended to by key. */
@@ -41,7 +45,11 @@ final class Cluster {
   }
 
   Cluster(List<Endpoint> endpoints, CredentialFiles credentials, long silence, Executor executor,
-      InstantSource wallClock, Leaders.Routing routing) {
+      InstantSource wallClock, Leaders.Routing routing, System.Logger logger,
+      List<ClientInterceptor> interceptors) {
+    this.logger = logger;
+    this.interceptors = interceptors;
+    outage = new Outage(logger, endpoints);
     this.wallClock = wallClock;
     this.credentials = credentials;
     silenceNanos = silence;

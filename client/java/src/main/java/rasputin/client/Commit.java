@@ -28,13 +28,15 @@ public final class Commit {
   private final List<Operation<?>> operations;
   private final List<Operation<?>> otherwise;
   private final List<GroupPosition> positions;
+  private final List<LogAppend> appends;
 
   Commit(List<Condition> conditions, List<Operation<?>> operations, List<Operation<?>> otherwise,
-      List<GroupPosition> positions) {
+      List<GroupPosition> positions, List<LogAppend> appends) {
     this.conditions = conditions;
     this.operations = operations;
     this.otherwise = otherwise;
     this.positions = positions;
+    this.appends = appends;
   }
 
   /** Begins a commit with these conditions, of which there may be none. */
@@ -44,49 +46,67 @@ public final class Commit {
 
   /** Begins a commit with these conditions, of which there may be none. */
   public static Commit when(List<Condition> conditions) {
-    return new Commit(List.copyOf(conditions), List.of(), List.of(), List.of());
+    return new Commit(List.copyOf(conditions), List.of(), List.of(), List.of(), List.of());
   }
 
-  /** Adds gets, sets and deletes that run if all conditions hold. */
+  /** Adds gets, sets, adds and deletes that run if all conditions hold. */
   public Commit then(Operation<?>... added) {
     return then(Arrays.asList(added));
   }
 
-  /** Adds gets, sets and deletes that run if all conditions hold. */
+  /** Adds gets, sets, adds and deletes that run if all conditions hold. */
   public Commit then(List<? extends Operation<?>> added) {
-    return new Commit(conditions, joined(operations, added), otherwise, positions);
+    return new Commit(conditions, joined(operations, added), otherwise, positions, appends);
   }
 
-  /** Adds gets, sets and deletes that run if a condition fails. */
+  /** Adds gets, sets, adds and deletes that run if a condition fails. */
   public Commit otherwise(Operation<?>... added) {
     return otherwise(Arrays.asList(added));
   }
 
-  /** Adds gets, sets and deletes that run if a condition fails. */
+  /** Adds gets, sets, adds and deletes that run if a condition fails. */
   public Commit otherwise(List<? extends Operation<?>> added) {
-    return new Commit(conditions, operations, joined(otherwise, added), positions);
+    return new Commit(conditions, operations, joined(otherwise, added), positions, appends);
   }
 
   /** Also sets the position of a group. It counts as a further condition, behind the others. */
   public Commit setPosition(GroupPosition position) {
-    return new Commit(conditions, operations, otherwise, joined(positions, List.of(position)));
+    return new Commit(
+        conditions, operations, otherwise, joined(positions, List.of(position)), appends);
+  }
+
+  /** Also appends records if all conditions hold. */
+  public Commit append(LogAppend records) {
+    return records.isEmpty() ? this : new Commit(
+        conditions, operations, otherwise, positions, joined(appends, List.of(records)));
   }
 
   Work<CommitResult> start(Caller caller) {
+    return start(caller, new Turn());
+  }
+
+  /** Uses the turn up, and notes there where the next one can be had. */
+  Work<CommitResult> start(Caller caller, Turn turn) {
     String collection = caller.collection();
-    var request = TxnProto.CommitRequest.newBuilder();
+    var request = TxnProto.CommitRequest.newBuilder().setTurn(turn.take());
     conditions.forEach(condition -> request.addComparisons(condition.encode(collection)));
     operations.forEach(operation -> request.addOperations(encode(operation, collection)));
     otherwise.forEach(operation -> request.addOtherwise(encode(operation, collection)));
     positions.forEach(position -> request.addPositions(position.inCommit()));
-    boolean writes = !positions.isEmpty()
+    appends.forEach(append -> request.addAppends(append.request));
+    boolean writes = !positions.isEmpty() || !appends.isEmpty()
         || Stream.concat(operations.stream(), otherwise.stream()).anyMatch(Operation::writes);
     return writes
-        ? caller.write(COMMIT, id -> request.setRequestId(id).build(), this::resultOf)
-        : caller.read(COMMIT, request.build(), this::resultOf);
+        ? caller.write(COMMIT, id -> request.setRequestId(id).build(), got -> resultOf(got, turn))
+        : caller.read(COMMIT, request.build(), got -> resultOf(got, turn));
   }
 
-  private CommitResult resultOf(TxnProto.CommitResponse response) {
+  private CommitResult resultOf(TxnProto.CommitResponse response, Turn turn) {
+    turn.queueAt(response.getQueue());
+    var appended = response.getAppendedList().stream()
+        .map(one -> new CommitResult.Appended(one.getCollection(), new Bytes(one.getStream()),
+            one.getPartition(), one.getFirstOffset()))
+        .toList();
     List<KvProto.BatchResult> results = response.getResultsList();
     RasputinException[] errors = results.stream()
         .map(result -> result.hasError() ? Failure.of(result.getError()).toException() : null)
@@ -94,13 +114,16 @@ public final class Commit {
     boolean success = response.getSuccess();
     return new CommitResult(success, response.getVersion(),
         success ? OptionalInt.empty() : OptionalInt.of(response.getFailedComparison()),
-        new Results(success ? operations : otherwise, results, errors));
+        new Results(success ? operations : otherwise, results, errors, appended));
   }
 
   private static TxnProto.Operation encode(Operation<?> operation, String fallback) {
     operation.check();
-    KvProto.BatchOperation step = operation.inBatch();
     var encoded = TxnProto.Operation.newBuilder().setCollection(operation.collectionOr(fallback));
+    if (operation instanceof AddOperation add) {
+      return encoded.setAdd(add.request).build();
+    }
+    KvProto.BatchOperation step = operation.inBatch();
     switch (step.getOperationCase()) {
       case GET -> encoded.setGet(step.getGet());
       case SET -> encoded.setSet(step.getSet());

@@ -2,6 +2,7 @@
 
 package rasputin.client;
 
+import java.util.List;
 import java.util.OptionalInt;
 
 /**
@@ -13,4 +14,19 @@ import java.util.OptionalInt;
  * @param results The results of the operations that ran.
  */
 public record CommitResult(
-    boolean success, long version, OptionalInt failedCondition, Results results) {}
+    boolean success, long version, OptionalInt failedCondition, Results results) {
+  /**
+   * Says where the records of one partition are.
+   *
+   * @param collection The name of the log.
+   * @param stream The name of the stream.
+   * @param partition The partition.
+   * @param firstOffset The offset of the first record. The others follow without gaps.
+   */
+  public record Appended(String collection, Bytes stream, int partition, long firstOffset) {}
+
+  /** Returns one entry for each partition that got records. */
+  public List<Appended> appended() {
+    return results == null ? List.of() : results.appended;
+  }
+}

@@ -16,4 +16,12 @@ public record Delivery(int partition, List<LogEntry> records, GroupPosition posi
   public Delivery {
     records = List.copyOf(records);
   }
+
+  /**
+   * Returns how many members have ended with only this record in hand. Unless that is 0, the
+   * delivery has one record, which you may move to a dead-letter stream.
+   */
+  public int failures() {
+    return position == null ? 0 : position.failures;
+  }
 }

@@ -5,6 +5,7 @@ package rasputin.client;
 import com.google.protobuf.MessageLite;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.ClientInterceptors;
 import io.grpc.Context;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -64,7 +65,8 @@ final class Exchange<R> {
         options = options.withCallCredentials(route.node().guard);
       }
       var described = established && oneRequest ? method.single() : method.streaming();
-      call = connection.channel.newCall(described, options);
+      call = ClientInterceptors.interceptForward(connection.channel, cluster.interceptors)
+          .newCall(described, options);
       call.start(new Events(), route.credentials().headers());
       if (established) {
         connect();

@@ -50,6 +50,7 @@ final class Feed<R> {
     if (isFinal(failure) || failingNanos + System.nanoTime() - began > owner.caller.timeout()) {
       throw failure.toException();
     }
+    owner.caller.cluster().outage.noteFailure(failure, Verdict.of(failure), System.nanoTime());
     long pause = ThreadLocalRandom.current().nextLong(RETURN_NANOS_MAX);
     pause += Math.min(failure.retryAfterNanos(), owner.caller.timeout());
     owner.track(Pause.of(owner.caller.cluster(), pause)).await();

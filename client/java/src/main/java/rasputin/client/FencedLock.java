@@ -41,13 +41,18 @@ public final class FencedLock implements AutoCloseable {
         .setHolder(options.holder.raw)
         .setNoWait(wait.isZero());
     Tenant tenant = new Tenant(caller, options.timeToLive, work -> {});
+    boolean heard = false;
+    int calls = 0;
+    String cause = "the lease of the lock was lost before the answer";
     try {
       do {
+        calls++;
         long left = wait.isZero() ? Long.MAX_VALUE : Math.max(until - System.nanoTime(), FAR_NANOS);
         Caller asking =
             Tenant.waiting(caller).withTimeout(Duration.ofNanos(Math.min(left, caller.timeout())));
         try {
           var answer = tenant.ask(asking, ACQUIRE, id -> request.setLeaseId(id).build());
+          heard |= answer != null;
           if (answer != null && answer.getAcquired()) {
             FencedLock lock = new FencedLock(caller, key, tenant.lease, answer.getToken());
             caller.cluster().threads.submit(lock::watch);
@@ -59,8 +64,14 @@ public final class FencedLock implements AutoCloseable {
             throw e;
           }
           tenant.endure(e);
+          cause = e.getMessage();
         }
-      } while (until - System.nanoTime() > 0);
+        // A far node that has granted the lease is asked twice [L-13].
+      } while (until - System.nanoTime() > 0 || !heard && calls == 1 && tenant.lease != null);
+      if (!heard) {
+        throw Failure.of(Code.UNAVAILABLE, Reason.STORE_UNREACHABLE, "no node has said who holds "
+            + "the lock; check the endpoints and the cluster: " + cause).toException();
+      }
       return Optional.empty();
     } finally {
       tenant.leave();

@@ -9,12 +9,12 @@ import rasputin.client.internal.KvProto;
 import rasputin.client.internal.RequestProto;
 import rasputin.client.internal.RequestProto.RequestId;
 
-/** Reads a key. Batches and commits refuse a get with options, except for its collection. */
+/** Reads a key. Of its options, a commit takes only the collection, and a batch the read index. */
 public final class GetOperation extends Operation<Optional<Entry>> {
   static final Method<KvProto.GetResponse> GET =
       Method.of("kv.v1.KvService/Get", KvProto.GetResponse.parser());
 
-  private final KvProto.GetRequest request;
+  final KvProto.GetRequest request;
 
   GetOperation(String collection, KvProto.GetRequest request) {
     super(collection);
@@ -105,7 +105,7 @@ public final class GetOperation extends Operation<Optional<Entry>> {
     return name.isEmpty() ? request : request.toBuilder().setCollection(name).build();
   }
 
-  private GetOperation with(KvProto.GetRequest.Builder changed) {
+  GetOperation with(KvProto.GetRequest.Builder changed) {
     return new GetOperation(collection, changed.build());
   }
 }

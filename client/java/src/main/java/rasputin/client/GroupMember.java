@@ -7,6 +7,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import rasputin.client.internal.LogProto;
 
@@ -22,6 +23,10 @@ final class GroupMember extends Cursor<Delivery> {
   /** This gathers the marks for the next poll. */
   private final LogProto.PollRequest.Builder request;
   private final Deque<LogProto.Delivery> waiting = new ArrayDeque<>();
+  private final long processingNanos;
+  /** This runs while the program has a delivery [L-22]. */
+  private Future<?> alarm;
+  private long handedOutAt;
   private LogProto.Progress inHand;
   private long polledAt;
   private boolean left;
@@ -29,6 +34,7 @@ final class GroupMember extends Cursor<Delivery> {
   GroupMember(LogCalls calls, String group, MemberOptions options) {
     super(calls.caller());
     stream = new LogStream(calls);
+    processingNanos = options.processingNanos;
     tenant = new Tenant(caller, options.timeToLive, this::track);
     request = options.request.toBuilder()
         .setCollection(caller.collection())
@@ -41,6 +47,7 @@ final class GroupMember extends Cursor<Delivery> {
     if (left) {
       return null;
     }
+    stopAlarm();
     if (inHand != null) {
       request.addProcessed(inHand);
       inHand = null;
@@ -63,12 +70,15 @@ final class GroupMember extends Cursor<Delivery> {
     int partition = inHand.getPartition();
     GroupPosition position = stream.position(request.getGroup(), partition, inHand.getNextOffset())
         .claim(inHand.getClaim()).expectedOffset(inHand.getExpectedOffset());
-    return List.of(new Delivery(partition, records, position));
+    setAlarm(partition);
+    return List.of(new Delivery(
+        partition, records, new GroupPosition(position.request.toBuilder(), next.getFailures())));
   }
 
   @Override
   synchronized void cleanUp() {
     left = true;
+    stopAlarm();
     try {
       if (request.getProcessedCount() > 0 && tenant.hasLease()) {
         var last = request.setLeaving(true).build();
@@ -77,6 +87,31 @@ final class GroupMember extends Cursor<Delivery> {
     } finally {
       tenant.leave();
     }
+  }
+
+  private void setAlarm(int partition) {
+    if (processingNanos == 0) {
+      return;
+    }
+    Lease lease = tenant.lease;
+    String group = request.getGroup();
+    handedOutAt = System.nanoTime();
+    alarm = caller.cluster().threads.schedule(processingNanos, () -> {
+      caller.cluster().logger.log(System.Logger.Level.WARNING, "a Rasputin member leaves the group "
+          + group + ", because a delivery of partition " + partition + " has taken too long; "
+          + "mend the handler, lower the limit or raise the processing timeout");
+      tenant.startRevoke(lease);
+    });
+  }
+
+  /** Makes sure that a delivery which was late is not marked. */
+  private void stopAlarm() {
+    if (alarm != null && System.nanoTime() - handedOutAt >= processingNanos) {
+      tenant.lease.abandon();
+    } else if (alarm != null) {
+      alarm.cancel(false);
+    }
+    alarm = null;
   }
 
   private void poll() {

@@ -11,8 +11,15 @@ import rasputin.client.internal.TxnProto;
  */
 public final class GroupPosition {
   final LogProto.SetPositionRequest request;
+  /** This is {@link Delivery#failures}. A new component there would break record patterns. */
+  final int failures;
 
   GroupPosition(LogProto.SetPositionRequest.Builder request) {
+    this(request, 0);
+  }
+
+  GroupPosition(LogProto.SetPositionRequest.Builder request, int failures) {
+    this.failures = failures;
     this.request = request.build();
   }
 

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 
 /**
  * The keys of one collection. This is a cheap view of its client, and needs no closing. Its calls
@@ -33,6 +34,16 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     return caller.await(() -> start(operation));
   }
 
+  /** Adds to a key atomically, and returns the sum; see {@link AddOperation}. */
+  public long add(String key, long amount) {
+    return execute(Operation.add(key, amount));
+  }
+
+  /** Adds to a key atomically, and returns the sum; see {@link AddOperation}. */
+  public long add(Bytes key, long amount) {
+    return execute(Operation.add(key, amount));
+  }
+
   /**
    * Executes up to 1,024 independent operations in one call, in any order and not atomically. It
    * throws only if the whole batch has failed, so look at each result.
@@ -56,6 +67,39 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     return Scan.open(caller, range, options);
   }
 
+  /** Counts the keys of an interval, by a scan without their values. */
+  public long count(KeyRange range) {
+    return count(range, ScanOptions.defaults());
+  }
+
+  /** Counts the keys of an interval, by a scan without their values. */
+  public long count(KeyRange range, ScanOptions options) {
+    try (Scan keys = scan(range, options.keysOnly())) {
+      return keys.stream().count();
+    }
+  }
+
+  /**
+   * Removes the keys of an interval, and returns their number. It is not atomic: after any error
+   * some may be gone, and the call is safe to repeat. The timeout applies to each page. An interval
+   * without any bound is refused.
+   */
+  public long deleteRange(KeyRange range) {
+    if (range.equals(KeyRange.all())) {
+      throw Limits.invalid("the interval has no bound; to delete all keys, start at a zero byte");
+    }
+    long count = 0;
+    try (Scan keys = scan(range, ScanOptions.defaults().keysOnly())) {
+      while (keys.iterator().hasNext()) {
+        Results results = batch(keys.stream().limit(ScanOptions.PAGE_ROWS_MAX)
+            .map(entry -> Operation.delete(entry.key())).toList());
+        count += IntStream.range(0, results.size())
+            .filter(i -> ((DeleteResult) results.get(i)).found()).count();
+      }
+    }
+    return count;
+  }
+
   /** Executes a commit atomically. A failed condition is a result, not an error. */
   public CommitResult commit(Commit commit) {
     return caller.await(() -> commit.start(caller));
@@ -64,6 +108,8 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
   /**
    * Runs a function as a serializable transaction, and returns its result. After a conflict the
    * function runs again. If it throws, nothing is written, and its exception comes out unchanged.
+   * Transactions that collide on a key which they write queue for it, and the oldest goes first.
+   * They then have five minutes, unless the client or the view names a timeout.
    *
    * @throws RasputinException.Conflict The conflicts went on until the timeout.
    */
@@ -123,7 +169,11 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     return tryLock(key, Limits.FOREVER, options).orElseThrow();
   }
 
-  /** Waits at most about so long for a lock. With a wait of 0 it takes only one that is free. */
+  /**
+   * Waits at most about so long for a lock. With a wait of 0 it takes only one that is free.
+   *
+   * @throws RasputinException.Unavailable No node has answered in that time.
+   */
   public Optional<FencedLock> tryLock(Bytes key, Duration wait, LockOptions options) {
     return FencedLock.acquire(caller, key, wait, options);
   }
@@ -163,6 +213,21 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     @Override
     public <R> CompletableFuture<R> execute(Operation<R> operation) {
       return caller.async(() -> start(operation));
+    }
+
+    /** Starts {@link KeyCollection#add(String, long)}. */
+    public CompletableFuture<Long> add(String key, long amount) {
+      return execute(Operation.add(key, amount));
+    }
+
+    /** Starts {@link KeyCollection#count(KeyRange)} on a thread of the client. */
+    public CompletableFuture<Long> count(KeyRange range) {
+      return caller.onThread(() -> KeyCollection.this.count(range));
+    }
+
+    /** Starts {@link KeyCollection#deleteRange} on a thread of the client. */
+    public CompletableFuture<Long> deleteRange(KeyRange range) {
+      return caller.onThread(() -> KeyCollection.this.deleteRange(range));
     }
 
     /** Starts {@link KeyCollection#batch}. */

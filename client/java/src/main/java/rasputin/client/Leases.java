@@ -54,7 +54,7 @@ public final class Leases {
 
   /** Creates a lease with a time to live from 1 second to 365 days, and keeps renewing it. */
   public Lease grant(Duration timeToLive) {
-    return caller.await(() -> startGrant(timeToLive));
+    return caller.await(() -> startGrant(timeToLive, caller.timeout()));
   }
 
   /** Renews a lease that was granted elsewhere, and keeps renewing it. */
@@ -91,10 +91,11 @@ public final class Leases {
     return new DatedCall<>(caller, KEEP_ALIVE, request.build(), shares).start();
   }
 
-  Work<Lease> startGrant(Duration timeToLive) {
+  Work<Lease> startGrant(Duration timeToLive, long timeoutNanos) {
     long millis = Limits.millis("the time to live", timeToLive);
     var request = LeaseProto.GrantRequest.newBuilder().setTtlMs(millis).build();
-    return new DatedCall<>(caller, GRANT, request, 1).start().map(
+    Caller granting = caller.withTimeout(Duration.ofNanos(timeoutNanos));
+    return new DatedCall<>(granting, GRANT, request, 1).start().map(
         granted -> Lease.keep(caller, granted.response.getLeaseId(), millis, granted.sinceSent));
   }
 
@@ -134,7 +135,7 @@ public final class Leases {
 
     /** Starts {@link Leases#grant}. */
     public CompletableFuture<Lease> grant(Duration timeToLive) {
-      return handOver(() -> startGrant(timeToLive));
+      return handOver(() -> startGrant(timeToLive, caller.timeout()));
     }
 
     /** Starts {@link Leases#keepAlive}. */

@@ -49,17 +49,18 @@ record LogCalls(Caller caller, ByteString stream) {
     return work;
   }
 
-  Work<Long> trim(int partition, long before) {
+  Work<Long> trim(int partition, long before, boolean beyondEnd) {
     var request = LogProto.TrimRequest.newBuilder()
         .setCollection(caller.collection())
         .setStream(stream)
         .setPartition(Limits.partition(partition))
+        .setBeyondEnd(beyondEnd)
         .setBefore(Limits.notNegative("the offset", before));
     return caller.change(TRIM, request.build(), LogProto.TrimResponse::getOldestOffset);
   }
 
-  Work<StreamInfo> describe() {
-    return describe(LogProto.DescribeResponse.newBuilder());
+  Work<StreamInfo> describe(DescribeOptions options) {
+    return describe(options, LogProto.DescribeResponse.newBuilder());
   }
 
   Work<PositionResult> setPosition(GroupPosition position) {
@@ -107,14 +108,17 @@ record LogCalls(Caller caller, ByteString stream) {
   }
 
   /** Adds the remaining pages to those that have come. */
-  private Work<StreamInfo> describe(LogProto.DescribeResponse.Builder all) {
-    var request = LogProto.DescribeRequest.newBuilder()
+  private Work<StreamInfo> describe(
+      DescribeOptions options, LogProto.DescribeResponse.Builder all) {
+    var request = options.request.toBuilder()
         .setCollection(caller.collection())
         .setStream(stream)
         .setPageToken(all.getNextPageToken());
     return caller.read(DESCRIBE, request.build(), Function.identity()).then(page -> {
       all.mergeFrom(page);
-      return page.getNextPageToken().isEmpty() ? Work.done(StreamInfo.of(all)) : describe(all);
+      return page.getNextPageToken().isEmpty()
+          ? Work.done(StreamInfo.of(all))
+          : describe(options, all);
     });
   }
 

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import rasputin.client.internal.LogProto;
+import rasputin.client.internal.RequestProto;
 
 /**
  * Appends each record once. Records with one key share a partition and keep their order, and those
@@ -34,6 +35,7 @@ public final class LogProducer implements AutoCloseable {
 
   private final Caller caller;
   private final ByteString stream;
+  private final RequestProto.Durability durability;
   /** This guards all that follows. It is never held around gRPC. */
   private final Object lock = new Object();
   private final Deque<Batch> waiting = new ArrayDeque<>();
@@ -44,7 +46,8 @@ public final class LogProducer implements AutoCloseable {
   private boolean closed;
   private RasputinException failure;
 
-  LogProducer(Caller caller, ByteString stream) {
+  LogProducer(Caller caller, ByteString stream, RequestProto.Durability durability) {
+    this.durability = durability;
     this.caller = caller.withTimeout(Duration.ofNanos(caller.deliveryTimeout()));
     this.stream = stream;
   }
@@ -158,6 +161,7 @@ public final class LogProducer implements AutoCloseable {
     var request = LogProto.ProduceRequest.newBuilder()
         .setCollection(caller.collection())
         .setStream(stream)
+        .setDurability(durability)
         .addAllRecords(batch.records);
     try {
       caller.numbered(batch.records.size(), id -> {
@@ -173,7 +177,7 @@ public final class LogProducer implements AutoCloseable {
 
   private void answered(Batch batch, Throwable error) {
     if (error != null) {
-      System.getLogger(LogProducer.class.getName()).log(System.Logger.Level.WARNING,
+      caller.cluster().logger.log(System.Logger.Level.WARNING,
           "a Rasputin producer has given up; unconfirmed() has its records: " + error.getMessage());
     }
     synchronized (lock) {

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import rasputin.client.internal.LogProto;
+import rasputin.client.internal.RequestProto;
 
 /** One stream of records, with its partitions and groups. This is a cheap view of its client. */
 public final class LogStream {
@@ -50,7 +51,12 @@ public final class LogStream {
 
   /** Makes a producer, which gathers records and appends them in the background. Close it. */
   public LogProducer producer() {
-    return new LogProducer(caller, calls.stream());
+    return new LogProducer(caller, calls.stream(), RequestProto.Durability.DURABILITY_UNSPECIFIED);
+  }
+
+  /** Makes a producer that waits for a quorum even in a collection that allows early answers. */
+  public LogProducer quorumProducer() {
+    return new LogProducer(caller, calls.stream(), RequestProto.Durability.DURABILITY_QUORUM);
   }
 
   /** Makes a member with the default options; see {@link #member(String, MemberOptions)}. */
@@ -69,12 +75,22 @@ public final class LogStream {
 
   /** Removes the records below an offset, and returns where the partition begins now. */
   public long trim(int partition, long before) {
-    return caller.await(() -> calls.trim(partition, before));
+    return caller.await(() -> calls.trim(partition, before, false));
+  }
+
+  /** Trims up to an offset that may lie beyond the end, and that the next record then gets. */
+  public long trimBeyondEnd(int partition, long before) {
+    return caller.await(() -> calls.trim(partition, before, true));
   }
 
   /** Describes the partitions and the groups of readers. */
   public StreamInfo describe() {
-    return caller.await(calls::describe);
+    return describeWith(DescribeOptions.defaults());
+  }
+
+  /** Describes only one group, or an earlier state. */
+  public StreamInfo describeWith(DescribeOptions options) {
+    return caller.await(() -> calls.describe(options));
   }
 
   /** Returns a position at which a group reads on, without setting it. 0 removes the position. */
@@ -123,12 +139,22 @@ public final class LogStream {
 
     /** Starts {@link LogStream#trim}. */
     public CompletableFuture<Long> trim(int partition, long before) {
-      return caller.async(() -> calls.trim(partition, before));
+      return caller.async(() -> calls.trim(partition, before, false));
+    }
+
+    /** Starts {@link LogStream#trimBeyondEnd}. */
+    public CompletableFuture<Long> trimBeyondEnd(int partition, long before) {
+      return caller.async(() -> calls.trim(partition, before, true));
     }
 
     /** Starts {@link LogStream#describe}. */
     public CompletableFuture<StreamInfo> describe() {
-      return caller.async(calls::describe);
+      return describeWith(DescribeOptions.defaults());
+    }
+
+    /** Starts {@link LogStream#describeWith}. */
+    public CompletableFuture<StreamInfo> describeWith(DescribeOptions options) {
+      return caller.async(() -> calls.describe(options));
     }
 
     /** Starts {@link LogStream#setPosition}. */

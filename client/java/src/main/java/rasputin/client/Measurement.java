@@ -28,6 +28,13 @@ public final class Measurement {
         SeriesProto.Cell.newBuilder().setMetric(metric).setHistogram(histogram.encode()));
   }
 
+  /** Adds single values, which count after those of a histogram. */
+  public Measurement values(double... values) {
+    var changed = cell.toBuilder();
+    Arrays.stream(values).forEach(changed::addValues);
+    return new Measurement(changed);
+  }
+
   /** Adds a label. */
   public Measurement label(String name, String value) {
     return new Measurement(cell.toBuilder().putLabels(name, value));

@@ -13,8 +13,12 @@ public final class MemberOptions {
 
   final LogProto.PollRequest request;
   final Duration timeToLive;
+  /** This is 0 if there is no limit. */
+  final long processingNanos;
 
-  private MemberOptions(LogProto.PollRequest.Builder request, Duration timeToLive) {
+  private MemberOptions(
+      LogProto.PollRequest.Builder request, Duration timeToLive, long processingNanos) {
+    this.processingNanos = processingNanos;
     this.request = request.build();
     this.timeToLive = Objects.requireNonNull(timeToLive);
   }
@@ -22,22 +26,30 @@ public final class MemberOptions {
   /** Returns the options of a member with a lease of 10 seconds. */
   public static MemberOptions defaults() {
     return new MemberOptions(
-        LogProto.PollRequest.newBuilder().setLimit(RECORDS), Tenant.TIME_TO_LIVE);
+        LogProto.PollRequest.newBuilder().setLimit(RECORDS), Tenant.TIME_TO_LIVE, 0);
   }
 
   /** Passes the partitions on so long after the member has failed, which is at least a second. */
   public MemberOptions timeToLive(Duration time) {
-    return new MemberOptions(request.toBuilder(), time);
+    return new MemberOptions(request.toBuilder(), time, processingNanos);
   }
 
   /** Goes on at the oldest record if a position is trimmed, instead of failing. */
   public MemberOptions skipTrimmed() {
-    return new MemberOptions(request.toBuilder().setSkipTrimmed(true), timeToLive);
+    return new MemberOptions(request.toBuilder().setSkipTrimmed(true), timeToLive, processingNanos);
   }
 
   /** Puts at most so many records into one delivery. The default is 500. */
   public MemberOptions limit(int records) {
     Limits.positive("the limit", records);
-    return new MemberOptions(request.toBuilder().setLimit(records), timeToLive);
+    return new MemberOptions(request.toBuilder().setLimit(records), timeToLive, processingNanos);
+  }
+
+  /**
+   * Leaves the group if a delivery is in hand for longer, so that others take the partitions. A
+   * commit of that delivery's position then fails, and asking for the next delivery joins again.
+   */
+  public MemberOptions processingTimeout(Duration time) {
+    return new MemberOptions(request.toBuilder(), timeToLive, Limits.timeout(time));
   }
 }

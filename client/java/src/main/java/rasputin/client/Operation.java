@@ -17,7 +17,8 @@ import rasputin.client.internal.RequestProto.RequestId;
  * @param <R> The type of the result.
  */
 public abstract sealed class Operation<R>
-    permits GetOperation, VersionedGet, SetOperation, CompareAndSetOperation, DeleteOperation {
+    permits GetOperation, VersionedGet, SetOperation, CompareAndSetOperation, DeleteOperation,
+        AddOperation {
   /** This is null unless the operation names a collection of its own. */
   final String collection;
 
@@ -65,6 +66,17 @@ public abstract sealed class Operation<R>
   /** Returns an operation that removes a key. */
   public static DeleteOperation delete(String key) {
     return delete(Bytes.of(key));
+  }
+
+  /** Returns an operation that adds to a key atomically. The amount may be negative. */
+  public static AddOperation add(Bytes key, long amount) {
+    var request = KvProto.AddOperation.newBuilder().setKey(key.raw).setAmount(amount);
+    return new AddOperation(null, request.build());
+  }
+
+  /** Returns an operation that adds to a key atomically. The amount may be negative. */
+  public static AddOperation add(String key, long amount) {
+    return add(Bytes.of(key), amount);
   }
 
   /** Returns this operation for another collection than the one that executes it. */

@@ -18,7 +18,7 @@ import rasputin.client.internal.KvProto;
 
 /**
  * Decides what a pipeline sends, and what follows from results and failures. It never calls gRPC or
- * a user's code, so users' threads, the sender and gRPC's event loop can share its one lock.
+ * a user's code but the logger, so users' threads, the sender and gRPC's event loop share its lock.
  */
 final class PipelineQueue implements Cluster.Abortable {
   private static final int OPEN_MAX = 4096;
@@ -60,6 +60,9 @@ final class PipelineQueue implements Cluster.Abortable {
     lock.lock();
     try {
       int bytes = operation.check();
+      if (operation instanceof AddOperation) {
+        throw AddOperation.misplaced();
+      }
       while (refusal == null && (open.size() >= OPEN_MAX || openBytes >= OPEN_BYTES_MAX)) {
         room.await();
       }
@@ -202,6 +205,7 @@ final class PipelineQueue implements Cluster.Abortable {
       return;
     }
     if (!result.hasError()) {
+      cluster.outage.noteAnswer();
       finish(task);
       task.succeed(cluster.threads, result);
       return;

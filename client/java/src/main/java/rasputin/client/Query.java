@@ -31,6 +31,18 @@ public final class Query {
     return new Query(request.toBuilder().addConditions(condition(label, values, true)));
   }
 
+  /** Counts only series whose whole label matches a regular expression of RE2. */
+  public Query whereMatches(String label, String pattern) {
+    var condition = matching(label, pattern, false);
+    return new Query(request.toBuilder().addConditions(condition));
+  }
+
+  /** Counts only series whose whole label does not match a regular expression of RE2. */
+  public Query whereNotMatches(String label, String pattern) {
+    var condition = matching(label, pattern, true);
+    return new Query(request.toBuilder().addConditions(condition));
+  }
+
   /** Counts only values from this time on, which is rounded down to the resolution of its age. */
   public Query from(Instant time) {
     return new Query(request.toBuilder().setFromMs(Limits.epochMillis(time)));
@@ -73,6 +85,12 @@ public final class Query {
   public Query atLeastVersion(long version) {
     return new Query(
         request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));
+  }
+
+  /** The API takes an empty pattern for none, so the empty value stands for it. */
+  static SeriesProto.Condition matching(String label, String pattern, boolean negated) {
+    String[] values = pattern.isEmpty() ? new String[] {""} : new String[0];
+    return condition(label, values, negated).toBuilder().setPattern(pattern).build();
   }
 
   static SeriesProto.Condition condition(String label, String[] values, boolean negated) {

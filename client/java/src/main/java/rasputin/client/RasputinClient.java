@@ -2,9 +2,11 @@
 
 package rasputin.client;
 
+import io.grpc.ClientInterceptor;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Executor;
@@ -63,7 +65,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
     return new Leases(caller);
   }
 
-  /** Returns the calls that create and drop collections. */
+  /** Returns the calls that create, describe, change and drop collections. */
   public Catalog catalog() {
     return new Catalog(caller);
   }
@@ -89,6 +91,8 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
     private Path certsDir;
     private Path tokenFile;
     private Executor executor;
+    private System.Logger logger = System.getLogger("rasputin.client");
+    private final List<ClientInterceptor> interceptors = new ArrayList<>();
     private Leaders.Routing routing = Leaders.Routing.UNLESS_PROXIED;
 
     private Builder() {}
@@ -109,7 +113,7 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
 
     /**
      * Sets the time of a call with all its attempts. The default is 10 seconds, but five minutes
-     * for the batches of a producer and the operations of a pipeline.
+     * for the batches of a producer, the operations of a pipeline and a queued transaction.
      */
     public Builder timeout(Duration time) {
       timeout = Limits.timeout(time);
@@ -165,6 +169,24 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
     }
 
     /**
+     * Replaces the logger {@code rasputin.client}, which gets repeats at the debug level and
+     * outages as warnings. It may run on gRPC's event loop, so it must not call the client.
+     */
+    public Builder logger(System.Logger target) {
+      logger = Objects.requireNonNull(target);
+      return this;
+    }
+
+    /**
+     * Adds an interceptor of gRPC, which sees each attempt as a streaming call. The first one is
+     * the outermost. It may run on gRPC's event loop, so it must not block.
+     */
+    public Builder intercept(ClientInterceptor interceptor) {
+      interceptors.add(Objects.requireNonNull(interceptor));
+      return this;
+    }
+
+    /**
      * Makes the client, without waiting for the network.
      *
      * @throws RasputinException.InvalidArgument There is no endpoint, or a file cannot be used.
@@ -179,8 +201,8 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
         throw Limits.invalid("a client needs at least one endpoint");
       }
       var credentials = new CredentialFiles(certsDir, tokenFile);
-      var cluster =
-          new Cluster(endpoints, credentials, silenceTimeout, executor, wallClock, routing);
+      var cluster = new Cluster(endpoints, credentials, silenceTimeout, executor, wallClock,
+          routing, logger, List.copyOf(interceptors));
       return new RasputinClient(
           new Caller(cluster, "", timeout, deliveryTimeout, attemptTimeout, null));
     }

@@ -23,6 +23,7 @@ final class Repeats {
   private final long deadline;
   private final long attemptMin;
   private int waits;
+  private long failingSince;
   private int overloads;
   private boolean outlastsOverload;
   private int refusals;
@@ -74,6 +75,10 @@ final class Repeats {
   /** Notes the failure of an attempt, moves on if it says so, and returns the wait or END. */
   long after(Failure failure, Route route, boolean sent) {
     Verdict verdict = Verdict.of(failure, route);
+    if (waits == 0) {
+      failingSince = System.nanoTime();
+    }
+    cluster.outage.noteFailure(failure, verdict, failingSince);
     note(failure, route, sent && verdict.unknown());
     boolean renewed = failure.code() == Code.UNAUTHENTICATED && cluster.renewCredentials(route);
     if (verdict.moveOn() && !renewed) {

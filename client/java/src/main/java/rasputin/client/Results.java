@@ -10,6 +10,9 @@ import rasputin.client.internal.KvProto;
 
 /** A result or an error for each operation of a batch or a commit, in their order. */
 public final class Results {
+  /** This is {@link CommitResult#appended}. A new component there would break record patterns. */
+  final List<CommitResult.Appended> appended;
+
   private final List<Operation<?>> operations;
   private final List<KvProto.BatchResult> results;
   private final RasputinException[] errors;
@@ -17,6 +20,12 @@ public final class Results {
   /** Each operation has a result where its error is null. */
   Results(List<Operation<?>> operations, List<KvProto.BatchResult> results,
       RasputinException[] errors) {
+    this(operations, results, errors, List.of());
+  }
+
+  Results(List<Operation<?>> operations, List<KvProto.BatchResult> results,
+      RasputinException[] errors, List<CommitResult.Appended> appended) {
+    this.appended = appended;
     this.operations = operations;
     this.results = results;
     this.errors = errors;

@@ -94,22 +94,30 @@ public final class Scan extends Cursor<Entry> {
   }
 
   private void goOn(List<Entry> entries, KvProto.ScanResponse last) {
-    Bytes start = new Bytes(entries.isEmpty()
-        ? request.getStart()
-        : KeyRange.after(entries.get(entries.size() - 1).key().raw));
-    if (last.getRowsCount() == 0 && resumesBeyond(last, start.raw)) {
-      start = new Bytes(last.getResumeKey());
+    if (!entries.isEmpty()) {
+      ByteString key = entries.get(entries.size() - 1).key().raw;
+      moveTo(request.getReverse() ? key : KeyRange.after(key));
     }
-    boolean more = !start.isEmpty() && !new KeyRange(start, new Bytes(request.getEnd())).isEmpty();
-    if (more && refusal == null) {
-      request.setStart(start.raw);
+    if (last.getRowsCount() == 0 && advances(last, request)) {
+      moveTo(last.getResumeKey());
+    }
+    KeyRange rest = new KeyRange(new Bytes(request.getStart()), new Bytes(request.getEnd()));
+    if ((request.getReverse() || !rest.start().isEmpty()) && !rest.isEmpty() && refusal == null) {
       askForPage();
+    }
+  }
+
+  private void moveTo(ByteString bound) {
+    if (request.getReverse()) {
+      request.setEnd(bound);
+    } else {
+      request.setStart(bound);
     }
   }
 
   private void askForPage() {
     var next = request.setLimit(Math.min(remaining, request.getPageRowsMax())).build();
-    ToIntFunction<KvProto.ScanResponse> weigh = response -> weight(response, next.getStart());
+    ToIntFunction<KvProto.ScanResponse> weigh = response -> weight(response, next);
     Supplier<Work<PageCall.Page<KvProto.ScanResponse>>> call =
         () -> new PageCall<>(caller, SCAN, next, weigh, PAGE_BYTES).start();
     if (held != null && sinceHeld.elapsedNanos() >= PROLONG_NANOS) {
@@ -120,13 +128,17 @@ public final class Scan extends Cursor<Entry> {
     }
   }
 
-  private static boolean resumesBeyond(KvProto.ScanResponse response, ByteString key) {
-    return ByteString.unsignedLexicographicalComparator().compare(response.getResumeKey(), key) > 0;
+  private static boolean advances(
+      KvProto.ScanResponse response, KvProto.ScanRequestOrBuilder asked) {
+    Bytes key = new Bytes(response.getResumeKey());
+    return asked.getReverse()
+        ? !key.isEmpty() && new KeyRange(Bytes.EMPTY, new Bytes(asked.getEnd())).contains(key)
+        : key.compareTo(new Bytes(asked.getStart())) > 0;
   }
 
-  /** A response without rows has some weight if it takes the scan beyond its start. */
-  private static int weight(KvProto.ScanResponse response, ByteString start) {
-    int bytes = resumesBeyond(response, start) ? 1 : 0;
+  /** A response without rows has some weight if it takes the scan further. */
+  private static int weight(KvProto.ScanResponse response, KvProto.ScanRequest asked) {
+    int bytes = advances(response, asked) ? 1 : 0;
     for (KvProto.KeyValue row : response.getRowsList()) {
       bytes += row.getKey().size() + row.getValue().size();
     }

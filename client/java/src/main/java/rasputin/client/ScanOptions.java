@@ -30,6 +30,11 @@ public final class ScanOptions {
     return new ScanOptions(request.toBuilder().setLimit(Limits.positive("the limit", keys)));
   }
 
+  /** Descends from the end of the interval, where the limit then begins. */
+  public ScanOptions reverse() {
+    return new ScanOptions(request.toBuilder().setReverse(true));
+  }
+
   /** Leaves the values out. */
   public ScanOptions keysOnly() {
     return new ScanOptions(request.toBuilder().setKeysOnly(true));

@@ -29,6 +29,18 @@ public final class SeriesDeletion {
         request.toBuilder().addConditions(Query.condition(label, values, true)));
   }
 
+  /** Deletes only series whose whole label matches a regular expression of RE2. */
+  public SeriesDeletion whereMatches(String label, String pattern) {
+    var condition = Query.matching(label, pattern, false);
+    return new SeriesDeletion(request.toBuilder().addConditions(condition));
+  }
+
+  /** Deletes only series whose whole label does not match a regular expression of RE2. */
+  public SeriesDeletion whereNotMatches(String label, String pattern) {
+    var condition = Query.matching(label, pattern, true);
+    return new SeriesDeletion(request.toBuilder().addConditions(condition));
+  }
+
   /** Only counts the series. */
   public SeriesDeletion dryRun() {
     return new SeriesDeletion(request.toBuilder().setDryRun(true));

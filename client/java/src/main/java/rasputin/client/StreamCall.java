@@ -57,6 +57,7 @@ final class StreamCall<R> extends Call<R, R> {
   @Override
   public void received(R response) {
     stopTimer();
+    caller.cluster().outage.noteAnswer();
     if (!complete(response)) {
       awaited.complete(new Event<>(response, null));
     }

@@ -57,7 +57,9 @@ final class Tenant {
     Leases leases = new Leases(caller);
     if (!hasLease()) {
       leave();
-      lease = await(leases.startGrant(timeToLive));
+      // A short wait must not last for the whole timeout, but a new connection needs some time.
+      long limit = Math.min(caller.timeout(), Math.max(asking.timeout(), caller.attemptTimeout()));
+      lease = await(leases.startGrant(timeToLive, limit));
     }
     try {
       R response = await(asking.read(method, request.apply(lease.id()), Function.identity()));
@@ -91,11 +93,15 @@ final class Tenant {
     Lease former = lease;
     lease = null;
     if (former != null) {
-      former.abandon();
       // Its failure does not matter, and joining ignores interrupts.
-      new Leases(caller.withTimeout(FAREWELL)).startRevoke(former.id())
-          .exceptionally(error -> null).join();
+      startRevoke(former).exceptionally(error -> null).join();
     }
+  }
+
+  /** Ends one of the tenant's leases. Any thread may call this. */
+  Work<Void> startRevoke(Lease own) {
+    own.abandon();
+    return new Leases(caller.withTimeout(FAREWELL)).startRevoke(own.id());
   }
 
   private <T> T await(Work<T> work) {

@@ -64,6 +64,11 @@ public final class TimeseriesCollection {
     return caller.await(() -> startQuery(query));
   }
 
+  /** Also returns how the times of the query were rounded, and how much it has read. */
+  public QueryResult.Detailed queryWithDetails(Query query) {
+    return caller.await(() -> startDetailedQuery(query));
+  }
+
   /**
    * Deletes series with all their cells, in portions that each have the timeout. After any error
    * some may be gone, and the call is safe to repeat.
@@ -106,9 +111,13 @@ public final class TimeseriesCollection {
   }
 
   private Work<QueryResult> startQuery(Query query) {
+    return startDetailedQuery(query).map(QueryResult.Detailed::result);
+  }
+
+  private Work<QueryResult.Detailed> startDetailedQuery(Query query) {
     var request = query.request.toBuilder().setCollection(caller.collection()).build();
     return new PageCall<>(longRead(), QUERY, request, response -> 0, 1).start().map(
-        all -> QueryResult.of(all.responses()));
+        all -> QueryResult.Detailed.of(all.responses()));
   }
 
   private Work<DeletedSeries> startDelete(SeriesDeletion which) {
@@ -169,6 +178,11 @@ public final class TimeseriesCollection {
     /** Starts {@link TimeseriesCollection#queryWithNotes}. */
     public CompletableFuture<QueryResult> queryWithNotes(Query query) {
       return caller.async(() -> startQuery(query));
+    }
+
+    /** Starts {@link TimeseriesCollection#queryWithDetails}. */
+    public CompletableFuture<QueryResult.Detailed> queryWithDetails(Query query) {
+      return caller.async(() -> startDetailedQuery(query));
     }
 
     /** Starts {@link TimeseriesCollection#deleteSeries}. */

@@ -56,10 +56,14 @@ public final class Transaction {
   public Optional<Bytes> get(Bytes key) {
     String collection = caller.collection();
     Operation<?> written = run.writes(collection).get(key);
-    if (written != null) {
-      return valueOf(written);
+    if (written instanceof AddOperation add) {
+      return Optional.of(add.addedTo(stored(key)));
     }
-    return run.values(collection).computeIfAbsent(key, unread -> {
+    return written == null ? stored(key) : valueOf(written);
+  }
+
+  private Optional<Bytes> stored(Bytes key) {
+    return run.values(caller.collection()).computeIfAbsent(key, unread -> {
       Optional<Entry> entry = new KeyCollection(caller).execute(Operation.get(key));
       protect(entry.isEmpty()
           ? Condition.absent(key)
@@ -105,6 +109,11 @@ public final class Transaction {
       end = new Bytes(KeyRange.after(rows.lastKey().raw));
     }
     protect(range.start(), end, seen);
+    for (Entry entry : seen) {
+      if (own.get(entry.key()) instanceof AddOperation add) {
+        rows.put(entry.key(), add.addedTo(Optional.of(entry.value())));
+      }
+    }
     return rows;
   }
 
@@ -123,6 +132,29 @@ public final class Transaction {
     set.check();
     String collection = set.collectionOr(caller.collection());
     run.writes(collection).put(new Bytes(set.request.getKey()), set.in(collection));
+  }
+
+  /** Adds to a key when the transaction commits; see {@link #add(AddOperation)}. */
+  public void add(String key, long amount) {
+    add(Operation.add(key, amount));
+  }
+
+  /** Adds to a key when the transaction commits; see {@link #add(AddOperation)}. */
+  public void add(Bytes key, long amount) {
+    add(Operation.add(key, amount));
+  }
+
+  /** Adds without reading, and so conflicts with nobody unless the key is also read. */
+  public void add(AddOperation add) {
+    add.check();
+    AddOperation placed = add.in(add.collectionOr(caller.collection()));
+    run.writes(placed.collection)
+        .merge(new Bytes(add.request.getKey()), placed, (earlier, same) -> placed.after(earlier));
+  }
+
+  /** Appends records to a log when the transaction commits. */
+  public void append(LogAppend records) {
+    run.append(records);
   }
 
   /** Removes a key when the transaction commits. */
@@ -181,7 +213,11 @@ public final class Transaction {
     run.protect(read.in(caller.collection()));
   }
 
+  /** Returns what a write makes of an absent key. */
   private static Optional<Bytes> valueOf(Operation<?> write) {
+    if (write instanceof AddOperation add) {
+      return Optional.of(add.addedTo(Optional.empty()));
+    }
     return write instanceof SetOperation set
         ? Optional.of(new Bytes(set.request.getValue()))
         : Optional.empty();

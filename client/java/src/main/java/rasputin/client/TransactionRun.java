@@ -25,18 +25,23 @@ final class TransactionRun {
   private final List<Condition> required = new ArrayList<>();
   private final List<Condition> reads = new ArrayList<>();
   private final List<GroupPosition> positions = new ArrayList<>();
+  private final List<LogAppend> appends = new ArrayList<>();
+  private final Turn turn;
   private boolean ended;
 
-  private TransactionRun(Caller caller) {
+  private TransactionRun(Caller caller, Turn turn) {
+    this.turn = turn;
     this.caller = caller;
   }
 
   static <T, E extends Exception> T untilCommitted(Caller caller, Transaction.Body<T, E> body)
       throws E {
     caller.cluster().checkOpen();
-    long deadline = System.nanoTime() + caller.timeout();
+    long began = System.nanoTime();
+    long deadline = began + caller.timeout();
+    Turn turn = new Turn();
     for (int waits = 0; ; waits++) {
-      TransactionRun run = new TransactionRun(caller);
+      TransactionRun run = new TransactionRun(caller, turn);
       T result = null;
       boolean returned = false;
       try {
@@ -51,6 +56,12 @@ final class TransactionRun {
       }
       if (returned && run.commit()) {
         return result;
+      }
+      if (turn.hasQueue()) {
+        deadline = began + caller.deliveryTimeout();
+        if (turn.await(caller, began, deadline)) {
+          continue;
+        }
       }
       long pause = Repeats.backoff(waits, PAUSE_NANOS_MAX);
       if (pause >= deadline - System.nanoTime()) {
@@ -84,6 +95,13 @@ final class TransactionRun {
     positions.add(position);
   }
 
+  void append(LogAppend records) {
+    checkRunning();
+    if (!records.isEmpty()) {
+      appends.add(records);
+    }
+  }
+
   private void checkRunning() {
     if (ended) {
       throw new IllegalStateException("a transaction cannot be used after its function has ended");
@@ -101,7 +119,8 @@ final class TransactionRun {
   /** If the cluster cannot tell, the function's own error is the more useful one. */
   private boolean readsAreOutOfDate() {
     try {
-      return !reads.isEmpty() && !caller.await(() -> Commit.when(reads).start(caller)).success();
+      return !reads.isEmpty()
+          && !caller.await(() -> Commit.when(reads).start(caller, turn)).success();
     } catch (RasputinException e) {
       return false;
     }
@@ -112,11 +131,11 @@ final class TransactionRun {
     List<Condition> conditions = Stream.concat(required.stream(), reads.stream()).toList();
     List<Operation<?>> operations = new ArrayList<>();
     writes.values().forEach(collection -> operations.addAll(collection.values()));
-    if (conditions.isEmpty() && operations.isEmpty() && positions.isEmpty()) {
+    if (conditions.isEmpty() && operations.isEmpty() && positions.isEmpty() && appends.isEmpty()) {
       return true;
     }
-    Commit commit = new Commit(conditions, operations, List.of(), positions);
-    CommitResult result = caller.await(() -> commit.start(caller));
+    Commit commit = new Commit(conditions, operations, List.of(), positions, appends);
+    CommitResult result = caller.await(() -> commit.start(caller, turn));
     if (result.success()) {
       return true;
     }

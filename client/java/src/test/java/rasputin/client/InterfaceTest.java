@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 
 class InterfaceTest {
   @Test
-  void publicSignaturesShowNoTypeOfTheRuntimes() throws IOException, ClassNotFoundException {
+  void onlyInterceptorsShowATypeOfTheRuntimes() throws IOException, ClassNotFoundException {
     Deque<Class<?>> types = new ArrayDeque<>();
     try (Stream<Path> files = Files.list(Path.of("src/main/java/rasputin/client"))) {
       for (Path file : files.filter(one -> !one.endsWith("package-info.java")).toList()) {
@@ -35,6 +35,7 @@ class InterfaceTest {
         types.addAll(List.of(type.getDeclaredClasses()));
         Stream.<Executable>concat(Stream.of(type.getMethods()), Stream.of(type.getConstructors()))
             .map(Executable::toGenericString)
+            .filter(text -> !text.endsWith(".intercept(io.grpc.ClientInterceptor)"))
             .forEach(text -> assertFalse(text.matches(".*(com\\.google|grpc|internal).*"), text));
       }
     }
@@ -70,6 +71,17 @@ class InterfaceTest {
     for (Operation<?> one : List.of(Operation.get("k").at(1), Operation.get("k").in("other"))) {
       assertThrows(
           RasputinException.InvalidArgument.class, () -> BatchCall.request("", List.of(one)));
+    }
+  }
+
+  @Test
+  void anAddIsRefusedInBatchesAndPipelines() throws IOException {
+    try (FakeNode node = new FakeNode();
+        RasputinClient client = RasputinClient.connect(node.address());
+        Pipeline pipeline = client.pipeline()) {
+      AddOperation add = Operation.add("k", 1);
+      assertThrows(RasputinException.InvalidArgument.class, () -> client.batch(List.of(add)));
+      assertTrue(pipeline.execute(add).isCompletedExceptionally());
     }
   }
 
