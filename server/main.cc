@@ -6,10 +6,12 @@
 #include <fcntl.h>
 #include <glog/logging.h>
 #include <google/protobuf/stubs/logging.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -33,6 +35,7 @@
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
+#include "server/net/accept/listen.h"
 #include "server/node/node.h"
 #include "server/node/recovery/recover_command.h"
 #include "server/node/recovery/verify_command.h"
@@ -69,6 +72,12 @@ MessageLog* g_log = nullptr;  // It exists once the flags are read.
 int g_terminal = STDERR_FILENO;
 bool g_logs_into_file = false;
 std::atomic<bool> g_started{false};
+const std::string* g_temporary_directory = nullptr;
+
+void RemoveTemporaryDirectory() {
+  std::error_code error;
+  if (g_temporary_directory != nullptr) std::filesystem::remove_all(*g_temporary_directory, error);
+}
 
 // Says the last words in the form that people and scripts expect of a failed command.
 void TellTerminal(const std::string& sentence, const char* event) {
@@ -97,6 +106,7 @@ void TellTerminal(const std::string& sentence, const char* event) {
   } else if (g_logs_into_file) {
     LOG(ERROR) << "The node cannot start: " << sentence << ". event=start-failed";
   }
+  RemoveTemporaryDirectory();
   _exit(1);
 }
 
@@ -157,9 +167,29 @@ bool EndsWithTerminal() {
   return isatty(STDERR_FILENO) == 1 && before.sa_handler != SIG_IGN;
 }
 
-void AwaitEnd(Node* node, const std::string& logfile, bool ends_with_terminal) {
+// Discards standard input until it ends. Returns false if one of the signals is pending before.
+bool AwaitEndOfInput(const sigset_t& signals) {
+  pollfd sources[] = {{signalfd(-1, &signals, SFD_CLOEXEC), POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+  if (sources[0].fd < 0) Die("no descriptor left for --end-with-stdin: raise `ulimit -n`");
+  bool ended = false;
+  while (!ended && sources[0].revents == 0) {
+    if (poll(sources, 2, -1) <= 0 || sources[1].revents == 0) continue;
+    char discarded[4096];
+    const ssize_t count = read(STDIN_FILENO, discarded, sizeof(discarded));
+    ended = count == 0 || (count < 0 && errno != EINTR && errno != EAGAIN);
+  }
+  close(sources[0].fd);
+  return ended;
+}
+
+void AwaitEnd(Node* node, const Flags& flags, bool ends_with_terminal) {
+  const std::string& logfile = flags.logfile;
   const sigset_t signals = AwaitedSignals();
   while (true) {
+    if (flags.end_with_stdin && AwaitEndOfInput(signals)) {
+      LOG(INFO) << "The node ends because its standard input has ended. event=stop-requested";
+      return;
+    }
     int number = 0;
     sigwait(&signals, &number);
     if (number == SIGHUP && logfile.empty() && ends_with_terminal) {
@@ -233,6 +263,15 @@ std::string MakeTemporaryDirectory() {
                    "): say --storage-dir"));
 }
 
+void TakeFreePorts(Flags* flags) {
+  for (int Flags::*field : {&Flags::cli_port, &Flags::peer_port, &Flags::http_port}) {
+    if (flags->*field != Flags().*field) continue;
+    const absl::StatusOr<int> port = rasputin::server::ReservePort();
+    if (!port.ok()) Die(std::string(port.status().message()));
+    flags->*field = *port;
+  }
+}
+
 // Tells systemd that the node has started, so that `systemctl start` waits for that and reports a
 // failed start. sd_notify(3) describes the message. Without systemd this does nothing.
 void NotifyServiceManager() {
@@ -256,10 +295,17 @@ void NotifyServiceManager() {
 
 // Scripts wait for this line. A container joins it with the log, so it follows the log's format.
 void AnnounceSingleNode(const Flags& flags) {
+  const std::string endpoint = rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port);
+  if (flags.free_ports) {
+    LOG(INFO) << "The console is at http://"
+              << rasputin::client::JoinHostPort(flags.http_host, flags.http_port)
+              << "/, and the data in " << flags.storage_dir << ". event=single-node-ready";
+    std::cout << "RASPUTIN_ENDPOINTS=" << endpoint << "\n" << std::flush;
+    return;
+  }
   const std::string text =
       absl::StrCat("rasputind ", flags.dev ? "--dev" : "--single-node", " serves clients at ",
-                   rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port),
-                   ", data in ", flags.storage_dir);
+                   endpoint, ", data in ", flags.storage_dir);
   const FormattedLine json({LogTimeNow(), LogLevel::kInfo, "single-node-ready", text},
                            LogFormat::kJson);
   std::cout << (flags.log_as_json ? std::string(json.bytes()) : Visible(text) + "\n") << std::flush;
@@ -292,8 +338,11 @@ int main(int argc, char** argv) {
   Flags flags = ReadFlags(argc, argv);
   const bool ends_with_terminal = EndsWithTerminal();  // Asked of a closed one, it is none.
   StartLog(flags.verbose, argv[0]);
-  std::string temporary;
-  if (flags.storage_dir.empty()) flags.storage_dir = temporary = MakeTemporaryDirectory();
+  if (flags.free_ports) TakeFreePorts(&flags);
+  if (flags.storage_dir.empty()) {
+    flags.storage_dir = MakeTemporaryDirectory();
+    g_temporary_directory = new std::string(flags.storage_dir);
+  }
   if (!flags.logfile.empty()) OpenLogFile(flags.logfile);
   g_log->LogCrashes();
   for (const std::string& remark : flags.remarks) {
@@ -308,16 +357,13 @@ int main(int argc, char** argv) {
   g_started = true;
   if (flags.single_node) AnnounceSingleNode(flags);
   NotifyServiceManager();
-  AwaitEnd(node, flags.logfile, ends_with_terminal);
-  // A second signal ends the process at once.
+  AwaitEnd(node, flags, ends_with_terminal);
+  // A second signal ends the process at once. After the end of the input it may be the first.
   const sigset_t ending = EndingSignals();
-  pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
+  if (!flags.end_with_stdin) pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
   g_log->Flush();
   node->Stop();
-  if (!temporary.empty()) {
-    std::error_code error;
-    std::filesystem::remove_all(temporary, error);
-  }
+  RemoveTemporaryDirectory();
   g_log->Flush();
   // The node is left to the system: tearing it down gains nothing.
   _exit(0);

@@ -112,7 +112,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                  fatal_}),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),
-      metrics_page_(&registry_, &runtime_),
+      metrics_page_(&registry_, &runtime_, /*shows_names=*/flags.certs_dir.empty()),
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
       inspector_(&reporter_, &clients_, tls_.caller(), &registry_) {
@@ -141,6 +141,7 @@ absl::Status Node::Start() {
     dispatch_.ExpectStore(manifest.has_value() && store_.ReadBook(*manifest).stores_size() <= 1);
   } else {
     join_loop_.ReportNoStore(/*soon=*/flags_.single_node || !flags_.seed_peers.empty());
+    if (flags_.single_node) dispatch_.ExpectStore(/*alone=*/true);
   }
   if (!manifest.has_value()) LogSeedAdvice(info_, flags_.single_node);
   if (manifest.has_value()) rights_keeper_.LoadAtRestart(*manifest);

@@ -189,6 +189,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
   front.history = HistoryOptionsOf(flags);
   front.timeseries.metric_series_max = flags.metric_series_max;
+  front.logs.stall_duration = std::chrono::seconds(flags.group_stall_seconds);
   front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
   front.objects.piece_bytes = static_cast<uint32_t>(flags.object_piece_bytes);
   front.etcd_answers_bytes_max = flags.client_memory_bytes / 2;

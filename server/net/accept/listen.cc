@@ -117,6 +117,21 @@ int PortOf(int fd) {
                                              : reinterpret_cast<sockaddr_in*>(&address)->sin_port);
 }
 
+// The socket stays bound and never listens, so another with SO_REUSEADDR can.
+absl::StatusOr<int> ReservePort() {
+  sockaddr_in any{};
+  any.sin_family = AF_INET;
+  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (fd >= 0) {
+    SetNumber(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    if (bind(fd, reinterpret_cast<const sockaddr*>(&any), sizeof(any)) == 0) return PortOf(fd);
+  }
+  const int cause = errno;
+  if (fd >= 0) close(fd);
+  return absl::UnavailableError(absl::StrCat("cannot find a free port (", strerror(cause),
+                                             "): stop other programs, or name the ports"));
+}
+
 absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
                                           const std::string& port_flag) {
   const std::string name = client::WithoutBrackets(host);

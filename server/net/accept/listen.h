@@ -22,6 +22,10 @@ namespace rasputin::server {
 absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
                                           const std::string& port_flag);
 
+// Returns a free port for ListenOn. Until the process ends, the kernel gives it to nobody else who
+// asks for any port of IPv4.
+absl::StatusOr<int> ReservePort();
+
 // Of a socket that listens; 0: of none.
 int PortOf(int fd);
 

@@ -483,6 +483,9 @@ std::vector<Flag> HistoryFlags() {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
              "A subscriber may be away for so long and still resume. A subscription or a snapshot "
              "scan may stall for as long."),
+      Number("group-stall-seconds", "S", &Flags::group_stall_seconds, 1, 604800,
+             "`rasputin doctor` reports a member of a consumer group that has unread records and "
+             "moves no position for this long."),
       Number("history-age-max-seconds", "S", &Flags::history_age_max_seconds, 1, 86400 * 365,
              "No snapshot or subscription keeps history that is older than this, so that none can "
              "fill the disk. A full backup must fit into this time."),
@@ -490,12 +493,31 @@ std::vector<Flag> HistoryFlags() {
              "Answers about collections with real-time order wait until their versions are so far "
              "in the past. The order holds while clocks differ by less."),
       Number("downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
-             "A node whose clock says that it was off for longer goes on from the time at which it "
-             "stopped, until most nodes or --confirm-date confirm the clock."),
+             "A node whose clock says that it was off for longer holds back deletions by time, "
+             "until most nodes or --confirm-date confirm the clock."),
       ConfirmDate(),
       Switch("rewind-versions", &Flags::rewind_versions,
              "Takes ranges that were written under a wrong clock back from the future. It needs "
              "--confirm-date; follow docs/operate/disasters.md."),
+  };
+}
+
+std::vector<Flag> SingleNodeFlags() {
+  return {
+      Switch("single-node", &Flags::single_node,
+             "Makes a durable cluster of this node alone if --storage-dir holds no "
+             "store yet. It serves on the loopback unless --listen-host or "
+             "--advertise-host is given. Nodes that name it in --seed-peers join it."),
+      Switch("dev", &Flags::dev,
+             "One node, initialised, on the loopback; in a temporary directory unless "
+             "--storage-dir is given."),
+      Switch("free-ports", &Flags::free_ports,
+             "Makes a node with --dev fit for tests: it takes free ports instead of the default "
+             "ones, plans with little memory and disk, and prints only the line "
+             "RASPUTIN_ENDPOINTS=HOST:PORT on standard output."),
+      Switch("end-with-stdin", &Flags::end_with_stdin,
+             "Stops the node when its standard input ends. With a pipe there, it does not outlive "
+             "the program that started it."),
   };
 }
 
@@ -552,13 +574,7 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Switch("quarantine-rejoin", &Flags::quarantine_rejoin,
                          "Sets a damaged store aside and joins the cluster as a new store that "
                          "replaces it (default: true; if false, the node waits for an operator)."));
-  flags.push_back(Switch("single-node", &Flags::single_node,
-                         "Makes a durable cluster of this node alone if --storage-dir holds no "
-                         "store yet. It serves on the loopback unless --listen-host or "
-                         "--advertise-host is given. Nodes that name it in --seed-peers join it."));
-  flags.push_back(Switch("dev", &Flags::dev,
-                         "One node, initialised, on the loopback; in a temporary directory unless "
-                         "--storage-dir is given."));
+  for (Flag& flag : SingleNodeFlags()) flags.push_back(std::move(flag));
   flags.push_back(
       Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
              "Length D of a leader's lease; must be the same on all nodes, or no leases "

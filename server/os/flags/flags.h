@@ -65,6 +65,7 @@ struct Flags {
   std::string confirm_date;  // YYYY-MM-DD, or empty.
   bool rewind_versions = false;
   uint64_t subscription_hold_seconds = 600;
+  uint64_t group_stall_seconds = 300;
   uint64_t object_upload_seconds = 600;
   uint64_t object_piece_bytes = 1 << 20;
   uint64_t object_memory_bytes = 256 << 20;
@@ -151,6 +152,8 @@ struct Flags {
   bool quarantine_rejoin = true;
   bool single_node = false;  // After parsing, `dev` implies it.
   bool dev = false;
+  bool free_ports = false;
+  bool end_with_stdin = false;
   bool help = false;
   bool version = false;
 

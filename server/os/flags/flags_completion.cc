@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
+#include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
@@ -59,6 +60,19 @@ absl::Status CompleteEtcd(Flags* flags) {
   return absl::OkStatus();
 }
 
+// Many nodes of tests run side by side, and none needs a way out of a full disk.
+void ShrinkDefaults(Flags* flags) {
+  const auto shrink = [flags](uint64_t Flags::*field, uint64_t value) {
+    if (flags->*field == Flags().*field) flags->*field = value;
+  };
+  shrink(&Flags::memory_bytes, 512 << 20);
+  shrink(&Flags::log_segment_bytes, 4 << 20);
+  shrink(&Flags::log_reserve_bytes, 0);
+  shrink(&Flags::bulk_reserve_bytes, 0);
+  shrink(&Flags::executors, 1);
+  shrink(&Flags::compaction_threads, 2);
+}
+
 }  // namespace
 
 bool IsLoopback(const std::string& host) {
@@ -76,6 +90,11 @@ absl::Status CompleteFlags(Flags* flags) {
         "--single-node makes a cluster of its own and --seed-peers names another: remove one of "
         "them");
   }
+  if (flags->free_ports && !flags->dev) {
+    return absl::InvalidArgumentError(
+        "--free-ports gives a node other ports at each start: add --dev, or name the ports");
+  }
+  if (flags->free_ports) ShrinkDefaults(flags);
   if (flags->dev && flags->advertise_host.empty()) flags->advertise_host = "127.0.0.1";
   if (flags->dev) flags->single_node = true;
   if (flags->single_node && flags->advertise_host.empty()) {

@@ -19,6 +19,8 @@ from tests.harness import network, servers
 HERE = pathlib.Path("tests/system/examples").absolute()
 LIBRARY = pathlib.Path("client/python/src").absolute()
 PAGES = [pathlib.Path("README.md"), *sorted(pathlib.Path("docs/guide").glob("*.md"))]
+# Its examples start nodes of their own; see tests/system/process/dev_node_test.py.
+PAGES.remove(pathlib.Path("docs/guide/testing.md"))
 
 
 def blocks(page, language):

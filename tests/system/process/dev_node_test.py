@@ -1,0 +1,85 @@
+#!/usr/bin/python3
+"""Tests the throwaway node of docs/guide/testing.md, and the first calls to a single node."""
+
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+import unittest
+
+import grpc
+
+from tests.harness import network
+from tests.harness.programs import TODAY
+from tests.harness.waiting import until
+
+THROWAWAY = ("--dev", "--free-ports", "--end-with-stdin")
+
+
+class DevNodeTest(unittest.TestCase):
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
+        self.environment = {"TMPDIR": str(self.folder),
+                            "PATH": ":".join([*map(os.path.dirname, TODAY), "/usr/bin", "/bin"])}
+
+    def start(self, *command):
+        process = self.enterContext(subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=self.folder,
+            env=self.environment))
+        self.addCleanup(process.kill)
+        return process
+
+    def stores(self):
+        return list(self.folder.glob("rasputin-dev-*"))
+
+    def test_nodes_side_by_side_are_small_and_apart_and_leave_nothing(self):
+        nodes = [self.start("rasputind", *THROWAWAY) for _ in range(3)]
+        for node in nodes:
+            line = re.fullmatch(r"RASPUTIN_ENDPOINTS=(127\.0\.0\.1:\d+)\n", node.stdout.readline())
+            for words, code in (("get key", 1), ("set key value", 0)):
+                call = self.start("rasputin", "--endpoints", line[1], "kv", *words.split())
+                self.assertEqual(call.wait(), code)
+        self.assertEqual(len(self.stores()), 3)
+        self.assertLess(int(self.start("du", "-sm").stdout.read().split()[0]), 3 * 48)
+        nodes[0].stdin.close()
+        nodes[1].send_signal(signal.SIGTERM)
+        nodes[2].send_signal(signal.SIGINT)
+        self.assertEqual([(node.stdout.read(), node.wait()) for node in nodes], [("", 0)] * 3)
+        self.assertEqual(self.stores(), [])
+
+    def test_the_node_of_the_guides_script_ends_when_that_is_killed(self):
+        guide = pathlib.Path("docs/guide/testing.md").read_text()
+        script = self.start("bash", "-ec", re.search(r"(?s)```sh\n(.*?)```", guide)[1] + "read")
+        self.assertRegex(script.stdout.readline(), "^version ")
+        self.assertEqual(len(self.stores()), 1)
+        script.kill()
+        until(lambda: not self.stores(), (self.folder / "node.log").read_text)
+
+    def test_a_failed_start_prints_no_line_and_leaves_nothing(self):
+        for flags, code in ((THROWAWAY[1:], 2), ((*THROWAWAY, "--certs-dir=missing"), 1)):
+            node = self.start("rasputind", *flags)
+            self.assertEqual((node.stdout.read(), node.wait(), self.stores()), ("", code, []))
+
+    def test_a_single_node_never_says_that_it_belongs_to_no_cluster(self):
+        ports = network.free_ports(3)
+        channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{ports[0]}"))
+        node = self.start("rasputind", "--single-node",
+                          *map("--{}-port={}".format, ("cli", "peer", "http"), ports))
+        while not network.listens(ports[0]):
+            self.assertIsNone(node.poll())
+        call = channel.unary_unary("/rasputin.admin.v1.CollectionService/ListCollections")
+        for attempt in range(50):
+            try:
+                call(b"", timeout=0.005 * 1.2 ** attempt)
+                return
+            except grpc.RpcError as error:
+                self.assertNotIn("belong to a cluster", error.details())
+        self.fail("the node never answered")
+
+
+if __name__ == "__main__":
+    network.main()
