@@ -22,12 +22,13 @@ constexpr uint8_t kHasEarlyWrites = 2;
 constexpr uint8_t kIsEarly = 4;
 constexpr uint8_t kIsBounded = 8;
 constexpr uint8_t kIsFrugal = 16;
+constexpr uint8_t kHasUnconfirmed = 32;
 // It takes two bits, so that no single flipped bit switches the check off.
 constexpr uint8_t kHasChecksum = 0xc0;
 constexpr size_t kChecksumBegin = 3;
 constexpr size_t kChecksumEnd = 7;
-// A header has three single bytes (format, operation, flags), a checksum and at most ten varints.
-constexpr size_t kHeaderBytesMax = kChecksumEnd + 10 * 10;
+// A header has three single bytes (format, operation, flags), a checksum and at most 11 varints.
+constexpr size_t kHeaderBytesMax = kChecksumEnd + 11 * 10;
 
 bool IsMutation(uint8_t operation) {
   switch (static_cast<Operation>(operation)) {
@@ -112,7 +113,8 @@ absl::Cord EncodeCommand(const Command& command) {
   header.push_back(static_cast<char>(
       (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
       (command.early ? kIsEarly : 0) | (command.bounded ? kIsBounded : 0) |
-      (command.frugal ? kIsFrugal : 0) | (command.has_checksum ? kHasChecksum : 0)));
+      (command.unconfirmed_ms != 0 ? kHasUnconfirmed : 0) | (command.frugal ? kIsFrugal : 0) |
+      (command.has_checksum ? kHasChecksum : 0)));
   if (command.has_checksum) header.resize(kChecksumEnd);
   AppendVarint(command.generation, &header);
   AppendVarint(command.version, &header);
@@ -128,6 +130,7 @@ absl::Cord EncodeCommand(const Command& command) {
     AppendVarint(command.early_writes, &header);
     AppendVarint(command.early_writes_open, &header);
   }
+  if (command.unconfirmed_ms != 0) AppendVarint(command.unconfirmed_ms, &header);
   if (command.has_checksum) {
     const uint32_t crc = ChecksumOfCommand(header, command.body, 0);
     header.replace(kChecksumBegin, sizeof crc, api::BigEndian(crc, sizeof crc));
@@ -168,8 +171,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
                                                    "; this program knows format ", kFormat,
                                                    ": is it older?"));
   }
-  if (!IsMutation(operation) || (flags & ~(kHasSession | kHasEarlyWrites | kIsEarly | kIsBounded |
-                                           kIsFrugal | kHasChecksum)) != 0) {
+  if (!IsMutation(operation)) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
                                                    " and flags ", flags,
                                                    ", which this program does not know"));
@@ -188,6 +190,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   if (ok && (flags & kHasEarlyWrites) != 0) {
     ok = TakeVarint(&in, &command.early_writes) && TakeVarint(&in, &command.early_writes_open);
   }
+  if (ok && (flags & kHasUnconfirmed) != 0) ok = TakeVarint(&in, &command.unconfirmed_ms);
   command.early = (flags & kIsEarly) != 0;
   command.bounded = (flags & kIsBounded) != 0;
   command.frugal = (flags & kIsFrugal) != 0;

@@ -174,6 +174,8 @@ struct Command {
   bool has_checksum = false;  // It needs cluster version 8 [H-25].
   // No quorum had room, so the command keeps little history [T-64]. It needs cluster version 8.
   bool frugal = false;
+  // A single node's clock was so far ahead of `version` [T-70]. It needs cluster version 8.
+  uint64_t unconfirmed_ms = 0;
 };
 
 absl::Cord EncodeCommand(const Command& command);

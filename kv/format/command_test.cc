@@ -101,6 +101,14 @@ TEST(Command, ReferencesALongBodyInsteadOfCopyingIt) {
   EXPECT_EQ(decoded.TryFlat()->data(), bytes.data());
 }
 
+TEST(Command, CarriesAnUnconfirmedJump) {
+  Command command = Sample();
+  command.unconfirmed_ms = 700'000'000;
+  const Command decoded = DecodeCommand(EncodeCommand(command)).value();
+  EXPECT_EQ(decoded.unconfirmed_ms, command.unconfirmed_ms);
+  EXPECT_EQ(decoded.body, command.body);
+}
+
 TEST(Command, OfANewerFormatIsRefusedByName) {
   std::string bytes(EncodeCommand(Sample()));
   bytes[0] = 2;

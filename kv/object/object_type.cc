@@ -144,7 +144,9 @@ class Execution {
   absl::StatusOr<Outcome> Put() {
     const absl::StatusOr<Object> old = ReadObject();
     if (!old.ok()) return old.status();
-    Object fresh{{version_, ExpiresAt(version_, body_.expires_after_ms())}, body_.head()};
+    Object fresh{
+        {version_, ExpiresAt(VersionAfter(version_, scope_.lead_ms), body_.expires_after_ms())},
+        body_.head()};
     if (body_.expires() != 0) fresh.row.expires = std::max(body_.expires(), version_ + 1);
     if (fresh.head.has_upload()) {
       ObjectUpload& upload = *fresh.head.mutable_upload();

@@ -214,8 +214,9 @@ class CommandApplier {
   }
 
   absl::Status Put(const ParsedOperation& operation, absl::string_view key) {
-    const RowHeader header{command_.version,
-                           ExpiresAt(command_.version, operation.expires_after_ms)};
+    const RowHeader header{
+        command_.version,
+        ExpiresAt(VersionAfter(command_.version, sessions_.LeadMs()), operation.expires_after_ms)};
     return rows_.Put(key, header, bytes_, operation.value);
   }
 

@@ -48,6 +48,10 @@ struct RangeScope {
   uint64_t term = 0;
   bool bounded = false;  // For a command, this is Command::bounded.
   bool frugal = false;   // For a command, this is Command::frugal.
+  // [T-70] For a command, these are Command::unconfirmed_ms, and how long after its version its
+  // writes are dated.
+  uint64_t unconfirmed_ms = 0;
+  uint64_t lead_ms = 0;
 };
 
 }  // namespace rasputin::kv

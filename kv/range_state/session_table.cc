@@ -59,6 +59,8 @@ SessionTable::SessionTable(const RangeScope& scope, uint64_t version, IndexedBat
     : range_id_(scope.range_id),
       now_ms_(version >> 16),
       bounded_(scope.bounded),
+      unconfirmed_ms_(scope.unconfirmed_ms),
+      lead_ms_(scope.lead_ms),
       batch_(batch),
       cache_(scope.sessions) {}
 
@@ -83,7 +85,7 @@ void SessionTable::ListReads(const RequestId& id, absl::Span<const uint32_t> pos
 }
 
 absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id, bool is_attempt) {
-  if (id.issued_at_ms > now_ms_ + kClockAheadMaxMs) return Admission::kClockAhead;
+  if (id.issued_at_ms > now_ms_ + unconfirmed_ms_ + kClockAheadMaxMs) return Admission::kClockAhead;
   const bool is_open = has_client_ && id.client_id == id_.client_id;
   if (!is_open) Save();
   id_ = id;
@@ -95,6 +97,12 @@ absl::StatusOr<SessionTable::Admission> SessionTable::Admit(const RequestId& id,
     status = *known ? RefreshClient() : CreateClient(is_attempt);
     if (!status.ok()) return status;
     if (!has_client_) return Admission::kExpired;
+  }
+  // [T-70] Without this, the client would be dropped while a repeat still looks new.
+  if (unconfirmed_ms_ != 0 &&
+      id.issued_at_ms > client_.last_used_ms + kLastUsedGrainMs + kClockAheadMaxMs) {
+    client_.last_used_ms = id.issued_at_ms;
+    is_dirty_ = true;
   }
   if (bounded_ && id.acked_below > client_.acked_below()) {
     client_.Acknowledge(id.acked_below,
@@ -302,7 +310,8 @@ absl::Status SessionTable::CheckDueClients(int clients_max, SessionQueue* queue)
       if (cache_ != nullptr) cache_->Erase(*id);
       if (client.UsesSlots()) status = DeleteSlots(SessionSlotSpan(range_id_, *id), batch_);
     } else {
-      queue->Push(*id, idle_until, batch_);
+      // [T-70] A client that is dated ahead must not hold up those behind it.
+      queue->Push(*id, bounded_ ? std::min(idle_until, now_ms_ + kIdleDropMs) : idle_until, batch_);
       if (bounded_) status = FreeUnlistedSlots(*id, std::move(client), &slots_seen);
     }
     if (!status.ok()) return status;

@@ -45,6 +45,12 @@ inline constexpr uint64_t kRememberedValueBytesMax = 4 << 10;
 // [H-22] A larger outcome that its client's row cannot list keeps its values only for a while.
 inline constexpr uint64_t kUnlistedOutcomeBytesMax = 256;
 
+// [T-70] Returns how long after `now_ms` a request's writes are dated. A client whose clock agrees
+// with the versions speaks against the node's clock.
+constexpr uint64_t LeadMsOf(const RequestId& id, uint64_t now_ms, uint64_t unconfirmed_ms) {
+  return id.issued_at_ms != 0 && id.issued_at_ms <= now_ms + kClockAheadMaxMs ? 0 : unconfirmed_ms;
+}
+
 struct SessionQueue;  // See session_rows.h.
 struct SessionSlot;
 
@@ -72,6 +78,10 @@ class SessionTable {
   // may only be called if it returns kAdmitted. Attempts of transactions are dated back, and do not
   // outlast the restart that a Rewind needs, so they pass `is_attempt`.
   absl::StatusOr<Admission> Admit(const RequestId& id, bool is_attempt = false);
+  // Returns LeadMsOf the request that was admitted last, or else that of the command.
+  uint64_t LeadMs() const {
+    return has_client_ ? LeadMsOf(id_, now_ms_, unconfirmed_ms_) : lead_ms_;
+  }
 
   enum class LookupResult : uint8_t {
     kNew = 1,        // The operation was never executed.
@@ -124,6 +134,8 @@ class SessionTable {
   const uint64_t range_id_;
   const uint64_t now_ms_;  // The time in the command's version.
   const bool bounded_;     // See Command::bounded.
+  const uint64_t unconfirmed_ms_;
+  const uint64_t lead_ms_;
   IndexedBatch* const batch_;
   SessionCache* const cache_;  // It may be null.
   RequestId id_;

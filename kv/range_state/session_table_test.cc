@@ -82,6 +82,33 @@ TEST_F(Sessions, ARepeatIsAnsweredAndCommandsOfOthersAreNot) {
   EXPECT_EQ(remembered_, "outcome 7");
 }
 
+// [T-70]
+TEST_F(Sessions, ARequestOfAnUnconfirmedDateRunsOnceWheneverItIsRepeated) {
+  RangeScope scope{kRange};
+  scope.bounded = true;
+  scope.unconfirmed_ms = 100 * kMinuteMs;
+  const RequestId ahead{1, 1, 0, now_ms_ + scope.unconfirmed_ms};
+  SessionTable first(scope, now_ms_ << 16, &batch_);
+  EXPECT_EQ(first.Admit({2, 1, 0, ahead.issued_at_ms + 2 * kMinuteMs}).value(),
+            Admission::kClockAhead);
+  ASSERT_EQ(first.Admit(Id(1, 2)).value(), Admission::kAdmitted);
+  EXPECT_EQ(first.LeadMs(), 0u);
+  ASSERT_EQ(first.Admit(ahead).value(), Admission::kAdmitted);
+  EXPECT_EQ(first.LeadMs(), scope.unconfirmed_ms);
+  first.Remember(1, Operation::kSet, "outcome");
+  const int rows = CountRows();
+  for (int round = 0; round < 5; ++round) {
+    Execute(Id(10 + round, 1));
+    now_ms_ += 20 * kMinuteMs;
+    ASSERT_FALSE(SessionTable(scope, now_ms_ << 16, &batch_).Sweep().value());
+    EXPECT_EQ(CountRows(), rows) << "only the other client is dropped";
+  }
+  EXPECT_EQ(Execute(ahead), LookupResult::kRepeat);
+  now_ms_ += 20 * kMinuteMs;
+  ASSERT_FALSE(SessionTable(scope, now_ms_ << 16, &batch_).Sweep().value());
+  EXPECT_EQ(Execute(ahead), LookupResult::kForgotten);
+}
+
 TEST_F(Sessions, SequencesMayArriveInAnyOrder) {
   for (uint64_t sequence : {900, 3, 500, 1})
     EXPECT_EQ(Execute(Id(1, sequence)), LookupResult::kNew);

@@ -129,7 +129,8 @@ std::optional<EarlyAnswer> AnswerRecordEarly(const RangeScope& scope, const Comm
   if (!HasRoomForSeries(scope, record, engine)) return std::nullopt;
   const uint64_t cells = record.cells_size();
   for (const RecordedCell& cell : record.cells()) {
-    if (RefuseTime(CellLevels(record.levels()), cell, command.version >> 16).has_value())
+    if (RefuseTime(CellLevels(record.levels()), cell, command.version >> 16, command.unconfirmed_ms)
+            .has_value())
       return std::nullopt;
   }
   storage::v1::RecordResult result;

@@ -34,8 +34,8 @@ constexpr size_t kSweptStreamsMax = 16'384;
 }  // namespace
 
 std::optional<CellFate> RefuseTime(const CellLevels& levels, const RecordedCell& cell,
-                                   uint64_t now_ms) {
-  if (cell.time_ms() > now_ms + kCellAheadMaxMs) return CellFate::kInFuture;
+                                   uint64_t now_ms, uint64_t unconfirmed_ms) {
+  if (cell.time_ms() > now_ms + unconfirmed_ms + kCellAheadMaxMs) return CellFate::kInFuture;
   if (cell.time_ms() != 0 && levels.LevelFor(cell.time_ms(), now_ms) == levels.size())
     return CellFate::kTooOld;
   return std::nullopt;
@@ -71,10 +71,11 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
     Replace({cell.time_ms(), static_cast<int>(cell.level())}, cell.histogram());
     return CellFate::kRecorded;
   }
-  if (const auto refusal = RefuseTime(levels_, cell, now_ms()); refusal.has_value())
+  if (const auto refusal = RefuseTime(levels_, cell, now_ms(), scope_.unconfirmed_ms);
+      refusal.has_value())
     return *refusal;
   if (!exists_ && !counts_.Admits(series_, command)) return CellFate::kTooManySeries;
-  const uint64_t time_ms = cell.time_ms() == 0 ? now_ms() : cell.time_ms();
+  const uint64_t time_ms = cell.time_ms() == 0 ? now_ms() + scope_.lead_ms : cell.time_ms();
   const int level = levels_.LevelFor(time_ms, now_ms());
   const CellPlace place{levels_.StartOf(level, time_ms), level};
   if (cell.stream() != 0) {

@@ -30,7 +30,7 @@ namespace rasputin::kv {
 
 // Returns a fate if the cell is too old or too far ahead.
 std::optional<CellFate> RefuseTime(const CellLevels& levels, const storage::v1::RecordedCell& cell,
-                                   uint64_t now_ms);
+                                   uint64_t now_ms, uint64_t unconfirmed_ms);
 
 class SeriesEditor {
  public:

@@ -90,6 +90,9 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
   scope_.term = term.value();
   scope_.bounded = command.bounded;
   scope_.frugal = command.frugal;
+  scope_.unconfirmed_ms = command.unconfirmed_ms;
+  scope_.lead_ms = kv::LeadMsOf(command.session.value_or(kv::RequestId()), command.version >> 16,
+                                command.unconfirmed_ms);
   switch (command.operation) {
     case kv::Operation::kPrepare:
       if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());

@@ -212,6 +212,7 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   command.origin_sequence = context_->next_origin_sequence++;
   command.session = request.id;
   command.bounded = context_->cluster_version >= kIntegrityClusterVersion;
+  if (command.bounded) command.unconfirmed_ms = context_->versions->LoneJumpMs();
   command.operation = request.operation;
   command.body = request.body;
   command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;
@@ -258,7 +259,7 @@ std::optional<Response> Replica::RefuseByClock(const kv::Command& command) const
   const uint64_t issued_ms = command.session->issued_at_ms;
   const uint64_t version_ms = command.version >> 16;
   const int64_t clock_ms = context_->versions->wall_us() / 1000;
-  if (issued_ms > version_ms + kv::kClockAheadMaxMs) {
+  if (issued_ms > version_ms + command.unconfirmed_ms + kv::kClockAheadMaxMs) {
     return Refuse(Outcome::kFailedPrecondition,
                   absl::StrCat("request_id.issued_at_ms is ", issued_ms - version_ms,
                                " ms ahead of the cluster; at most ", kv::kClockAheadMaxMs,

@@ -165,4 +165,9 @@ int64_t VersionClock::UnconfirmedJumpUs() const {
   return !backed_ && std::abs(own_us_ - wall_us_) > kJumpMaxUs ? own_us_ - wall_us_ : 0;
 }
 
+uint64_t VersionClock::LoneJumpMs() const {
+  if (!members_.empty() || !heard_.empty()) return 0;
+  return static_cast<uint64_t>(std::max<int64_t>(UnconfirmedJumpUs(), 0)) / 1000;
+}
+
 }  // namespace rasputin::range

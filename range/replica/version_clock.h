@@ -60,6 +60,8 @@ class VersionClock {
   // Returns by how much the local clock has jumped, if that is more than kJumpMaxUs and no majority
   // has either confirmed or outvoted it. Otherwise it returns 0.
   int64_t UnconfirmedJumpUs() const;
+  // Returns that jump if it went forward and there is no other store to judge it [T-70].
+  uint64_t LoneJumpMs() const;
 
   int64_t wall_us() const { return wall_us_; }
 

@@ -246,6 +246,7 @@ TEST_F(Members, TwoOfFiveThatHearOnlyEachOtherDoNotJump) {
   own_error_ms = kYear;
   EXPECT_EQ(WorstError(20'000, {{2, kYear}}), 0);
   EXPECT_EQ(clock.UnconfirmedJumpUs(), kYear * 1000);
+  EXPECT_EQ(clock.LoneJumpMs(), 0u);
   EXPECT_EQ(WorstError(3000, {{2, kYear}, {3, kYear}}), kYear) << "three of five";
   EXPECT_EQ(clock.UnconfirmedJumpUs(), 0);
   EXPECT_TRUE(clock.IsConfirmed());

@@ -64,7 +64,8 @@ range::StoreOptions ClockRecord::Open(range::StoreOptions options, int64_t wall_
     options.clock_start_us = recorded_us_;
     LOG(WARNING) << "The clock shows " << MinuteText(wall_us) << ", but the store last ran at "
                  << MinuteText(recorded_us_)
-                 << ". It goes on from then until most nodes confirm the clock. On a single node, "
+                 << ". Expiry and retention go on from then until most nodes confirm the clock. "
+                    "On a single node, "
                     "set the clock and restart, with --confirm-date=YYYY-MM-DD if the clock was "
                     "right. event=clock-jumped";
   }

@@ -32,8 +32,9 @@ admin::v1::Problem UnconfirmedJump(uint64_t store, int64_t jump_ms) {
       "clock-unconfirmed", store,
       absl::StrCat("The clock of store ", store, " has jumped ", SpanText(std::abs(jump_ms)),
                    jump_ms > 0 ? " ahead" : " back",
-                   ", and nobody has confirmed that. The store goes on with its former time, and "
-                   "refuses writes of clients whose clocks differ from it."),
+                   ", and nobody has confirmed that. The store goes on with its former time, ",
+                   jump_ms > 0 ? "so expiry and retention are held back by as much."
+                               : "and refuses writes of clients whose clocks are far behind it."),
       "If the clock is wrong, set it and restart the node. If it is right, start the other nodes, "
       "or restart this one with --confirm-date=YYYY-MM-DD and today's date. All data whose time "
       "has then come is deleted. This command shows a machine's clock:",

@@ -144,8 +144,11 @@ def restarted_a_year_ahead(stage):
         stage.restart(0)
         stage.do("kv get before")
         expect(stage, "before")
-    refused = run(stage, "kv set key value", YEAR_SECONDS)
+    must(stage, "kv set key value", YEAR_SECONDS)
+    refused = run(stage, "kv set key value", 2 * YEAR_SECONDS)
     assert refused.returncode == 4 and b"clock has jumped" in refused.stderr, refused
+    must(stage, "kv set brief value --ttl 1s")
+    until(lambda: run(stage, "kv get brief").returncode == 1, lambda: "an expiry")
     await_problems(stage, "clock-unconfirmed")
     time.sleep(6)  # The sweeper and the upkeep of each type have their turn.
     stage.set_faults(0)
@@ -159,6 +162,30 @@ def restarted_a_year_ahead(stage):
     stage.restart(0, confirm_date(YEAR_SECONDS))
     await_problems(stage)
     assert run(stage, "kv get before --collection keys").returncode == 1
+
+
+def off_for_a_year(stage):
+    """[T-70] The clock is right, and the clients share it."""
+    create(stage)
+    write(stage, "before")
+    stage.stop(0)
+    stage.set_faults(0, clock_ahead_seconds=YEAR_SECONDS)
+    stage.restart(0)
+    await_problems(stage, "clock-unconfirmed")
+    write(stage, "meanwhile", YEAR_SECONDS)
+    for command in ("kv set fresh value --ttl 1h", "metrics query meanwhile",
+                    "collection create more", "lock job -- true", f"backup {stage.folder}/backup"):
+        must(stage, command, YEAR_SECONDS)
+    expect(stage, "before", "meanwhile", metrics=["before"])
+
+    stage.restart(0, confirm_date(YEAR_SECONDS))
+    await_problems(stage)
+    assert run(stage, "kv get before --collection keys").returncode == 1
+    until(lambda: b"before" not in must(stage, "log read stream --collection events"),
+          lambda: "the retention to trim the old record")
+    expect(stage, "meanwhile", metrics=[])
+    for command in ("kv get fresh", "metrics query meanwhile"):
+        must(stage, command, YEAR_SECONDS)
 
 
 def taken_back(stage):
@@ -206,7 +233,7 @@ def taken_back(stage):
 
 STORIES = {story.__name__: (story, count) for story, count in (
     (replaced_twice, 3), (ahead_beside_a_stopped_node, 3), (restarted_a_year_ahead, 1),
-    (taken_back, 3))}
+    (off_for_a_year, 1), (taken_back, 3))}
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", type=pathlib.Path, default=bin_folder())
 PARSER.add_argument("--stories", default=",".join(STORIES))
