@@ -14,8 +14,8 @@ from tests.clients.hosts import Hosts
 _BYTES = {"key", "value", "previous_value", "stream", "name", "keys", "headers", "reads", "ok"}
 _LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
 _TEXT = {"code", "reason", "message", "runtime", "fork", "group", "metric", "content_type",
-         "notes"}
-_MAPS = {"labels", "metadata"}
+         "notes", "severity", "collection", "type"}
+_MAPS = {"labels", "metadata", "options"}
 # Nothing listens at this port, so a library that obeys one of these variables fails everywhere.
 _PROXIES = {name: "http://127.0.0.1:1" for name in
             ("http_proxy", "https_proxy", "grpc_proxy", "HTTP_PROXY", "HTTPS_PROXY")}

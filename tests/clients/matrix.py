@@ -24,7 +24,9 @@ _DRIVERS_AT_ONCE = 4
 
 
 def names(pattern=""):
-    return [name for name in SCENARIOS if re.search(pattern, name)]
+    """Returns the scenarios whose name has the pattern, or whose file's whole name matches it."""
+    return [name for name, one in SCENARIOS.items() if re.search(pattern, name)
+            or re.fullmatch(pattern, one.play.__module__.rpartition(".")[2])]
 
 
 def _describe(error, driver):

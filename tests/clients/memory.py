@@ -15,7 +15,8 @@ _VERSIONS = ("dpkg-query --show; for tool in node npm java ruby python3 g++ prot
              "$tool --version; done; go version; readlink -f $(command -v mvn)")
 _VARIABLES = ("RASPUTIN_CLIENT_LONG", "RASPUTIN_GO_RACE", "JAVA_HOME")
 # These are patterns of git. Every library is built from or checked against these files.
-_SHARED = ("ADDRESS", "VERSION", ".clang-format", "*.proto", "client/spec")
+_SHARED = ("ADDRESS", "VERSION", ".clang-format", "*.proto", "client/spec",
+           "tests/clients/excused.txt")
 
 
 @functools.cache

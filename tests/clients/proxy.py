@@ -40,8 +40,9 @@ class Call:
         self.connection = context.peer()
         self.arrived = time.monotonic()
         self.seconds_left = context.time_remaining()
-        self.token = dict(context.invocation_metadata()).get("authorization")
-        self.cluster = dict(context.invocation_metadata()).get("rasputin-cluster")
+        self.headers = dict(context.invocation_metadata())
+        self.token = self.headers.get("authorization")
+        self.cluster = self.headers.get("rasputin-cluster")
         self.ended = ended  # This event is set when the call has ended, also by its client.
         self._path, self._context = path, context
         self.response_type = PROTOS.message(self._method.output_type[1:])

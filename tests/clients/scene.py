@@ -118,8 +118,8 @@ class Scene:
     def always(self, name, fault):
         self._script.lasting[name] = fault
 
-    def calls(self, name):
-        return [call for call in self._script.calls if call.name == name]
+    def calls(self, name=None):
+        return [call for call in self._script.calls if name in (None, call.name)]
 
     def requests(self, name):
         return [call.request for call in self.calls(name)]

@@ -12,14 +12,15 @@ import threading
 import time
 import traceback
 
-from tests.clients import bench, install, kills, matrix, recipes, servers
+from tests.clients import backlog, bench, contention, install, kills, matrix, recipes, servers
 from tests.clients.languages import NAMES, ROOT, Language, StepFailed, ToolMissing, run
 from tests.clients.memory import Memory
 
 _JOBS = int(os.environ.get("RASPUTIN_JOBS") or len(os.sched_getaffinity(0)))
 # All drivers of a run without --long play at the same time, since scenarios mostly wait.
 _DRIVERS_AT_ONCE = 8
-_STEPS = ("lint", "unit", "scenarios", "variants", "install", "recipes", "kills", "bench")
+_STEPS = ("lint", "unit", "scenarios", "variants", "install", "recipes", "contention", "backlog",
+          "kills", "bench")
 _USUAL_STEPS = ("lint", "unit", "scenarios", "install", "recipes")
 # These need all drivers, or the optimised libraries.
 _LONG_STEPS = ("kills", "bench")
@@ -218,6 +219,13 @@ class Suite:
         elif ready:
             if "recipes" in self._steps:
                 self._recipes(ready)
+            if "contention" in self._steps:
+                for language, driver in self._contestants(ready):
+                    self._add(f"{driver} with many transactions on one key",
+                              functools.partial(contention.run, language, driver))
+            if "backlog" in self._steps:
+                self._add("workers through a backlog, an outage, a hang and a poison record",
+                          lambda: backlog.run(self._contestants(ready)))
             if "kills" in self._steps:
                 self._add("kills", lambda: self._kills(ready))
         if ready and "bench" in self._steps:
@@ -228,10 +236,10 @@ def _parse():
     parser = argparse.ArgumentParser(prog="client/test.sh", description=__doc__, allow_abbrev=False)
     parser.add_argument("languages", nargs="*", metavar="LANGUAGE", help=", ".join(NAMES))
     parser.add_argument("--long", action="store_true",
-                        help="adds all drivers, all installs, the variants and the kills")
+                        help="adds all drivers, all installs, and all steps but bench")
     parser.add_argument("--fresh", action="store_true", help="repeats steps that have passed")
     parser.add_argument("--steps", help=f"{','.join(_STEPS)}; the last two imply --long")
-    parser.add_argument("--only", default="", metavar="REGEX", help="chooses scenarios")
+    parser.add_argument("--only", default="", metavar="REGEX", help="chooses scenarios or files")
     parser.add_argument("--driver", default="", metavar="REGEX", help="chooses drivers")
     parser.add_argument("--matrix", action="store_true", help="prints each scenario's outcomes")
     parser.add_argument("--kills", type=int,

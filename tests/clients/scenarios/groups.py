@@ -5,6 +5,7 @@ import zlib
 
 from tests.clients import faults
 from tests.clients.driver import result_of
+from tests.clients.scenarios import turns
 from tests.clients.scene import same, scenario, until
 from tests.clients.servers import PARTITIONS
 
@@ -69,24 +70,31 @@ def a_producer_sends_nothing_after_a_failure(s):
 
 
 @scenario
-def producers_and_pipelines_outlast_an_outage_that_ends_a_single_call(s):
+def producers_pipelines_and_queued_transactions_outlast_an_outage_that_ends_a_single_call(s):
     s.call("connect", endpoints=[node.address for node in s.nodes])
     for name in (PRODUCE, "Kv/Pipeline", "Kv/Get"):
         s.always(name, faults.executed(faults.broken))
+    s.on(turns.COMMIT, turns.QUEUED, turns.without_turn)
+    s.always(turns.AWAIT, turns.NOT_YET)
     s.driver.send("parallel", commands=[
+        dict(op="transaction", steps=[dict(op="scan", prefix=s.prefix + b"queued"),
+                                      dict(op="set", key=s.prefix + b"queued", value=b"v")]),
         dict(op="produce", records=numbered(1500), **place(s)),
         dict(op="pipeline", operations=[
             dict(op="cas", key=s.key, value=b"v", expected_absent=True)]),
         dict(op="get", key=s.key)])
-    until(lambda: all(map(s.calls, (PRODUCE, "Kv/Pipeline", "Kv/Get"))), "the first attempts")
+    until(lambda: all(map(s.calls, (PRODUCE, "Kv/Pipeline", "Kv/Get", turns.AWAIT))),
+          "the first attempts")
     for node in s.nodes:
         node.relay.close()
     time.sleep(10.5)  # The default timeout of a call passes.
+    s.always(turns.AWAIT, faults.answer(dict(turn=b"turn")))
     for name in (PRODUCE, "Kv/Pipeline", "Kv/Get"):
         s.always(name, faults.forward)
     for node in s.nodes:
         node.relay.open()
-    produced, pipelined, single = result_of(s.driver.receive())
+    queued, produced, pipelined, single = result_of(s.driver.receive())
+    same(result_of(queued).runs, 2)
     same((result_of(produced).appended, stored_count(s)), (1500, 1500))
     assert result_of(result_of(pipelined)[0]).success and single.error, (pipelined, single)
 

@@ -147,7 +147,7 @@ def a_released_leader_is_used_if_it_is_an_endpoint(s):
     reach(s, leader)
 
 
-@scenario(without=(*UNROUTED, "c", "cpp"))
+@scenario(without=UNROUTED)
 def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})

@@ -1,0 +1,54 @@
+"""The options of collections [L-24]."""
+
+from tests.clients.faults import answer
+from tests.clients.scene import same, scenario
+from tests.harness.callers import PROTOS
+
+Options = PROTOS.message("rasputin.type.v1.CollectionOptions")
+# No type takes all of these, so the real server never gets them.
+ALL = dict(
+    replication_factor=5, history_retention_ms=61000, real_time_order=True,
+    split=dict(size_bytes=1 << 33, requests_per_second=2, cpu_millicores=3,
+               read_bytes_per_second=4, written_bytes_per_second=5),
+    placement=dict(required_labels={"disk": "ssd"}), durability="DURABILITY_ASYNC",
+    quota_bytes=1 << 40, retention_ms=90 * 86400000, retention_bytes=1 << 34, partitions=6,
+    keep_ms=62000, levels=[dict(interval_ms=1000, keep_ms=63000, buckets_joined=1),
+                           dict(interval_ms=2000, keep_ms=0, buckets_joined=2)],
+    resource_attributes=["host.*"],
+    keyspace=dict(slot_number=7, client_urls=["http://127.0.0.1:1"], request_bytes_max=8000,
+                  operations_max=9))
+
+
+@scenario
+def a_creation_and_an_update_carry_every_option(s):
+    stored = dict(ALL, restore_note="restored")
+    described = answer(dict(collection=dict(
+        id=9, name="all", type="COLLECTION_TYPE_LOG", ready=True, options=stored)))
+    for verb in ("Create", "Get", "Update"):
+        s.on(f"Collection/{verb}Collection", described)
+    s.call("create_collection", collection="all", type="log", options=ALL)
+    same(s.requests("Collection/CreateCollection")[-1].options, Options(**ALL))
+    changes = dict(real_time_order=False, resource_attributes=["none"])
+    s.call("update_collection", collection="all", options=changes)
+    same(s.requests("Collection/UpdateCollection")[-1].options, Options(**stored | changes))
+
+
+@scenario
+def an_update_changes_only_the_named_options(s):
+    def check(described, options):
+        same(described.pick("collection", "type"), (name, "log"))
+        same({option: int(described.options.get(option) or 0) for option in options}, options)
+
+    name = s.prefix[:-1].decode()
+    options = dict(replication_factor=1, history_retention_ms=60000, quota_bytes=1 << 33,
+                   retention_ms=86400000, retention_bytes=1 << 30, partitions=2)
+    s.call("create_collection", collection=name, type="log", options=options)
+    check(s.call("get_collection", collection=name), options)
+    changes = dict(retention_ms=0, quota_bytes=1 << 34)
+    s.call("update_collection", collection=name, options=changes)
+    listed = {one.collection: one for one in s.call("list_collections")}
+    check(listed[name], options | changes)
+    same(listed["default"].type, "kv")
+    s.call("drop_collection", collection=name)
+    s.refused("NOT_FOUND", "get_collection", collection=name)
+    s.refused("NOT_FOUND", "update_collection", collection=name, options=changes)
