@@ -116,6 +116,16 @@ function uint64(given, what, least = 0n) {
 }
 
 /**
+ * Checks the required amount of an add.
+ * @param {unknown} given
+ */
+function amount(given) {
+  const exact = typeof given === 'number' && Number.isSafeInteger(given) ? BigInt(given) : given;
+  if (typeof exact === 'bigint' && exact === BigInt.asIntN(64, exact)) return toLong(exact);
+  throw invalid('the amount must be a safe integer, or a bigint from -2^63 to 2^63 - 1');
+}
+
+/**
  * Checks a version or an id, for which the API would take 0 as "none".
  * @param {unknown} given
  * @param {string} what
@@ -205,6 +215,7 @@ function countGiven(...alternatives) {
 module.exports = {
   KEY_BYTES_MAX,
   REQUEST_BYTES_MAX,
+  amount,
   bytes,
   checkSize,
   collection,

@@ -7,6 +7,7 @@ const { Cluster } = require('./cluster');
 const { CredentialFiles } = require('./credentials');
 const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
+const { Journal } = require('./journal');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
 const { Scope, checkSignal, startTimer } = require('./scope');
@@ -72,7 +73,13 @@ class Caller {
       check.text(options.certsDir, 'certsDir'),
       check.text(options.tokenFile, 'tokenFile'),
     );
-    this.cluster = new Cluster(typed.map(parseAddress), files, this.scope);
+    const interceptors = check.list(options.interceptors ?? [], 'interceptors');
+    if (interceptors.some((each) => typeof each !== 'function')) {
+      throw invalid('each interceptor must be a function, as @grpc/grpc-js defines it');
+    }
+    const addresses = typed.map(parseAddress);
+    this.journal = new Journal(addresses.map(({ text }) => text).join(', '), options.logger);
+    this.cluster = new Cluster(addresses, files, this.scope, this.journal, interceptors);
   }
 
   /** Lets the producers finish, and ends all work. Without any, that happens at once. */
@@ -163,8 +170,12 @@ class Caller {
         const ms = Math.min(plan.attemptMs, (repeats.deadline - now) * plan.attemptShare);
         try {
           underWay = route.link !== undefined;
-          if (!underWay) await this.cluster.connect(route, ms, scope);
-          else return await attempt(/** @type {OpenRoute} */ (route), ms, scope, repeats);
+          if (underWay) {
+            const result = await attempt(/** @type {OpenRoute} */ (route), ms, scope, repeats);
+            this.journal.answered(repeats);
+            return result;
+          }
+          await this.cluster.connect(route, ms, scope);
         } catch (failure) {
           if (!(failure instanceof Failure)) throw failure;
           underWay = false;

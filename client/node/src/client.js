@@ -24,7 +24,7 @@ const {
   setRequest,
 } = require('./operations');
 const { Pipeline } = require('./pipeline');
-const { Scan } = require('./scan');
+const { Scan, countKeys, deleteInterval } = require('./scan');
 const { holdSnapshot } = require('./snapshots');
 const { Timeseries } = require('./timeseries');
 const { runTransaction } = require('./transaction');
@@ -70,6 +70,24 @@ class Client {
     const request = keyRequest(key, options);
     const response = await this.#caller.write(kv.Delete, request, this.#caller.plan(options));
     return DELETE.resultOf(response, request.key);
+  }
+
+  /** @type {api.Client['add']} */
+  async add(key, amount, options = {}) {
+    /** @type {api.Commit} */
+    const given = { operations: [{ ...options, type: 'add', key, amount }] };
+    const { results } = await commit(this.#caller, given, this.#caller.plan(options));
+    return /** @type {api.AddResult} */ (results[0]).sum;
+  }
+
+  /** @type {api.Client['count']} */
+  async count(options = {}) {
+    return countKeys(this.#caller, options);
+  }
+
+  /** @type {api.Client['deleteInterval']} */
+  async deleteInterval(options) {
+    return deleteInterval(this.#caller, options);
   }
 
   /** @param {api.ScanOptions} options */

@@ -6,9 +6,11 @@ const { Failure } = require('./failure');
 const { Name } = require('./name');
 const { startTimer } = require('./scope');
 
+/** @import { Interceptor } from '../types' */
 /** @import { Address } from './address' */
 /** @import { CredentialFiles, Credentials } from './credentials' */
 /** @import { Endpoint } from './endpoint' */
+/** @import { Journal } from './journal' */
 /** @import { Link } from './link' */
 /** @import { Repeats } from './repeats' */
 /** @import { Scope } from './scope' */
@@ -31,6 +33,7 @@ class Cluster {
   #endpoints;
   #current;
   #files;
+  #journal;
   /** @type {WeakSet<Failure>} */
   #noted = new WeakSet();
   /** @type {Promise<unknown> | undefined} */
@@ -41,13 +44,16 @@ class Cluster {
    * @param {Address[]} addresses
    * @param {CredentialFiles} files
    * @param {Scope} scope is that of the client.
+   * @param {Journal} journal
+   * @param {Interceptor[]} interceptors
    */
-  constructor(addresses, files, scope) {
-    this.#names = addresses.map((address) => new Name(address, scope));
+  constructor(addresses, files, scope, journal, interceptors) {
+    this.#names = addresses.map((address) => new Name(address, scope, interceptors));
     this.#settled = !this.#names.some((name) => name.needsLookups);
     this.#endpoints = this.#names.flatMap((name) => name.endpoints);
     this.#current = this.#endpoints[Math.floor(Math.random() * addresses.length)];
     this.#files = files;
+    this.#journal = journal;
   }
 
   /**
@@ -131,7 +137,9 @@ class Cluster {
   afterFailure(repeats, route, failure) {
     this.note(route, failure);
     const renewed = route.credentials !== this.#files.current();
-    return repeats.after(failure, route.endpoint, this.#endpoints, renewed);
+    const wait = repeats.after(failure, route.endpoint, this.#endpoints, renewed);
+    this.#journal.failed(repeats, failure, wait !== undefined);
+    return wait;
   }
 
   /**

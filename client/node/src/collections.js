@@ -1,9 +1,10 @@
-// Creates and drops collections, and knows the number of partitions of logs.
+// Manages collections, and knows the number of partitions of logs.
 'use strict';
 
 const check = require('./arguments');
+const { SETTINGS } = require('./collection-settings');
 const { invalid } = require('./errors');
-const { namesOf, service } = require('./wire');
+const { EMPTY, decode, namesOf, service, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -21,6 +22,22 @@ const REMEMBER_MS = 10_000;
 /** @param {unknown} name */
 function collectionName(name) {
   return check.required(check.text(name, 'the collection'), 'the collection');
+}
+
+/**
+ * @param {import('./wire').Message} collection
+ * @returns {api.CollectionInfo}
+ */
+function infoOf({ id, name, type, ready, dropping, overQuota, options }) {
+  return {
+    id: toBigInt(id),
+    name,
+    type: [...TYPES].find(([, number]) => number === type)?.[0] ?? 'unspecified',
+    ready,
+    dropping,
+    overQuota,
+    options: SETTINGS.read(options ?? decode('rasputin.type.v1.CollectionOptions', EMPTY)),
+  };
 }
 
 class PartitionCounts {
@@ -75,13 +92,41 @@ class Collections {
   async create(name, options = {}) {
     const type = TYPES.get(options.type ?? 'kv');
     if (!type) throw invalid('type must be kv, log, object, timeseries or etcd');
-    const partitions = check.integer(options.partitions, 'partitions', 1, 2 ** 32 - 1);
-    await this.#change(admin.CreateCollection, { name, type, options: { partitions } }, options);
+    const request = { name, type, options: SETTINGS.write(options, 'the options') };
+    await this.#change(admin.CreateCollection, request, options);
+  }
+
+  /** @type {api.Collections['get']} */
+  async get(name, options = {}) {
+    return infoOf(await this.#read(name, options));
+  }
+
+  /** @type {api.Collections['list']} */
+  async list(options = {}) {
+    const found = await this.#caller.call(admin.ListCollections, {}, this.#caller.plan(options));
+    return { collections: found.collections.map(infoOf), incomplete: found.more };
+  }
+
+  /** @type {api.Collections['update']} */
+  async update(name, options) {
+    const former = await this.#read(name, options);
+    const request = { name, options: SETTINGS.write(options, 'the options', former.options) };
+    return infoOf((await this.#change(admin.UpdateCollection, request, options)).collection);
   }
 
   /** @type {api.Collections['drop']} */
   async drop(name, options = {}) {
     await this.#change(admin.DropCollection, { name }, options);
+  }
+
+  /**
+   * @param {string} name
+   * @param {api.CallOptions} options
+   */
+  async #read(name, options) {
+    const request = { name: collectionName(name) };
+    const found = await this.#caller.call(admin.GetCollection, request, this.#caller.plan(options));
+    return found.collection;
   }
 
   /**
@@ -92,7 +137,10 @@ class Collections {
   async #change(method, request, options) {
     const name = collectionName(request.name);
     try {
-      await this.#caller.call(method, request, { ...this.#caller.plan(options), write: true });
+      return await this.#caller.call(method, request, {
+        ...this.#caller.plan(options),
+        write: true,
+      });
     } finally {
       this.#partitions.forget(name);
     }

@@ -1,18 +1,20 @@
 // Commits: comparisons and operations that the cluster executes as one.
 'use strict';
 
+const { ADD, addRequest } = require('./adds');
 const check = require('./arguments');
 const { invalid } = require('./errors');
-const { positionFields } = require('./logs');
+const { partitionIn, positionFields } = require('./logs');
 const { CAS, parseOperation } = require('./operations');
+const { recordOf } = require('./producer');
 const { txn } = require('./snapshots');
-const { toBigInt } = require('./wire');
+const { toBigInt, toBuffer } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
-const PARTS = ['comparisons', 'operations', 'otherwise', 'positions'];
+const PARTS = ['comparisons', 'operations', 'otherwise', 'positions', 'appends'];
 
 /**
  * @param {api.Comparison} comparison
@@ -42,6 +44,35 @@ function positionOf(position) {
   };
 }
 
+/**
+ * Returns a LogAppend, or none if there are no records.
+ * @param {api.LogAppend} append
+ */
+function appendsOf(append) {
+  check.without(append, ['expectedOffset', 'spread', 'time'], 'use the append of a log');
+  const request = {
+    collection: check.required(check.collection(append), 'the collection of an append'),
+    stream: check.bytes(append.stream, 'the stream'),
+    partition: partitionIn(append),
+    records: check.list(append.records, 'the records').map(recordOf),
+  };
+  return request.records.length > 0 ? [request] : [];
+}
+
+/** @param {Message} appended */
+function appendedOf({ collection, stream, partition, firstOffset }) {
+  return { collection, stream: toBuffer(stream), partition, firstOffset: toBigInt(firstOffset) };
+}
+
+/**
+ * @param {api.CommitOperation} operation
+ * @returns {ReturnType<typeof parseOperation>}
+ */
+function parseStep(operation) {
+  if (operation?.type !== 'add') return parseOperation(operation);
+  return { kind: ADD, request: addRequest(operation.key, operation.amount, operation) };
+}
+
 /** @param {ReturnType<typeof parseOperation>} operation */
 function operationOf({ kind, request }) {
   if (kind === CAS) throw invalid('a commit takes comparisons instead of a compareAndSet');
@@ -55,8 +86,10 @@ function operationOf({ kind, request }) {
  * @param {Plan} plan
  */
 function sendCommit(caller, request, plan) {
-  const { operations = [], otherwise = [], positions = [] } = request;
-  const writes = positions.length > 0 || [...operations, ...otherwise].some((each) => !each.get);
+  const { operations = [], otherwise = [], positions = [], appends = [] } = request;
+  const writes =
+    positions.length + appends.length > 0 ||
+    [...operations, ...otherwise].some((each) => !each.get);
   return writes ? caller.write(txn.Commit, request, plan) : caller.call(txn.Commit, request, plan);
 }
 
@@ -71,19 +104,22 @@ async function commit(caller, given, plan) {
   if (!given || Object.keys(given).some((name) => !PARTS.includes(name))) {
     throw invalid(`a commit must be an object with no other fields than ${PARTS.join(', ')}`);
   }
-  const operations = check.list(given.operations ?? [], 'operations').map(parseOperation);
-  const otherwise = check.list(given.otherwise ?? [], 'otherwise').map(parseOperation);
+  const operations = check.list(given.operations ?? [], 'operations').map(parseStep);
+  const otherwise = check.list(given.otherwise ?? [], 'otherwise').map(parseStep);
   const request = {
     comparisons: check.list(given.comparisons ?? [], 'comparisons').map(comparisonOf),
     operations: operations.map(operationOf),
     otherwise: otherwise.map(operationOf),
     positions: check.list(given.positions ?? [], 'positions').map(positionOf),
+    appends: check.list(given.appends ?? [], 'appends').flatMap(appendsOf),
   };
-  const { success, version, failedComparison, results } = await sendCommit(caller, request, plan);
+  const response = await sendCommit(caller, request, plan);
+  const { success, version, failedComparison, results } = response;
   return {
     success,
     version: toBigInt(version),
     failedComparison: success ? undefined : failedComparison,
+    appended: response.appended.map(appendedOf),
     results: results.map((/** @type {Message} */ answer, /** @type {number} */ index) => {
       const { kind, request: sent } = (success ? operations : otherwise)[index];
       const result = kind.resultOf(answer[kind.field], sent.key);
@@ -92,4 +128,4 @@ async function commit(caller, given, plan) {
   };
 }
 
-module.exports = { commit, comparisonOf, operationOf, positionOf, sendCommit };
+module.exports = { appendsOf, commit, comparisonOf, operationOf, positionOf, sendCommit };

@@ -5,6 +5,7 @@ const { Link } = require('./link');
 const { HandshakeError, probe } = require('./probe');
 const { startTimer } = require('./scope');
 
+/** @import { Interceptor } from '../types' */
 /** @import { Address } from './address' */
 /** @import { TlsFiles } from './credentials' */
 /** @import { Scope } from './scope' */
@@ -31,15 +32,18 @@ class Endpoint {
   #hangUps = 0;
   #retired = false;
   #scope;
+  #interceptors;
   #forget;
 
   /**
    * @param {Address} address
    * @param {Scope} scope is that of the client.
+   * @param {Interceptor[]} interceptors
    */
-  constructor(address, scope) {
+  constructor(address, scope, interceptors) {
     this.address = address;
     this.#scope = scope;
+    this.#interceptors = interceptors;
     this.#forget = scope.onEnd(() => this.retire());
   }
 
@@ -104,7 +108,8 @@ class Endpoint {
     /** @type {Link | undefined} */
     let link;
     try {
-      link = new Link(await probe(scope, this.address, files), this.address, files);
+      const ip = await probe(scope, this.address, files);
+      link = new Link(ip, this.address, files, this.#interceptors);
       await link.connect(scope);
       scope.check();
       // A try that began later may have been faster.

@@ -58,10 +58,11 @@ class Link {
    * @param {string} ip
    * @param {Address} address
    * @param {TlsFiles | undefined} files
+   * @param {grpc.Interceptor[]} interceptors
    */
-  constructor(ip, { host, port, text }, files) {
-    /** @type {grpc.ChannelOptions} */
-    const options = { ...CHANNEL_OPTIONS, 'grpc.default_authority': text };
+  constructor(ip, { host, port, text }, files, interceptors) {
+    /** @type {grpc.ClientOptions} */
+    const options = { ...CHANNEL_OPTIONS, 'grpc.default_authority': text, interceptors };
     let security = grpc.credentials.createInsecure();
     if (files) {
       // gRPC always sends a server name, which TLS forbids to be an IP address.
@@ -114,11 +115,13 @@ class Link {
    */
   unary(method, request, credentials, ms, scope) {
     return new Promise((resolve, reject) => {
+      /** @type {grpc.ClientUnaryCall | undefined} There is none if an interceptor throws. */
+      let call;
       const forget = scope.onEnd(() => {
         reject(scope.reason);
-        call.cancel();
+        call?.cancel();
       });
-      const call = this.#client.makeUnaryRequest(
+      call = this.#client.makeUnaryRequest(
         method.path,
         alreadyEncoded,
         method.decode,

@@ -5,7 +5,7 @@ const check = require('./arguments');
 const { inScope } = require('./caller');
 const { statesOf, watch } = require('./changes');
 const { Cursor } = require('./cursor');
-const { ignore, unmet } = require('./errors');
+const { ignore, refusal, unmet } = require('./errors');
 const { GET, keyRequest, kv } = require('./operations');
 const { PAUSE_MS, Tenure } = require('./tenure');
 const { EMPTY, service, toBigInt } = require('./wire');
@@ -97,6 +97,7 @@ function acquire(caller, key, options) {
   const tenure = new Tenure(caller, options.ttlMs);
   return inScope(outer, async (plan) => {
     let lock = null;
+    let answered = false;
     try {
       for (let over = false; !lock && !over; ) {
         const leftMs = noWait ? Infinity : Math.max(until - performance.now(), CALL_MIN_MS);
@@ -105,13 +106,23 @@ function acquire(caller, key, options) {
         if (answer?.acquired && tenure.lease) {
           lock = new Lock(caller, tenure.lease, request, toBigInt(answer.token));
         }
-        over = noWait ? answer !== undefined : performance.now() >= until;
+        answered ||= answer !== undefined;
+        over = noWait ? answered : performance.now() >= until;
       }
+      if (!answered) throw unanswered(tenure.outage);
       return lock;
     } finally {
       if (!lock) await tenure.revoke();
     }
   });
+}
+
+/** @param {api.RasputinError | undefined} cause */
+function unanswered(cause) {
+  const message =
+    'no node has said in time whether the lock is free; check the endpoints and the cluster: ' +
+    (cause?.message ?? 'the lease of the wait was lost');
+  return refusal(message, { code: 'UNAVAILABLE', reason: 'STORE_UNREACHABLE', cause });
 }
 
 /** @param {api.Entry | null} entry */

@@ -253,4 +253,4 @@ class Logs {
   }
 }
 
-module.exports = { Logs, positionFields };
+module.exports = { Logs, partitionIn, positionFields };

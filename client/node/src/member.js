@@ -5,6 +5,7 @@ const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { NotFoundError, ignore } = require('./errors');
 const { log, recordsOf } = require('./log-reader');
+const { startTimer } = require('./scope');
 const { Tenure } = require('./tenure');
 const { toBigInt } = require('./wire');
 
@@ -26,6 +27,13 @@ class Polls {
   #processed = [];
   /** @type {Promise<void> | undefined} */
   left;
+  /**
+   * This resolves when the member has given up its lease after a processing timeout.
+   * @type {Promise<void> | undefined}
+   */
+  #expiry;
+  #stopTimer = ignore;
+  #processingMs;
   #caller;
   #fields;
   #tenure;
@@ -33,9 +41,10 @@ class Polls {
   /**
    * @param {Caller} caller
    * @param {Message} fields are those that all requests share.
-   * @param {number | undefined} ttlMs
+   * @param {api.MemberOptions} options
    */
-  constructor(caller, fields, ttlMs) {
+  constructor(caller, fields, { ttlMs, processingTimeoutMs }) {
+    this.#processingMs = check.positiveDuration(processingTimeoutMs, 'processingTimeoutMs');
     this.#caller = caller;
     this.#fields = fields;
     this.#tenure = new Tenure(caller, ttlMs);
@@ -48,10 +57,12 @@ class Polls {
    */
   async *pages(plan) {
     plan.scope.onEnd(() => {
+      this.#stopTimer();
       this.left = this.#leave(plan);
       this.left.catch(ignore);
     });
     for (let cursor; ; ) {
+      await plan.scope.race(this.#expiry);
       if (!this.#tenure.alive) [this.#processed, cursor] = [[], undefined];
       const request = { ...this.#fields, processed: this.#processed, cursor };
       /** @type {Message | undefined} */
@@ -62,11 +73,31 @@ class Polls {
       yield [];
       for (const delivery of response.deliveries) {
         if (!this.#tenure.alive) break;
+        this.#limitProcessing(delivery.progress.partition);
         yield [this.#convert(delivery)];
+        this.#stopTimer();
         this.#processed.push(delivery.progress);
         if (performance.now() - polledAt >= POLL_AGAIN_MS) break;
       }
     }
+  }
+
+  /**
+   * Without its lease, the member drops its marks and joins again at the next poll [L-22].
+   * @param {number} partition
+   */
+  #limitProcessing(partition) {
+    if (this.#processingMs === undefined) return;
+    const expire = () => {
+      this.#caller.journal.log(
+        'warn',
+        `a member of the group ${this.#fields.group} gives up its partitions, because a delivery ` +
+          `of partition ${partition} took more than ${this.#processingMs} ms; ` +
+          'check the handler, lower limit or raise processingTimeoutMs',
+      );
+      this.#expiry = this.#tenure.revoke();
+    };
+    this.#stopTimer = startTimer(this.#processingMs, expire, false);
   }
 
   /** @param {Plan} plan */
@@ -82,6 +113,7 @@ class Polls {
       if (!(error instanceof NotFoundError)) throw error;
     } finally {
       await this.#tenure.revoke(timeoutMs);
+      await this.#expiry;
     }
   }
 
@@ -98,7 +130,7 @@ class Polls {
       expectedOffset: toBigInt(expectedOffset),
       nextOffset: toBigInt(nextOffset),
     };
-    return { partition, records: recordsOf(delivery), position };
+    return { partition, records: recordsOf(delivery), position, failures: delivery.failures };
   }
 }
 
@@ -119,7 +151,7 @@ class Member extends Cursor {
       skipTrimmed: Boolean(options.skipTrimmed),
       limit: check.integer(options.limit, 'limit', 1, 2 ** 32 - 1) ?? DELIVERY_RECORDS,
     };
-    const polls = new Polls(caller, fields, options.ttlMs);
+    const polls = new Polls(caller, fields, options);
     super(plan, (scoped) => polls.pages(scoped));
     this.#polls = polls;
   }

@@ -5,6 +5,7 @@ const { lookup } = require('node:dns/promises');
 const { isIP } = require('node:net');
 const { Endpoint } = require('./endpoint');
 
+/** @import { Interceptor } from '../types' */
 /** @import { Address } from './address' */
 /** @import { Scope } from './scope' */
 
@@ -13,17 +14,20 @@ const LOOKUP_INTERVAL_MS = 1000;
 class Name {
   #nextLookupAt = 0;
   #scope;
+  #interceptors;
 
   /**
    * @param {Address} address
    * @param {Scope} scope is that of the client.
+   * @param {Interceptor[]} interceptors
    */
-  constructor(address, scope) {
+  constructor(address, scope, interceptors) {
     this.address = address;
     this.needsLookups = !isIP(address.host);
     /** With at most one address, there is one endpoint without an `ip`. */
-    this.endpoints = [new Endpoint(address, scope)];
+    this.endpoints = [new Endpoint(address, scope, interceptors)];
     this.#scope = scope;
+    this.#interceptors = interceptors;
   }
 
   /** Renews the endpoints if a lookup is due and succeeds, and says whether it has. */
@@ -45,7 +49,8 @@ class Name {
     }
     for (const ip of ips) {
       const place = Math.floor(Math.random() * (this.endpoints.length + 1));
-      this.endpoints.splice(place, 0, new Endpoint({ ...this.address, ip }, this.#scope));
+      const endpoint = new Endpoint({ ...this.address, ip }, this.#scope, this.#interceptors);
+      this.endpoints.splice(place, 0, endpoint);
     }
     return true;
   }

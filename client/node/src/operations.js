@@ -110,7 +110,7 @@ function entryOf(row, key) {
 /**
  * @template T
  * @typedef {object} Kind
- * @property {'get' | 'set' | 'cas' | 'delete'} field It names the operation in a oneof.
+ * @property {'get' | 'set' | 'cas' | 'delete' | 'add'} field It names the operation in a oneof.
  * @property {(response: Message, key: Buffer) => T} resultOf
  */
 
@@ -167,7 +167,9 @@ function parseOperation(operation) {
     case 'delete':
       return { kind: DELETE, request: keyRequest(operation.key, operation) };
     default:
-      throw invalid('the type of an operation must be get, set, compareAndSet or delete');
+      throw invalid(
+        'the type of an operation must be get, set, compareAndSet, delete or, in a commit, add',
+      );
   }
 }
 

@@ -146,11 +146,19 @@ class PipelineSender {
     const route = cluster.route(true, first.repeats.refusedBy);
     if (route.link === undefined) {
       this.#connect(route, first.repeats.deadline - performance.now());
-    } else {
+      return undefined;
+    }
+    try {
       this.#stream = new PipelineStream(/** @type {OpenRoute} */ (route), {
-        succeeded: this.#ends.resolve,
+        succeeded: (operation, response) => {
+          this.#caller.journal.answered(operation.repeats);
+          this.#ends.resolve(operation, response);
+        },
         failed: (operation, used, failure) => this.#failed(operation, used, failure),
       });
+    } catch (error) {
+      // An interceptor has thrown, and no caller is on the stack.
+      for (const operation of [...this.#ready]) this.#ends.reject(operation, error);
     }
     return this.#stream;
   }

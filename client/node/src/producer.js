@@ -133,7 +133,8 @@ class Producer {
     } catch (error) {
       this.#failure = { error };
       this.#bytes = 0;
-      process.emitWarning(
+      this.#caller.journal.log(
+        'warn',
         `a Rasputin producer has given up; unconfirmed has its records: ${error}`,
       );
     }

@@ -31,6 +31,11 @@ class Repeats {
   unknown = false;
   /** Refusals for overload end the call only at its timeout [L-16]. */
   outlastsOverload = false;
+  /**
+   * The journal notes the time of the first failure here.
+   * @type {number | undefined}
+   */
+  failingSince;
   /** @type {Failure | undefined} */
   last;
   /**

@@ -2,6 +2,8 @@
 'use strict';
 
 const check = require('./arguments');
+const { Batch } = require('./batch');
+const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { ignore, invalid } = require('./errors');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
@@ -20,12 +22,22 @@ const HOLD_MS = 600_000;
 const PROLONG_AFTER_MS = 60_000;
 
 /**
- * A response without rows has some weight if it takes the scan beyond `start`.
+ * Says whether the resume key of a response leaves less to read than the request asks for.
  * @param {Message} response
- * @param {Buffer} start
+ * @param {Message} request
  */
-function weightOf(response, start) {
-  let bytes = start.compare(toBuffer(response.resumeKey)) < 0 ? 1 : 0;
+function advances(response, { start, end, reverse }) {
+  const key = toBuffer(response.resumeKey);
+  return reverse ? key.length > 0 && isBelow(key, end) : start.compare(key) < 0;
+}
+
+/**
+ * A response without rows has some weight if it takes the scan further.
+ * @param {Message} response
+ * @param {Message} request
+ */
+function weightOf(response, request) {
+  let bytes = advances(response, request) ? 1 : 0;
   for (const row of response.rows) bytes += row.key.length + row.value.length;
   return bytes;
 }
@@ -49,6 +61,7 @@ class Pager {
     this.#caller = caller;
     this.#span = spanOf(options);
     this.#request = Object.assign(readFields(options), this.#span, {
+      reverse: options.reverse ? true : undefined,
       keysOnly: options.keysOnly ? true : undefined,
     });
     this.#left = check.integer(options.limit, 'limit', 1) ?? Infinity;
@@ -90,7 +103,7 @@ class Pager {
       kv.Scan,
       { ...request, limit },
       plan,
-      (response) => weightOf(response, request.start),
+      (response) => weightOf(response, request),
       PAGE_BYTES_MAX,
     );
     /** @type {api.PartialEntry[]} */
@@ -103,10 +116,11 @@ class Pager {
     this.#finished = this.#left <= 0 || (complete && page.length < limit);
     if (!this.#finished) {
       const last = responses[responses.length - 1];
-      const behind = page.length === 0 ? request.start : keyAfter(page[page.length - 1].key);
-      const passed = last.rows.length === 0 && behind.compare(toBuffer(last.resumeKey)) < 0;
-      request.start = passed ? toBuffer(last.resumeKey) : behind;
-      this.#finished = request.start.length === 0 || !isBelow(request.start, request.end);
+      const bound = request.reverse ? 'end' : 'start';
+      const key = page.at(-1)?.key;
+      if (key) request[bound] = request.reverse ? Buffer.from(key) : keyAfter(key);
+      if (last.rows.length === 0 && advances(last, request)) request[bound] = last.resumeKey;
+      this.#finished = request[bound].length === 0 || !isBelow(request.start, request.end);
     }
     return page;
   }
@@ -135,4 +149,43 @@ class Scan extends Cursor {
   }
 }
 
-module.exports = { Scan };
+/**
+ * @param {Caller} caller
+ * @param {api.CountOptions} options
+ */
+function countKeys(caller, options) {
+  return inScope(caller.plan(options), async (plan) => {
+    const pager = new Pager(caller, { ...options, keysOnly: true });
+    let count = 0;
+    for await (const page of pager.pages(plan)) count += page.length;
+    return count;
+  });
+}
+
+/**
+ * Deletes each page of keys with one batch, and returns how many were still there.
+ * @param {Caller} caller
+ * @param {api.Interval & api.CallOptions} options
+ */
+function deleteInterval(caller, options) {
+  const span = spanOf(options);
+  check.without(options, ['limit', 'at'], 'scan the keys, and delete them in a batch');
+  if (span.start.length + span.end.length === 0) {
+    throw invalid('give a prefix, a start or an end; to delete all keys, drop their collection');
+  }
+  return inScope(caller.plan(options), async (plan) => {
+    let count = 0;
+    for await (const page of new Pager(caller, { ...span, keysOnly: true }).pages(plan)) {
+      const batch = new Batch(page.map(({ key }) => ({ type: 'delete', key })));
+      const errors = [];
+      for (const outcome of await batch.run(caller, options)) {
+        if (outcome.status === 'rejected') errors.push(outcome.reason);
+        else if (/** @type {api.DeleteResult} */ (outcome.value).found) count++;
+      }
+      if (errors.length > 0) throw errors.find((error) => error.outcomeUnknown) ?? errors[0];
+    }
+    return count;
+  });
+}
+
+module.exports = { Scan, countKeys, deleteInterval };

@@ -100,6 +100,7 @@ async function* follow(caller, method, resumeRequest, plan) {
       const pauseMs = Math.max(Math.random() * RESUME_PAUSE_MAX_MS, failure.retryAfterMs);
       timeoutMs = giveUpAt - performance.now() - pauseMs;
       if (timeoutMs <= 0 || isFinal(failure)) throw failure.toError(false);
+      caller.journal.log('debug', `resuming a stream that broke: ${failure.message}`);
       stream.close();
       await plan.scope.sleep(pauseMs);
     } finally {

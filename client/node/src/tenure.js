@@ -17,6 +17,7 @@ const OUTAGE_REASONS = ['OVERLOADED', 'CONFLICT'];
 /**
  * Says whether a call that has used up its time may succeed later as it is.
  * @param {unknown} error
+ * @returns {error is RasputinError}
  */
 function isOutage(error) {
   if (!(error instanceof RasputinError)) return false;
@@ -27,6 +28,11 @@ function isOutage(error) {
 class Tenure {
   /** @type {api.Lease | undefined} */
   lease;
+  /**
+   * A patient call has met this error last.
+   * @type {RasputinError | undefined}
+   */
+  outage;
   #caller;
   #ttlMs;
 
@@ -58,6 +64,7 @@ class Tenure {
     } catch (error) {
       plan.scope.check();
       if (!patient || !isOutage(error)) throw error;
+      this.outage = error;
     }
     await plan.scope.sleep(PAUSE_MS);
     return undefined;

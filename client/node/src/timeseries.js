@@ -60,11 +60,12 @@ function cellRequest(cell) {
   };
 }
 
-/** @param {readonly api.LabelCondition[]} given */
+/** @param {readonly Partial<api.LabelCondition & api.LabelPattern>[]} given */
 function conditionsOf(given) {
   return check.list(given, 'conditions').map((condition) => ({
     label: check.text(condition.label, 'label'),
     values: strings(condition.values, 'the values of a condition'),
+    pattern: check.text(condition.pattern, 'pattern'),
     negated: Boolean(condition.negated),
   }));
 }

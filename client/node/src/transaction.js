@@ -3,14 +3,15 @@
 'use strict';
 
 const { setImmediate: nextTurn } = require('node:timers/promises');
+const { addRequest, joinAdd, valueAfter } = require('./adds');
 const check = require('./arguments');
 const { inScope } = require('./caller');
-const { comparisonOf, operationOf, positionOf, sendCommit } = require('./commit');
-const { ConflictError, RasputinError, invalid, refusal, unmet } = require('./errors');
+const { appendsOf, comparisonOf, operationOf, positionOf, sendCommit } = require('./commit');
+const { ConflictError, RasputinError, invalid, unmet } = require('./errors');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { DELETE, SET, keyRequest, kv, setRequest } = require('./operations');
-const { nextWait } = require('./repeats');
 const { Scan } = require('./scan');
+const { Turns } = require('./turns');
 const { toBuffer, toLong } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -21,8 +22,6 @@ const { toBuffer, toLong } = require('./wire');
 // These limits are those of a commit.
 const INTERVAL_ROWS_MAX = 1000;
 const KEY_BYTES_MAX = 1 << 20;
-// A longer wait would leave a busy key to those who have just won it.
-const WAIT_MAX_MS = 64;
 
 /** What one run has read and wants to write, as parts of a CommitRequest. */
 class Footprint {
@@ -42,6 +41,18 @@ class Footprint {
   positions = [];
   /** @type {Map<string, Message>} */
   writes = new Map();
+  /** @type {Message[]} */
+  appends = [];
+  /**
+   * The next run waits in this queue, if the commit has named one.
+   * @type {Buffer | undefined}
+   */
+  queue;
+
+  /** @param {Buffer | undefined} turn */
+  constructor(turn) {
+    this.turn = turn;
+  }
 
   /**
    * @template T
@@ -62,6 +73,14 @@ class Footprint {
     if (this.lateUse) throw this.lateUse;
   }
 
+  /** @param {Span} span */
+  writesIn({ collection, start, end }) {
+    return [...this.writes.values()].filter((write) => {
+      const key = keyOf(write);
+      return write.collection === collection && key.compare(start) >= 0 && isBelow(key, end);
+    });
+  }
+
   /**
    * Notes that a span holds exactly these entries.
    * @param {Span} span
@@ -79,6 +98,28 @@ class Footprint {
       });
     }
   }
+}
+
+/** @param {Message} write is an Operation. */
+function keyOf(write) {
+  return (write.set ?? write.delete ?? write.add).key;
+}
+
+/**
+ * Returns the rows after some writes, in order. A row keeps its `add`, which may fail.
+ * @param {api.Entry[]} stored
+ * @param {Message[]} writes
+ */
+function overlay(stored, writes) {
+  /** @type {Map<string, Message>} */
+  const rows = new Map(stored.map((entry) => [entry.key.toString('latin1'), entry]));
+  for (const write of writes) {
+    const key = keyOf(write);
+    const name = key.toString('latin1');
+    if (write.delete) rows.delete(name);
+    else rows.set(name, write.set ?? { key, value: rows.get(name)?.value, add: write.add });
+  }
+  return [...rows.values()].sort((one, other) => one.key.compare(other.key));
 }
 
 /** @param {Message} request */
@@ -113,10 +154,12 @@ class Transaction {
     const request = this.#inCollection(keyRequest(key, options));
     const place = placeOf(request);
     const own = this.#footprint.writes.get(place);
-    if (!own && !this.#values.has(place)) {
+    if (own && !own.add) return own.set ? Buffer.from(own.set.value) : null;
+    if (!this.#values.has(place)) {
       this.#values.set(place, this.#footprint.track(this.#read(request)));
     }
-    const value = own ? own.set?.value : await this.#values.get(place);
+    const value = await this.#values.get(place);
+    if (own) return valueAfter(value, own.add);
     return value ? Buffer.from(value) : null;
   }
 
@@ -136,30 +179,22 @@ class Transaction {
   async scan(options = {}) {
     const span = this.#inCollection(spanOf(options));
     const limit = check.integer(options.limit, 'limit', 1);
+    check.without(options, ['reverse'], 'a transaction scans in ascending order');
     if (!isBelow(span.start, span.end)) return [];
-    const own = [...this.#footprint.writes.values()]
-      .map((write) => write.set ?? write.delete)
-      .filter(
-        ({ collection, key }) =>
-          collection === span.collection && key.compare(span.start) >= 0 && isBelow(key, span.end),
-      );
-    const sets = own.filter((write) => write.value !== undefined);
-    const stored = await this.#footprint.track(
-      this.#scanStored(span, limit && limit + own.length - sets.length),
-    );
-    const hidden = new Set(own.map(placeOf));
-    const rows = stored
-      .filter(({ key }) => !hidden.has(placeOf({ collection: span.collection, key })))
-      .concat(sets)
-      .sort((one, other) => one.key.compare(other.key))
-      .slice(0, limit);
+    const own = this.#footprint.writesIn(span);
+    const deletions = own.filter((write) => write.delete).length;
+    const stored = await this.#footprint.track(this.#scanStored(span, limit && limit + deletions));
+    const rows = overlay(stored, own).slice(0, limit);
     // What lies behind the last row of a full result has no effect on it, and may change.
     const end = rows.length === limit ? keyAfter(rows[limit - 1].key) : span.end;
     this.#footprint.protect(
       { ...span, end },
       stored.filter(({ key }) => isBelow(key, end)),
     );
-    return rows.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) }));
+    return rows.map(({ key, value, add }) => ({
+      key: Buffer.from(key),
+      value: add ? valueAfter(value, add) : Buffer.from(value),
+    }));
   }
 
   /**
@@ -195,6 +230,21 @@ class Transaction {
     this.#footprint.writes.set(placeOf(request), operationOf({ kind: DELETE, request }));
   }
 
+  /** @type {api.Transaction['add']} */
+  add(key, amount, options = {}) {
+    const request = this.#inCollection(addRequest(key, amount, options));
+    const { writes } = this.#footprint;
+    writes.set(placeOf(request), joinAdd(writes.get(placeOf(request)), request));
+  }
+
+  /** @type {api.Transaction['append']} */
+  append(collection, stream, records, options = {}) {
+    check.options(options);
+    for (const append of appendsOf({ ...options, collection, stream, records })) {
+      this.#footprint.appends.push(this.#inCollection(append));
+    }
+  }
+
   /** @type {api.Transaction['require']} */
   require(condition) {
     this.#footprint.required.push(this.#inCollection(comparisonOf(condition)));
@@ -220,22 +270,18 @@ class Transaction {
   }
 }
 
-function conflict() {
-  const message = 'others have changed what the transaction read, until its time was over';
-  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
-}
-
 /**
  * Returns false if the reads are out of date.
  * @param {Caller} caller
  * @param {Footprint} footprint
  * @param {Plan} plan
  */
-async function commitRun(caller, { required, reads, writes, positions }, plan) {
+async function commitRun(caller, footprint, plan) {
+  const { required, reads, writes, positions, appends, turn } = footprint;
   const comparisons = [...required, ...reads];
-  if (comparisons.length + writes.size + positions.length === 0) return true;
-  const request = { comparisons, operations: [...writes.values()], positions };
-  const { success, failedComparison } = await sendCommit(caller, request, plan);
+  if (comparisons.length + writes.size + positions.length + appends.length === 0) return true;
+  const request = { comparisons, operations: [...writes.values()], positions, appends, turn };
+  const { success, failedComparison, queue } = await sendCommit(caller, request, plan);
   if (success) return true;
   if (failedComparison < required.length) {
     throw unmet(`required condition ${failedComparison + 1} does not hold, so nothing was written`);
@@ -243,6 +289,7 @@ async function commitRun(caller, { required, reads, writes, positions }, plan) {
   if (positions.length > 0 && failedComparison >= comparisons.length) {
     throw unmet('the claim or the position of a partition has changed, so nothing was written');
   }
+  footprint.queue = queue;
   return false;
 }
 
@@ -253,10 +300,10 @@ async function commitRun(caller, { required, reads, writes, positions }, plan) {
  * @param {Plan} plan
  * @param {unknown} error
  */
-async function isOutOfDate(caller, { reads }, plan, error) {
+async function isOutOfDate(caller, { reads, turn }, plan, error) {
   if (reads.length === 0 || (error instanceof RasputinError && error.outcomeUnknown)) return false;
   try {
-    return !(await sendCommit(caller, { comparisons: [...reads] }, plan)).success;
+    return !(await sendCommit(caller, { comparisons: [...reads], turn }, plan)).success;
   } catch (unchecked) {
     if (error instanceof RasputinError) return false;
     throw unchecked;
@@ -274,9 +321,11 @@ function runTransaction(caller, body, options) {
   if (typeof body !== 'function') throw invalid('a transaction needs a function');
   const collection = check.collection(options);
   return inScope(caller.plan(options), async (plan) => {
-    const deadline = performance.now() + plan.timeoutMs;
-    for (let waits = 0; ; waits++) {
-      const footprint = new Footprint();
+    const turns = new Turns(caller, plan, caller.plan(options, caller.deliveryMs).timeoutMs);
+    /** @type {Buffer | undefined} */
+    let turn;
+    for (;;) {
+      const footprint = new Footprint(turn);
       try {
         const result = await plan.scope.race(
           body(new Transaction(caller, plan, collection, footprint)),
@@ -291,9 +340,7 @@ function runTransaction(caller, body, options) {
           (inBody && (await isOutOfDate(caller, footprint, plan, error)));
         if (!again) throw error;
       }
-      const wait = nextWait(waits, 0, deadline - performance.now(), WAIT_MAX_MS);
-      if (wait === undefined) throw conflict();
-      await plan.scope.sleep(wait);
+      turn = await turns.next(footprint.queue);
     }
   });
 }

@@ -39,6 +39,12 @@ for await (const { position } of client.logs('l').member('s', { group: 'g' })) {
   await client.commit({ comparisons: [lock.guard], positions: [position] });
 }
 
+(await client.add('k', -1)) satisfies bigint;
+// @ts-expect-error An add is no operation of a batch.
+await client.batch([{ type: 'add', key: 'k', amount: 1 }]);
+await client.collections.create('copy', (await client.collections.get('original')).options);
+await new Client({ endpoints: 'node1', logger: console }).close();
+
 const leased = { key: 'k', value: 'v', expectedAbsent: true, lease: 1n } as const;
 await client.pipeline().compareAndSet('k', 'v', leased);
 // @ts-expect-error In a batch, a compare-and-set takes no lease.

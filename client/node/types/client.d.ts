@@ -1,4 +1,4 @@
-// The client, from which all calls begin, and the calls for collections.
+// The client, from which all calls begin.
 
 import type { Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
 import type { Cache, CacheOptions } from './caches';
@@ -9,15 +9,18 @@ import type {
   WaitResult,
   WatchOptions,
 } from './changes';
+import type { Collections } from './collections';
 import type {
   BatchOperation,
   BatchOptions,
   BatchResults,
   CompareAndSetOptions,
   CompareAndSetResult,
+  CountOptions,
   DeleteOptions,
   DeleteResult,
   Entry,
+  Expiry,
   KeyCalls,
   PartialEntry,
   Pipeline,
@@ -40,13 +43,27 @@ import type {
   TransactionOptions,
 } from './transactions';
 
+/** Takes the lines of a client. `console` and the usual logging packages have these methods. */
+export interface Logger {
+  /** An attempt is repeated. */
+  debug(message: string): void;
+  /** An outage has ended. */
+  info(message: string): void;
+  /** Calls have failed for three seconds, or a producer or a member has given up. */
+  warn(message: string): void;
+}
+
+/** An `Interceptor` of `@grpc/grpc-js`. */
+// biome-ignore lint/suspicious/noExplicitAny: The types of two copies of grpc-js would not match.
+export type Interceptor = (options: any, nextCall: any) => any;
+
 /** The options of a client. */
 export interface ClientOptions {
   /** Each is `host:port`. A host alone has the port 8880. An IPv6 address stands in brackets. */
   endpoints: string | readonly string[];
   /**
    * A call has this time for all its attempts. The default is 10 seconds, but five minutes for the
-   * batches of a producer and the operations of a pipeline.
+   * batches of a producer, the operations of a pipeline, and a transaction that awaits its turn.
    */
   timeoutMs?: number | undefined;
   /** One attempt has this time. The default is 3 seconds. */
@@ -60,22 +77,10 @@ export interface ClientOptions {
   certsDir?: string | undefined;
   /** This file holds a token. It needs `certsDir`. */
   tokenFile?: string | undefined;
-}
-
-/** The options of a new collection. */
-export interface CollectionOptions extends CallOptions {
-  /** The default is `kv`, which holds keys with values. */
-  type?: 'kv' | 'log' | 'object' | 'timeseries' | 'etcd' | undefined;
-  /** Each stream of a log has so many partitions. The default is 1. */
-  partitions?: number | undefined;
-}
-
-/** The calls for collections. */
-export interface Collections {
-  /** Creates a collection. One that exists with the same type is not an error. */
-  create(name: string, options?: CollectionOptions): Promise<void>;
-  /** Drops a collection with all its data. */
-  drop(name: string, options?: CallOptions): Promise<void>;
+  /** The default writes to standard error, with debug lines only under `NODE_DEBUG=rasputin`. */
+  logger?: Logger | undefined;
+  /** These see each attempt. They may add metadata, but must leave the messages as they are. */
+  interceptors?: readonly Interceptor[] | undefined;
 }
 
 /**
@@ -86,7 +91,7 @@ export class Client implements KeyCalls, AsyncDisposable {
   /** Checks the options and reads the credentials. The first call makes the connection. */
   constructor(options: ClientOptions);
 
-  /** These calls create and drop collections. */
+  /** These calls create, describe, change and drop collections. */
   readonly collections: Collections;
   /** These calls grant and end client leases. */
   readonly leases: Leases;
@@ -103,6 +108,22 @@ export class Client implements KeyCalls, AsyncDisposable {
   ): Promise<CompareAndSetResult>;
   /** Removes a key. A missing key is not an error. */
   delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult>;
+  /**
+   * Adds to a decimal integer of 64 bits, and resolves to the sum. An absent key counts as 0, and
+   * only then gets the expiry. Any other value, or an overflow, gives a `FailedPreconditionError`.
+   */
+  add(
+    key: Bytes,
+    amount: bigint | number,
+    options?: CallOptions & InCollection & Expiry,
+  ): Promise<bigint>;
+  /** Counts the keys of an interval by scanning them without their values. */
+  count(options?: CountOptions): Promise<number>;
+  /**
+   * Removes the keys of an interval a page at a time, and resolves to their number. It needs a
+   * prefix or a bound. After any error some may be gone, and the call is safe to repeat.
+   */
+  deleteInterval(options: Interval & CallOptions): Promise<number>;
   /** Reads the entries of an interval in order, a page at a time. */
   scan(options?: ScanOptions & { keysOnly?: false | undefined }): Scan<Entry>;
   /** Reads the entries of an interval in order. With `keysOnly` they have no values. */
@@ -121,6 +142,7 @@ export class Client implements KeyCalls, AsyncDisposable {
    * Runs `body`, commits its writes if nothing that it has read has changed, and resolves to its
    * result. After a conflict `body` runs again, so it should have no other effects. If it throws,
    * nothing is written. The timeout applies to each read and commit, and no run begins after it.
+   * Transactions that conflict on a key which they write take turns, the oldest first.
    */
   transaction<T>(
     body: (transaction: Transaction) => T | PromiseLike<T>,

@@ -8,6 +8,7 @@ export * from './basics';
 export * from './caches';
 export * from './changes';
 export * from './client';
+export * from './collections';
 export * from './errors';
 export * from './keys';
 export * from './leases';

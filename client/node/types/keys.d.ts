@@ -102,6 +102,8 @@ export interface DeleteResult {
 export interface ScanOptions extends Interval, ReadOptions {
   /** The scan has at most so many entries. The limit must be above 0. */
   limit?: number | undefined;
+  /** The entries descend from the end of the interval, and `limit` counts from there. */
+  reverse?: boolean | undefined;
   /** The entries come without values. */
   keysOnly?: boolean | undefined;
   /** All pages show one state. Otherwise each page is linearizable by itself. */
@@ -109,6 +111,9 @@ export interface ScanOptions extends Interval, ReadOptions {
   /** One call fetches at most so many entries. The default and the most is 1,000. */
   pageSize?: number | undefined;
 }
+
+/** The options of a count. */
+export type CountOptions = Omit<ScanOptions, 'keysOnly' | 'reverse'>;
 
 /** The entries of an interval, in the order of their keys. */
 export interface Scan<T = Entry> extends Cursor<T> {

@@ -9,6 +9,7 @@ export interface CampaignOptions extends CallOptions {
   /**
    * The result is `null` if the lock is not acquired in about this time. With 0, only a free lock
    * is taken, and an outage is an error. The default is to wait for ever, also through outages.
+   * A wait that ends without any answer from a node gives an `UnavailableError`.
    */
   waitMs?: number | undefined;
 }

@@ -142,6 +142,11 @@ export interface MemberOptions extends CallOptions, Pick<LogReadOptions, 'skipTr
   group: string;
   /** Others take the partitions of a dead member after this time. The default is 10 seconds. */
   ttlMs?: number | undefined;
+  /**
+   * If a delivery is in hand for longer, the member warns and gives up its partitions. A commit of
+   * that position then fails, and asking for the next delivery joins again. The default is never.
+   */
+  processingTimeoutMs?: number | undefined;
   /** A delivery has at most so many records. The default is 500, which fit into one commit. */
   limit?: number | undefined;
 }
@@ -152,6 +157,8 @@ export interface Delivery {
   records: LogRecord[];
   /** A transaction or commit that sets this position makes its writes happen exactly once. */
   position: LogPosition;
+  /** So many members have ended with the first record in hand. */
+  failures: number;
 }
 
 /** The streams of one collection. A stream needs no creation, and an unused one is empty. */

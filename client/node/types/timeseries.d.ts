@@ -57,10 +57,17 @@ export interface LabelCondition {
   negated?: boolean | undefined;
 }
 
+/** The whole value of the label matches a regular expression of RE2, or not with `negated`. */
+export interface LabelPattern {
+  label: string;
+  pattern: string;
+  negated?: boolean | undefined;
+}
+
 /** The options of a query. */
 export interface QueryOptions extends CallOptions, Pick<ReadOptions, 'at' | 'atLeastVersion'> {
   /** A series counts if it meets all of these. */
-  conditions?: readonly LabelCondition[] | undefined;
+  conditions?: readonly (LabelCondition | LabelPattern)[] | undefined;
   /** Cells count if they end after this time. */
   from?: Time | undefined;
   /** Cells count if they begin before this time. */
@@ -141,7 +148,7 @@ export interface Timeseries {
    */
   deleteSeries(
     metric: string,
-    conditions: readonly LabelCondition[],
+    conditions: readonly (LabelCondition | LabelPattern)[],
     options?: CallOptions & { dryRun?: boolean | undefined },
   ): Promise<{ series: number; cells: number }>;
   /** Reads the stored cells of the metrics whose names begin with `prefix`. */

@@ -2,7 +2,7 @@
 
 import type { Bytes, CallOptions, InCollection, Interval } from './basics';
 import type { DeleteResult, Expiry, Leased, PartialEntry, SetResult } from './keys';
-import type { NewPosition } from './logs';
+import type { NewPosition, NewRecord } from './logs';
 
 /** A key has this value or this version, or it is absent or present. */
 export type Comparison = InCollection & { key: Bytes } & (
@@ -18,12 +18,35 @@ export type CommitOperation = InCollection &
     | { type: 'get'; key: Bytes }
     | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased)
     | { type: 'delete'; key: Bytes }
+    | ({ type: 'add'; key: Bytes; amount: bigint | number } & Expiry)
   );
 
 /** The new position of a group of readers, which is set together with the writes of a commit. */
 export interface LogPosition extends NewPosition {
   collection: string;
   stream: Bytes;
+}
+
+/** Records that are appended together with the writes of a commit. */
+export interface LogAppend {
+  collection: string;
+  stream: Bytes;
+  records: Iterable<NewRecord>;
+  /** By default each record goes to the partition of its key, or to 0 without one. */
+  partition?: number | undefined;
+}
+
+/** Says where the records of a commit begin in one partition. */
+export interface LogAppended {
+  collection: string;
+  stream: Buffer;
+  partition: number;
+  firstOffset: bigint;
+}
+
+/** The result of an add, which is never early. */
+export interface AddResult extends SetResult {
+  sum: bigint;
 }
 
 /** Comparisons and operations that are executed as one, in any collections. */
@@ -35,6 +58,8 @@ export interface Commit {
   otherwise?: readonly CommitOperation[] | undefined;
   /** These are set with `operations`. Their conditions count as further comparisons. */
   positions?: readonly LogPosition[] | undefined;
+  /** These run with `operations`. Those of one partition keep their order. */
+  appends?: readonly LogAppend[] | undefined;
 }
 
 /** Says what a commit did. */
@@ -46,7 +71,9 @@ export interface CommitResult {
   /** Without `success`, this is the index of a comparison that failed. */
   failedComparison: number | undefined;
   /** There is one result for each operation of the branch that ran. */
-  results: (PartialEntry | null | SetResult | DeleteResult)[];
+  results: (PartialEntry | null | SetResult | DeleteResult | AddResult)[];
+  /** There is one item for each partition that got records. */
+  appended: LogAppended[];
 }
 
 /** The options of a transaction. Its `collection` is the default of its reads and writes. */
@@ -64,6 +91,15 @@ export interface Transaction {
   set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased): void;
   /** Removes a key at the commit. */
   delete(key: Bytes, options?: InCollection): void;
+  /** Adds to a key at the commit, as the client's `add` does. It does not read the key. */
+  add(key: Bytes, amount: bigint | number, options?: InCollection & Expiry): void;
+  /** Appends records to a stream of a log at the commit. */
+  append(
+    collection: string,
+    stream: Bytes,
+    records: Iterable<NewRecord>,
+    options?: Pick<LogAppend, 'partition'>,
+  ): void;
   /** Adds a condition. If it fails, the transaction ends with a `FailedPreconditionError`. */
   require(condition: Comparison): void;
   /** Sets the position of a group at the commit. Its conditions count as required ones. */

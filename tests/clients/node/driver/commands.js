@@ -2,6 +2,7 @@
 
 const { createReadStream, createWriteStream } = require('node:fs');
 const { pipeline: pipe } = require('node:stream/promises');
+const { InterceptingCall } = require('@grpc/grpc-js');
 const { Client, RasputinError } = require('rasputin-client');
 const { errorOf } = require('./json');
 
@@ -14,6 +15,7 @@ class Session {
   lock;
   cache;
   delivery;
+  logged = [];
   #cursor;
   #controller;
   #convert;
@@ -59,7 +61,8 @@ const KEY_CALLS = {
 };
 
 const callOptions = ({ timeoutMs, holdMs, signal }) => ({ timeoutMs, holdMs, signal });
-const operationOf = (c) => ({ ...c, type: c.op === 'cas' ? 'compareAndSet' : c.op });
+const TYPES = { cas: 'compareAndSet', atomic_add: 'add' };
+const operationOf = (c) => ({ ...c, type: TYPES[c.op] ?? c.op });
 
 function answerOf({ status, value, reason }) {
   if (status === 'fulfilled') return { ok: value };
@@ -80,7 +83,7 @@ async function runPipeline({ client }, c) {
 async function commit({ client }, c) {
   const operations = c.operations?.map(operationOf);
   const otherwise = c.otherwise?.map(operationOf);
-  const given = { comparisons: c.comparisons, operations, otherwise };
+  const given = { comparisons: c.comparisons, operations, otherwise, appends: c.appends };
   const done = await client.commit(given, callOptions(c));
   return { ...done, results: done.results.map((ok) => ({ ok })) };
 }
@@ -91,6 +94,8 @@ const STEPS = {
   scan: (tx, step) => tx.scan(step),
   set: (tx, step) => tx.set(step.key, step.value, step),
   delete: (tx, step) => tx.delete(step.key, step),
+  atomic_add: (tx, step) => tx.add(step.key, step.amount, step),
+  log_append: (tx, step) => tx.append(step.collection, step.stream, step.records, step),
   require: (tx, step) => tx.require(step),
   log_set_position: (tx, step) => tx.setPosition(step),
   async add(tx, step) {
@@ -161,7 +166,11 @@ async function produce(s, c) {
 function member(s, c) {
   const keep = (delivery) => {
     s.delivery = delivery;
-    return { partition: delivery.partition, records: delivery.records };
+    return {
+      partition: delivery.partition,
+      records: delivery.records,
+      failures: delivery.failures,
+    };
   };
   return s.open(c, (options) => logs(s, c).member(c.stream, options), keep);
 }
@@ -169,6 +178,7 @@ function member(s, c) {
 function commitDelivery({ client, delivery }, c) {
   const body = async (tx) => {
     await STEPS.add(tx, { key: c.key, amount: c.amount });
+    for (const step of c.steps ?? []) await STEPS[step.op](tx, step);
     tx.setPosition(delivery.position);
   };
   return client.transaction(body, callOptions(c));
@@ -196,6 +206,25 @@ async function getObject({ client }, c) {
   return info;
 }
 
+/** Returns the options of a client that logs into `lines`, and marks its calls with a header. */
+function observers(lines) {
+  const at = (severity) => (message) => lines.push({ severity, message });
+  const start = (metadata, listener, next) => {
+    metadata.set('x-driver', 'observed');
+    next(metadata, listener);
+  };
+  return {
+    logger: { debug: at('debug'), info: at('info'), warn: at('warning') },
+    interceptors: [(options, nextCall) => new InterceptingCall(nextCall(options), { start })],
+  };
+}
+
+function settingsOf(c) {
+  const durability = c.options?.durability?.replace('DURABILITY_', '').toLowerCase();
+  return { ...c, ...c.options, durability };
+}
+
+const collectionOf = ({ name, type, options }) => ({ collection: name, type, options });
 const versionOf = (name) => `${name} ${require(`${name}/package.json`).version}`;
 const logs = ({ client }, c) => client.logs(c.collection);
 const objects = ({ client }, c) => client.objects(c.collection);
@@ -208,13 +237,18 @@ const COMMANDS = {
   }),
   async connect(s, c) {
     await s.client?.close();
-    s.client = new Client(c);
+    s.logged = [];
+    s.client = new Client({ ...c, ...(c.observed && observers(s.logged)) });
   },
+  logged: (s) => s.logged,
   close: (s) => s.client.close(),
   get: (s, c) => KEY_CALLS.get(s.client, c),
   set: (s, c) => KEY_CALLS.set(s.client, c),
   cas: (s, c) => KEY_CALLS.cas(s.client, c),
   delete: (s, c) => KEY_CALLS.delete(s.client, c),
+  atomic_add: async (s, c) => ({ sum: await s.client.add(c.key, c.amount, c) }),
+  count: async (s, c) => ({ count: await s.client.count(c) }),
+  delete_interval: async (s, c) => ({ count: await s.client.deleteInterval(c) }),
   batch: async (s, c) => (await s.client.batch(c.operations.map(operationOf), c)).map(answerOf),
   pipeline: runPipeline,
   scan: (s, c) => s.open(c, (options) => s.client.scan(options)),
@@ -263,9 +297,14 @@ const COMMANDS = {
   produce,
   member,
   member_commit: commitDelivery,
-  create_collection: (s, c) => s.client.collections.create(c.collection, c),
+  create_collection: (s, c) => s.client.collections.create(c.collection, settingsOf(c)),
+  update_collection: (s, c) =>
+    s.client.collections.update(c.collection, settingsOf(c)).then(collectionOf),
+  get_collection: (s, c) => s.client.collections.get(c.collection, c).then(collectionOf),
+  list_collections: async (s, c) =>
+    (await s.client.collections.list(c)).collections.map(collectionOf),
   drop_collection: (s, c) => s.client.collections.drop(c.collection, c),
-  log_append: (s, c) => logs(s, c).append(c.stream, c.records, c),
+  log_append: (s, c) => logs(s, c).append(c.stream, c.records, { ...c, time: c.timeMs }),
   log_read: (s, c) =>
     s.open(c, (options) => logs(s, c).read(c.stream, { ...options, fromTime: c.fromTimeMs })),
   log_trim: (s, c) => logs(s, c).trim(c.stream, c),

@@ -1,0 +1,101 @@
+// Converts between the settings of a collection and the message CollectionOptions.
+'use strict';
+
+const check = require('./arguments');
+const { invalid } = require('./errors');
+const { toNumber, toTexts } = require('./wire');
+
+/**
+ * @typedef {object} Setting
+ * @property {(given: any, what: string, former?: any) => unknown} write checks what a user gives.
+ * @property {(field: any) => any} read
+ */
+
+const UINT32_MAX = 2 ** 32 - 1;
+// The index is the number in the enum Durability.
+const DURABILITIES = [undefined, 'quorum', 'async'];
+
+/** @type {Setting} */
+const SMALL = { write: (given, what) => check.integer(given, what, 0, UINT32_MAX), read: Number };
+/** @type {Setting} */
+const LARGE = { write: (given, what) => check.integer(given, what), read: toNumber };
+/** @type {Setting} */
+const DURATION = { write: check.duration, read: toNumber };
+/** @type {Setting} */
+const TEXT = {
+  write: (given, what) => check.required(check.text(given, what), what),
+  read: String,
+};
+
+/**
+ * @param {Setting} item
+ * @returns {Setting}
+ */
+function listOf(item) {
+  return {
+    write: (given, what) => check.list(given, what).map((each) => item.write(each, what)),
+    read: (field) => field.map(item.read),
+  };
+}
+
+/**
+ * Describes a message. Writing keeps the former value of each field that is not given.
+ * @param {Record<string, Setting>} fields
+ * @returns {Setting}
+ */
+function groupOf(fields) {
+  const all = Object.entries(fields);
+  return {
+    write(given, what, former) {
+      if (typeof given !== 'object' || given === null) throw invalid(`${what} must be an object`);
+      const message = { ...former };
+      for (const [name, { write }] of all) {
+        if (given[name] !== undefined) message[name] = write(given[name], name, message[name]);
+      }
+      return message;
+    },
+    read(message) {
+      if (!message) return undefined;
+      return Object.fromEntries(all.map(([name, { read }]) => [name, read(message[name])]));
+    },
+  };
+}
+
+const SETTINGS = groupOf({
+  replicationFactor: SMALL,
+  split: groupOf({
+    sizeBytes: LARGE,
+    requestsPerSecond: LARGE,
+    cpuMillicores: LARGE,
+    readBytesPerSecond: LARGE,
+    writtenBytesPerSecond: LARGE,
+  }),
+  placement: groupOf({ requiredLabels: { write: check.texts, read: toTexts } }),
+  historyRetentionMs: DURATION,
+  realTimeOrder: { write: Boolean, read: Boolean },
+  durability: {
+    write(given) {
+      if (!DURABILITIES.includes(given)) throw invalid('durability must be quorum or async');
+      return DURABILITIES.indexOf(given);
+    },
+    read: (number) => DURABILITIES[number],
+  },
+  quotaBytes: LARGE,
+  retentionMs: DURATION,
+  retentionBytes: LARGE,
+  partitions: {
+    write: (given, what) => check.integer(given, what, 1, UINT32_MAX),
+    read: (count) => count || undefined,
+  },
+  keepMs: DURATION,
+  levels: listOf(groupOf({ intervalMs: DURATION, keepMs: DURATION, bucketsJoined: SMALL })),
+  resourceAttributes: listOf(TEXT),
+  keyspace: groupOf({
+    slotNumber: SMALL,
+    clientUrls: listOf(TEXT),
+    requestBytesMax: LARGE,
+    operationsMax: SMALL,
+  }),
+});
+
+module.exports = { SETTINGS };

@@ -1,0 +1,89 @@
+// The waits between the runs of one transaction: for its turn at a busy key, or a backoff [L-21].
+'use strict';
+
+const { inScope } = require('./caller');
+const { refusal } = require('./errors');
+const { nextWait } = require('./repeats');
+const { startTimer } = require('./scope');
+const { txn } = require('./snapshots');
+
+/** @import { Attempt, Caller, Plan } from './caller' */
+/** @import { Message } from './wire' */
+
+// A longer wait would leave a busy key to those who have just won it.
+const WAIT_MAX_MS = 64;
+// A node answers within about two seconds, so a shorter attempt would leave a healthy one.
+const ASKING = { attemptMs: 5000, timeoutMs: 10_000, lasting: true };
+
+function conflict() {
+  const message = 'others have changed what the transaction read, until its time was over';
+  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
+}
+
+class Turns {
+  #beganAt = performance.now();
+  #waits = 0;
+  #caller;
+  #plan;
+  #allowedMs;
+  #queuedMs;
+
+  /**
+   * @param {Caller} caller
+   * @param {Plan} plan has no signal of its own.
+   * @param {number} queuedMs The transaction has this time in all once it has queued.
+   */
+  constructor(caller, plan, queuedMs) {
+    this.#caller = caller;
+    this.#plan = plan;
+    this.#allowedMs = plan.timeoutMs;
+    this.#queuedMs = queuedMs;
+  }
+
+  get #leftMs() {
+    return this.#beganAt + this.#allowedMs - performance.now();
+  }
+
+  /**
+   * Waits until the next run may begin, and returns its turn if it has one.
+   * @param {Buffer | undefined} queue comes from the commit that has failed.
+   * @returns {Promise<Buffer | undefined>}
+   */
+  async next(queue) {
+    this.#caller.journal.log('debug', 'a transaction has met a conflict');
+    if (queue?.length) {
+      this.#allowedMs = this.#queuedMs;
+      try {
+        if (this.#leftMs > 0) return await inScope(this.#plan, (plan) => this.#await(queue, plan));
+      } catch {
+        // Turns only save work, so the backoff takes their place.
+        this.#plan.scope.check();
+      }
+    }
+    const wait = nextWait(this.#waits++, 0, this.#leftMs, WAIT_MAX_MS);
+    if (wait === undefined) throw conflict();
+    await this.#plan.scope.sleep(wait);
+    return undefined;
+  }
+
+  /**
+   * @param {Buffer} queue
+   * @param {Plan} plan has a scope of its own.
+   */
+  async #await(queue, plan) {
+    plan.scope.onEnd(startTimer(this.#leftMs, () => plan.scope.end(conflict())));
+    /** @type {Attempt<Message>} */
+    const attempt = ({ link, credentials }, ms, scope) => {
+      const waitedMs = Math.ceil(performance.now() - this.#beganAt);
+      const bytes = txn.AwaitTurn.encode({ queue, waitedMs });
+      link.lasting++;
+      return link.unary(txn.AwaitTurn, bytes, credentials, ms, scope).finally(() => link.lasting--);
+    };
+    for (;;) {
+      const { turn } = await this.#caller.run({ ...plan, ...ASKING }, attempt);
+      if (turn.length > 0) return turn;
+    }
+  }
+}
+
+module.exports = { Turns };
