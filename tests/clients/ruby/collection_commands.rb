@@ -14,28 +14,42 @@ module CollectionCommands
   end
 
   def create_collection(command)
-    @client.create_collection(command[:collection], type: command[:type].to_sym,
-                                                    **command.within(:partitions))
+    options = command.within(:partitions).merge(settings(command[:options] || {}))
+    @client.create_collection(command[:collection], type: command[:type].to_sym, **options)
+  end
+
+  def update_collection(command)
+    @client.update_collection(command[:collection], **settings(command[:options]), **command.within)
+  end
+
+  def get_collection(command)
+    described(@client.describe_collection(command[:collection], **command.within))
+  end
+
+  def list_collections(command)
+    @client.list_collections(**command.within).collections.map { |info| described(info) }
   end
 
   def drop_collection(command) = @client.drop_collection(command[:collection], **command.within)
 
   def log_append(command)
-    log(command).append(command[:stream], records(command),
-                        **command.within(:partition, :expected_offset, :spread))
+    options = command.within(:partition, :expected_offset, :spread, :quorum, time: :time_ms)
+    log(command).append(command[:stream], records(command), **options)
   end
 
   def log_read(command)
     options = command.within(:partition, :follow, :limit, :skip_trimmed, :from_offset, :from_end,
-                             :from_group, from_time: :from_time_ms)
+                             :from_group, :at, :at_least_version,
+                             from_time: :from_time_ms, max_staleness: :staleness_ms)
     iterate(log(command).read(command[:stream], **options))
   end
 
   def log_trim(command)
-    { oldest_offset: log(command).trim(command[:stream], **command.within(:partition, :before)) }
+    options = command.within(:partition, :before, :beyond_end)
+    { oldest_offset: log(command).trim(command[:stream], **options) }
   end
 
-  def log_describe(command) = log(command).describe(command[:stream], **command.within)
+  def log_describe(command) = log(command).describe(command[:stream], **command.within(:group, :at))
 
   def log_list(command) = iterate(log(command).list(**command.within(:prefix))) { { stream: _1 } }
 
@@ -63,11 +77,14 @@ module CollectionCommands
 
   def object_get(command)
     File.open(command[:path], "wb") do |file|
-      objects(command).download(command[:name], file, **command.within(:offset, :length))
+      options = command.within(:offset, :length, :at, :read_index)
+      objects(command).download(command[:name], file, **options)
     end
   end
 
-  def object_stat(command) = objects(command).stat(command[:name], **command.within)
+  def object_stat(command)
+    objects(command).stat(command[:name], **command.within(:at, :read_index))
+  end
 
   def object_delete(command)
     objects(command).delete(command[:name], **command.within(:expected_version))
@@ -75,16 +92,21 @@ module CollectionCommands
 
   def object_list(command)
     listing = command[:delimiter] ? :list_by_folder : :list
-    iterate(objects(command).public_send(listing, **command.within(:prefix, :delimiter)))
+    options = command.within(:prefix, :delimiter, :at, :read_index)
+    iterate(objects(command).public_send(listing, **options))
   end
 
   def timeseries_record(command)
-    cells = command.list(:cells).map { |cell| cell.pick(:metric, :labels, :values, time: :time_ms) }
-    series(command).record_all(cells, **command.within)
+    cells = command.list(:cells).flat_map do |cell|
+      parts = cell[:histogram] ? [histogram(**cell[:histogram]), *cell[:values]] : [cell[:values]]
+      parts.map { |values| { values:, **cell.pick(:metric, :labels, time: :time_ms) } }
+    end
+    series(command).record_all(cells, **command.within(:quorum))
   end
 
   def timeseries_query(command)
-    options = command.within(:quantiles, :group_by, from: :from_ms, to: :to_ms, step: :step_ms)
+    options = command.within(:quantiles, :group_by, :at, :at_least_version,
+                             from: :from_ms, to: :to_ms, step: :step_ms, buckets: :with_buckets)
     series(command).query(command[:metric], **label_conditions(command), **options)
   end
 
@@ -94,7 +116,7 @@ module CollectionCommands
   end
 
   def timeseries_scan(command)
-    iterate(series(command).scan(**command.within(prefix: :metric_prefix)))
+    iterate(series(command).scan(**command.within(:at, prefix: :metric_prefix)))
   end
 
   def timeseries_metrics(command)
@@ -103,9 +125,35 @@ module CollectionCommands
 
   private
 
+  def settings(json)
+    return json.map { |item| settings(item) } if json.is_a?(Array)
+    return json unless json.is_a?(Hash)
+
+    json.to_h do |name, field|
+      next [name, field.delete_prefix("DURABILITY_").downcase.to_sym] if name == :durability
+      next [name, settings(field)] unless name.end_with?("_ms")
+
+      [name.name.delete_suffix("_ms").to_sym, Rational(field, 1000)]
+    end
+  end
+
+  def described(info)
+    options = info.options.to_h do |name, setting|
+      setting.is_a?(Float) ? ["#{name}_ms", (setting * 1000).round] : [name, setting]
+    end
+    { collection: info.name, type: info.type.name, options: }
+  end
+
+  def histogram(buckets:, counts:, **figures)
+    Rasputin::Histogram.new(buckets: buckets.zip(counts).to_h, buckets_joined: 1, last_time: nil,
+                            **figures)
+  end
+
+  def wanted(condition) = condition[:pattern] ? condition.pick(:pattern) : condition[:values]
+
   def label_conditions(command)
     where_not, where = command.list(:conditions).partition { |one| one[:negated] }
-                              .map { |list| list.to_h { |one| [one[:label], one[:values]] } }
+                              .map { |list| list.to_h { |one| [one[:label], wanted(one)] } }
     { where:, where_not: }
   end
 

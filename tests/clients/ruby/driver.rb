@@ -7,6 +7,7 @@ require "rasputin"
 require_relative "collection_commands"
 require_relative "command"
 require_relative "key_commands"
+require_relative "observers"
 require_relative "recipe_commands"
 require_relative "wire"
 
@@ -38,9 +39,13 @@ class Driver
     @client&.close
     options = command.options(:certs_dir, :token_file, attempt_timeout: :attempt_timeout_ms,
                                                        silence_timeout: :silence_timeout_ms)
+    @logged = []
+    options.update(logger: Collector.new(@logged), interceptors: [Marker.new]) if command[:observed]
     @client = Rasputin::Client.new(command[:endpoints], **options.except(:collection))
     nil
   end
+
+  def logged(_) = @logged.dup
 
   def close(_) = @client.close
 

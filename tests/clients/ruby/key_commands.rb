@@ -24,8 +24,20 @@ module KeyCommands
 
   def delete(command, target = @client) = target.delete(command[:key], **command.options)
 
+  def atomic_add(command, target = @client)
+    options = command.options(expires_in: :expires_after_ms)
+    { sum: target.add(command[:key], command[:amount], **options) }
+  end
+
+  def count(command) = { count: @client.count(**command.options(:prefix, :start, stop: :end)) }
+
+  def delete_interval(command)
+    { count: @client.delete_interval(**command.options(:prefix, :start, stop: :end)) }
+  end
+
   def batch(command)
-    results = @client.batch(**command.options) { |batch| add_all(command, :operations, batch) }
+    options = command.options(:read_index, :quorum)
+    results = @client.batch(**options) { |batch| add_all(command, :operations, batch) }
     results.map { |result| Wire.outcome(result) }
   end
 
@@ -42,7 +54,7 @@ module KeyCommands
 
   def scan(command)
     iterate(@client.scan(**command.options(:start, :prefix, :limit, :keys_only, :snapshot,
-                                           :page_size, stop: :end, **READING)))
+                                           :page_size, :reverse, stop: :end, **READING)))
   end
 
   def commit(command)
@@ -50,6 +62,7 @@ module KeyCommands
       command.list(:comparisons).each { |one| commit.compare(one[:key], **one.pick(*CONDITIONS)) }
       add_all(command, :operations, commit)
       add_all(command, :otherwise, commit.otherwise)
+      command.list(:appends).each { |one| append(one, commit) }
     end
     done.to_h.merge(results: done.results.map { |result| Wire.outcome(result) })
   end
@@ -113,11 +126,16 @@ module KeyCommands
       rows = transaction.scan(**step.pick(:collection, :prefix, :limit))
       reads << rows.map { |key, value| { key:, value: } }
     when "add" then add(step, transaction)
+    when "log_append" then append(step, transaction)
     when "require" then transaction.require_key(step[:key], **step.pick(*CONDITIONS))
     when "log_set_position" then set_position(step, transaction, step.pick(:collection))
     when "fail" then raise Driver::Failed
     else public_send(step[:op], step, transaction)
     end
+  end
+
+  def append(step, target)
+    target.append(step[:stream], records(step), **step.pick(:collection, :partition))
   end
 
   def add(step, transaction)

@@ -43,7 +43,7 @@ module RecipeCommands
 
   def produce(command)
     producer = nil
-    log(command).producer(command[:stream], **command.within) do |one|
+    log(command).producer(command[:stream], **command.within(:quorum)) do |one|
       records(command).reduce(producer = one, :<<)
       @client.close if command[:close_client]
     end
@@ -55,7 +55,8 @@ module RecipeCommands
   end
 
   def member(command)
-    options = command.within(:group, :skip_trimmed, :limit, ttl: :ttl_ms)
+    options = command.within(:group, :skip_trimmed, :limit,
+                             ttl: :ttl_ms, processing_timeout: :processing_timeout_ms)
     iterate(log(command).member(command[:stream], **options)) do |delivery|
       (@delivery = delivery).to_h.except(:position)
     end
@@ -64,6 +65,7 @@ module RecipeCommands
   def member_commit(command)
     @client.transaction(**command.within) do |transaction|
       transaction.set(command[:key], (transaction.get(command[:key]).to_i + command[:amount]).to_s)
+      command.list(:steps).each { |step| take_step(step, transaction, []) }
       transaction.set_position(@delivery.position)
     end
   end

@@ -40,15 +40,20 @@ module Rasputin
     # Makes a client without using the network or gRPC, so it may be made before a fork [L-4].
     # @param endpoints [String, Array<String>] one or more +host:port+; the default port is 8880
     # @param timeout [Numeric, nil] the seconds of a call with all its attempts; the default is 10,
-    #   but 300 for the batches of a producer and the operations of a pipeline
+    #   but 300 for the batches of a producer, the operations of a pipeline, and a transaction
+    #   that awaits its turn
     # @param attempt_timeout [Numeric] the seconds of one attempt
     # @param silence_timeout [Numeric] after so many silent seconds, a stream leaves its node
     # @param certs_dir [String, Pathname, nil] a folder with +ca.crt+, and with +tls.crt+ and
     #   +tls.key+ unless a token is used; it switches TLS on
     # @param token_file [String, Pathname, nil] a file with a token; it needs +certs_dir+
+    # @param logger [Logger, nil] takes repeats at the level debug, outages as warnings, and their
+    #   ends as info; the default writes the last two to standard error
+    # @param interceptors [Array<GRPC::ClientInterceptor>] they surround each attempt, or the
+    #   beginning of a lasting stream; they may add metadata, but cannot change messages
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
-                   token_file: nil)
+                   token_file: nil, logger: nil, interceptors: [])
       addresses = Array(endpoints).map { |typed| Internal::Endpoints.parse(typed) }.uniq.freeze
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
       times = { attempt_timeout:, silence_timeout: }.to_h do |name, given|
@@ -56,7 +61,7 @@ module Rasputin
       end
       times[:timeout] = timeout.nil? ? nil : Internal::Arguments.timeout(timeout)
       credentials = Internal::Credentials.new(certs_dir, token_file)
-      @transport = Internal::Transport.new(addresses, credentials, **times)
+      @transport = Internal::Transport.new(addresses, credentials, logger:, interceptors:, **times)
       @partitioner = Internal::Partitioner.new(@transport)
     end
 

@@ -15,19 +15,24 @@ module Rasputin
     end
 
     # Adds a read, whose result is an {Entry} or nil.
-    def get(key, collection: nil) = add(collection, :get, Internal::Operations.key(key))
+    def get(key, collection: nil) = push(collection, :get, Internal::Operations.key(key))
 
     # Adds a write as {Client#set} describes it, whose result is a {SetResult}.
     def set(key, value, collection: nil, expires_in: nil, lease: nil)
-      add(collection, :set, Internal::Operations.set(key, value, expires_in, lease))
+      push(collection, :set, Internal::Operations.set(key, value, expires_in, lease))
     end
 
     # Adds a removal, whose result is a {DeleteResult}.
-    def delete(key, collection: nil) = add(collection, :delete, Internal::Operations.key(key))
+    def delete(key, collection: nil) = push(collection, :delete, Internal::Operations.key(key))
+
+    # Adds to a number as {Client#add} describes it. The result is an {AddResult}.
+    def add(key, amount, collection: nil, expires_in: nil)
+      push(collection, :add, Internal::Adds.fields(key, amount, expires_in))
+    end
 
     private
 
-    def add(collection, kind, fields)
+    def push(collection, kind, fields)
       @operations << { collection: Internal::Arguments.collection(collection), kind => fields }
       self
     end
@@ -38,7 +43,7 @@ module Rasputin
     # @return [Branch] the operations that run if a comparison fails
     attr_reader :otherwise
     # @api private
-    attr_reader :comparisons, :positions
+    attr_reader :comparisons, :positions, :appends
 
     # @api private
     def initialize
@@ -46,6 +51,7 @@ module Rasputin
       @otherwise = Branch.new
       @comparisons = []
       @positions = []
+      @appends = []
     end
 
     # Adds a condition on a key. Pass exactly one of +value+, +version+, +absent+ and +present+,
@@ -64,6 +70,13 @@ module Rasputin
       start, stop = Internal::Interval.of(prefix:, start:, stop:)
       @comparisons << Internal::Operations.interval(Internal::Arguments.collection(collection),
                                                     start, stop, entries)
+      self
+    end
+
+    # Appends records together with the operations, as {Transaction#append} takes them.
+    # @return [self]
+    def append(stream, records, collection:, partition: nil)
+      @appends.concat(Internal::LogMessages.appends(collection, stream, records, partition))
       self
     end
 

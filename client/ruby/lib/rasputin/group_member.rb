@@ -17,10 +17,12 @@ module Rasputin
     private_constant :POLL_AGAIN_SECONDS
 
     # @api private
-    def initialize(transport, fields, ttl, timeout)
+    def initialize(transport, fields, ttl, timeout, processing_timeout)
       @transport = transport
       @fields = fields
       @timeout = timeout
+      @processing_timeout = Internal::Arguments.timeout(processing_timeout, "processing_timeout")
+      @processing = nil
       @scope = transport.scope.child
       @tenure = Internal::Tenure.new(transport, @scope, ttl)
       @lock = Mutex.new
@@ -75,15 +77,36 @@ module Rasputin
       @lock.synchronize do
         next if @closed
 
+        @processing&.cancel
         @processed |= [@in_hand] if @in_hand
         @in_hand = nil
         @waiting = [] if Internal::Clock.now - @polled_at >= POLL_AGAIN_SECONDS
         poll until @tenure.alive? && !@waiting.empty?
         message = @waiting.shift
+        limit_processing(message.progress.partition) if @processing_timeout
         Internal::LogMessages.delivery(message, @fields).tap { @in_hand = message.progress.to_h }
       end
     rescue ClosedError
       raise unless @closed
+    end
+
+    def limit_processing(partition)
+      scope = @processing = @scope.child
+      Internal::Task.new("member") do
+        next unless scope.pause(@processing_timeout)
+
+        @lock.synchronize { expire(partition) unless scope.cancelled? }
+      end
+    end
+
+    # Without its lease, the member joins again at the next poll [L-22].
+    def expire(partition)
+      message = "a member of the group #{@fields[:group]} gives up its partitions, because a " \
+                "delivery of partition #{partition} took more than #{@processing_timeout} s; " \
+                "check the handler, lower limit or raise processing_timeout"
+      @transport.journal.log(:warn, message)
+      forget
+      @tenure.revoke
     end
 
     def poll

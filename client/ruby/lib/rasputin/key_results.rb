@@ -78,17 +78,28 @@ module Rasputin
     fields :found?, :version, :previous_version, :previous_value, :value_omitted?
   end
 
+  # The result of an add: the key holds the +sum+ with this +version+.
+  class AddResult < Value
+    fields :sum, :version
+  end
+
   # The result of a commit.
   # @!method success?
   #   @return [Boolean] whether all comparisons held; if not, the other branch ran
   # @!attribute [r] version
   #   @return [Integer] the version of all writes
   # @!attribute [r] results
-  #   @return [Array<Entry, SetResult, DeleteResult, Error, nil>] one for each operation that ran
+  #   @return [Array<Entry, SetResult, DeleteResult, AddResult, Error, nil>] one for each operation
+  #     that ran
   # @!attribute [r] failed_comparison
   #   @return [Integer, nil] the index of a comparison that failed; positions count behind them
+  # @!attribute [r] appended
+  #   @return [Array<LogAppended>] one for each partition that got records
   class CommitResult < Value
-    fields :success?, :version, :results, :failed_comparison
+    fields :success?, :version, :results, :failed_comparison, :appended
+
+    # What was appended may be left out.
+    def self.new(appended: [], **) = super
   end
 
   # One write or deletion that a subscription delivers.

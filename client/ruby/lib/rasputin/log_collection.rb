@@ -62,14 +62,19 @@ module Rasputin
     # @param ttl [Numeric] others take the partitions of a dead member after so many seconds
     # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
     # @param limit [Integer, nil] the most records in one delivery; the default is 500
+    # @param processing_timeout [Numeric, nil] if a delivery is in hand for more seconds, the member
+    #   warns and gives up its partitions; a commit of that position then fails, and asking for the
+    #   next delivery joins again
     # @yieldparam delivery [Delivery]
     # @return [GroupMember, nil] the member, which you must close, unless a block is given
-    def member(stream, group:, ttl: 10, skip_trimmed: false, limit: nil, timeout: nil, &block)
+    def member(stream, group:, ttl: 10, skip_trimmed: false, limit: nil, processing_timeout: nil,
+               timeout: nil, &block)
       fields = { group: Internal::Arguments.text(group, "group"),
                  limit: Internal::Arguments.number(limit || DELIVERY_RECORDS, "limit", 1,
                                                    Internal::Arguments::UINT32_MAX),
                  skip_trimmed: Internal::Arguments.flag(skip_trimmed), **place(stream) }
-      member = GroupMember.new(@transport, fields, ttl, @transport.timeout(timeout))
+      member = GroupMember.new(@transport, fields, ttl, @transport.timeout(timeout),
+                               processing_timeout)
       block ? member.each(&block) : member
     ensure
       member&.close if block

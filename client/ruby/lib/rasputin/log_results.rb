@@ -76,8 +76,18 @@ module Rasputin
   #   @return [Array<LogRecord>] the records, in their order
   # @!attribute [r] position
   #   @return [LogPosition] the position behind them
+  # @!attribute [r] failures
+  #   @return [Integer] so many members have ended with the first record in hand
   class Delivery < Value
-    fields :partition, :records, :position
+    fields :partition, :records, :position, :failures
+
+    # The failures may be left out.
+    def self.new(failures: 0, **) = super
+  end
+
+  # The records that a commit has appended to this +partition+ begin at +first_offset+.
+  class LogAppended < Value
+    fields :collection, :stream, :partition, :first_offset
   end
 
   # The description of a stream.

@@ -138,7 +138,8 @@ module Rasputin
       @lock.synchronize do
         @error = e
         @answered.broadcast
-        warn("a Rasputin producer has given up; #unconfirmed has its records: #{e.message}")
+        @transport.journal.log(:warn, "a Rasputin producer has given up; #unconfirmed has its " \
+                                      "records: #{e.message}")
       end
     end
 

@@ -38,7 +38,8 @@ module Rasputin
     # Adds up the values of a metric by group and step.
     # @example
     #   metrics.query("latency", where: { host: %w[web1 web2] }, step: 60, quantiles: [0.99])
-    # @param where [Hash] each of these labels has this value, or one of these values
+    # @param where [Hash] each of these labels has this value, or one of these values; with a Hash,
+    #   its whole value matches the +:pattern+, a String in the syntax of RE2
     # @param where_not [Hash] each of these labels has none of these values
     # @param from [Time, nil] leaves out the cells that begin earlier
     # @param to [Time, nil] leaves out the cells that begin then or later

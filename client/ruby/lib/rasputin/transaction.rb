@@ -36,6 +36,21 @@ module Rasputin
       @ledger.write(name_of(collection), :delete, Internal::Operations.key(key))
     end
 
+    # Adds to a number at the end of the transaction, as {Client#add} describes it. It does not read
+    # the key, and so causes no conflict.
+    # @return [nil]
+    def add(key, amount, collection: nil, expires_in: nil)
+      @ledger.add(name_of(collection), Internal::Adds.fields(key, amount, expires_in))
+    end
+
+    # Appends records to a stream of a log together with the writes.
+    # @param records [String, Hash, LogRecord, Array] see {LogCollection#append}
+    # @param partition [Integer, nil] by default each record goes to that of its key, or else to 0
+    # @return [nil]
+    def append(stream, records, collection:, partition: nil)
+      @ledger.append(Internal::LogMessages.appends(collection, stream, records, partition))
+    end
+
     # Requires a condition, as {Commit#compare} takes it. If it does not hold, the transaction
     # raises {FailedPreconditionError} and does not run again.
     # @return [nil]

@@ -4,7 +4,7 @@
 
 module Rasputin
   class Client
-    # Creating and dropping collections, and reaching those of other types than keys.
+    # Managing collections, and reaching those of other types than keys.
     module Collections
       TYPES = { kv: :COLLECTION_TYPE_KV, log: :COLLECTION_TYPE_LOG, object: :COLLECTION_TYPE_OBJECT,
                 timeseries: :COLLECTION_TYPE_TIMESERIES, etcd: :COLLECTION_TYPE_ETCD }.freeze
@@ -12,13 +12,56 @@ module Rasputin
 
       # Creates a collection. It is not an error if one of this name and type exists.
       # @param type [:kv, :log, :object, :timeseries, :etcd] what it holds
-      # @param partitions [Integer, nil] how many partitions each stream of a log has, by default 1
+      # @option options [Integer] :replication_factor 1, 3, 5 or 7, or 0 for the cluster's default
+      # @option options [Integer] :quota_bytes writes are refused beyond this size; 0 is no limit
+      # @option options [Numeric] :history_retention the seconds for which old values stay readable
+      # @option options [:quorum, :async] :durability +:async+ allows early answers
+      # @option options [Boolean] :real_time_order lets versions follow real time
+      # @option options [Hash] :split a range splits beyond +:size_bytes+, +:requests_per_second+,
+      #   +:cpu_millicores+, +:read_bytes_per_second+ or +:written_bytes_per_second+
+      # @option options [Hash] :placement its +:required_labels+ choose the stores for replicas
+      # @option options [Integer] :partitions how many each stream of a log has, by default 1
+      # @option options [Numeric] :retention the seconds for which a log keeps records, and a
+      #   keyspace of etcd changes; 0 is for ever
+      # @option options [Integer] :retention_bytes a partition is trimmed beyond this size, unless 0
+      # @option options [Numeric] :keep the seconds that readers of a replaced object get to finish
+      # @option options [Array<Hash>] :levels the resolutions of time series from fine to coarse,
+      #   each with +:interval+ and +:keep+ in seconds, and +:buckets_joined+
+      # @option options [Array<String>] :resource_attributes those of OpenTelemetry that are labels
+      # @option options [Hash] :keyspace +:slot_number+, +:client_urls+, +:request_bytes_max+ and
+      #   +:operations_max+ for the type +:etcd+
       # @return [nil]
       # @raise [AlreadyExistsError] if a collection of another type has the name
-      def create_collection(name, type: :kv, partitions: nil, timeout: nil)
+      def create_collection(name, type: :kv, timeout: nil, **options)
         type = TYPES.fetch(type) { Internal::Arguments.refuse("type must be one of #{TYPES.keys}") }
-        partitions = Internal::Arguments.number(partitions, "partitions", 1, 1024)
-        change_collection(:create_collection, name, timeout, type:, options: { partitions: })
+        options = Internal::CollectionMessages.fields(options)
+        change_collection(:create_collection, name, timeout, type:, options:)
+      end
+
+      # Changes those options of {#create_collection} that are given and not nil. It reads the
+      # others and writes them back, so it can undo an update that runs at the same time.
+      # @return [nil]
+      # @raise [NotFoundError] if there is no such collection
+      def update_collection(name, timeout: nil, **options)
+        fields = Internal::CollectionMessages.fields(options)
+        former = Internal::CollectionMessages.options_of(read_collection(name, timeout))
+        options = Internal::CollectionMessages.apply(former, fields)
+        change_collection(:update_collection, name, timeout, options:)
+      end
+
+      # Describes a collection.
+      # @return [CollectionInfo]
+      # @raise [NotFoundError] if there is no such collection
+      def describe_collection(name, timeout: nil)
+        Internal::CollectionMessages.info(read_collection(name, timeout))
+      end
+
+      # Describes all collections.
+      # @return [CollectionList]
+      def list_collections(timeout: nil)
+        found = @transport.call(Internal::Api::COLLECTION[:list_collections], {}, timeout)
+        collections = found.collections.map { |one| Internal::CollectionMessages.info(one) }
+        CollectionList.new(collections:, incomplete: found.more)
       end
 
       # Drops a collection with all its data.
@@ -39,6 +82,11 @@ module Rasputin
       def time_series(name) = TimeSeriesCollection.new(@transport, name)
 
       private
+
+      def read_collection(name, timeout)
+        fields = { name: Internal::Arguments.text(name, "name") }
+        @transport.call(Internal::Api::COLLECTION[:get_collection], fields, timeout).collection
+      end
 
       def change_collection(method, name, timeout, **fields)
         name = Internal::Arguments.text(name, "name")

@@ -59,6 +59,32 @@ module Rasputin
         write_key(:delete, Internal::Operations.key(key), collection, timeout)
       end
 
+      # Adds to the decimal integer of 64 bits that a key holds. An absent key counts as 0.
+      # @param amount [Integer] it may be negative
+      # @param expires_in [Numeric, nil] see {#set}; it applies only if the add creates the key
+      # @return [Integer] the sum
+      # @raise [FailedPreconditionError] if the value is no such number, or the sum overflows
+      def add(key, amount, collection: nil, expires_in: nil, timeout: nil)
+        result, = commit(timeout:) { _1.add(key, amount, collection:, expires_in:) }.results
+        result.is_a?(Error) ? raise(result) : result.sum
+      end
+
+      # Counts keys by scanning them without their values. It takes what {#scan} takes.
+      # @return [Integer]
+      def count(**options) = scan(**options, keys_only: true).count
+
+      # Removes the keys of an interval, a page at a time. It needs a prefix or a bound, as {#scan}
+      # takes them. After any error some may be gone, and the call is safe to repeat.
+      # @return [Integer] how many keys it has removed
+      def delete_interval(prefix: nil, start: nil, stop: nil, collection: nil, timeout: nil)
+        if Internal::Interval.of(prefix:, start:, stop:).all?(&:empty?)
+          Internal::Arguments.refuse("pass prefix, start or stop; to delete all keys, drop " \
+                                     "their collection")
+        end
+        scan(prefix:, start:, stop:, collection:, timeout:, keys_only: true)
+          .each_slice(Internal::Scan::PAGE_ROWS).sum { delete_page(_1, collection, timeout) }
+      end
+
       # Reads keys in the order of their bytes. The timeout applies to each page [L-8].
       # @example
       #   client.scan(prefix: "user/").lazy.map(&:text).first(10)
@@ -66,6 +92,7 @@ module Rasputin
       # @param start [String, nil] the keys are not below this one
       # @param stop [String, nil] the keys are below this one
       # @param limit [Integer, nil] the most keys to read
+      # @param reverse [Boolean] descends from the end of the interval; +limit+ counts from there
       # @param keys_only [Boolean] leaves the values out
       # @param snapshot [Boolean] reads all pages at one version, which {Cursor#version} tells
       # @param page_size [Integer, nil] the most keys in one page, up to the default of 1,000
@@ -74,10 +101,11 @@ module Rasputin
       # @return [Cursor<Entry>, nil] a cursor, unless a block is given
       def scan(prefix: nil, start: nil, stop: nil, collection: nil, limit: nil, keys_only: false,
                snapshot: false, page_size: nil, at: nil, max_staleness: nil, read_index: false,
-               at_least_version: nil, timeout: nil, &block)
+               at_least_version: nil, reverse: false, timeout: nil, &block)
         start, stop = Internal::Interval.of(prefix:, start:, stop:)
         fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
                    keys_only: Internal::Arguments.flag(keys_only),
+                   reverse: Internal::Arguments.flag(reverse),
                    **Internal::Operations.reading(at, max_staleness, read_index, at_least_version) }
         options = Internal::Scan.options(fields, limit, page_size, snapshot)
         timeout = @transport.timeout(timeout)
@@ -122,6 +150,14 @@ module Rasputin
       end
 
       private
+
+      def delete_page(entries, collection, timeout)
+        results = batch(collection:, timeout:) { |all| entries.each { all.delete(_1.key) } }
+        errors = results.grep(Error)
+        raise errors.find(&:outcome_unknown?) || errors.first if errors.any?
+
+        results.count(&:found?)
+      end
 
       def write_key(kind, fields, collection, timeout)
         fields[:collection] = Internal::Arguments.collection(collection)

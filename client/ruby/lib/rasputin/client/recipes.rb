@@ -18,6 +18,7 @@ module Rasputin
       #   outages; with 0, only a free lock is taken, and an outage is an error
       # @yieldparam lock [HeldLock]
       # @return [Object] the value of the block, or else the {HeldLock}; nil if the wait ends first
+      # @raise [UnavailableError] if the wait ends without any answer from a node
       def lock(key, holder: "", ttl: 10, wait: nil, collection: nil, timeout: nil, &block)
         place = place_of(key, collection)
         Internal::LockWait.new(@transport, place, holder, ttl:, wait:, timeout:).run(&block)

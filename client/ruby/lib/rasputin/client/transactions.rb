@@ -7,7 +7,8 @@ module Rasputin
     # Transactions, commits and snapshots.
     module Transactions
       # Runs the block, and commits its writes if nothing that it has read has changed. After a
-      # conflict the block runs again, so it should have no other effects.
+      # conflict the block runs again, so it should have no other effects. Transactions that
+      # conflict on a key which they write take turns, the oldest first.
       #
       # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+. An
       # error of the block comes out unless its reads were out of date, in which case it runs again.
@@ -19,7 +20,7 @@ module Rasputin
       # @raise [ConflictError] if each run until the timeout had a conflict
       # @raise [FailedPreconditionError] if a required condition or a position does not hold
       def transaction(timeout: nil, &block)
-        Internal::TransactionRuns.new(@transport, @transport.timeout(timeout)).run(&block)
+        Internal::TransactionRuns.new(@transport, timeout).run(&block)
       end
 
       # Runs one of two lists of operations atomically. A failed comparison is not an error.
@@ -34,7 +35,8 @@ module Rasputin
         commit = Commit.new
         yield commit
         fields = { comparisons: commit.comparisons, operations: commit.operations,
-                   otherwise: commit.otherwise.operations, positions: commit.positions }
+                   otherwise: commit.otherwise.operations, positions: commit.positions,
+                   appends: commit.appends }
         response = Internal::Ledger.commit(@transport, fields, timeout)
         Internal::KeyMessages.committed(response, fields)
       end

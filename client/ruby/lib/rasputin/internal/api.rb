@@ -31,6 +31,8 @@ module Rasputin
         # Takes the fields as a Hash, in which nil stands for a field that is not set.
         def encode(fields) = Limits.request(@request.encode(@request.new(fields)))
 
+        def decode_request(bytes) = @request.decode(bytes)
+
         # Returns the response, or a Failure if the bytes are none.
         def decode(bytes)
           @response.decode(bytes)
@@ -51,7 +53,7 @@ module Rasputin
       LOG_RECORD = message("rasputin.log.v1.Record")
 
       KV = service("kv", "Kv", %i[get set cas delete scan batch pipeline])
-      TXN = service("txn", "Txn", %i[commit snapshot])
+      TXN = service("txn", "Txn", %i[commit snapshot await_turn])
       CHANGE = service("change", "Change", %i[subscribe watch])
       LEASE = service("lease", "Lease", %i[grant keep_alive revoke get list])
       LOCK = service("lock", "Lock", %i[acquire])
@@ -62,7 +64,8 @@ module Rasputin
       TIMESERIES = service("timeseries", "Timeseries",
                            %i[record query scan list_metrics delete_series])
       COLLECTION = service("admin", "Collection",
-                           %i[create_collection get_collection drop_collection])
+                           %i[create_collection get_collection list_collections update_collection
+                              drop_collection])
     end
   end
 end

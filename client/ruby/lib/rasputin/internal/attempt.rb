@@ -8,26 +8,49 @@ module Rasputin
     class Attempt
       attr_reader :connection, :identity, :seconds
 
-      def initialize(connection, identity, seconds, scope)
+      def initialize(connection, identity, seconds, scope, interceptors)
         @connection = connection
         @identity = identity
         @seconds = seconds
         @scope = scope
+        @interceptors = interceptors
       end
 
       # Returns the only response.
       def unary(rpc, request, seconds = @seconds)
+        intercept(:request_response, rpc, request, seconds) do |metadata|
+          exchange(rpc, request, metadata, seconds)
+        end
+      end
+
+      # Yields each response within the time of the attempt, and returns nil after the last.
+      def each_response(rpc, request, &block)
+        intercept(:server_streamer, rpc, request) do |metadata|
+          read_all(rpc, request, metadata, &block)
+        end
+      end
+
+      # Returns a Call without a deadline. The caller begins it within #intercept, and cancels it.
+      def stream(rpc) = @connection.call(rpc.path, nil, @scope)
+
+      # Yields the metadata of a call.
+      def intercept(kind, rpc, request = nil, seconds = @seconds, &)
+        @interceptors.around(kind, rpc, request, @identity.metadata, seconds, &)
+      end
+
+      private
+
+      def exchange(rpc, request, metadata, seconds)
         call = @connection.call(rpc.path, seconds, @scope)
-        answer = call.exchange(request, @identity.metadata)
+        answer = call.exchange(request, metadata)
         answer.is_a?(Failure) ? answer : rpc.decode(answer)
       ensure
         call&.cancel
       end
 
-      # Yields each response within the time of the attempt, and returns nil after the last.
-      def each_response(rpc, request)
+      def read_all(rpc, request, metadata)
         call = @connection.call(rpc.path, @seconds, @scope)
-        answer = call.read(nil, request, @identity.metadata)
+        answer = call.read(nil, request, metadata)
         while answer.is_a?(String)
           response = rpc.decode(answer)
           return response if response.is_a?(Failure)
@@ -39,9 +62,6 @@ module Rasputin
       ensure
         call&.cancel
       end
-
-      # Returns a Call without a deadline, which the caller must cancel.
-      def stream(rpc) = @connection.call(rpc.path, nil, @scope)
     end
   end
 end

@@ -26,6 +26,8 @@ module Rasputin
 
       # The latest Failure, or nil.
       attr_reader :last
+      # The journal notes the time of the first failure here.
+      attr_accessor :failing_since
 
       def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout,
                      outlasts_overload: false)

@@ -73,6 +73,8 @@ module Rasputin
           new(:cancelled, nil, "the call was interrupted", verdict: Verdict.new(:yes, true, false))
         end
 
+        def unmet(message) = new(:failed_precondition, :failed_precondition, message)
+
         def silent = new(:deadline_exceeded, nil, "the node has not answered in time")
 
         def broken = new(:unavailable, nil, "the node has ended the call too early")

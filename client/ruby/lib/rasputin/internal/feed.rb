@@ -53,7 +53,9 @@ module Rasputin
           drop
           @connection = attempt.connection
           @call = attempt.stream(@rpc)
-          decode(@call.read(attempt.seconds, request, attempt.identity.metadata))
+          attempt.intercept(:server_streamer, @rpc, request) do |metadata|
+            decode(@call.read(attempt.seconds, request, metadata))
+          end
         end
       end
 
@@ -68,6 +70,7 @@ module Rasputin
           raise failure.to_error
         end
 
+        @transport.journal.log(:debug, "resuming a stream that broke: #{failure.message}")
         @transport.move_on(@connection)
         @scope.pause(SecureRandom.rand(RETURN_PAUSE))
       end

@@ -9,7 +9,7 @@ module Rasputin
     # Results are made from the Hash of a response, because protobuf's object for each inner message
     # costs three times as much. Its newer versions leave 0, false and "" out of that Hash.
     module KeyMessages
-      KINDS = %i[get set cas delete].freeze
+      KINDS = %i[get set cas delete add].freeze
       EMPTY = "".b.freeze
 
       module_function
@@ -20,6 +20,7 @@ module Rasputin
         when :get then get(response, fields)
         when :set then set(response)
         when :cas then cas(response)
+        when :add then AddResult.new(sum: response[:sum] || 0, version: response[:version] || 0)
         else delete(response)
         end
       end
@@ -74,6 +75,7 @@ module Rasputin
           outcome.is_a?(Failure) ? outcome.to_error : outcome
         end
         CommitResult.new(success:, version: response.version, results:,
+                         appended: LogMessages.items([response], "appended", LogAppended),
                          failed_comparison: (response.failed_comparison unless success))
       end
 

@@ -13,13 +13,16 @@ module Rasputin
       # Sends a commit. One that cannot write needs no id, and has no unknown outcome.
       def self.commit(transport, fields, timeout)
         rpc = Api::TXN[:commit]
-        operations = fields.values_at(:operations, :otherwise, :positions).compact.flatten
+        operations = fields.values_at(:operations, :otherwise, :positions, :appends).compact.flatten
         return transport.call(rpc, fields, timeout) if operations.all? { |one| one.key?(:get) }
 
         transport.write(rpc, fields, timeout)
       end
 
-      def initialize(transport, timeout)
+      # The next run waits in this queue, if the commit has named one [L-21].
+      attr_reader :queue
+
+      def initialize(transport, timeout, turn)
         @transport = transport
         @timeout = timeout
         @values = {}
@@ -27,6 +30,9 @@ module Rasputin
         @required = []
         @reads = []
         @positions = []
+        @appends = []
+        @turn = turn
+        @queue = nil
         @reading = @ended = false
       end
 
@@ -38,9 +44,11 @@ module Rasputin
       def get(collection, key)
         check_open
         place = [collection, key]
-        return @writes[place].dig(:set, :value) if @writes.key?(place)
+        add = @writes.dig(place, :add)
+        return @writes[place].dig(:set, :value) if @writes.key?(place) && !add
 
-        @values.fetch(place) { @values[place] = read(collection, key) }
+        value = @values.fetch(place) { @values[place] = read(collection, key) }
+        add ? Adds.value_after(value, add) : value
       end
 
       def scan(collection, start, stop, limit)
@@ -49,7 +57,8 @@ module Rasputin
 
         own = own_writes(collection, start, stop)
         seen = read_rows(collection, start, stop, limit && (limit + own.values.count(nil)))
-        rows = seen.to_h { |entry| [entry.key, entry.value] }.merge(own).compact.sort
+        stored = seen.to_h { |entry| [entry.key, entry.value] }
+        rows = stored.merge(own).compact.sort
         if limit && rows.size >= limit
           # What lies behind the last row has no effect on the result, and may change.
           rows = rows.first(limit)
@@ -57,7 +66,7 @@ module Rasputin
           stop = Interval.after(rows.last.first)
         end
         protect(collection, start, stop, seen)
-        rows.to_h
+        rows.to_h { |key, row| [key, row.is_a?(Hash) ? Adds.value_after(stored[key], row) : row] }
       end
 
       def write(collection, kind, fields)
@@ -67,24 +76,32 @@ module Rasputin
         nil
       end
 
-      def demand(comparison) = add(@required, comparison)
+      def add(collection, fields)
+        write(collection, *Adds.join(@writes[[collection, fields[:key]]], fields))
+      end
 
-      def position(position) = add(@positions, position)
+      def append(appends) = push(@appends, *appends)
+
+      def demand(comparison) = push(@required, comparison)
+
+      def position(position) = push(@positions, position)
 
       # Tells whether the writes were committed. It returns false after a conflict.
       def commit
-        comparisons = @required + @reads
-        return true if comparisons.empty? && @writes.empty? && @positions.empty?
+        fields = { comparisons: @required + @reads, operations: @writes.values,
+                   positions: @positions, appends: @appends }
+        return true if fields.values.all?(&:empty?)
 
-        fields = { comparisons:, operations: @writes.values, positions: @positions }
-        response = Ledger.commit(@transport, fields, @timeout)
+        response = Ledger.commit(@transport, { **fields, turn: @turn }, @timeout)
+        @queue = response.queue unless response.queue.empty?
         check_conditions(response.failed_comparison) unless response.success
         response.success
       end
 
       # Tells whether the cluster says that something that was read has changed.
       def out_of_date?
-        !@reads.empty? && !Ledger.commit(@transport, { comparisons: @reads }, @timeout).success
+        fields = { comparisons: @reads, turn: @turn }
+        !@reads.empty? && !Ledger.commit(@transport, fields, @timeout).success
       rescue Error
         false
       end
@@ -95,9 +112,9 @@ module Rasputin
         unmet("a transaction cannot be used after its block") if @ended
       end
 
-      def add(list, item)
+      def push(list, *items)
         check_open
-        list << item
+        list.concat(items)
         nil
       end
 
@@ -116,12 +133,12 @@ module Rasputin
         found.value.freeze if found.found
       end
 
-      # Returns the keys of the interval that were written, with nil for a deletion.
+      # Returns the written keys of the interval, each with a value, an add, or nil for a deletion.
       def own_writes(collection, start, stop)
         @writes.filter_map do |(name, key), write|
           next unless name == collection && key >= start && !Interval.empty?(key, stop)
 
-          [key, write.dig(:set, :value)]
+          [key, write[:add] || write.dig(:set, :value)]
         end.to_h
       end
 
@@ -155,9 +172,7 @@ module Rasputin
         end
       end
 
-      def unmet(message)
-        raise Failure.new(:failed_precondition, :failed_precondition, message).to_error
-      end
+      def unmet(message) = raise(Failure.unmet(message).to_error)
     end
   end
 end

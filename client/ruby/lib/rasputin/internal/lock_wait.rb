@@ -37,14 +37,25 @@ module Rasputin
       def acquire
         no_wait = @wait.zero?
         fields = { **@place, holder: @holder, no_wait: }
+        answered = false
         deadline = Clock.now + @wait
         while true # rubocop:disable Style/InfiniteLoop -- Kernel#loop would hide a StopIteration.
           left = no_wait ? @timeout : [deadline - Clock.now, CALL_SECONDS_MIN].max
           answer = @tenure.call(Api::LOCK[:acquire], fields, left.clamp(..@timeout),
                                 patient: !no_wait)
           return answer.token if answer&.acquired
-          return if no_wait ? answer : Clock.now >= deadline
+
+          answered ||= !answer.nil?
+          break if no_wait ? answered : Clock.now >= deadline
         end
+        unanswered unless answered
+      end
+
+      def unanswered
+        cause = @tenure.outage&.message || "the lease of the wait was lost"
+        raise Failure.new(:unavailable, :store_unreachable,
+                          "no node has said in time whether the lock is free; check the " \
+                          "endpoints and the cluster: #{cause}").to_error
       end
     end
   end

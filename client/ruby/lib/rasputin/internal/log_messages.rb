@@ -27,6 +27,14 @@ module Rasputin
         { key:, value: Arguments.bytes(value, "value"), headers: }
       end
 
+      # Returns the fields of a commit's append in a list, which is empty without records.
+      def appends(collection, stream, given, partition)
+        fields = { collection: Arguments.text(collection, "collection"),
+                   stream: Arguments.bytes(stream, "stream"), records: records(given),
+                   partition: partition && Arguments.partition(partition) }
+        fields[:records].empty? ? [] : [fields]
+      end
+
       # Takes the fields of a record, and returns its bytes as the limit of a request counts them.
       def size(record)
         headers = record[:headers] && Api::LOG_RECORD.new(headers: record[:headers]).to_proto
@@ -63,7 +71,7 @@ module Rasputin
       def delivery(message, fields)
         progress = message.progress
         numbers = %i[partition claim expected_offset next_offset].to_h { [_1, progress[_1.name]] }
-        Delivery.new(partition: progress.partition,
+        Delivery.new(partition: progress.partition, failures: message.failures,
                      records: message.batches.to_a.flat_map { |batch| records_of(batch) },
                      position: LogPosition.new(**fields.slice(:collection, :stream, :group),
                                                **numbers))

@@ -87,10 +87,10 @@ module Rasputin
         attempts = @opening = @transport.attempts(@transport.timeout(nil))
         Task.new("pipeline") do
           stream = @transport.run(attempts, @scope) do |attempt|
-            PipelineStream.new(attempt, @intake, @transport.attempt_timeout).greet(attempt.seconds)
+            PipelineStream.new(attempt, @intake, @transport.attempt_timeout).greet(attempt)
           end
           @intake.post { opened(stream) }
-        rescue Error => e
+        rescue StandardError => e
           @intake.post { not_opened(e) }
         end
       end
@@ -108,7 +108,9 @@ module Rasputin
         @unreachable = attempts.last
         if error.is_a?(ForkError)
           @intake.open_operations.each { |operation| settle(operation, error.dup) }
-        elsif attempts.handshake_failed_everywhere?
+        elsif !error.is_a?(Error)
+          end_all(Failure.new(:internal, nil, "the stream cannot be opened: #{error.inspect}"))
+        elsif attempts.handshake_failed_everywhere? || (@unreachable && @unreachable.repeat != :yes)
           end_all(attempts.last)
         end
         @queue.drop_done
@@ -131,7 +133,7 @@ module Rasputin
           operation = @stream.answered(id) or next
           next repeat(operation, Failure.broken, @stream.identity) unless operation.kind == :get
 
-          settle(operation, Entry.of(operation.fields[:key], value, version, expires, lease))
+          succeed(operation, Entry.of(operation.fields[:key], value, version, expires, lease))
         end
       end
 
@@ -140,7 +142,7 @@ module Rasputin
         return if operation.nil? || operation.done?
 
         outcome = KeyMessages.outcome(operation.kind, result, operation.fields)
-        return settle(operation, outcome) unless outcome.is_a?(Failure)
+        return succeed(operation, outcome) unless outcome.is_a?(Failure)
 
         if outcome.move_on?
           @transport.move_on(@stream.connection)
@@ -171,6 +173,7 @@ module Rasputin
         attempts = attempts_of(operation)
         attempts.note(failure, identity.principal)
         wait = attempts.next_wait
+        @transport.journal.failed(attempts, failure, wait)
         return settle(operation, attempts.error) unless wait
 
         operation.due = Clock.now + wait
@@ -206,6 +209,11 @@ module Rasputin
       def attempts_of(operation)
         operation.attempts ||= Attempts.new(operation.timeout, @transport.endpoints,
                                             write: operation.write?, deadline: operation.deadline)
+      end
+
+      def succeed(operation, result)
+        @transport.journal.answered(operation.attempts)
+        settle(operation, result)
       end
 
       def settle(operation, outcome)

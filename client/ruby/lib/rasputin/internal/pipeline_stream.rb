@@ -36,8 +36,10 @@ module Rasputin
       end
 
       # Returns the stream or a Failure.
-      def greet(seconds)
-        failure = @call.greet(@identity.metadata, seconds)
+      def greet(attempt)
+        failure = attempt.intercept(:bidi_streamer, Api::KV[:pipeline]) do |metadata|
+          @call.greet(metadata, attempt.seconds)
+        end
         failure ? failure.with_verdict(failure.repeat, unknown: false) : self
       end
 

@@ -11,7 +11,7 @@ module Rasputin
       HOLD_MS = 600_000
       PROLONG_AFTER = 60
 
-      # The rows of one call. The next page begins at resume, and there is none if that is empty.
+      # The rows of one call. The scan goes on from resume, and has ended if that is empty.
       Page = Struct.new(:rows, :resume, :bytes)
 
       # Checks the arguments that are not fields of each request.
@@ -34,9 +34,10 @@ module Rasputin
         @page_size = page_size
         @snapshot = snapshot
         @version = fields[:at]
-        @start = fields[:start]
+        @rest = fields.slice(:start, :end)
+        @moving = fields[:reverse] ? :end : :start
         @left = limit || Float::INFINITY
-        @ended = @left.zero? || Interval.empty?(@start, fields[:end])
+        @ended = @left.zero? || Interval.empty?(*@rest.values)
         @ahead = @held_at = nil
       end
 
@@ -45,8 +46,8 @@ module Rasputin
 
         page = take_page
         @left -= page.rows.size
-        @start = page.resume
-        @ended = @left.zero? || @start.empty? || Interval.empty?(@start, @fields[:end])
+        @rest[@moving] = page.resume
+        @ended = @left.zero? || page.resume.empty? || Interval.empty?(*@rest.values)
         @ahead = Task.new("scan") { read_page } unless @ended
         page.rows
       end
@@ -64,7 +65,7 @@ module Rasputin
       def read_page
         hold if @snapshot && (@held_at.nil? || Clock.now - @held_at >= PROLONG_AFTER)
         limit = [@page_size, @left].min
-        request = Api::KV[:scan].encode({ **@fields, start: @start, limit:, at: @version })
+        request = Api::KV[:scan].encode({ **@fields, **@rest, limit:, at: @version })
         @transport.run(@transport.attempts(@timeout), @scope) do |attempt|
           collect(attempt, request, limit)
         end
@@ -107,12 +108,15 @@ module Rasputin
           page.rows << entry
           page.bytes += entry.key.bytesize + (entry.value&.bytesize || 0)
         end
-        page.resume = Interval.after(page.rows.last.key)
+        last = page.rows.last.key
+        page.resume = @fields[:reverse] ? last : Interval.after(last)
       end
 
       # A response without rows says how far the node has come among absent keys.
       def pass(page, key)
-        page.resume = key if key > (page.resume || @start)
+        reached = page.resume || @rest[@moving]
+        further = @fields[:reverse] ? !key.empty? && !Interval.empty?(key, reached) : key > reached
+        page.resume = key if further
       end
     end
   end

@@ -34,7 +34,14 @@ module Rasputin
 
       def conditions(pairs, negated)
         pairs.map do |label, values|
-          { label: Arguments.text(label, "a label"), values: texts(values, "a value"), negated: }
+          { label: Arguments.text(label, "a label"), negated:, **wanted(values) }
+        end
+      end
+
+      def wanted(given)
+        case given
+        in { pattern:, **nil } then { pattern: Arguments.text(pattern, "pattern") }
+        else { values: texts(given, "a value") }
         end
       end
 

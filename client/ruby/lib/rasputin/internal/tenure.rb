@@ -12,12 +12,14 @@ module Rasputin
       OUTAGE_REASONS = %i[overloaded conflict].freeze
 
       attr_reader :lease
+      # A patient call has met this error last.
+      attr_reader :outage
 
       def initialize(transport, scope, ttl)
         @transport = transport
         @scope = scope
         @ttl_ms = Arguments.milliseconds(Arguments.required(ttl, "ttl"), "ttl")
-        @lease = nil
+        @lease = @outage = nil
       end
 
       def alive? = !@lease.nil? && !@lease.lost?
@@ -30,6 +32,7 @@ module Rasputin
         raise Failure.closed(sent: false).to_error if @scope.cancelled?
         raise unless patient && (OUTAGE_CODES.include?(e.code) || OUTAGE_REASONS.include?(e.reason))
 
+        @outage = e
         @scope.pause(PAUSE)
         nil
       end

@@ -10,29 +10,63 @@ module Rasputin
       WAIT_MAX = 0.064
       # After these errors the block never runs again: a write may have happened, or time is up.
       FINAL = [OutcomeUnknownError, Timeout::Error].freeze
+      # A node answers a wait for a turn within about two seconds.
+      TURN_ATTEMPT = 5
       CONFLICT = ::Object.new.freeze
 
       def initialize(transport, timeout)
         @transport = transport
-        @timeout = timeout
-        @deadline = Clock.now + timeout
+        @allowed = @timeout = transport.timeout(timeout)
+        @allowed_in_queue = transport.delivery_timeout(timeout)
+        @began = Clock.now
+        @waits = 0
       end
 
       def run(&)
-        waits = 0
-        while CONFLICT.equal?(result = run_once(&))
-          wait = Attempts.wait(waits, 0, @deadline - Clock.now, most: WAIT_MAX) || give_up
-          raise Failure.closed(sent: false).to_error unless @transport.scope.pause(wait)
-
-          waits += 1
+        ledger = Ledger.new(@transport, @timeout, nil)
+        while CONFLICT.equal?(result = run_once(ledger, &))
+          @transport.journal.log(:debug, "a transaction has met a conflict")
+          turn = ledger.queue && await_turn(ledger.queue)
+          back_off unless turn
+          ledger = Ledger.new(@transport, @timeout, turn)
         end
         result
       end
 
       private
 
-      def run_once
-        ledger = Ledger.new(@transport, @timeout)
+      def left = @began + @allowed - Clock.now
+
+      def back_off
+        wait = Attempts.wait(@waits, 0, left, most: WAIT_MAX) || give_up
+        raise Failure.closed(sent: false).to_error unless @transport.scope.pause(wait)
+
+        @waits += 1
+      end
+
+      # Returns the turn, or nil if the time is over or the backoff must take its place [L-21].
+      def await_turn(queue)
+        @allowed = @allowed_in_queue
+        while (seconds = left).positive?
+          attempts = @transport.attempts([seconds, 2 * TURN_ATTEMPT].min)
+          turn = @transport.run(attempts, nil, TURN_ATTEMPT, waiting: true) { ask(_1, queue) }
+          return turn unless turn.empty?
+        end
+      rescue Error
+        nil
+      end
+
+      # A call that the end of the transaction cuts short says nothing against its node.
+      def ask(attempt, queue)
+        rpc = Api::TXN[:await_turn]
+        waited_ms = ((Clock.now - @began) * 1000).ceil
+        response = attempt.unary(rpc, rpc.encode(queue:, waited_ms:))
+        return response.turn unless response.is_a?(Failure)
+
+        left < Attempts::TIME_MIN && response.code == :deadline_exceeded ? "" : response
+      end
+
+      def run_once(ledger)
         result = yield Transaction.new(ledger)
       rescue StandardError => e
         raise if ledger.interrupted? || FINAL.any? { |type| e.is_a?(type) } || !ledger.out_of_date?
@@ -41,7 +75,7 @@ module Rasputin
       else
         ledger.commit ? result : CONFLICT
       ensure
-        ledger&.finish
+        ledger.finish
       end
 
       def give_up

@@ -17,9 +17,12 @@ module Rasputin
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
                          :producers)
 
-      attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials
+      attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
-      def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:)
+      def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:, logger:,
+                     interceptors:)
+        @journal = Journal.new(addresses, logger)
+        @interceptors = Interceptors.new(interceptors)
         @addresses = addresses
         @credentials = credentials
         @timeout = timeout || CALL_SECONDS
@@ -34,7 +37,7 @@ module Rasputin
       # Checks the timeout that a user has given to a call, and takes the client's for nil.
       def timeout(given) = given.nil? ? @timeout : Arguments.timeout(given)
 
-      # Does the same for a producer or a pipeline [L-19].
+      # Does the same for a producer, a pipeline or a transaction that has queued [L-19].
       def delivery_timeout(given) = given.nil? ? @delivery_timeout : Arguments.timeout(given)
 
       # Lets closing wait for the producer. It is held weakly, and its thread keeps a busy one.
@@ -84,20 +87,25 @@ module Rasputin
         state = self.state
         scope ||= state.scope
         state.endpoints.settle(attempts.left / 2, scope)
-        while true # rubocop:disable Style/InfiniteLoop -- Kernel#loop would hide a StopIteration.
+        while true # Kernel#loop would hide a StopIteration.
           identity = @credentials.current
           raise attempts.error unless attempts.allows?(identity.principal)
 
           address = state.endpoints.current
           outcome = attempt(address, identity, attempts, scope, attempt_timeout, waiting, &block)
-          return outcome unless outcome.is_a?(Failure)
+          break unless outcome.is_a?(Failure)
 
           attempts.note(outcome, identity.principal)
           next if renewed?(outcome, identity) && attempts.time_for_another?
 
           state.endpoints.move_on(address) if outcome.move_on?
-          scope.pause(attempts.next_wait || raise(attempts.error))
+          wait = attempts.next_wait
+          @journal.failed(attempts, outcome, wait)
+          scope.pause(wait || raise(attempts.error))
         end
+        # A pipeline opens without a word from the node.
+        @journal.answered(attempts) unless outcome.is_a?(PipelineStream)
+        outcome
       end
 
       # Tells whether the failure may be due to files that have changed since [L-10].
@@ -135,7 +143,7 @@ module Rasputin
           raise attempts.error unless attempts.time_for_another?
 
           seconds = [attempt_timeout, attempts.left].min
-          result = yield Attempt.new(connection, identity, seconds, scope)
+          result = yield Attempt.new(connection, identity, seconds, scope, @interceptors)
           connection.leave if result.is_a?(Failure) && result.move_on?
           result
         end

@@ -1,0 +1,75 @@
+# frozen_string_literal: true
+
+# This file logs the repeats and the outages of one client [L-23].
+
+module Rasputin
+  module Internal
+    # A call is anything with the attribute failing_since. It is thread-safe.
+    class Journal
+      WARN_AFTER = 3
+      WARN_AGAIN = 30
+
+      def initialize(addresses, logger)
+        @logger = logger || Logger.new($stderr, level: :info, progname: "rasputin")
+        unless %i[debug info warn].all? { |level| @logger.respond_to?(level) }
+          Arguments.wrong_type("logger", "a Logger", logger)
+        end
+        @endpoints = addresses.join(", ")
+        @lock = Mutex.new
+        @since = @failed_at = @warned_at = nil
+        # Other calls are answered during a partial outage, and do not end it.
+        @partial = false
+      end
+
+      # The error of a logger must not take the place of a write's outcome.
+      def log(level, message)
+        Thread.handle_interrupt(Workers::DEFERRED) do
+          @logger.public_send(level, message)
+        rescue StandardError
+          nil
+        end
+      end
+
+      def failed(call, failure, repeated, now = Clock.now)
+        return if failure.closed?
+
+        cause = "#{(failure.reason || failure.code).upcase}: #{failure.message}"
+        log(:debug, "repeating a call after #{cause}") if repeated
+        return answered(call) if failure.repeat == :no || failure.reason == :conflict
+
+        seconds = @lock.synchronize { note(call, now) } or return
+        log(:warn, "calls to #{@endpoints} have failed for #{seconds.round} s; check the " \
+                   "endpoints and the cluster; the last failure was #{cause}")
+      end
+
+      def answered(call)
+        return unless (@since || @warned_at) && @lock.synchronize { recover(call) }
+
+        log(:info, "calls to #{@endpoints} are answered again")
+      end
+
+      private
+
+      # Returns the length of the outage if a warning is due.
+      def note(call, now)
+        # Failures with a long idle time between them are not one outage.
+        @since = now if @since.nil? || now - @failed_at > WARN_AGAIN
+        @failed_at = now
+        seconds = now - [@since, call.failing_since ||= now].min
+        return if seconds < WARN_AFTER || (@warned_at && now - @warned_at < WARN_AGAIN)
+
+        @warned_at = now
+        @partial = call.failing_since < @since
+        seconds
+      end
+
+      # Returns nil unless an outage ends for which there was a warning.
+      def recover(call)
+        @since = nil
+        return if @partial && !call&.failing_since && Clock.now - @failed_at < WARN_AGAIN
+
+        @warned_at.tap { @warned_at = nil }
+      end
+    end
+  end
+end
