@@ -20,6 +20,10 @@ absl::StatusOr<RequestFields> ScanFields(const absl::Cord& request) {
   ParsedScan scan;
   absl::Status status = ParseScan(request, &scan);
   if (!status.ok()) return status;
+  if (scan.without_waiters) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "field ", kWithoutWaitersField, " of ScanRequest is only for nodes: leave it out"));
+  }
   const CordBytes bytes(request);
   RequestFields fields;
   fields.collection = Copy(bytes, scan.collection);

@@ -136,6 +136,10 @@ TEST(Fields, SayHowToRead) {
   EXPECT_EQ(fields->last_key, "c");
 }
 
+TEST(Fields, RefuseTheFieldOfScansThatOnlyNodesSend) {
+  EXPECT_FALSE(ReadFields(Operation::kScan, absl::Cord("\xa8\x05\x01")).ok());
+}
+
 // An older store refuses such a field even if its value is 0, so replicas would differ.
 TEST(Fields, SayWhatOlderStoresDoNotKnow) {
   const auto read = [](Operation operation, const std::string& bytes) {
@@ -217,7 +221,7 @@ TEST(Fields, RefuseWhatBreaksARuleAndSayWhich) {
       {Operation::kBatch, std::string("\x22\x04\x0a\x00\x0a\x00", 6), "key is empty"},
       {Operation::kBatch, "\x22\x0a\x0a\x03" + key + "\x0a\x03" + key, "more than once"},
       {Operation::kScan, key + key, "more than once"},
-      {Operation::kScan, "\x68\x01", "field 13 of ScanRequest"},
+      {Operation::kScan, "\x70\x01", "field 14 of ScanRequest"},
       {Operation::kScan, "\x48\x01\x58\x01", "exclude each other"},
       {Operation::kGet, key + "\x20\x01\x28\x01", "exclude each other"},
       {Operation::kGet, key + "\x18\x02\x20\x01", "reads the newest state"},

@@ -260,7 +260,11 @@ class Trial : private Bench {
     RangeScope scope = Scope(*range);
     scope.clock = now;
     if (kind < 87) return CheckGet(*range, scope, key, AnyVersion(*range, key));
-    if (kind < 97) return CheckScan(*range, scope, key, AnyVersion(*range, key));
+    if (kind < 97) {
+      const uint64_t at = AnyVersion(*range, key);
+      for (const std::string& end : {key, std::string()}) CheckReverseScan(*range, scope, end, at);
+      return CheckScan(*range, scope, key, at);
+    }
     CheckChanges(*range);
   }
 
@@ -469,6 +473,34 @@ class Trial : private Bench {
     if (!page.more() || page.resume_key() == range.end) return;
     ASSERT_GT(page.resume_key(), start);
     CheckScan(range, scope, page.resume_key(), at);
+  }
+
+  void CheckReverseScan(const Range& range, const RangeScope& scope, const std::string& end,
+                        uint64_t at) {
+    v1::ScanRequest scan;
+    scan.set_reverse(true);
+    scan.set_end(end);
+    scan.set_at(at);
+    scan.set_page_rows_max(Below(4));
+    const Outcome outcome = Page(scope, scan, Below(2) == 0 ? 1 + Below(8) : kPagePassesMax);
+    v1::ScanResponse page;
+    if (outcome.code == OutcomeCode::kOk) page = Parse<v1::ScanResponse>(outcome);
+    OutcomeCode code = CodeFor(range, "no key", at);
+    std::string expected;
+    for (auto key = keys_.rbegin(); key != keys_.rend() && code == OutcomeCode::kOk; ++key) {
+      if (!range.Has(*key) || (!end.empty() && *key >= end) || *key < page.resume_key()) continue;
+      code = CodeFor(range, *key, at);
+      const std::string text = At(*key, at == 0 ? range.floor : at);
+      if (!text.empty() && code == OutcomeCode::kOk) absl::StrAppend(&expected, *key, text);
+    }
+    ASSERT_EQ(outcome.code, code);
+    if (code != OutcomeCode::kOk && code != OutcomeCode::kLocked) return;
+    std::string found;
+    for (const v1::KeyValue& row : page.rows()) absl::StrAppend(&found, row.key(), Text(row));
+    EXPECT_EQ(found, expected);
+    if (!page.more() || page.resume_key() == scope.start) return;
+    ASSERT_TRUE(end.empty() || page.resume_key() < end);
+    CheckReverseScan(range, scope, page.resume_key(), at);
   }
 
   // The model, the sink and the rows show the same changes above the horizon, each once.

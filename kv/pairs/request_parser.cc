@@ -371,8 +371,12 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
   WireReader reader(request);
   while (reader.Next()) {
     const uint32_t field = reader.field();
+    if (field == kWithoutWaitersField) {
+      parsed->without_waiters = true;
+      continue;
+    }
     const bool is_bytes = field <= 3;
-    if (field > 12 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
+    if (field > 13 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
       return UnknownField("ScanRequest", field);
     }
     if (!seen.Add(field)) return Repeated("ScanRequest", field);
@@ -415,6 +419,9 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       case 12:
         parsed->at_least_version = reader.number();
         parsed->needs_version_4 = true;
+        break;
+      case 13:
+        parsed->reverse = reader.number() != 0;
         break;
     }
     if (field >= 9) parsed->needs_version_3 = true;

@@ -26,6 +26,9 @@ inline constexpr uint64_t kExpiresAfterMsMax = uint64_t{36'525} * 24 * 60 * 60 *
 // [H-24] In a batch that a node has combined, this field of a BatchOperation holds its RequestId.
 // The following operations without one add their positions to that id. No client may send it.
 inline constexpr uint32_t kOwnIdField = 85;
+// [T-29] With this field of a ScanRequest, a node has a range leave out the waiters of locks. No
+// client may send it. Like `reverse`, it needs cluster version 8.
+inline constexpr uint32_t kWithoutWaitersField = 85;
 
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
 
@@ -66,6 +69,8 @@ struct ParsedScan {
   ByteSpan end;
   uint64_t limit = 0;
   bool keys_only = false;
+  bool reverse = false;
+  bool without_waiters = false;
   uint64_t page_rows_max = 0;
   uint64_t page_bytes_max = 0;
   uint64_t at = 0;

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "kv/format/key.h"
+#include "kv/format/waiter_key.h"
+#include "kv/history/reverse_reader.h"
 #include "kv/history/row_reader.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/pairs/state_machine.h"
@@ -19,7 +21,7 @@ namespace {
 struct Page {
   std::string begin;  // Both bounds are user keys. An empty `end` is the end of the collection.
   std::string end;
-  bool range_ends_first = false;
+  std::optional<std::string> next_range;  // The scan goes on in another range at this bound.
   uint64_t rows_max = 0;
   uint64_t bytes_max = 0;
 };
@@ -33,8 +35,10 @@ Page PageOf(absl::string_view start, absl::string_view end, const absl::Cord& re
   const absl::string_view stop = bytes.View(scan.end, &end_scratch);
   Page page;
   page.begin = std::string(std::max(first, start));
-  page.range_ends_first = !end.empty() && (stop.empty() || end < stop);
-  page.end = std::string(page.range_ends_first ? end : stop);
+  const bool range_ends_first = !end.empty() && (stop.empty() || end < stop);
+  page.end = std::string(range_ends_first ? end : stop);
+  if (scan.reverse ? first < start : range_ends_first)
+    page.next_range = std::string(scan.reverse ? start : end);
   page.rows_max =
       scan.page_rows_max == 0 ? kPageRowsMax : std::min(scan.page_rows_max, kPageRowsMax);
   if (scan.limit != 0) page.rows_max = std::min(page.rows_max, scan.limit);
@@ -86,10 +90,12 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
   if (scan.staleness_max_ms != 0) read_scope.clock = 0;
   std::string encoded;
   uint64_t rows = 0;
-  absl::StatusOr<RowScanEnd> stop = ScanRowsAt(
+  uint64_t waiters = 0;
+  absl::StatusOr<RowScanEnd> stop = (scan.reverse ? ScanRowsInReverse : ScanRowsAt)(
       read_scope, {page.begin, page.end, scan.at, passes_max, empty}, engine,
       [&](absl::string_view key, const RowView& row) {
         if (rows == page.rows_max) return false;
+        if (scan.without_waiters && IsWaiterRow(key, row.lease_id)) return waiters++ <= passes_max;
         if (!AddRow(key, row, scan.keys_only, page.bytes_max, &encoded)) return false;
         if (++rows == 1 && encoded.size() < kReservedBytesMax) {
           // The other rows are probably like the first, and growing the page would copy it.
@@ -100,8 +106,8 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
   if (!stop.ok()) return stop.status();
   if (stop->refusal.has_value()) return *std::move(stop->refusal);
   std::optional<std::string>& resume_key = stop->resume_key;
-  if (!resume_key.has_value() && page.range_ends_first) resume_key = std::string(end);
-  outcome.scanned_to = resume_key.value_or(page.end);
+  if (!resume_key.has_value()) resume_key = page.next_range;
+  outcome.scanned_to = scan.reverse ? page.end : resume_key.value_or(page.end);
   AppendNumberField(2, resume_key.has_value() ? 1 : 0, &encoded);
   AppendBytesField(3, resume_key.value_or(""), &encoded);
   AppendNumberField(5, scan.at == 0 ? scope.floor : scan.at, &encoded);

@@ -53,7 +53,7 @@ inline constexpr uint64_t kPagePassesMax = 2000;
 // Reads one page of a scan within the range's user keys [start, end). An empty `end` is the end of
 // the collection. The request's `limit`, `page_rows_max` and `page_bytes_max` bound the page, but
 // the first row always fits. The response says whether more rows may follow and where to resume. If
-// the range ends before the scan does, the scan resumes at `end`.
+// the range ends before the scan does, the scan resumes at `end`, or in reverse at `start`.
 //
 // A page also ends before a locked key, and after `passes_max` deleted, expired or later entries,
 // so it may have `more` set and no rows. If `empty` is not null, the deleted span before the first

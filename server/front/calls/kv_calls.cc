@@ -8,9 +8,12 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "client/route/full_key.h"
+#include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/pairs_type.h"
+#include "kv/pairs/request_parser.h"
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/call_status.h"
@@ -31,6 +34,31 @@ constexpr Duration kScanSilenceMax = std::chrono::milliseconds(100);
 
 Instant NextReportOfScan(Instant now, Instant deadline) {
   return now + (std::clamp(deadline, now, now + 4 * kScanSilenceMax) - now) / 4;
+}
+
+// Returns a key close below the end of a scan. The very last one would have 8 KiB.
+std::string KeyNearEnd(const kv::v1::ScanRequest& scan, size_t key_bytes_max) {
+  constexpr size_t kPaddingBytes = 8;
+  std::string key = scan.end();
+  if (!key.empty() && key.back() == '\0') {
+    key.pop_back();
+  } else {
+    if (!key.empty()) --key.back();
+    key.resize(std::min(key.size() + kPaddingBytes, key_bytes_max), '\xff');
+  }
+  return std::max(key, scan.start());
+}
+
+bool EndsBeforeScan(const range::RangeDescriptor& range, uint64_t collection,
+                    absl::string_view end) {
+  return client::CollectionOf(range.end_key()) == collection &&
+         (end.empty() || client::UserKeyOf(range.end_key()) < end);
+}
+
+// [T-29] Only the bound towards which a scan moves is the same in all of its calls.
+bool AsksForWaiters(const kv::v1::ScanRequest& scan) {
+  return scan.reverse() ? absl::EndsWith(scan.start(), kv::kQueueBegin)
+                        : absl::EndsWith(scan.end(), kv::kQueueEnd);
 }
 
 // Even a 0 counts. Older replicas do not know the field, so it must never reach the log.
@@ -215,6 +243,12 @@ void KvCalls::BeginScan(const ClockReading& now, CallId id, const absl::Cord& re
     return calls_->Finish(
         id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded ScanRequest")));
   }
+  const bool is_upgraded = cluster_version_->in_force() >= range::kIntegrityClusterVersion;
+  if (scan->request.reverse() && !is_upgraded) {
+    return StartAfterUpgrade(now, range::kIntegrityClusterVersion, id, Method::kScan, request,
+                             deadline);
+  }
+  scan->without_waiters = is_upgraded && !AsksForWaiters(scan->request);
   scan->collection = collection;
   scan->read_index = fields.read_index;
   scan->deadline = deadline;
@@ -255,8 +289,13 @@ void KvCalls::NextPage(const ClockReading& now, CallId id) {
   scan.request.set_limit(scan.rows_left);
   RangeCall call;
   call.operation = kv::Operation::kScan;
-  call.body = absl::Cord(scan.request.SerializeAsString());
-  call.first_key = client::FullKey(scan.collection, scan.request.start());
+  std::string body = scan.request.SerializeAsString();
+  if (scan.without_waiters) kv::AppendNumberField(kv::kWithoutWaitersField, 1, &body);
+  call.body = absl::Cord(std::move(body));
+  if (scan.request.reverse() && scan.route.empty())
+    scan.route = client::FullKey(scan.collection, KeyNearEnd(scan.request, limits_.key_bytes_max));
+  call.first_key = scan.request.reverse() ? std::exchange(scan.route, {})
+                                          : client::FullKey(scan.collection, scan.request.start());
   call.read_index = scan.read_index;
   call.repeatable = true;
   call.wants_descriptor = true;
@@ -270,15 +309,17 @@ void KvCalls::NextPage(const ClockReading& now, CallId id) {
 
 bool KvCalls::Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range,
                       Scan* scan, absl::Cord* page) {
+  if (scan->request.reverse()) {
+    if (read.more) scan->request.set_end(read.resume_key);
+    return read.more;
+  }
   if (read.more) {
     scan->request.set_start(read.resume_key);
     return true;
   }
   // The range is exhausted. The scan continues at its end, if that is within the scan's bounds.
-  if (client::CollectionOf(range.end_key()) != scan->collection) return false;
+  if (!EndsBeforeScan(range, scan->collection, scan->request.end())) return false;
   const absl::string_view next = client::UserKeyOf(range.end_key());
-  const std::string& end = scan->request.end();
-  if (!end.empty() && next >= absl::string_view(end)) return false;
   scan->request.set_start(std::string(next));
   kv::SetMore(next, page);
   return true;
@@ -288,6 +329,12 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
   Scan& scan = *scans_.at(id);
   holds_->Explain(now, scan.hold, scan.request.at(), &answer);
   if (answer.response.outcome != Outcome::kOk) return EndScan(id, ToCallResult(answer, *router_));
+  const bool reverse = scan.request.reverse();
+  const std::string end = scan.request.end();
+  if (reverse && EndsBeforeScan(answer.descriptor, scan.collection, end)) {
+    scan.route = answer.descriptor.end_key();
+    return NextPage(now, id);
+  }
   absl::Cord page = std::move(answer.response.body);
   const auto read = kv::SummarizeScanPage(page);
   if (!read.ok()) {
@@ -299,15 +346,17 @@ void KvCalls::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
   const bool more = Advance(*read, answer.descriptor, &scan, &page);
   const bool last = !more || limit_reached;
   const bool sends_page = read->rows > 0 || last || now.boot >= scan.reports_at;
+  const std::string& reached = reverse ? scan.request.end() : scan.request.start();
   bool ready = true;
   // Most empty pages are not sent. The next response must not claim to cover their keys, because
   // they may have been written by the time that the next page is read.
   if (sends_page) {
     scan.reports_at = NextReportOfScan(now.boot, scan.deadline);
-    kv::SetCovered(scan.covered_start, more ? scan.request.start() : scan.request.end(), &page);
+    kv::SetCovered(more && reverse ? reached : scan.covered_start, more && !reverse ? reached : end,
+                   &page);
     ready = calls_->Page(id, std::move(page));
-  } else if (client::FullKey(scan.collection, scan.request.start()) !=
-             answer.descriptor.end_key()) {
+  } else if (client::FullKey(scan.collection, reached) !=
+             (reverse ? answer.descriptor.start_key() : answer.descriptor.end_key())) {
     ++counters_->empty_pages;
   }
   if (last) return EndScan(id, CallResult());

@@ -70,7 +70,7 @@ class KvCalls {
   void HoldScan(const ClockReading& now, CallId id);
   void NextPage(const ClockReading& now, CallId id);
   void OnPage(const ClockReading& now, CallId id, RangeAnswer answer);
-  // Moves the scan's start behind the page. Returns false if that was the last page.
+  // Takes the page's keys out of the scan's bounds. Returns false if that was the last page.
   bool Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range, Scan* scan,
                absl::Cord* page);
   void EndScan(CallId id, CallResult result);

@@ -14,7 +14,7 @@
 
 namespace rasputin::server {
 
-// A scan between two pages; `request.start` is where it goes on.
+// A scan between two pages; the bounds of `request` hold the keys that are left.
 struct KvCalls::Scan {
   kv::v1::ScanRequest request;
   uint64_t collection = 0;
@@ -25,6 +25,9 @@ struct KvCalls::Scan {
   std::string covered_start;  // The first key that the next response covers.
   Instant reports_at;         // From then on, a page without rows is sent as well.
   HoldId hold = 0;            // Keeps `request.at` readable.
+  bool without_waiters = false;
+  // If a reverse scan has asked a range that ends too early, this is the end of that range.
+  std::string route;
 };
 
 // A batch whose operations lie in several ranges.

@@ -15,6 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "kv/format/waiter_key.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lock/v1/lock.pb.h"
@@ -27,18 +28,14 @@
 namespace rasputin::server {
 namespace {
 
-// These follow the key of the lock. The check of rights relies on their first byte.
-constexpr absl::string_view kQueueBegin("\0queue/", 7);
-constexpr absl::string_view kQueueEnd("\0queue0", 7);
-constexpr absl::string_view kTicketBegin("\0lease/", 7);
-constexpr size_t kRankDigits = 16;
+using kv::FallingDigits;
+using kv::kQueueBegin;
+using kv::kQueueEnd;
+using kv::kRankDigits;
+using kv::kTicketBegin;
+
 constexpr size_t kPlaceSuffixBytes = kQueueBegin.size() + 2 * kRankDigits;
 constexpr size_t kHolderBytesMax = 64 << 10;
-
-// Later numbers come first, because a scan can only go upwards.
-std::string FallingDigits(uint64_t number) {
-  return absl::StrCat(absl::Hex(~number, absl::kZeroPad16));
-}
 
 absl::Status ParseLockRequest(Method method, const absl::Cord& encoded, const kv::Limits& limits,
                               lock::v1::AcquireRequest* request) {

@@ -14,6 +14,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
@@ -65,16 +66,19 @@ void Reader::Scan(const Span& span, Moment moment, Done done) {
   request.set_staleness_max_ms(moment.staleness / kMillisecond);
   request.set_snapshot(moment.snapshot);
   if (stage_->random.Chance(0.2)) request.set_page_rows_max(2);
-  const Op* op = Begin("page", moment);
+  const bool reverse = stage_->journal.ops.size() % 3 == 0 &&
+                       stage_->cluster.options().cluster_version >= range::kIntegrityClusterVersion;
+  request.set_reverse(reverse);
+  const Op* op = Begin(reverse ? "reverse page" : "page", moment);
   stage_->Call(Method::kScan, request,
-               [this, span, moment, op, done = std::move(done)](const Reply& reply) {
-                 OnScan(*op, span, moment, reply, done);
+               [this, span, moment, reverse, op, done = std::move(done)](const Reply& reply) {
+                 OnScan(*op, span, moment, reverse, reply, done);
                });
 }
 
 // Each page is an operation of its own. At one version, the gaps between pages count as read too.
-void Reader::OnScan(const Op& asked, const Span& span, Moment moment, const Reply& reply,
-                    const Done& done) {
+void Reader::OnScan(const Op& asked, const Span& span, Moment moment, bool reverse,
+                    const Reply& reply, const Done& done) {
   const bool one_state = moment.at != 0 || moment.snapshot;
   promises_->Check(reply, span, moment.at, asked.start);
   std::vector<Fact> all;
@@ -87,16 +91,20 @@ void Reader::OnScan(const Op& asked, const Span& span, Moment moment, const Repl
     op = &stage_->journal.ops.emplace_back(asked);
     op->version = version = page.read_version();
     for (const kv::v1::KeyValue& row : page.rows()) {
-      if (!span.Has(row.key()) || (!all.empty() && all.back().key >= row.key()))
+      const bool follows =
+          all.empty() || (reverse ? row.key() < all.back().key : row.key() > all.back().key);
+      if (!span.Has(row.key()) || !follows)
         stage_->Violate("Snapshots", asked.what + " has a row out of order");
       op->facts.push_back(all.emplace_back(FactOf(row.key(), true, row)));
     }
+    if (reverse) std::reverse(op->facts.begin(), op->facts.end());
     if (page.has_covered())
       stage_->AddAbsent({page.covered().start(), page.covered().end()}, &op->facts);
     stage_->Complete(op);
   }
   if (!reply.ok()) return done({}, 0);
   CHECK(op != nullptr) << "a scan has no page";
+  if (reverse) std::reverse(all.begin(), all.end());
   stage_->AddAbsent(span, &all);
   if (one_state) op->facts = all;
   if (one_state && span.Covers({})) CheckInvariants(all);

@@ -40,7 +40,7 @@ class Reader {
 
  private:
   Op* Begin(const std::string& kind, Moment moment);
-  void OnScan(const Op& asked, const Span& span, Moment moment, const Reply& reply,
+  void OnScan(const Op& asked, const Span& span, Moment moment, bool reverse, const Reply& reply,
               const Done& done);
   void CheckInvariants(const std::vector<Fact>& all);
 

@@ -69,6 +69,44 @@ class ClientLeasesTest(SecurityCase):
         for rpc in ("LeaseService/KeepAlive", "LeaseService/Get"):
             self.expect(rpc, root.call(rpc, lease_id=lease), "NOT_FOUND")
 
+    def test_scans_and_intervals_leave_out_the_waiters_of_a_lock(self):
+        root, leases = self.root, [new_lease(self.root) for _ in range(3)]
+        queue = dict(start=b"w/lock\0queue/", end=b"w/lock\0queue0")
+
+        def scan(start=b"w/", end=b"w0", **fields):
+            answer = root.call("KvService/Scan", start=start, end=end, **fields)
+            self.assertEqual(answer.code, "OK")
+            return [row for page in answer.responses for row in page.rows]
+
+        def holds(rows, start=b"w/", end=b"w0"):
+            """A read, a commit in one range and one over several must agree."""
+            listed = [dict(key=row.key, version=row.version) for row in rows]
+            (success,) = {root.ok("TxnService/Commit", operations=writes, comparisons=[
+                dict(key=start, interval=dict(end=end, rows=listed))]).success
+                for writes in ([], [put(b"w1")], [put(b"w1", leases[0])])}
+            return success
+
+        self.assertTrue(root.ok("LockService/Acquire", key=b"w/lock", lease_id=leases[0]).acquired)
+        alike = [b"w/x\0lease/1", b"w/y\0lease/%d" % leases[0], b"w/z\0queue/" + b"f" * 32]
+        root.ok("TxnService/Commit", operations=map(put, alike, (leases[0], 0, leases[0])))
+        rows = scan()
+        self.assertEqual([row.key for row in rows], [b"w/lock", *alike])
+        for lease in leases[1:]:
+            self.addCleanup(root.begin("LockService/Acquire", key=b"w/lock", lease_id=lease).cancel)
+        until(lambda: len(scan(**queue)) == 2)
+        places = scan(**queue)
+        for _ in range(2):
+            self.assertEqual(scan(page_rows_max=1), rows)
+            self.assertEqual(scan(start=places[0].key, limit=1), rows[1:2])
+            self.assertEqual(scan(reverse=True, snapshot=True, limit=4), rows[::-1])
+            self.assertEqual(scan(reverse=True, **queue), places[::-1])
+            self.assertTrue(holds(rows) and holds(rows[:1] + places + rows[1:]))
+            self.assertTrue(holds(places, **queue))
+            self.assertFalse(holds(rows[:-1]) or holds(places[1:], **queue))
+            root.ok("ClusterService/SplitRange", split_key=places[1].key)
+        for lease in reversed(leases):
+            root.ok("LeaseService/Revoke", lease_id=lease)
+
     def test_an_ended_lease_runs_no_branch_but_a_repeat_gets_its_first_answer(self):
         root, lease = self.root, new_lease(self.root)
         once = dict(key=b"b1", lease_id=lease,
