@@ -103,6 +103,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"etcd import", EtcdImport},
     {"explain", Explain},
     {"kv cas", KvCas},
+    {"kv add", KvAdd},
     {"kv count", KvCount},
     {"kv del", KvDel},
     {"kv export", KvExport},
@@ -241,6 +242,7 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   // These wait for events. A short wait must not make their attempts shorter still.
   const bool waits = name == "watch" || name == "subscribe" || name == "client-lease keep-alive";
   const bool locks = name == "lock" || name == "elect";
+  context->options.logger = ClientLogger::Silent();  // Commands report failures themselves.
   if (waits || locks) context->options.deadline = std::max(*timeout, ClientOptions().deadline);
   // What the user said holds for the whole command, however many calls it makes. Others repeat
   // their calls, and say so.

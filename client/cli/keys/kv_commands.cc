@@ -176,6 +176,25 @@ absl::Status ScanSnapshotInReverse(Client* client, kv::v1::ScanRequest request,
   return ScanInReverse(scan, request, take);
 }
 
+absl::Status ScanFromLastKey(Client* client, const kv::v1::ScanRequest& request,
+                             const RowTaker& take, uint64_t* version) {
+  const bool at_one_version = request.staleness_max_ms() == 0 && request.at_least_version() == 0;
+  kv::v1::ScanRequest reversed = request;
+  reversed.set_reverse(true);
+  if (at_one_version && request.at() == 0) reversed.set_snapshot(true);
+  bool has_rows = false;
+  const auto note = [&](const kv::v1::KeyValue& row) {
+    has_rows = true;
+    return take(row);
+  };
+  absl::Status status = client->Scan(std::move(reversed), note, version);
+  // Older nodes do not know the field, and newer ones refuse it until the upgrade is finished.
+  const bool may_be_old = absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||
+                          absl::IsUnimplemented(status);
+  if (!may_be_old || has_rows || !at_one_version) return status;
+  return ScanSnapshotInReverse(client, request, take, version);
+}
+
 }  // namespace
 
 int KvGet(const Context& context) {
@@ -263,6 +282,30 @@ int KvCas(const Context& context) {
   return WriteCasResult(context, *response, KeyJson(*key));
 }
 
+int KvAdd(const Context& context) {
+  const absl::StatusOr<std::string> key = KeyOf(context);
+  if (!key.ok()) return context.FailUsage(key.status());
+  int64_t amount = 0;
+  if (!absl::SimpleAtoi(context.line.Operand(1), &amount)) {
+    return context.FailUsage(
+        absl::InvalidArgumentError("AMOUNT must be a whole number of 64 bits, like 5 or -5"));
+  }
+  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
+  if (!ttl.ok()) return context.FailUsage(ttl.status());
+  kv::v1::AddOperation add;
+  add.set_key(*key);
+  add.set_amount(amount);
+  add.set_expires_after_ms(*ttl);
+  const auto response = OneCallClient(context).Add(std::move(add), context.line.Text("collection"));
+  if (!response.ok()) return context.Fail(response.status(), true);
+  const int64_t sum = response->sum();
+  Json json = KeyJson(*key);
+  json["sum"] = absl::StrCat(sum);
+  SetVersion(&json, response->version());
+  context.Write(json, absl::StrCat(sum, "\n"));
+  return kDone;
+}
+
 int KvDel(const Context& context) {
   if (context.line.Has("prefix")) return KvDelPrefix(context);
   for (const char* flag : {"yes", "dry-run"}) {
@@ -308,10 +351,6 @@ int KvScan(const Context& context) {
   const absl::StatusOr<uint64_t> limit = context.line.Number("limit", 0, uint64_t{1} << 62);
   if (!limit.ok()) return context.FailUsage(limit.status());
   const bool reverse = context.line.Has("reverse");
-  if (reverse && (context.line.Has("stale") || context.line.Has("at-least"))) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        "--reverse reads all rows at one version: leave --stale and --at-least out"));
-  }
   request->set_limit(*limit);
   request->set_keys_only(context.line.Has("keys-only"));
   RowOutput::Options options;
@@ -327,7 +366,7 @@ int KvScan(const Context& context) {
   };
   uint64_t version = 0;
   Client client(context.options);
-  const absl::Status status = reverse ? ScanSnapshotInReverse(&client, *request, write, &version)
+  const absl::Status status = reverse ? ScanFromLastKey(&client, *request, write, &version)
                                       : client.Scan(*request, write, &version);
   output.End(status.ok());
   NoteReadVersion(context, version);

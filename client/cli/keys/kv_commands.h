@@ -10,6 +10,7 @@ namespace rasputin::client {
 int KvGet(const Context& context);
 int KvSet(const Context& context);
 int KvCas(const Context& context);
+int KvAdd(const Context& context);
 int KvDel(const Context& context);
 int KvScan(const Context& context);
 int KvCount(const Context& context);

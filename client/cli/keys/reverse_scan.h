@@ -1,4 +1,5 @@
-// Gives the rows of an interval in descending order, with scans that only go forward.
+// Gives the rows of an interval in descending order, with scans that only go forward. It serves
+// clusters before version 8, which cannot scan in reverse.
 //
 // An interval with more than a page of keys is divided at the first bit in which its keys differ,
 // which a binary search with scans of one key finds, and the upper part comes first. So the last

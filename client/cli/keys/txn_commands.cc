@@ -42,7 +42,8 @@ absl::StatusOr<TxnText> TextOf(const Context& context) {
 
 bool Writes(const txn::v1::CommitRequest& request) {
   const auto writes = [](const txn::v1::Operation& operation) { return !operation.has_get(); };
-  return std::any_of(request.operations().begin(), request.operations().end(), writes) ||
+  return !request.appends().empty() ||
+         std::any_of(request.operations().begin(), request.operations().end(), writes) ||
          std::any_of(request.otherwise().begin(), request.otherwise().end(), writes);
 }
 
@@ -52,6 +53,10 @@ Json ResultJson(const txn::v1::Operation& operation, const kv::v1::BatchResult& 
   if (operation.has_set()) {
     json["operation"] = "set";
     SetBytes(&json, "key", operation.set().key());
+  } else if (operation.has_add()) {
+    json["operation"] = "add";
+    SetBytes(&json, "key", operation.add().key());
+    json["sum"] = absl::StrCat(result.add().sum());
   } else if (operation.has_delete_()) {
     json["operation"] = "del";
     SetBytes(&json, "key", operation.delete_().key());
@@ -66,6 +71,15 @@ Json ResultJson(const txn::v1::Operation& operation, const kv::v1::BatchResult& 
     if (got.value_omitted()) json["value_omitted"] = true;
     SetLife(&json, got.expires(), got.lease_id());
   }
+  return json;
+}
+
+Json AppendedJson(const txn::v1::LogAppended& appended) {
+  Json json;
+  json["collection"] = appended.collection();
+  SetBytes(&json, "stream", appended.stream());
+  json["partition"] = appended.partition();
+  json["first_offset"] = appended.first_offset();
   return json;
 }
 
@@ -115,6 +129,14 @@ int Txn(const Context& context) {
     const kv::v1::BatchResult& result = response->results(i);
     json["results"].push_back(ResultJson(branch[i], result));
     if (branch[i].has_get()) table += GetLine(context, branch[i].get().key(), result.get());
+    if (!branch[i].has_add()) continue;
+    absl::StrAppend(&table, Show(branch[i].add().key(), context.hex()), "\t", response->version(),
+                    "\t", result.add().sum(), "\n");
+  }
+  for (const txn::v1::LogAppended& appended : response->appended()) {
+    json["appended"].push_back(AppendedJson(appended));
+    absl::StrAppend(&table, Show(appended.stream(), false), "\tpartition ", appended.partition(),
+                    "\toffset ", appended.first_offset(), "\n");
   }
   if (success || !branch.empty()) absl::StrAppend(&table, "version ", response->version(), "\n");
   if (!success && response->failed_comparison() < text->comparison_lines.size()) {

@@ -113,16 +113,59 @@ class Words {
 
 constexpr char kTooManyWords[] = "it has too many words; put a key or value with blanks in quotes";
 
+uint64_t ReadTimeToLive(Words* words) {
+  const uint64_t ms = ParseMilliseconds(words->Text("TIME")).value_or(0);
+  if (ms == 0) words->Fail("--ttl takes a time like 500ms, 10m or 7d");
+  return ms;
+}
+
 void ReadSet(Words* words, kv::v1::SetOperation* set) {
   set->set_key(words->Key());
   set->set_value(words->Bytes("VALUE"));
   while (!words->AtEnd()) {
     const std::string option = words->Keyword("");
     if (option == "--ttl") {
-      set->set_expires_after_ms(ParseMilliseconds(words->Text("TIME")).value_or(0));
-      if (set->expires_after_ms() == 0) words->Fail("--ttl takes a time like 500ms, 10m or 7d");
+      set->set_expires_after_ms(ReadTimeToLive(words));
     } else if (option == "--lease") {
       set->set_lease_id(words->Number("ID"));
+    } else {
+      words->Fail(kTooManyWords);
+    }
+  }
+}
+
+void ReadAdd(Words* words, kv::v1::AddOperation* add) {
+  add->set_key(words->Key());
+  int64_t amount = 0;
+  if (!absl::SimpleAtoi(words->Text("AMOUNT"), &amount))
+    words->Fail("AMOUNT must be a whole number of 64 bits, like 5 or -5");
+  add->set_amount(amount);
+  if (words->AtEnd()) return;
+  if (words->Keyword("") != "--ttl") words->Fail(kTooManyWords);
+  add->set_expires_after_ms(ReadTimeToLive(words));
+}
+
+void ReadAppend(Words* words, txn::v1::LogAppend* append) {
+  append->set_stream(words->Text("STREAM"));
+  if (append->stream().empty()) words->Fail("STREAM must not be empty");
+  auto* record = append->add_records();
+  record->set_value(words->Bytes("VALUE"));
+  while (!words->AtEnd()) {
+    const std::string option = words->Keyword("");
+    if (option == "--key") {
+      record->set_key(words->Key());
+    } else if (option == "--partition") {
+      uint32_t partition = 0;
+      if (!absl::SimpleAtoi(words->Text("NUMBER"), &partition))
+        words->Fail("--partition takes a number from 0 on");
+      append->set_partition(partition);
+    } else if (option == "--header") {
+      const std::string text = words->Text("NAME=VALUE");
+      const size_t sign = text.find('=');
+      if (sign == std::string::npos) words->Fail("--header takes NAME=VALUE");
+      auto* header = record->add_headers();
+      header->set_name(text.substr(0, sign));
+      header->set_value(text.substr(sign + 1));
     } else {
       words->Fail(kTooManyWords);
     }
@@ -154,7 +197,7 @@ class Statements {
     txn::v1::CommitRequest& request = text_.request;
     const std::string verb = words->Keyword("");
     if (verb == "if") {
-      if (otherwise_ || !request.operations().empty()) {
+      if (otherwise_ || HasSteps()) {
         words->Fail("each `if` must come before all operations, because it guards them all");
       }
       txn::v1::Comparison* comparison = request.add_comparisons();
@@ -167,6 +210,13 @@ class Statements {
       }
     } else if (verb == "set") {
       ReadSet(words, AddOperation()->mutable_set());
+    } else if (verb == "add") {
+      ReadAdd(words, AddOperation()->mutable_add());
+    } else if (verb == "append") {
+      if (otherwise_) words->Fail("`append` must come before `else`");
+      txn::v1::LogAppend* append = request.add_appends();
+      append->set_collection(collection_);
+      ReadAppend(words, append);
     } else if (verb == "del") {
       AddOperation()->mutable_delete_()->set_key(words->Key());
     } else if (verb == "get") {
@@ -175,19 +225,25 @@ class Statements {
       collection_ = words->Text("NAME");
       if (!IsUtf8(collection_)) words->Fail("NAME must be text");
     } else {
-      words->Fail("it must begin with if, set, del, get, else or collection, and then a blank");
+      words->Fail(
+          "it must begin with if, set, add, del, get, append, else or collection, and then a "
+          "blank");
     }
     if (!words->AtEnd()) words->Fail(kTooManyWords);
   }
 
   absl::StatusOr<TxnText> Finish() {
-    if (text_.request.comparisons().empty() && text_.request.operations().empty()) {
+    if (text_.request.comparisons().empty() && !HasSteps()) {
       return absl::InvalidArgumentError("the transaction is empty; see rasputin txn --help");
     }
     return std::move(text_);
   }
 
  private:
+  bool HasSteps() const {
+    return !text_.request.operations().empty() || !text_.request.appends().empty();
+  }
+
   txn::v1::Operation* AddOperation() {
     auto* operation = otherwise_ ? text_.request.add_otherwise() : text_.request.add_operations();
     operation->set_collection(collection_);

@@ -15,6 +15,27 @@ const FlagRow kSnapshot = {"snapshot", "", "",
 const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
 const FlagRow kLease = {"lease", "ID", "", "The key is deleted when this client lease ends."};
 
+CommandRow KvScanRow() {
+  return {
+      "kv scan",
+      "[START] [END]",
+      "Lists keys in order from START (inclusive) to END (exclusive). Columns are separated by "
+      "tabs; bytes that cannot be shown are escaped, and values cut after 200 bytes: use --output "
+      "json for all of them. It goes on as long as rows arrive, unless --timeout is given. If it "
+      "breaks off, the last line says so, or the JSON has no end.",
+      {kCollection,
+       kHex,
+       kPrefix,
+       kSnapshot,
+       kAt,
+       kStale,
+       kAtLeast,
+       {"limit", "COUNT", "0", "At most so many keys; 0: all."},
+       {"reverse", "", "",
+        "Begins with the last key. Without --stale or --at-least, it reads one version."},
+       {"keys-only", "", "", "Leaves the values out."}}};
+}
+
 }  // namespace
 
 std::vector<CommandRow> KvCommands() {
@@ -50,6 +71,13 @@ std::vector<CommandRow> KvCommands() {
         {"expect", "VALUE", "", "The key must hold this value."},
         {"expect-version", "VERSION", "", "The key must have this version."},
         {"absent", "", "", "The key must not exist."}}},
+      {"kv add",
+       "KEY AMOUNT",
+       "Adds to the whole number in a key atomically, and shows the sum. AMOUNT is decimal and may "
+       "be negative. A missing key counts as 0.",
+       {kCollection,
+        kHex,
+        {"ttl", "TIME", "", "If this creates the key, it expires after this time, such as 1m."}}},
       {"kv del",
        "[KEY]",
        "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
@@ -61,22 +89,7 @@ std::vector<CommandRow> KvCommands() {
         {"prefix", "PREFIX", "", "Removes every key that begins with this."},
         {"dry-run", "", "", "Only counts what --prefix would remove."},
         kYes}},
-      {"kv scan",
-       "[START] [END]",
-       "Lists keys in order from START (inclusive) to END (exclusive). Columns are separated by "
-       "tabs; bytes that cannot be shown are escaped, and values cut after 200 bytes: use --output "
-       "json for all of them. It goes on as long as rows arrive, unless --timeout is given. If it "
-       "breaks off, the last line says so, or the JSON has no end.",
-       {kCollection,
-        kHex,
-        kPrefix,
-        kSnapshot,
-        kAt,
-        kStale,
-        kAtLeast,
-        {"limit", "COUNT", "0", "At most so many keys; 0: all."},
-        {"reverse", "", "", "Begins with the last key, and reads all rows at one version."},
-        {"keys-only", "", "", "Leaves the values out."}}},
+      KvScanRow(),
       {"kv count",
        "[START] [END]",
        "Counts the keys from START (inclusive) to END (exclusive), as of one moment. It reads "
@@ -206,10 +219,12 @@ std::vector<CommandRow> TxnCommands() {
        "Runs lines from standard input as one transaction. They have these forms:\n\n"
        "  if KEY value VALUE | version VERSION | absent | present\n"
        "  set KEY VALUE [--ttl TIME] [--lease ID]\n"
+       "  add KEY AMOUNT [--ttl TIME]\n"
+       "  append STREAM VALUE [--key KEY] [--partition NUMBER] [--header NAME=VALUE]\n"
        "  del KEY\n"
        "  get KEY          shows the key as it was before the transaction\n"
        "  else             what follows runs instead if a condition fails\n"
-       "  collection NAME  holds the keys of the lines that follow\n"
+       "  collection NAME  holds the keys or streams of the lines that follow\n"
        "  # a comment\n\n"
        "Put a word with blanks in 'single quotes', or in \"double quotes\" with the escapes of C.\n"
        "Exit code 1 if a condition fails.",

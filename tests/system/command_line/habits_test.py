@@ -65,6 +65,23 @@ class HabitsTest(unittest.TestCase):
         self.assertEqual(json.loads(self.cli(scan + " --reverse")), rows)
         self.assertEqual(json.loads(self.cli(scan + " --reverse --limit 10")), rows[:10])
         self.assertEqual(self.cli("kv count --prefix row-"), "2500\n")
+        self.cli("kv del --prefix row-00001 --yes")
+        self.assertEqual(json.loads(self.cli(scan + " --reverse")), rows[:500] + rows[1500:])
+
+    def test_a_reverse_scan_takes_any_bounds_and_options(self):
+        self.cli("collection create edges --history 1h")
+        place = "--collection edges --hex --output json"
+        keys = ["00", "61", "6100", "61" + "ff" * 9, "62", "ff" * 9, "ff" * 10, "ff" * 8192]
+        lines = "".join(f"set {key} 01\n" for key in keys)
+        version = json.loads(self.cli(f"txn {place}", data=lines.encode()))["version"]
+        self.cli(f"kv del 6100 {place}")
+        for key in keys[2:-1]:
+            self.cli(f"range split {key} {place}")
+        for words in ("", "'' 00", "'' 62", "61 6100", "--prefix 61", f"62 {keys[-1]}",
+                      "--keys-only", f"--at {version}", f"--at-least {version}", "--stale 1ms"):
+            scan = f"kv scan {words} {place}"
+            self.assertEqual(json.loads(self.cli(scan + " --reverse")),
+                             json.loads(self.cli(scan))[::-1], words[:20])
 
     def test_a_lock_gives_its_token_and_passes_the_exit_code_on(self):
         first = self.cli("lock code -- sh -c 'echo $RASPUTIN_LOCK_TOKEN; exit 7'", 7)

@@ -52,6 +52,9 @@ class TransactionsTest(unittest.TestCase):
                 ("set secret “x”".encode(), "typographic"), (b"set secret \xe9", "--encoding"),
                 ("set secret\u00a0x".encode(), "no-break"), (b"set;secret;x", "must begin"),
                 (b"if secret absent", "before all"), (b"else", "needs an `if`"),
+                (b"add secret 1.5", "whole number"), (b"add secret 1 000", "too many"),
+                (b"append secret", "VALUE is missing"), (b"append s v --header secret", "NAME="),
+                (b"append secret v --partition -1", "from 0 on"),
                 (b"set secret x --ttl 10", "--ttl takes"), (b'del ""', "must not be empty")]:
             message = self.cli("txn", 2, b"set unwritten 1\r\n" + line).stderr.decode()
             self.assertRegex(message, "line 2: .*" + cause)
@@ -74,6 +77,33 @@ class TransactionsTest(unittest.TestCase):
             {"collection": "other", "operation": "get", "key": "k", "found": True,
              "version": version, "value_base64": "/w=="}])
         self.cli("txn --hex --collection other", data=b"if 6b value FF")
+
+    def test_an_add_shows_the_sum_or_changes_nothing(self):
+        self.assertEqual(self.cli("kv add stock +3 --ttl 1h").stdout, b"3\n")
+        self.assertEqual(self.json("kv add stock -5")["sum"], "-2")
+        for amount in ("", "''", "1.5", "1,000", "1e3", "-", 2 ** 63):
+            self.cli(f"kv add stock {amount}", 2)
+        self.cli(f"kv add stock {-2 ** 63}", 4)
+        row = self.json("kv get stock")
+        self.assertEqual((row["value"], "expires" in row), ("-2", True))
+        self.cli("kv set stock many")
+        self.cli("kv add stock 1", 4)
+
+    def test_adds_and_appends_run_only_with_their_branch(self):
+        self.cli("collection create shop --type log --partitions 2")
+        text = (b"if order absent\nset order 1\nadd sold 2\ncollection shop\n"
+                b"append s 'an order' --partition 1 --key k --header by=me\n"
+                b"else\ncollection default\nadd refused -1 --ttl 1h\n")
+        answer = self.json("txn", data=text)
+        self.assertEqual((answer["results"][1]["sum"], answer["appended"]), ("2", [
+            {"collection": "shop", "stream": "s", "partition": 1, "first_offset": 0}]))
+        self.assertRegex(self.cli("txn", 1, text).stdout, rb"^refused\t\d+\t-1\n")
+        self.assertIn(b"before `else`", self.cli("txn", 2, text + b"append s v").stderr)
+        record = self.json("log read s --collection shop")
+        self.assertEqual((record["key"], record["value"], record["headers"]),
+                         ("k", "an order", [{"name": "by", "value": "me"}]))
+        self.assertIn(b"s\tpartition 0\toffset 0\n",
+                      self.cli("txn --collection shop", data=b"append s alone").stdout)
 
     def test_dates_name_versions_and_ambiguous_ones_are_refused(self):
         self.cli("collection create past --history 1d12h")
