@@ -68,7 +68,7 @@ class Client:
                                f"{self._driver.complaints()}") from error
 
     def ask(self, op: str, **fields: object) -> Any:
-        return self._exchange(op, collection=self.collection, **fields)
+        return self._exchange(op, **{"collection": self.collection, **fields})
 
     def call(self, op: str, **fields: object) -> Any:
         return result_of(self.ask(op, **fields))

@@ -162,6 +162,7 @@ class Cluster(Machines):
         sound = {self.store_of(node) for node in self.sound_nodes() if self.has_room(node)}
         lacking = {one.collection for one in self.ranges if not judges.has_quorum(one, sound)}
         lacking.update(name for _, names in list(self._harm.values()) for name in names)
+        lacking |= {name.partition(".")[0] for name in lacking}  # See Load.suffixes.
         owed = set() if META in lacking else set(self.options) - lacking
         return frozenset(owed if self._harm else owed | {DELETIONS})
 

@@ -9,6 +9,7 @@ from tests.swarm.faults import FAULTS
 from tests.swarm.load import Load
 from tests.swarm.operations import OPERATIONS
 from tests.swarm.options import draw_options
+from tests.swarm.order_load import Orders
 from tests.swarm.plan import Event, Plan, Shape, Work
 from tests.swarm.scene import Kind
 
@@ -16,7 +17,7 @@ LOADS: dict[str, type[Load]] = {
     "hot": key_loads.Hot, "crowd": key_loads.Crowd, "bank": key_loads.Bank,
     "locks": key_loads.Locks, "backlog": key_loads.Backlog, "log": collection_loads.Log,
     "objects": collection_loads.Objects, "series": collection_loads.Series,
-    "etcd": collection_loads.Etcd}
+    "etcd": collection_loads.Etcd, "orders": Orders}
 
 _SECONDS, _SHORT_SECONDS = 150, 14
 _LASTING_SECONDS = 58  # This is enough for a handover, 30 s of suffering, and the samples.
@@ -50,7 +51,8 @@ def _shape(dice: random.Random, is_short: bool) -> Shape:
 
 def _loads(dice: random.Random, shape: Shape, is_short: bool,
            numbers: Iterator[int]) -> Iterator[Work]:
-    names = dice.sample(list(LOADS), len(LOADS) if is_short else dice.randint(1, 3))
+    names = [name for name, load in LOADS.items() if load.fits_last_release or not shape.mixed]
+    names = dice.sample(names, len(names) if is_short else dice.randint(1, 3))
     # The first load may be heavy. On small disks, it fills them.
     rate = 100_000 if is_short else dice.choice((100_000, 1_500_000, 9_000_000 // shape.nodes))
     if shape.has_small_disks:

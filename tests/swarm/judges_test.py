@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 from tests.clients.driver import Fields
+from tests.harness.orders import check_shop, key_of
 from tests.harness.outcomes import Failed, Wrong
 from tests.harness.registers import Registers, value_of
 from tests.swarm import judges
@@ -145,6 +146,18 @@ class DataTest(unittest.TestCase):
     def test_a_transfer_may_not_be_half_done(self):
         self.assertEqual(transfers_in({"1/account": b"5", "2/account": b"-5", "0/count": b"1"}), 1)
         self.assertRaises(Wrong, transfers_in, {"1/account": b"5"})
+
+    def test_orders_events_and_counters_must_agree(self):
+        rows = {key_of(1): value_of(1, 8), key_of(7): value_of(7, 8),
+                b"0000/count": b"2", b"0400/sum": b"-112"}
+        events = [(0, 0, 1), (0, 1, 2), (1, 0, 7)]
+        self.assertEqual(check_shop(rows, events), {1, 2, 7})
+        for changed, records, complaint in (
+                ({}, [*events, (1, 1, 9)], "no order"), ({}, events[:2], "no event"),
+                ({}, [*events, (1, 2, 4)], "gap"), ({}, [*events, (2, 1, 4)], "gap"),
+                ({}, [*events, (1, 1, 7)], "twice"), ({b"0000/count": b"3"}, events, "counters"),
+                ({b"0400/sum": b"-59"}, events, "counters")):
+            self.assertRaisesRegex(Wrong, complaint, check_shop, rows | changed, records)
 
     def test_a_read_may_not_be_stale(self):
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "history")

@@ -26,6 +26,9 @@ class Load:
     has_reader = False
     step_seconds_min = 0.5
     shunned_options: tuple[str, ...] = ()
+    # The load has a collection for each of these. It creates those whose suffix begins with a dot.
+    suffixes: tuple[str, ...] = ("",)
+    fits_last_release = True
     # A plan chooses among these.
     clients: tuple[int, ...] = (1, 4, 16)
     keys: tuple[int, ...] = (1, 16, 1000)
@@ -41,6 +44,10 @@ class Load:
     @property
     def collection(self) -> str:
         return f"{self.work.kind}{self.work.number}"
+
+    @property
+    def all_collections(self) -> list[str]:
+        return [self.collection + suffix for suffix in self.suffixes]
 
     @property
     def options(self) -> dict[str, str]:

@@ -16,6 +16,7 @@ from tests.harness.outcomes import Failed, expect
 from tests.harness.programs import TODAY, Programs, released
 from tests.swarm import faults, judges
 from tests.swarm.clients import Client
+from tests.swarm.load import Load
 from tests.swarm.options import TYPES, draw_options, flags_of
 from tests.swarm.plan import Shape
 from tests.swarm.record import META, PULSE
@@ -66,6 +67,8 @@ def use_keys(scene: Scene) -> None:
         expect(not ask("kv get", "leased", place, codes=(0, 1)), "a key has outlived its lease")
         ask("lock", "lock", place, "--", "true")
         ask("elect", "office", "name", place, "--", "true")
+        if "kv add" in scene.cluster.commands:
+            expect(ask("kv add", "key", -5, place) == b"-3\n", "an add has a wrong sum")
 
 
 def use_log(scene: Scene) -> None:
@@ -95,7 +98,7 @@ def use_metrics(scene: Scene) -> None:
 def copy_keyspace(scene: Scene) -> None:
     """Imports an idle keyspace over etcd's API: a restored copy of the load's, or an empty one."""
     cluster, copy, slot = scene.cluster, f"{scene.name}-copy", 15
-    sources = [load.collection for load in scene.loads if load.type == "etcd"]
+    sources = [load for load in scene.loads if load.type == "etcd"]
     root = cluster.certs / "root"
     tls = [f"--cacert={root}/ca.crt", f"--cert={root}/tls.crt", f"--key={root}/tls.key"]
     url = (f"http{'s' * cluster.shape.tls}://{cluster.host(scene.node)}:"
@@ -111,23 +114,27 @@ def copy_keyspace(scene: Scene) -> None:
 
 
 @contextlib.contextmanager
-def _restored(scene: Scene, collection: str) -> Iterator[None]:
+def _restored(scene: Scene, load: Load) -> Iterator[None]:
     cluster = scene.cluster
-    with tempfile.TemporaryDirectory(dir=cluster.folder) as folder:
-        cluster.ask("backup", folder, "--collection", collection, seconds=30)
+    with tempfile.TemporaryDirectory(dir=cluster.folder) as folder, contextlib.ExitStack() as stack:
+        cluster.ask("backup", folder, *(f"--collection={one}" for one in load.all_collections),
+                    seconds=30)
         with cluster.record.judging(scene.name, failed="data"):
             cluster.ask("verify-backup", folder, seconds=120)
-        with _undoing(scene, "collection drop", scene.name, "--yes"):
-            cluster.ask("restore", folder, "--collection", collection, "--into", scene.name,
-                        seconds=30)
-            yield
+        for suffix in load.suffixes:
+            stack.enter_context(_undoing(scene, "collection drop", scene.name + suffix, "--yes"))
+            cluster.ask("restore", folder, "--collection", load.collection + suffix,
+                        "--into", scene.name + suffix, seconds=30)
+        yield
 
 
 def back_up(scene: Scene) -> None:
-    load = scene.dice.choice(scene.loads)
-    with _restored(scene, load.collection), contextlib.closing(
+    """Prefers a load whose collections must agree with each other."""
+    load = scene.dice.choices(scene.loads, [len(one.suffixes) ** 3 for one in scene.loads])[0]
+    with _restored(scene, load), contextlib.closing(
             Client(scene.cluster, "cpp", scene.name, True)) as client:
         load.check_copy(client)
+        scene.cluster.record.say(f"the restored copy of {load.collection} is sound")
 
 
 def hold_history(scene: Scene) -> None:

@@ -163,7 +163,7 @@ class Trial:
 
     def _lead_from(self, load: Load, place: int) -> None:
         for one in self._cluster.list_ranges():
-            if one.collection == load.collection:
+            if one.collection in load.all_collections:
                 self._cluster.ask("lease transfer", one.id, one.voters[place % len(one.voters)],
                                   is_quiet=True)
 
@@ -180,7 +180,8 @@ class Trial:
         cluster.insist("plan", "pause")
         for load, client in self._clients.items():
             with self._record.judging(f"the audit of {load.collection}"):
-                for place in range(min(int(load.options["replicas"]), cluster.shape.nodes)):
+                factor = max(int(cluster.options[one]["replicas"]) for one in load.all_collections)
+                for place in range(min(factor, cluster.shape.nodes)):
                     if not load.is_wrong:
                         cluster.persist(functools.partial(self._lead_from, load, place))
                         cluster.persist(functools.partial(load.audit, client))
