@@ -1,11 +1,12 @@
-# Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node
-# and rasputin-backup; docs/operate/kubernetes.md says how to make them.
+# Adds TLS, authentication and a network policy to deploy/base. It needs the Secrets rasputin-node,
+# rasputin-root and rasputin-backup; docs/operate/kubernetes.md says how to make them.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - network_policy.yaml
 patches:
   - path: stateful_set.yaml
+  - path: init_job.yaml
   - path: backup.yaml
   # A merge would replace all arguments of the base.
   - target:

@@ -26,7 +26,7 @@ spec:
     - ports:
         - port: 8880
       from:
-        # These are the backups, and the command line in a node's pod.
+        # These are the Jobs, and the command line in a node's pod.
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: rasputin

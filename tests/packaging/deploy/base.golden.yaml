@@ -78,6 +78,73 @@ spec:
   schedule: 17 3 * * *
   startingDeadlineSeconds: 43200
 ---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  labels:
+    app.kubernetes.io/component: init
+    app.kubernetes.io/name: rasputin
+  name: rasputin-init
+spec:
+  activeDeadlineSeconds: 600
+  backoffLimit: 60
+  template:
+    metadata:
+      annotations:
+        rasputin-peer-service: rasputin-peer
+        rasputin-set: rasputin
+      labels:
+        app.kubernetes.io/component: init
+        app.kubernetes.io/name: rasputin
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - --endpoints
+        - $(SET)-0.$(PEERS).$(NAMESPACE).svc:8880,$(SET)-1.$(PEERS).$(NAMESPACE).svc:8880,$(SET)-2.$(PEERS).$(NAMESPACE).svc:8880
+        - cluster
+        - init
+        - --timeout=1m
+        command:
+        - /usr/bin/rasputin
+        env:
+        - name: NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: SET
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.annotations['rasputin-set']
+        - name: PEERS
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.annotations['rasputin-peer-service']
+        image: rasputin:0.3.0
+        imagePullPolicy: IfNotPresent
+        name: rasputin
+        resources:
+          limits:
+            memory: 64Mi
+          requests:
+            cpu: 10m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: OnFailure
+      securityContext:
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+  ttlSecondsAfterFinished: 5
+---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

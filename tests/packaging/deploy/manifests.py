@@ -40,7 +40,7 @@ def render(folder):
 def render_secure(resource="base", **more):
     """Renders deploy/base or an overlay of it with deploy/secure, in the namespace shop."""
     with tempfile.TemporaryDirectory() as overlay:
-        for name in {"base", resource, "secure"}:
+        for name in {"base", resource, "secure", *more.get("transformers", ())}:
             shutil.copytree(os.path.join("deploy", name), os.path.join(overlay, name))
         with open(os.path.join(overlay, "kustomization.yaml"), "w", encoding="utf-8") as output:
             yaml.dump({"resources": [resource], "components": ["secure"], "namespace": "shop",

@@ -59,7 +59,8 @@ class PolicyTest(unittest.TestCase):
 
     def pods(self):
         """Every pod template of the base."""
-        return [self.node_pod, self.backup_template["spec"]]
+        return [self.node_pod, self.backup_template["spec"],
+                self.objects["Job/rasputin-init"]["spec"]["template"]["spec"]]
 
     def container_ports(self):
         """The server's ports by name."""
@@ -233,7 +234,7 @@ class PolicyTest(unittest.TestCase):
             "apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["rasputin-founder"],
             "verbs": ["get", "patch"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
-                         ["rasputin", None])
+                         ["rasputin", None, None])
 
     def test_a_token_that_is_due_for_renewal_outlasts_the_grace_period(self):
         token = self.node_pod["volumes"][0]["projected"]["sources"][0]["serviceAccountToken"]

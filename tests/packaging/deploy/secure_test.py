@@ -10,6 +10,7 @@ import re
 import shlex
 import shutil
 import ssl
+import tempfile
 import unittest
 
 import yaml
@@ -88,9 +89,42 @@ class ManifestsTest(unittest.TestCase):
         text = manifests.canonical_text(renamed)
         self.assertEqual(set(re.findall(r"([\w./-]*): rasputin(?:-[a-z]+)?\n", text)),
                          {"app.kubernetes.io/name", "secretName", "name"})
-        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 1,
-                         "only the container of the backups keeps its name")
+        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 2,
+                         "only the containers of the Jobs keep their names")
         self.assertNotRegex(text, r"- rasputin|=rasputin")
+
+    def test_the_patches_of_each_release_give_every_container_the_image(self):
+        def patch(kind, name, **pod):
+            return {"patch": yaml.dump({
+                "apiVersion": "batch/v1" if kind == "Job" else "apps/v1", "kind": kind,
+                "metadata": {"name": name}, "spec": {"template": {"spec": pod}}})}
+
+        def replace(kind, field):
+            return {"target": {"kind": kind}, "patch": yaml.dump([{
+                "op": "replace", "path": f"/spec/template/spec/{field}/0/image", "value": "own"}])}
+
+        node = patch("StatefulSet", "rasputin", containers=[
+            {"name": "sidecar", "image": "other"}, {"name": "rasputind", "image": "own"}])
+        job = patch("Job", "rasputin-init", containers=[{"name": "rasputin", "image": "own"}])
+        start = patch("StatefulSet", "rasputin", initContainers=[{"name": "start", "image": "own"}])
+        first = replace("StatefulSet", "containers")
+        for patches in ([node], [node, job], [node, start], [first, replace("Job", "containers")],
+                        [first, replace("StatefulSet", "initContainers")]):
+            text = manifests.canonical_text(manifests.render_secure(
+                patches=patches, namePrefix="a-", transformers=["same_image"]))
+            self.assertEqual(re.findall(r"image: (?!other)(.*)", text), ["own"] * 4, patches)
+
+    def test_one_overlay_holds_two_clusters(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree("deploy/base", folder / "base")
+        for name in "ab":
+            (folder / name).mkdir()
+            (folder / name / "kustomization.yaml").write_text(
+                f"resources: [../base]\nnamePrefix: {name}-")
+        (folder / "kustomization.yaml").write_text("resources: [a, b]")
+        self.assertEqual([one["spec"]["template"]["metadata"]["annotations"]["rasputin-set"]
+                          for one in manifests.render(folder) if one["kind"] == "Job"],
+                         ["a-rasputin", "b-rasputin"])
 
     def test_the_etcd_overlay_adds_only_a_flag_a_port_and_a_service_that_leads_there(self):
         objects = copy.deepcopy(ETCD_OBJECTS)
@@ -167,6 +201,9 @@ class PodsTest(harness.TestCase):
         for probe in ("livenessProbe", "readinessProbe"):
             path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
             harness.wait_for("200", lambda: http_status(path))
+
+        init = OBJECTS["Job/rasputin-init"]["spec"]["template"]
+        self.assertIn("existed already", run(*self.command(init, "init", "rasputin")))
 
         def ask(pod, name, line, code=0):
             return run(*self.command(pod, name, "rasputin", line.split()), code=code)

@@ -298,7 +298,8 @@ class Pod(Sandbox):
         self.phase = "Running"
         try:
             self._watch()
-            if self.is_running() and not self._abandoned and not self.held:
+            if self.is_running() and "lifecycle" in self.container and not (
+                    self._abandoned or self.held):
                 self._stop()
         finally:
             self._signal(signal.SIGKILL)
@@ -306,7 +307,8 @@ class Pod(Sandbox):
                 self._process.kill()
             self.exit_code = self._process.wait()
             self.ready = False
-        if self.spec["restartPolicy"] == "Never":
+        policy = self.spec["restartPolicy"]
+        if policy == "Never" or (policy == "OnFailure" and self.exit_code == 0):
             self.phase = "Failed" if self.exit_code else "Succeeded"
             self.held = True
         elif self.deadline is None:

@@ -42,7 +42,7 @@ class Scenario(harness.TestCase):
     def setUpClass(cls):
         _kubernetes()  # This may need the machine's network, which each test leaves.
 
-    def create(self, replicas=3, gates="", prefix=""):
+    def create(self, replicas=3, gates="", prefix="", **more):
         """Applies the manual's overlay to a new control plane, and waits for the cluster."""
         self.began, self.name, self.certs = time.monotonic(), prefix + "rasputin", ""
         witness = os.path.join(programs.bin_folder(), "tests/packaging/kubernetes/witness")
@@ -56,12 +56,13 @@ class Scenario(harness.TestCase):
         self.plane.start()
         self.machine = pods.Machine(self.folder, self.programs, self.plane, "shop")
         self.runner = self.enterContext(contextlib.closing(pod_runner.PodRunner(self.machine)))
-        for name in ("base", "namespace", "secure"):
+        for name in ("base", "namespace", "same_image", "secure"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
         self.overlay = yaml.safe_load(re.search(r"(?s)```\n(resources:.*?)```", _MANUAL)[1])
         self.overlay["images"][0]["newName"] = "registry.example/rasputin"
-        self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}])
+        self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}], **more)
+        self.wait_for_init()
         self.settle()
         self.operator = self.job(volumes=[])
         for key in _SPLIT_KEYS:
@@ -86,6 +87,14 @@ class Scenario(harness.TestCase):
         self.overlay |= changes
         (self.folder / "deploy/shop/kustomization.yaml").write_text(yaml.dump(self.overlay))
         return self.kubectl("apply", "-k", "deploy/shop")
+
+    def wait_for_init(self):
+        self.kubectl("wait", "--for=condition=complete", f"job/{self.name}-init",
+                     f"--timeout={_WAIT_SECONDS}s")
+
+    def all_node_pods(self):
+        """Returns every pod that the StatefulSet has ever had."""
+        return [pod for pod in self.runner.all_pods if pod.container["name"] == "rasputind"]
 
     def apply_image(self, tag):
         self.apply(images=[self.overlay["images"][0] | {"newTag": tag}])

@@ -35,12 +35,28 @@ class Scenarios(Scenario):
         before, ids = self.pods, self.store_ids()
         founder = self.machine.get("configmaps/blue-rasputin-founder")["data"]
         with self.load(faults=True):
-            self.assertNotIn("created", self.apply())
+            self.assertNotRegex(self.apply(), r"(?<!-init) created")
             self.settle()
             self.assertEqual(self.pods, before)
             self.lose_volumes(0)
             self.expect_healed(0, ids)
         self.assertEqual(self.machine.get("configmaps/blue-rasputin-founder")["data"], founder)
+
+    def test_an_overlay_that_patches_the_job_and_relies_on_it_applies_twice(self):
+        image = patch("replace", "template/spec/containers/0/image", "registry.example/own:1")
+        without_permit = [
+            patch("test", "template/spec/containers/0/args/7",
+                  "--init-permit=/var/lib/rasputin/data/FOUNDER"),
+            patch("replace", "template/spec/containers/0/args/7", "--tls=off")]
+        self.create(images=[], patches=[image, image | {"target": {"kind": "Job"}},
+                                        *without_permit], transformers=["../same_image"])
+        before = self.pods
+        self.assertEqual(before[0].spec["initContainers"][0]["image"], "registry.example/own:1")
+        self.wait("the Job has expired", lambda: "-init" not in self.kubectl("get", "jobs"))
+        for _ in range(2):
+            self.apply()
+            self.wait_for_init()
+        self.assertEqual(self.pods, before)
 
     def test_scale_from_3_to_5_to_3_and_grow_the_disks(self):
         self.create()
@@ -68,7 +84,7 @@ class Scenarios(Scenario):
                 ids = self.store_ids()
                 self.lose_volumes(ordinal)
                 self.expect_healed(ordinal, ids)
-        self.assertEqual([pod.restarts for pod in self.runner.all_pods], [0] * 6)
+        self.assertEqual([pod.restarts for pod in self.all_node_pods()], [0] * 6)
 
     def test_cut_off_a_pod_and_an_empty_one(self):
         self.create()
@@ -121,7 +137,7 @@ class Scenarios(Scenario):
             if has_gate:
                 self.delete_pods(2)
             self.settle()
-        self.assertEqual((self.store_ids(), len(self.runner.all_pods)), (ids, 5))
+        self.assertEqual((self.store_ids(), len(self.all_node_pods())), (ids, 5))
 
     def test_bad_image_with_the_gate_off(self):
         self.roll_out_a_bad_image_with_a_pod_down(has_gate=False)
