@@ -39,6 +39,8 @@ using LockStub = lock::v1::LockService::Stub;
 constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
 // The answer of a far node may miss a wait for a lock that is shorter than this [L-13].
 constexpr auto kFarLockTime = std::chrono::seconds(1);
+// A node holds a wait for a turn this long.
+constexpr auto kTurnWaitTime = std::chrono::seconds(2);
 
 // A scan with a callback, over as many attempts as it takes. Unlike OpenScan it reads one stream,
 // because the node renews the hold in all ranges ahead for each new call that reads the past.
@@ -63,13 +65,10 @@ bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
   for (const kv::v1::KeyValue& pair : page.rows()) {
     const bool stopped = !scan->row(pair);
     // What was delivered is not delivered again after a broken connection.
-    scan->request.set_start(KeyAfter(pair.key()));
-    if (stopped || scan->request.start().empty()) return true;
+    if (stopped || !GoOnBehindKey(pair.key(), &scan->request)) return true;
     if (scan->rows_left != 0 && --scan->rows_left == 0) return true;
   }
-  if (page.more() && page.resume_key() > scan->request.start()) {
-    scan->request.set_start(page.resume_key());
-  }
+  GoOnBehindResponse(page, &scan->request);
   ++scan->pages;
   return false;
 }
@@ -119,6 +118,7 @@ bool ReadsThePast(const Request& request) {
 
 const std::string& KeyOf(const txn::v1::Operation& operation) {
   if (operation.has_get()) return operation.get().key();
+  if (operation.has_add()) return operation.add().key();
   return operation.has_set() ? operation.set().key() : operation.delete_().key();
 }
 
@@ -146,7 +146,7 @@ CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& calle
   for (const auto* branch : {&request.operations(), &request.otherwise()}) {
     for (const auto& one : *branch) consider(one.collection(), KeyOf(one), !one.has_get());
   }
-  plan.mutation |= !request.positions().empty();
+  plan.mutation |= !request.positions().empty() || !request.appends().empty();
   return plan;
 }
 
@@ -196,6 +196,7 @@ class Client::Impl {
     CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
     plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
     plan.wait.until = end;
+    plan.progress = &scan.pages;
     bool elsewhere = true;
     while (true) {
       const uint64_t pages = scan.pages;
@@ -270,6 +271,29 @@ absl::StatusOr<kv::v1::DeleteResponse> Client::Delete(kv::v1::DeleteRequest requ
   return impl_->Write(&Stub::Delete, &request);
 }
 
+absl::StatusOr<int64_t> Client::Add(std::string key, int64_t amount,
+                                    const std::string& collection) {
+  kv::v1::AddOperation add;
+  add.set_key(std::move(key));
+  add.set_amount(amount);
+  const absl::StatusOr<kv::v1::AddResponse> response = Add(std::move(add), collection);
+  if (!response.ok()) return response.status();
+  return response->sum();
+}
+
+absl::StatusOr<kv::v1::AddResponse> Client::Add(kv::v1::AddOperation add,
+                                                const std::string& collection) {
+  txn::v1::CommitRequest request;
+  txn::v1::Operation* const operation = request.add_operations();
+  operation->set_collection(collection);
+  operation->mutable_add()->Swap(&add);
+  const absl::StatusOr<txn::v1::CommitResponse> response = Commit(std::move(request));
+  if (!response.ok()) return response.status();
+  if (response->results_size() == 1 && response->results(0).has_add())
+    return response->results(0).add();
+  return OutcomeUnknownError("the node has answered an add without its sum; read the key");
+}
+
 absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request) {
   type::v1::RequestId id;
   absl::StatusOr<kv::v1::BatchResponse> response = Batch(std::move(request), &id);
@@ -327,6 +351,47 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
   return impl_->Scan({std::move(request), row, limit, read_version});
 }
 
+absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {
+  request.set_keys_only(true);
+  uint64_t count = 0;
+  const auto add = [&count](const kv::v1::ScanResponse& page) {
+    count += static_cast<uint64_t>(page.rows_size());
+    return true;
+  };
+  if (absl::Status read = OpenScan(std::move(request))->ForEach(add); !read.ok()) return read;
+  return count;
+}
+
+absl::StatusOr<uint64_t> Client::DeleteInterval(const txn::v1::Interval& interval) {
+  if (interval.start().empty() && interval.end().empty()) {
+    return InvalidRequestError(
+        "this would delete all keys; give a prefix, a start or an end, or drop the collection");
+  }
+  kv::v1::ScanRequest scan;
+  scan.set_collection(interval.collection());
+  scan.set_start(interval.start());
+  scan.set_end(interval.end());
+  scan.set_keys_only(true);
+  const auto pages = OpenScan(std::move(scan));
+  uint64_t count = 0;
+  for (kv::v1::ScanResponse page;;) {
+    const absl::StatusOr<bool> found = pages->Next(&page);
+    if (!found.ok()) return found.status();
+    if (!*found) return count;
+    if (page.rows().empty()) continue;
+    kv::v1::BatchRequest batch;
+    batch.set_collection(interval.collection());
+    for (const auto& row : page.rows())
+      batch.add_operations()->mutable_delete_()->set_key(row.key());
+    const absl::StatusOr<kv::v1::BatchResponse> response = Batch(std::move(batch));
+    if (!response.ok()) return response.status();
+    for (const kv::v1::BatchResult& result : response->results()) {
+      if (result.has_error()) return StatusOf(result.error());
+      if (result.delete_().found()) ++count;
+    }
+  }
+}
+
 absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request) {
   type::v1::RequestId id;
   absl::StatusOr<txn::v1::CommitResponse> response = Commit(std::move(request), &id);
@@ -338,6 +403,9 @@ absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest re
                                                        type::v1::RequestId* id) {
   if (const absl::Status within = impl_->Check(request); !within.ok()) return within;
   request.clear_request_id();
+  auto& appends = *request.mutable_appends();
+  const auto is_empty = [](const txn::v1::LogAppend& append) { return append.records().empty(); };
+  appends.erase(std::remove_if(appends.begin(), appends.end(), is_empty), appends.end());
   const CallPlan plan = PlanOfCommit(request, impl_->caller());
   if (!plan.mutation) return impl_->Call(plan, &TxnStub::Commit, request);
   const bool repeats = id->client_id() != 0;
@@ -349,6 +417,21 @@ absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest re
     impl_->session().Done(*id);
     id->Clear();
   }
+  return response;
+}
+
+absl::StatusOr<txn::v1::AwaitTurnResponse> Client::AwaitTurn(
+    const txn::v1::AwaitTurnRequest& request, const WaitOptions& wait) {
+  txn::v1::AwaitTurnResponse response;
+  const auto attempt = [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+    const bool is_short = wait.until - Clock::now() < kTurnWaitTime;
+    grpc::Status status = TxnStub(channel).AwaitTurn(context, request, &response);
+    // The wait has ended, and the node is not to blame.
+    return is_short && status.error_code() == grpc::DEADLINE_EXCEEDED ? grpc::Status::OK : status;
+  };
+  CallPlan plan = PlanOfWaiting(options(), wait);
+  plan.time_added = kTurnWaitTime;
+  if (absl::Status status = impl_->caller().Call(plan, attempt); !status.ok()) return status;
   return response;
 }
 

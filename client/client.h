@@ -57,6 +57,11 @@ class Client {
   absl::StatusOr<kv::v1::SetResponse> Set(kv::v1::SetRequest request);
   absl::StatusOr<kv::v1::CasResponse> Cas(kv::v1::CasRequest request);
   absl::StatusOr<kv::v1::DeleteResponse> Delete(kv::v1::DeleteRequest request);
+  // Adds to a decimal 64-bit integer without any conflict, and returns the sum [L-20]. An absent
+  // key counts as 0. Any other value, and an overflow, give FAILED_PRECONDITION.
+  absl::StatusOr<int64_t> Add(std::string key, int64_t amount, const std::string& collection = "");
+  absl::StatusOr<kv::v1::AddResponse> Add(kv::v1::AddOperation add,
+                                          const std::string& collection = "");
   // Sends the batch again while an operation has an error that allows a repeat [L-5]. An operation
   // keeps its first success.
   absl::StatusOr<kv::v1::BatchResponse> Batch(kv::v1::BatchRequest request);
@@ -78,6 +83,11 @@ class Client {
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row,
                     uint64_t* read_version);
+  // Counts the keys that a scan would give. It reads them all, without their values.
+  absl::StatusOr<uint64_t> Count(kv::v1::ScanRequest request);
+  // Deletes an interval page by page, and returns the number of its keys. It needs a start or an
+  // end; see prefix.h. After an error some keys may be gone, and the call may be repeated.
+  absl::StatusOr<uint64_t> DeleteInterval(const txn::v1::Interval& interval);
 
   // Runs a transaction at most once. A failed comparison is an answer, so check `success`.
   // transaction.h builds the request from reads and writes.
@@ -85,6 +95,10 @@ class Client {
   // Lets the caller repeat a commit whose outcome is unknown. `id` works as for Batch.
   absl::StatusOr<txn::v1::CommitResponse> Commit(txn::v1::CommitRequest request,
                                                  type::v1::RequestId* id);
+  // Waits a few seconds at most in the `queue` of a failed commit [L-21]. Ask again while the turn
+  // is empty. RunTransaction does this by itself.
+  absl::StatusOr<txn::v1::AwaitTurnResponse> AwaitTurn(const txn::v1::AwaitTurnRequest& request,
+                                                       const WaitOptions& wait = {});
   // Takes a snapshot of several intervals, or prolongs one.
   absl::StatusOr<txn::v1::SnapshotResponse> Snapshot(const txn::v1::SnapshotRequest& request);
 

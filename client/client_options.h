@@ -8,12 +8,21 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include "client/client_logger.h"
 #include "client/limits.h"
 
+namespace grpc::experimental {
+class ClientInterceptorFactoryInterface;
+}
+
 namespace rasputin::client {
+
+using ClientInterceptors =
+    std::vector<std::shared_ptr<grpc::experimental::ClientInterceptorFactoryInterface>>;
 
 struct ClientOptions {
   // host:port of client ports; any subset of the nodes, at least one. A host alone has port 8880.
@@ -52,6 +61,13 @@ struct ClientOptions {
   // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Nodes before
   // version 0.3.0 ignore it. Addresses that the client learns are always checked [L-18].
   uint64_t cluster_id = 0;
+  // The client calls other nodes than its endpoints only if one of these is a node's own address.
+  // So it does not go around a proxy or a balancer [L-17].
+  bool respect_proxies = false;
+  // It hears of repeats and outages, and by default writes to glog.
+  ClientLogger logger{};
+  // These see each attempt of each call and stream [L-23]. They must be thread-safe and not null.
+  ClientInterceptors interceptors{};
 };
 
 }  // namespace rasputin::client

@@ -80,6 +80,7 @@ RequestSizes SizesOf(const txn::v1::CommitRequest& request) {
       AddKeyAndValue(operation.get().key(), "", &sizes);
       AddKeyAndValue(operation.set().key(), operation.set().value(), &sizes);
       AddKeyAndValue(operation.delete_().key(), "", &sizes);
+      AddKeyAndValue(operation.add().key(), "", &sizes);
     }
   }
   return sizes;

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/processing_timer.h"
 #include "client/lease_keeper.h"
 #include "client/status.h"
 
@@ -49,7 +50,7 @@ log::v1::ReadResponse PartOfPage(const log::v1::ReadResponse& page, uint64_t fro
 class GroupMember {
  public:
   GroupMember(Log* log, const LogGroupOptions& options, const LogHandler& handler,
-              const LeaseKeeper& lease, const WaitOptions& wait)
+              LeaseKeeper& lease, const WaitOptions& wait)
       : log_(log),
         options_(options),
         handler_(handler),
@@ -216,9 +217,20 @@ class GroupMember {
     }
   }
 
+  absl::Status RunHandler(LogDelivery* delivery) {
+    const auto give_up = [this] {
+      StopIf(absl::DeadlineExceededError(
+          "a handler has exceeded the processing timeout: join the group anew"));
+      lease_.Discard();
+    };
+    const ProcessingTimer timer(options_.processing_timeout, log_->options().logger,
+                                delivery->position.partition(), give_up);
+    return handler_(delivery);
+  }
+
   absl::Status Deliver(LogDelivery* delivery) {
     absl::Status status = lease_.status();
-    if (status.ok()) status = handler_(delivery);
+    if (status.ok()) status = RunHandler(delivery);
     if (!status.ok() || delivery->committed) return status;
     auto request = NewRequest<log::v1::SetPositionRequest>();
     request.set_partition(delivery->position.partition());
@@ -234,7 +246,7 @@ class GroupMember {
   Log* const log_;
   const LogGroupOptions& options_;
   const LogHandler& handler_;
-  const LeaseKeeper& lease_;
+  LeaseKeeper& lease_;
   Cancellation stop_;
   const WaitOptions wait_;
   const Cancellation::Hook on_cancel_;

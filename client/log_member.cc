@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/internal/either_cancellation.h"
+#include "client/internal/processing_timer.h"
 #include "client/internal/repeat_status.h"
 #include "client/status.h"
 
@@ -21,7 +22,10 @@ constexpr auto kPollAgainAfter = std::chrono::seconds(1);
 }  // namespace
 
 LogMember::LogMember(const Client& client, const Log& log, const LogMemberOptions& options)
-    : client_(client.With({})), log_(log.With({})), ttl_(options.ttl) {
+    : client_(client.With({})),
+      log_(log.With({})),
+      ttl_(options.ttl),
+      processing_timeout_(options.processing_timeout) {
   request_.set_collection(options.collection);
   request_.set_stream(options.stream);
   request_.set_group(options.group);
@@ -33,6 +37,7 @@ LogMember::~LogMember() { Close().IgnoreError(); }
 
 absl::StatusOr<bool> LogMember::Next(Delivery* delivery, const WaitOptions& wait) {
   if (closed_) return UnmetConditionError("the member has left its group; make a new one");
+  timer_.reset();
   if (in_hand_.has_value()) *request_.add_processed() = *std::exchange(in_hand_, std::nullopt);
   if (std::chrono::steady_clock::now() >= polled_at_ + kPollAgainAfter) response_.Clear();
   const EitherCancellation stop(client_.cancellation(), wait.cancellation);
@@ -88,6 +93,9 @@ void LogMember::HandOut(Delivery* delivery) {
   position.set_claim(progress.claim());
   position.set_expected_offset(progress.expected_offset());
   position.set_next_offset(progress.next_offset());
+  delivery->failures = next->failures();
+  timer_ = std::make_unique<ProcessingTimer>(processing_timeout_, client_.options().logger,
+                                             progress.partition(), [this] { lease_->Discard(); });
 }
 
 void LogMember::DropLease() {
@@ -99,6 +107,7 @@ void LogMember::DropLease() {
 }
 
 absl::Status LogMember::Close(const CallOptions& call) {
+  timer_.reset();
   if (std::exchange(closed_, true) || lease_ == nullptr) return absl::OkStatus();
   request_.set_leaving(true);
   absl::Status status =

@@ -27,6 +27,8 @@
 
 namespace rasputin::client {
 
+class ProcessingTimer;
+
 struct LogMemberOptions {
   std::string collection;
   std::string stream;
@@ -37,6 +39,9 @@ struct LogMemberOptions {
   bool skip_trimmed = false;
   // A delivery has at most so many records. 0 means 500, which fit into one commit.
   uint32_t limit = 0;
+  // If a delivery is in hand for longer, the member gives its partitions to the others [L-22]. That
+  // delivery's position can no longer be committed, and Next joins again. 0 means no limit.
+  std::chrono::milliseconds processing_timeout{0};
 };
 
 class LogMember {
@@ -46,6 +51,8 @@ class LogMember {
     google::protobuf::RepeatedPtrField<log::v1::Batch> batches;
     // It names the partition, and lies behind the records. Pass it to Transaction::SetPosition.
     txn::v1::LogPosition position;
+    // So many members have ended with the first of these records in hand.
+    uint32_t failures = 0;
   };
 
   // The member joins with the first Next. It shares the connections of both arguments, and may
@@ -73,12 +80,14 @@ class LogMember {
   Client client_;
   Log log_;
   const std::chrono::milliseconds ttl_;
+  const std::chrono::milliseconds processing_timeout_;
   std::unique_ptr<LeaseKeeper> lease_;
   log::v1::PollRequest request_;    // Its `processed` has the marks that no node has confirmed.
   log::v1::PollResponse response_;  // Its deliveries from `next_` on are still to be handed out.
   int next_ = 0;
   std::chrono::steady_clock::time_point polled_at_;
   std::optional<log::v1::Progress> in_hand_;
+  std::unique_ptr<ProcessingTimer> timer_;  // `lease_` must not change while it exists.
   bool closed_ = false;
 };
 

@@ -2,7 +2,6 @@
 
 #include "client/log_producer.h"
 
-#include <glog/logging.h>
 #include <pthread.h>
 
 #include <algorithm>
@@ -59,8 +58,10 @@ LogProducer::~LogProducer() {
   has_work_.notify_all();
   for (std::thread& sender : senders_) sender.join();
   if (failure_.ok() || reported_) return;
-  LOG(WARNING) << "a Rasputin producer has given up " << Unconfirmed().size()
-               << " records; flush it to handle that: " << failure_.message();
+  log_.options().logger.Write(
+      ClientLogger::Severity::kWarning,
+      absl::StrCat("a producer has given up ", Unconfirmed().size(),
+                   " records; flush it to handle that: ", failure_.message()));
 }
 
 absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> partition) {

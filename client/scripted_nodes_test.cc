@@ -185,6 +185,7 @@ class Node : public Script,
   SCRIPTED(log, Poll, Single)
   SCRIPTED(log, Read, grpc::ServerWriter)
   SCRIPTED(log, Release, Single)
+  SCRIPTED(txn, AwaitTurn, Single)
   SCRIPTED(txn, Commit, Single)
   SCRIPTED(txn, Snapshot, Single)
 
@@ -509,6 +510,54 @@ TEST_F(Scripted, AHandlerGetsAPageInPartsOfItsLimit) {
   };
   EXPECT_EQ(RunLogGroupMember(&client_, &log, options, handler), absl::OkStatus());
   EXPECT_THAT(parts, ElementsAre("ab", "bc", "d"));
+}
+
+TEST_F(Scripted, AHungHandlerLosesItsLeaseWhileItHangs) {
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Describe", {Say("partitions {end_offset: 1}")});
+  node_.On("Claim", {Say("success: true")});
+  node_.On("Read", {Reply{{"end_offset: 1", "batches {records {}} next_offset: 1"}}});
+  Log log(options_);
+  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  options.processing_timeout = milliseconds(1);
+  const auto hang = [&](LogDelivery*) {
+    EXPECT_TRUE(Eventually([&] { return !node_.Requests("Revoke").empty(); }));
+    return absl::OkStatus();
+  };
+  EXPECT_THAT(RunLogGroupMember(&client_, &log, options, hang).ToString(),
+              HasSubstr("processing timeout"));
+}
+
+TEST_F(Scripted, ASilentNodeIsNotTakenForTheHolderOfALock) {
+  node_.On("Grant", {Fail(Silence())});
+  Client client = client_.With({milliseconds(200)});
+  const WaitOptions wait{nullptr, std::chrono::steady_clock::now()};
+  EXPECT_TRUE(absl::IsUnavailable(Lock::Acquire(&client, {"k"}, wait).status()));
+}
+
+TEST_F(Scripted, AScanWithACallbackGoesOnInReverse) {
+  node_.On("Scan", {{{"rows {key: 'z'}", "more: true resume_key: 'm'"}, Broken()},
+                    Say("rows {key: 'b'} rows {key: 'a'}")});
+  std::string keys;
+  const auto add = [&](const kv::v1::KeyValue& row) { return !(keys += row.key()).empty(); };
+  const auto request = Parse<kv::v1::ScanRequest>("reverse: true");
+  EXPECT_EQ(client_.Scan(request, add), absl::OkStatus());
+  EXPECT_EQ(keys, "zba");
+  EXPECT_EQ(node_.Requests("Scan").at(1), "end: \"m\" reverse: true");
+}
+
+TEST_F(Scripted, AValidationWithinARunKeepsTheTurnForItsCommit) {
+  node_.On("Get", {Say("")});
+  node_.On("Commit", {Say("success: true"), Say("queue: 'q'"), Say("success: true")});
+  node_.On("AwaitTurn", {Say(""), Say("turn: 't'")});
+  const auto body = [](Transaction* transaction) {
+    transaction->Add("k", 2);
+    EXPECT_EQ(transaction->Get("k").value(), "2");
+    return transaction->Validate();
+  };
+  ASSERT_TRUE(RunTransaction(&client_, body).ok());
+  const auto without = ::testing::Not(HasSubstr("turn"));
+  EXPECT_THAT(node_.Requests("Commit"), ElementsAre(without, without, without, HasSubstr("turn")));
 }
 
 // The node does not know Acquire.

@@ -75,6 +75,8 @@ Timeseries Timeseries::With(const CallOptions& options) const {
   return Timeseries(std::make_unique<Impl>(*impl_, options));
 }
 
+const ClientOptions& Timeseries::options() const { return impl_->caller.options(); }
+
 absl::StatusOr<timeseries::v1::RecordResponse> Timeseries::Record(
     timeseries::v1::RecordRequest request) {
   type::v1::RequestId id;

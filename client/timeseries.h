@@ -29,6 +29,7 @@ class Timeseries {
   // Returns an object that shares the connections and request ids of this one, and applies
   // `options` to all its calls. It is cheap, and may outlive this one.
   Timeseries With(const CallOptions& options) const;
+  const ClientOptions& options() const;
 
   // Sets the request id, and repeats the call until the deadline. Check the answer's `refusals`.
   absl::StatusOr<timeseries::v1::RecordResponse> Record(timeseries::v1::RecordRequest request);

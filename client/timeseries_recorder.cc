@@ -2,7 +2,6 @@
 
 #include "client/timeseries_recorder.h"
 
-#include <glog/logging.h>
 #include <pthread.h>
 
 #include <algorithm>
@@ -155,8 +154,10 @@ class TimeseriesRecorder::Impl {
     stopped_.Cancel();
     sender_.join();
     if (const absl::Status status = Flush(); !status.ok()) {
-      LOG(WARNING) << "a Rasputin recorder has given up values; flush it to handle that: "
-                   << status.message();
+      client_.options().logger.Write(
+          ClientLogger::Severity::kWarning,
+          absl::StrCat("a recorder has given up values; flush it to handle that: ",
+                       status.message()));
     }
   }
 

@@ -106,6 +106,7 @@ class Rasputin : public ClusterControl {
     options.certs_dir = credentials.certs_dir;
     options.token_file = credentials.token_file;
     options.deadline = kResolvePatience;
+    options.logger = ClientLogger::Silent();
     return options;
   }
 

@@ -4,27 +4,21 @@
 
 #include <arpa/inet.h>
 #include <glog/logging.h>
-#include <netdb.h>
 #include <netinet/in.h>
-#include <pthread.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <iterator>
-#include <list>
-#include <mutex>
 #include <random>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/name_lookup.h"
 #include "client/internal/request_stamp.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {
 namespace {
-
-using NameLookup = std::future<std::vector<std::string>>;
 
 constexpr auto kNameLookupInterval = std::chrono::seconds(1);
 // After this time, calls go ahead with the one address that gRPC chooses for a name.
@@ -39,41 +33,13 @@ bool HasHostName(const std::string& endpoint) {
 
 // Returns the addresses of an endpoint as the book writes them, or none if the lookup fails.
 std::vector<std::string> AddressesOfName(const std::string& endpoint) {
-  pthread_setname_np(pthread_self(), "name-lookup");
-  const std::optional<HostPort> where = SplitHostPort(endpoint);
-  addrinfo wanted = {};
-  wanted.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (!where.has_value() || getaddrinfo(where->host.c_str(), nullptr, &wanted, &found) != 0) {
-    return {};
+  std::vector<std::string> addresses;
+  for (const std::string& ip : IpsOfHost(SplitHostPort(endpoint)->host)) {
+    addresses.push_back(absl::StrCat(endpoint, " (", ip, ")"));
   }
-  std::set<std::string> distinct;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    char ip[NI_MAXHOST];
-    if (getnameinfo(one->ai_addr, one->ai_addrlen, ip, sizeof(ip), nullptr, 0, NI_NUMERICHOST) ==
-        0) {
-      distinct.insert(absl::StrCat(endpoint, " (", ip, ")"));
-    }
-  }
-  freeaddrinfo(found);
-  if (distinct.size() == 1) return {endpoint};
-  std::vector<std::string> addresses(distinct.begin(), distinct.end());
+  if (addresses.size() == 1) return {endpoint};
   std::shuffle(addresses.begin(), addresses.end(), std::mt19937_64(RandomId()));
   return addresses;
-}
-
-bool HasEnded(const NameLookup& lookup) {
-  return lookup.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-}
-
-// Nothing can cancel getaddrinfo, and a silent name server must not hold up the end of a client. So
-// the process keeps such a lookup, and joins its thread when it gets the next one.
-void AbandonLookup(NameLookup lookup) {
-  static auto* const mutex = new std::mutex();
-  static auto* const abandoned = new std::list<NameLookup>();
-  const std::lock_guard<std::mutex> lock(*mutex);
-  abandoned->remove_if(HasEnded);
-  abandoned->push_back(std::move(lookup));
 }
 
 }  // namespace
@@ -96,9 +62,7 @@ AddressBook::AddressBook(const std::vector<std::string>& endpoints, bool random_
 }
 
 AddressBook::~AddressBook() {
-  for (Entry& entry : entries_) {
-    if (entry.lookup.valid() && !HasEnded(entry.lookup)) AbandonLookup(std::move(entry.lookup));
-  }
+  for (Entry& entry : entries_) AbandonLookup(std::move(entry.lookup));
 }
 
 bool AddressBook::Update(Clock::time_point now) {

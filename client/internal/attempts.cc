@@ -70,9 +70,11 @@ class Attempts {
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
       if (!learned) BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
+      const uint64_t progress = Progress();
       const grpc::Status answer = hooks_.call(channel, &context);
       if (answer.ok()) {
         endpoints_->credentials().OnAccepted(credentials);
+        endpoints_->NoteAnswer();
         return absl::OkStatus();
       }
       if (wait.IsCancelled()) return CancelledByCaller();
@@ -85,6 +87,10 @@ class Attempts {
       }
       if (learned) error = WeighAsLearned(std::move(error));
       const AttemptJudge::Next next = Failed(error, channel.get());
+      NoteError(error, /*advanced=*/Progress() != progress);
+      if (next.decision.retry) {
+        endpoints_->logger().OnRepeat(endpoints_->AddressOf(channel.get()), error.message);
+      }
       if (MovesOn(error)) endpoints_->Leave(channel.get());
       if (!next.decision.retry) return judge_.Conclude(next.status);
       last_answer_ = error.detail.has_value() ? next.status : absl::OkStatus();
@@ -113,6 +119,17 @@ class Attempts {
       return endpoints_->on_wait()("a connection to " + endpoints_->ToString());
     endpoints_->on_wait()(retry_reason_.empty() ? "the answer of " + endpoints_->AddressOf(channel)
                                                 : retry_reason_);
+  }
+
+  uint64_t Progress() const { return options_.progress == nullptr ? 0 : *options_.progress; }
+
+  void NoteError(const CallError& error, bool advanced) {
+    if (advanced || !IsSignOfOutage(error)) {
+      failing_since_ = Clock::time_point::max();
+      return endpoints_->NoteAnswer();
+    }
+    failing_since_ = std::min(failing_since_, Clock::now());
+    endpoints_->NoteFailure(error.message, failing_since_);
   }
 
   void ReportRetry(const CallError& error) {
@@ -191,6 +208,7 @@ class Attempts {
   const Clock::duration time_min_;  // No attempt begins with less time left.
   AttemptJudge judge_;
   std::string retry_reason_;
+  Clock::time_point failing_since_ = Clock::time_point::max();
   absl::Status last_answer_;  // The error of the last attempt, if it came from a node.
   bool renewed_ = false;      // A node has refused credentials that have since been replaced.
 };

@@ -41,7 +41,7 @@ CallPlan PlanOfSnapshot(const ClientOptions& options) {
 }
 
 struct Caller::Shared {
-  explicit Shared(const ClientOptions& options) : endpoints(options), leaders(options.cluster_id) {}
+  explicit Shared(const ClientOptions& options) : endpoints(options), leaders(options) {}
 
   Endpoints endpoints;
   std::atomic<uint64_t> seed{RandomId()};
@@ -82,6 +82,7 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   options.cluster_id = options_->cluster_id;
   options.waiting = plan.waiting;
   options.outlasts_overload = plan.outlasts_overload;
+  options.progress = plan.progress;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   AttemptHooks hooks;

@@ -5,8 +5,11 @@
 #include <grpc/grpc_security.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
+#include <grpcpp/support/client_interceptor.h>
 
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "client/internal/address_book.h"
 #include "client/tls/grpc_channel.h"
@@ -26,6 +29,22 @@ constexpr int kConnectTimeMs = 5000;
 constexpr int kStalledSendMs = 5000;
 constexpr int kPingIntervalMs = 24 * 3600 * 1000;
 
+using InterceptorFactory = grpc::experimental::ClientInterceptorFactoryInterface;
+
+// A channel must own its factories, but all channels of a client use the same ones.
+class SharedFactory : public InterceptorFactory {
+ public:
+  explicit SharedFactory(std::shared_ptr<InterceptorFactory> shared) : shared_(std::move(shared)) {}
+
+  grpc::experimental::Interceptor* CreateClientInterceptor(
+      grpc::experimental::ClientRpcInfo* call) override {
+    return shared_->CreateClientInterceptor(call);
+  }
+
+ private:
+  const std::shared_ptr<InterceptorFactory> shared_;
+};
+
 }  // namespace
 
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
@@ -33,13 +52,18 @@ std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
 }
 
 std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
-                                              const std::string& address) {
-  return NewGuardedChannel(credentials, address, nullptr);
+                                              const std::string& address,
+                                              const ClientInterceptors& interceptors) {
+  return NewGuardedChannel(credentials, address, nullptr, interceptors);
 }
 
 std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
                                                  const std::string& address,
-                                                 grpc_call_credentials* each_call) {
+                                                 grpc_call_credentials* each_call,
+                                                 const ClientInterceptors& interceptors) {
+  std::vector<std::unique_ptr<InterceptorFactory>> factories;
+  for (const auto& shared : interceptors)
+    factories.push_back(std::make_unique<SharedFactory>(shared));
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMinMs);
@@ -57,12 +81,13 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
   if (named.has_value()) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, named->name);
   const std::string& target = named.has_value() ? named->target : address;
   if (!credentials.uses_tls() && each_call == nullptr) {
-    return grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
+    return grpc::experimental::CreateCustomChannelWithInterceptors(
+        target, grpc::InsecureChannelCredentials(), arguments, std::move(factories));
   }
   const grpc_channel_args plain = arguments.c_channel_args();
   if (credentials.uses_tls()) {
     return grpc::CreateChannelInternal("", NewTlsChannel(target, credentials, &plain, each_call),
-                                       {});
+                                       std::move(factories));
   }
   // Only gRPC's C interface combines plaintext with credentials for calls.
   grpc_channel_credentials* insecure = grpc_insecure_credentials_create();
@@ -71,7 +96,7 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
   grpc_channel* channel = grpc_channel_create(target.c_str(), both, &plain);
   grpc_channel_credentials_release(both);
   grpc_channel_credentials_release(insecure);
-  return grpc::CreateChannelInternal("", channel, {});
+  return grpc::CreateChannelInternal("", channel, std::move(factories));
 }
 
 }  // namespace rasputin::client

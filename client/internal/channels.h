@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "client/client_options.h"
 #include "client/tls/credentials.h"
 
 struct grpc_call_credentials;
@@ -21,11 +22,13 @@ namespace rasputin::client {
 // address may be one of an AddressBook.
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
 std::shared_ptr<grpc::Channel> NewChannelWith(const Credentials& credentials,
-                                              const std::string& address);
+                                              const std::string& address,
+                                              const ClientInterceptors& interceptors = {});
 // Each call on this channel also gets `each_call`, unless that is null.
 std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
                                                  const std::string& address,
-                                                 grpc_call_credentials* each_call);
+                                                 grpc_call_credentials* each_call,
+                                                 const ClientInterceptors& interceptors);
 
 }  // namespace rasputin::client
 

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_join.h"
 #include "client/endpoint_text.h"
+#include "client/internal/error_table.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {
@@ -28,6 +29,8 @@ constexpr auto kHeadStart = std::chrono::milliseconds(250);
 // Connect blocks on one channel and polls the others at this interval.
 constexpr auto kPollInterval = std::chrono::milliseconds(10);
 constexpr auto kNamePollInterval = std::chrono::microseconds(200);
+// A connection that takes longer counts as a failure in the log.
+constexpr auto kSlowConnection = std::chrono::seconds(1);
 // A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
 constexpr int64_t kWaitingCallsMax = 500;
 
@@ -60,11 +63,14 @@ Endpoints::Endpoints(const ClientOptions& options)
     : Endpoints(options.endpoints, options.certs_dir, options.token_file,
                 options.random_first_endpoint) {
   on_wait_ = options.on_wait;
+  logger_ = options.logger;
+  interceptors_ = options.interceptors;
 }
 
 Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
                      std::string token_file, bool any_order)
     : addresses_(FullAddresses(std::move(addresses))),
+      text_(absl::StrJoin(addresses_, ",")),
       any_order_(any_order),
       source_(std::move(certs_dir), std::move(token_file)),
       diagnosis_(addresses_),
@@ -79,10 +85,11 @@ std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, b
   }
   Lane fresh{nullptr, Clock::now(), waiting};
   if (referral != nullptr) {
-    fresh.learned = std::make_shared<LearnedChannel>(*credentials_, address, *referral);
+    fresh.learned =
+        std::make_shared<LearnedChannel>(*credentials_, address, *referral, interceptors_);
     fresh.channel = fresh.learned->channel();
   } else {
-    fresh.channel = NewChannelWith(*credentials_, address);
+    fresh.channel = NewChannelWith(*credentials_, address, interceptors_);
   }
   return lanes.emplace_back(std::make_shared<Lane>(std::move(fresh)));
 }
@@ -201,7 +208,8 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
   const auto& [channels, late, credentials, any_node, edition, learned] = candidates;
   Diagnosis::Finding finding;
   size_t begun = 0;  // The number of channels that have started to connect.
-  Clock::time_point next_begins = Clock::now();
+  const Clock::time_point began = Clock::now();
+  Clock::time_point next_begins = began;
   while (true) {
     const auto end = channels.begin() + static_cast<ptrdiff_t>(begun);
     const auto ready = std::find_if(channels.begin(), end, IsReady);
@@ -216,6 +224,10 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
         (now >= next_begins || std::all_of(channels.begin(), end, IsFailing))) {
       next_begins = begun++ == 0 && late ? now : now + kHeadStart;
       continue;
+    }
+    if (now - began >= kSlowConnection ||
+        std::all_of(channels.begin(), channels.end(), IsFailing)) {
+      NoteFailure(finding.misfit.empty() ? kNoConnection : finding.misfit, began);
     }
     if (wait.IsOver() || finding.everywhere) return Connection{nullptr, credentials, finding};
     if (learned != nullptr && learned->IsReady()) return std::nullopt;
@@ -297,7 +309,7 @@ void Endpoints::Leave(const grpc::Channel* channel) {
   lanes.erase(std::remove_if(lanes.begin(), lanes.end(), has_failed), lanes.end());
 }
 
-std::string Endpoints::ToString() const { return absl::StrJoin(addresses_, ","); }
+std::string Endpoints::ToString() const { return text_; }
 
 bool AcceptsConnections(const std::string& address, std::chrono::milliseconds timeout) {
   const std::optional<HostPort> where = SplitHostPort(address);

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
 #include "client/internal/address_book.h"
@@ -85,6 +86,12 @@ class Endpoints {
   const ForkGuard& fork_guard() const { return fork_guard_; }
   // Returns ClientOptions::on_wait, which may be empty.
   const std::function<void(const std::string&)>& on_wait() const { return on_wait_; }
+  const ClientLogger& logger() const { return logger_; }
+  // These tell the logger about a call to these endpoints.
+  void NoteFailure(absl::string_view cause, std::chrono::steady_clock::time_point since) const {
+    logger_.OnFailure(text_, cause, since, std::chrono::steady_clock::now());
+  }
+  void NoteAnswer() const { logger_.OnAnswer(text_); }
 
  private:
   struct Lane {
@@ -129,9 +136,12 @@ class Endpoints {
 
   const ForkGuard fork_guard_;
   const std::vector<std::string> addresses_;
+  const std::string text_;
   // Without this, a client returns to an earlier endpoint as soon as that gives a connection.
   const bool any_order_;
   std::function<void(const std::string&)> on_wait_;
+  ClientLogger logger_;
+  ClientInterceptors interceptors_;
   CredentialSource source_;
   Diagnosis diagnosis_;
   std::mutex mutex_;

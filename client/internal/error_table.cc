@@ -29,4 +29,10 @@ bool MovesOn(const CallError& error) {
          error.detail->reason() == v1::ERROR_REASON_UNAUTHENTICATED;
 }
 
+bool IsSignOfOutage(const CallError& error) {
+  if (MovesOn(error)) return true;
+  return error.detail.has_value() && (error.detail->reason() == v1::ERROR_REASON_OVERLOADED ||
+                                      error.detail->reason() == v1::ERROR_REASON_CLOCKS_DIFFER);
+}
+
 }  // namespace rasputin::client

@@ -16,6 +16,12 @@ Failure FailureOfAttempt(const CallError& error);
 // Returns whether calls that any node can answer should go to another node from now on.
 bool MovesOn(const CallError& error);
 
+// Returns whether the error counts towards an outage [L-23]. A conflict and a refusal of the
+// request itself show that the cluster works.
+bool IsSignOfOutage(const CallError& error);
+// This is the cause of an outage in which no attempt can be sent.
+inline constexpr char kNoConnection[] = "no connection could be made";
+
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_

@@ -42,8 +42,10 @@ struct LeaderCache::Lookup {
   bool endpoint = false;
 };
 
-LeaderCache::LeaderCache(uint64_t only_cluster)
-    : only_cluster_(only_cluster), follower_choice_(RandomId()) {}
+LeaderCache::LeaderCache(const ClientOptions& options)
+    : only_cluster_(options.cluster_id), follower_choice_(RandomId()) {
+  if (options.respect_proxies) proxies_.emplace(options.endpoints);
+}
 
 LeaderCache::~LeaderCache() {
   if (queue_ == nullptr) return;
@@ -60,6 +62,7 @@ LeaderCache::Route LeaderCache::Find(const std::string& collection, const std::s
   Route route;
   route.range_id = RangeOf(collection, key);
   route.wants_check = TakeCheck(route.range_id, now);
+  if (proxies_.has_value() && !proxies_->FoundNode()) return route;
   if (follower) route.address = FollowerOf(route.range_id, now);
   if (route.address.empty()) route.address = AddressOf(router_.Leader(route.range_id), now);
   return route;
@@ -163,7 +166,10 @@ void LeaderCache::Learn(bool endpoint, const std::string& collection,
   }
   cluster_id_ = cluster;
   router_.LearnCollection(named);
-  for (const type::v1::StoreDescriptor& store : response.stores()) router_.LearnStore(store);
+  for (const type::v1::StoreDescriptor& store : response.stores()) {
+    router_.LearnStore(store);
+    if (proxies_.has_value()) proxies_->Compare(store.client_address(), now);
+  }
   const type::v1::RangeDescriptor* known = router_.Find(range.range_id());
   const bool news = known == nullptr || known->generation() < range.generation() ||
                     router_.Leader(range.range_id()) != leader;

@@ -21,6 +21,8 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "client/client_options.h"
+#include "client/internal/proxy_check.h"
 #include "client/route/router.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/v1/error.pb.h"
@@ -37,8 +39,8 @@ class LeaderCache {
     bool wants_check = false;   // The caller should call Check once a node has answered.
   };
 
-  // Unless `only_cluster` is 0, the cache learns nothing from the lookups of other clusters.
-  explicit LeaderCache(uint64_t only_cluster);
+  // Unless `cluster_id` is 0, the cache learns nothing from the lookups of other clusters.
+  explicit LeaderCache(const ClientOptions& options);
   // Cancels the checks that are under way.
   ~LeaderCache();
 
@@ -84,6 +86,7 @@ class LeaderCache {
   std::atomic<uint64_t> cluster_id_{0};
   uint64_t routers_cluster_ = 0;  // This is the last id that was not 0.
   Router router_;
+  std::optional<ProxyCheck> proxies_;                       // It is set with `respect_proxies`.
   std::map<const void*, std::unique_ptr<Lookup>> lookups_;  // The key is the tag in `queue_`.
   std::map<uint64_t, Clock::time_point> check_due_;         // The key is the range id.
   // Holds every address that Find has returned. Entries stay, because routes point to their keys.

@@ -78,14 +78,14 @@ struct LearnedChannel::Check {
 };
 
 LearnedChannel::LearnedChannel(const Credentials& credentials, const std::string& address,
-                               const Referral& referral)
+                               const Referral& referral, const ClientInterceptors& interceptors)
     : cluster_id_(referral.cluster_id),
       check_(std::make_unique<Check>()),
       reconnected_(std::make_shared<std::atomic<bool>>(false)) {
   CHECK_NE(cluster_id_, 0u);
   grpc_call_credentials* guard =
       ConnectionGuard::ToGrpc(std::make_unique<ConnectionGuard>(cluster_id_, reconnected_));
-  channel_ = NewGuardedChannel(credentials, address, guard);
+  channel_ = NewGuardedChannel(credentials, address, guard, interceptors);
   grpc_call_credentials_release(guard);
   admin::v1::LookupRangeRequest request;
   request.set_collection(*referral.collection);

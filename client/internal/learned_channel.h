@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 
+#include "client/client_options.h"
 #include "client/status.h"
 #include "client/tls/credentials.h"
 
@@ -33,7 +34,7 @@ class LearnedChannel {
 
   // Begins the check. The cluster id must not be 0 (CHECK).
   LearnedChannel(const Credentials& credentials, const std::string& address,
-                 const Referral& referral);
+                 const Referral& referral, const ClientInterceptors& interceptors = {});
   ~LearnedChannel();
 
   // Returns whether calls may use the channel. It waits at most `patience` for the check.

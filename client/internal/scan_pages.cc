@@ -68,7 +68,7 @@ class ScanPages : public Reader<ScanResponse> {
     if (absl::Status held = HoldSnapshot(); !held.ok()) return held;
     page->Clear();
     page_bytes_ = 0;
-    const std::string start = request_.start();
+    const std::string bound = MovingBound();
     const absl::Status status =
         caller_.Call(Plan(), [&](const Caller::Channel& channel, grpc::ClientContext* context) {
           return Attempt(channel, context->deadline(), page);
@@ -77,13 +77,17 @@ class ScanPages : public Reader<ScanResponse> {
     page->set_more(!ended_);
     if (status.ok()) return true;
     stream_.reset();
-    const bool advanced = request_.start() != start;
+    const bool advanced = MovingBound() != bound;
     // A call whose time runs out between two attempts ends with the failure of the last one.
     const bool timed_out = absl::IsDeadlineExceeded(status) || absl::IsUnavailable(status);
     // A slow scan goes on for as long as it advances, with or without rows.
     if (!advanced || !timed_out || IsLate()) error_ = Explain(status);
     if (advanced) return true;
     return error_;
+  }
+
+  const std::string& MovingBound() const {
+    return request_.reverse() ? request_.end() : request_.start();
   }
 
   bool IsLate() const { return Clock::now() + kPageTimeMin >= caller_.options().ends_at; }
@@ -102,6 +106,7 @@ class ScanPages : public Reader<ScanResponse> {
     CallPlan plan{&request_.collection(), request_.mutable_start()};
     plan.follower = request_.at() != 0 || request_.staleness_max_ms() != 0;
     plan.attempt_time_max = Clock::duration::zero();
+    plan.progress = &responses_;
     if (stream_ != nullptr) plan.first_choice = &stream_->channel();
     return plan;
   }
@@ -175,6 +180,7 @@ class ScanPages : public Reader<ScanResponse> {
   }
 
   void Take(ScanResponse* part, ScanResponse* page) {
+    ++responses_;
     read_version_ = std::min(read_version_.value_or(~uint64_t{0}), part->read_version());
     const uint64_t rows = std::min(static_cast<uint64_t>(part->rows_size()), rows_asked_);
     const bool whole = rows == static_cast<uint64_t>(part->rows_size());
@@ -184,11 +190,8 @@ class ScanPages : public Reader<ScanResponse> {
     }
     rows_asked_ -= rows;
     rows_left_ -= rows;
-    if (rows != 0) request_.set_start(KeyAfter(page->rows().rbegin()->key()));
-    const bool last_key = rows != 0 && request_.start().empty();
-    if (whole && part->more() && part->resume_key() > request_.start()) {
-      request_.set_start(part->resume_key());
-    }
+    const bool last_key = rows != 0 && !GoOnBehindKey(page->rows().rbegin()->key(), &request_);
+    if (whole) GoOnBehindResponse(*part, &request_);
     ended_ = rows_left_ == 0 || last_key ||
              (!request_.end().empty() && request_.start() >= request_.end());
   }
@@ -196,7 +199,7 @@ class ScanPages : public Reader<ScanResponse> {
   const Caller caller_;
   uint64_t page_rows_max_ = 0;
   uint64_t page_rows_ = kPageRowsMax;
-  ScanRequest request_;  // It begins behind the last key.
+  ScanRequest request_;  // It says what is still to be read.
   uint64_t rows_left_;
   std::chrono::milliseconds attempt_time_;
   absl::Status error_;  // It is reported after the rows that came before it.
@@ -205,6 +208,7 @@ class ScanPages : public Reader<ScanResponse> {
   std::optional<uint64_t> read_version_;
   bool ended_ = false;
   size_t page_bytes_ = 0;
+  uint64_t responses_ = 0;
   ForkGuarded<Stream> stream_;
   uint64_t rows_asked_ = 0;  // The stream may still bring so many.
 };
@@ -213,6 +217,25 @@ class ScanPages : public Reader<ScanResponse> {
 
 std::unique_ptr<Reader<ScanResponse>> OpenScanPages(Caller caller, ScanRequest request) {
   return std::make_unique<ScanPages>(std::move(caller), std::move(request));
+}
+
+bool GoOnBehindKey(const std::string& key, ScanRequest* request) {
+  if (request->reverse()) {
+    request->set_end(key);
+    return key > request->start();
+  }
+  request->set_start(KeyAfter(key));
+  return !request->start().empty();
+}
+
+void GoOnBehindResponse(const ScanResponse& response, ScanRequest* request) {
+  const std::string& key = response.resume_key();
+  if (!response.more() || key.empty()) return;
+  if (!request->reverse()) {
+    if (key > request->start()) request->set_start(key);
+  } else if (request->end().empty() || key < request->end()) {
+    request->set_end(key);
+  }
 }
 
 std::string KeyAfter(const std::string& key) {

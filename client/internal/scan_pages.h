@@ -18,6 +18,11 @@ namespace rasputin::client {
 std::unique_ptr<Reader<kv::v1::ScanResponse>> OpenScanPages(Caller caller,
                                                             kv::v1::ScanRequest request);
 
+// Narrows a scan to what follows `key` in its direction. Returns false if no key can follow.
+bool GoOnBehindKey(const std::string& key, kv::v1::ScanRequest* request);
+// Narrows a scan to what follows a response, all of whose rows have been taken.
+void GoOnBehindResponse(const kv::v1::ScanResponse& response, kv::v1::ScanRequest* request);
+
 // Returns the lowest key above `key` that is not too long, or "" if there is none.
 std::string KeyAfter(const std::string& key);
 

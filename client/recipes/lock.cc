@@ -8,9 +8,11 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/internal/either_cancellation.h"
 #include "client/internal/repeat_status.h"
 #include "client/recipes/follow_key.h"
+#include "client/status.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/lock/v1/lock.pb.h"
 
@@ -52,9 +54,13 @@ class Contender {
       absl::StatusOr<uint64_t> token = IfLeaseHolds(Ask(/*no_wait=*/last, until));
       if (token.value_or(0) != 0) return token;
       if (wait_.IsCancelled()) break;
-      if (last) return token.ok() ? HeldByAnother() : token.status();
+      if (last) return token.ok() ? HeldByAnother() : Unanswered(token.status());
       if (token.ok()) continue;
       if (!MayPass(token.status())) return token;
+      // A grant has just had the client's whole deadline, so a last question would only double
+      // that.
+      if (lease_ == nullptr && token.status() != LeaseEnded() && wait_.IsOver())
+        return Unanswered(token.status());
       wait_.Pause(kPauseAfterFailedAcquire);
     }
     return absl::CancelledError("the caller has cancelled the wait");
@@ -85,6 +91,15 @@ class Contender {
 
  private:
   using Clock = std::chrono::steady_clock;
+
+  // Programs take DEADLINE_EXCEEDED for a lock that another holds [L-14].
+  absl::Status Unanswered(const absl::Status& last) const {
+    const bool task_is_over = Clock::now() >= client_->options().ends_at;
+    if (!absl::IsDeadlineExceeded(last) || (task_is_over && lease_ != nullptr)) return last;
+    return NotReachedError(absl::StrCat(
+        "no node has said whether the lock is free; check the endpoints and the cluster: ",
+        last.message()));
+  }
 
   // Ask, TokenIn and Claim return the token, or 0 if another holds the lock.
   absl::StatusOr<uint64_t> Ask(bool no_wait, Clock::time_point until) {

@@ -40,9 +40,9 @@ struct LockOptions {
 class Lock {
  public:
   // Waits for the lock, also through an outage of the cluster. It tries at least once, and returns
-  // DEADLINE_EXCEEDED if another still holds the lock at `wait.until`. A call to the cluster that
-  // is under way may delay that by the client's deadline. A waiter whose lease is lost goes to the
-  // end of the queue. The client must outlive the lock.
+  // DEADLINE_EXCEEDED if another still holds the lock at `wait.until`, or UNAVAILABLE if no node
+  // answers then. A call that is under way may delay that by the client's deadline. A waiter whose
+  // lease is lost goes to the end of the queue. The client must outlive the lock.
   static absl::StatusOr<std::unique_ptr<Lock>> Acquire(Client* client, const LockOptions& options,
                                                        const WaitOptions& wait = {});
   // Releases the lock.

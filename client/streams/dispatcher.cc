@@ -37,11 +37,12 @@ std::atomic<int> busy_pipelines{0};
 Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
                        const Cancellation* cancellation)
     : options_(options),
+      endpoints_text_(absl::StrJoin(options.endpoints, ",")),
       queue_(queue),
       window_(window),
       cancellation_(cancellation),
       seed_(RandomId()),
-      leaders_(options.cluster_id),
+      leaders_(options),
       source_(options.certs_dir, options.token_file),
       diagnosis_(options.endpoints),
       book_(options.endpoints, /*random_first=*/true) {}
@@ -163,6 +164,10 @@ void Dispatcher::Route(OperationPtr operation) {
 void Dispatcher::RouteUnconnected() {
   const bool limited = options_.connect_time_max.count() != 0 && AnyLink() == nullptr;
   const Diagnosis::Finding finding = Diagnose();
+  if (AnyLink() == nullptr) {
+    options_.logger.OnFailure(endpoints_text_,
+                              finding.misfit.empty() ? kNoConnection : finding.misfit, now_, now_);
+  }
   for (OperationPtr& operation : std::exchange(unconnected_, {})) {
     Clock::time_point until = operation->send_by;
     if (limited && operation->judge == nullptr) {
@@ -174,8 +179,7 @@ void Dispatcher::RouteUnconnected() {
       Route(std::move(operation));
     } else {
       Fail(std::move(operation),
-           NotReachedError(absl::StrCat("no node could be reached at ",
-                                        absl::StrJoin(options_.endpoints, ","),
+           NotReachedError(absl::StrCat("no node could be reached at ", endpoints_text_,
                                         finding.misfit.empty() ? "" : ": ", finding.misfit)));
     }
   }
@@ -185,8 +189,12 @@ NodeLink* Dispatcher::LinkTo(absl::string_view address, const Referral* referral
   const auto known = links_.find(address);
   if (known != links_.end()) return &known->second;
   const std::string name(address);
-  const NodeLink::Shared shared{queue_, &sessions_, this, options_.attempt_time_max,
-                                options_.cluster_id};
+  const NodeLink::Shared shared{queue_,
+                                &sessions_,
+                                this,
+                                options_.attempt_time_max,
+                                options_.cluster_id,
+                                options_.interceptors};
   return &links_.try_emplace(name, name, *credentials_, shared, referral).first->second;
 }
 
@@ -244,6 +252,7 @@ void Dispatcher::CheckRoute(const NodeLink& link, PendingOperation* operation) {
 void Dispatcher::OnResponse(const NodeLink& link, OperationPtr operation,
                             kv::v1::PipelineResult* result) {
   source_.OnAccepted(link.credentials());
+  options_.logger.OnAnswer(endpoints_text_);
   CheckRoute(link, operation.get());
   Finish(std::move(operation), result);
 }
@@ -273,7 +282,14 @@ void Dispatcher::OnError(const NodeLink& link, OperationPtr operation, const Cal
   const AttemptJudge::Next next =
       operation->judge->OnError(error, link.address(), better_route, operation->deadline - now_);
   if (MovesOn(error)) MoveOnFrom(link);
+  if (IsSignOfOutage(error)) {
+    const Clock::time_point since = operation->error.ok() ? now_ : operation->started;
+    options_.logger.OnFailure(endpoints_text_, error.message, since, now_);
+  } else {
+    options_.logger.OnAnswer(endpoints_text_);
+  }
   if (!next.decision.retry) return Fail(std::move(operation), next.status);
+  options_.logger.OnRepeat(link.address(), error.message);
   operation->error = next.status;
   waiting_.emplace(now_ + next.decision.wait, std::move(operation));
 }

@@ -83,6 +83,7 @@ class Dispatcher : private NodeLink::Listener {
   void Finish(OperationPtr operation, const absl::StatusOr<kv::v1::PipelineResult*>& result);
 
   const ClientOptions options_;
+  const std::string endpoints_text_;
   grpc::CompletionQueue* const queue_;
   Window* const window_;
   const Cancellation* const cancellation_;

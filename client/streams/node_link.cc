@@ -37,26 +37,33 @@ uint32_t TimeoutMs(std::chrono::nanoseconds wait) {
       std::clamp<int64_t>(timeout.count(), 1, std::numeric_limits<uint32_t>::max()));
 }
 
-std::string PoolKeyOf(const Credentials& credentials, const std::string& address) {
-  return absl::StrCat(address, " ", credentials.token, " ", credentials.folder.chain_pem, " ",
-                      credentials.folder.authorities_pem);
+std::string PoolKeyOf(const Credentials& credentials, const std::string& address,
+                      const ClientInterceptors& interceptors) {
+  std::string key = absl::StrCat(address, " ", credentials.token, " ", credentials.folder.chain_pem,
+                                 " ", credentials.folder.authorities_pem);
+  for (const auto& factory : interceptors) absl::StrAppend(&key, " ", absl::Hex(factory.get()));
+  return key;
 }
 
 std::shared_ptr<grpc::Channel> TakeChannel(const Credentials& credentials,
-                                           const std::string& address) {
+                                           const std::string& address,
+                                           const ClientInterceptors& interceptors) {
   static auto* const kPool = new ChannelPool<grpc::Channel>;
-  return kPool->Take(PoolKeyOf(credentials, address), std::chrono::steady_clock::now(),
-                     [&] { return NewChannelWith(credentials, address); });
+  return kPool->Take(PoolKeyOf(credentials, address, interceptors),
+                     std::chrono::steady_clock::now(),
+                     [&] { return NewChannelWith(credentials, address, interceptors); });
 }
 
 std::shared_ptr<LearnedChannel> TakeLearnedChannel(const Credentials& credentials,
                                                    const std::string& address,
-                                                   const Referral& referral) {
+                                                   const Referral& referral,
+                                                   const ClientInterceptors& interceptors) {
   static auto* const kPool = new ChannelPool<LearnedChannel>;
-  return kPool->Take(absl::StrCat(referral.cluster_id, " ", PoolKeyOf(credentials, address)),
-                     std::chrono::steady_clock::now(), [&] {
-                       return std::make_shared<LearnedChannel>(credentials, address, referral);
-                     });
+  return kPool->Take(
+      absl::StrCat(referral.cluster_id, " ", PoolKeyOf(credentials, address, interceptors)),
+      std::chrono::steady_clock::now(), [&] {
+        return std::make_shared<LearnedChannel>(credentials, address, referral, interceptors);
+      });
 }
 
 }  // namespace
@@ -101,9 +108,11 @@ NodeLink::NodeLink(const std::string& address, CredentialsPtr credentials, const
     : address_(address),
       credentials_(std::move(credentials)),
       shared_(shared),
-      learned_(referral == nullptr ? nullptr
-                                   : TakeLearnedChannel(*credentials_, address, *referral)),
-      channel_(learned_ != nullptr ? learned_->channel() : TakeChannel(*credentials_, address)),
+      learned_(referral == nullptr
+                   ? nullptr
+                   : TakeLearnedChannel(*credentials_, address, *referral, shared.interceptors)),
+      channel_(learned_ != nullptr ? learned_->channel()
+                                   : TakeChannel(*credentials_, address, shared.interceptors)),
       stub_(channel_) {}
 
 NodeLink::~NodeLink() { CHECK(stream_ == nullptr && single_calls_.empty()); }

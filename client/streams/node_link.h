@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "client/client_options.h"
 #include "client/internal/learned_channel.h"
 #include "client/status.h"
 #include "client/streams/pending_operation.h"
@@ -54,6 +55,7 @@ class NodeLink {
     Listener* listener = nullptr;
     std::chrono::nanoseconds attempt_time_max{0};  // 0 means no limit.
     uint64_t cluster_id = 0;                       // See ClientOptions.
+    ClientInterceptors interceptors{};
   };
 
   // `referral` is null for an endpoint.

@@ -30,7 +30,41 @@ Result CreateCollection(const Invocation& call) {
   request.set_name(call.command.value("collection", ""));
   request.set_type(kind);
   Fill(call.command, request.mutable_options());
+  if (Has(call.command, "options")) Fill(call.command["options"], request.mutable_options());
   return NoResult(call.clients->admin.CreateCollection(request).status());
+}
+
+Json CollectionJson(const type::v1::Collection& collection) {
+  const std::string& kind = CollectionType_Name(collection.type());
+  return {{"collection", collection.name()},
+          {"type", absl::AsciiStrToLower(absl::StripPrefix(kind, "COLLECTION_TYPE_"))},
+          {"options",
+           Pick(collection.options(), {"replication_factor", "history_retention_ms", "quota_bytes",
+                                       "retention_ms", "retention_bytes", "partitions"})}};
+}
+
+Result GetCollection(const Invocation& call) {
+  const auto found = call.clients->admin.GetCollection(call.command.value("collection", ""));
+  if (!found.ok()) return found.status();
+  return CollectionJson(found->collection());
+}
+
+Result ListCollections(const Invocation& call) {
+  const auto found = call.clients->admin.ListCollections();
+  if (!found.ok()) return found.status();
+  Json list = Json::array();
+  for (const auto& collection : found->collections()) list.push_back(CollectionJson(collection));
+  return list;
+}
+
+Result UpdateCollection(const Invocation& call) {
+  admin::v1::UpdateCollectionRequest request;
+  request.set_name(call.command.value("collection", ""));
+  const auto found = call.clients->admin.GetCollection(request.name());
+  if (!found.ok()) return found.status();
+  *request.mutable_options() = found->collection().options();
+  Fill(call.command["options"], request.mutable_options());
+  return NoResult(call.clients->admin.UpdateCollection(request).status());
 }
 
 Result DropCollection(const Invocation& call) {
@@ -259,6 +293,9 @@ DriverCommands CollectionCommands() {
   constexpr auto kWrites = DriverCommand::kWrites;
   return {{"create_collection", {kWrites, CreateCollection}},
           {"drop_collection", {kWrites, DropCollection}},
+          {"get_collection", {kReads, GetCollection}},
+          {"list_collections", {kReads, ListCollections}},
+          {"update_collection", {kWrites, UpdateCollection}},
           {"log_append", {kWrites, Append}},
           {"log_read", {kReads, Read}},
           {"log_trim", {kWrites, Trim}},

@@ -12,8 +12,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -28,6 +30,7 @@
 #include "client/recipes/cache.h"
 #include "client/recipes/lock.h"
 #include "client/timeseries.h"
+#include "client/transaction.h"
 #include "tests/clients/cpp/messages.h"
 
 namespace rasputin::tests {
@@ -51,7 +54,26 @@ struct OpenIterator {
   absl::StatusOr<bool> goes_on = true;
 };
 
+// Collects what the library logs. Thread-safe.
+class LoggedLines {
+ public:
+  void Add(int severity, std::string_view line) {
+    const char* const names[] = {"debug", "info", "warning"};
+    const std::lock_guard<std::mutex> lock(mutex_);
+    lines_.push_back({{"severity", names[severity]}, {"message", line}});
+  }
+  Json All() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return lines_;
+  }
+
+ private:
+  std::mutex mutex_;
+  Json lines_ = Json::array();
+};
+
 struct DriverState {
+  std::shared_ptr<LoggedLines> logged;
   std::unique_ptr<Clients> clients;
   std::unique_ptr<client::LeaseKeeper> lease;
   std::unique_ptr<client::Lock> lock;
@@ -113,6 +135,9 @@ std::chrono::steady_clock::time_point EndOfWait(const Json& command);
 // Adds the records of a log, as `log_read` shows them.
 void AddRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches,
                 OpenIterator::Items* items);
+
+// Carries out the `steps` of a command, and adds what they have read.
+absl::Status RunSteps(const Json& command, client::Transaction* transaction, Json* reads);
 
 // Returns an entry, or null.
 Json EntryJson(const Json& key, const kv::v1::GetResponse& response);

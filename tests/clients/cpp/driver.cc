@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 #include <google/protobuf/stubs/common.h>
 #include <grpc/grpc.h>
+#include <grpcpp/support/client_interceptor.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -31,6 +32,22 @@ std::string LineOf(const Json& answer) {
   return answer.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
+class HeaderAdder : public grpc::experimental::Interceptor {
+  void Intercept(grpc::experimental::InterceptorBatchMethods* batch) override {
+    using Point = grpc::experimental::InterceptionHookPoints;
+    if (batch->QueryInterceptionHookPoint(Point::PRE_SEND_INITIAL_METADATA)) {
+      batch->GetSendInitialMetadata()->emplace("x-driver", "observed");
+    }
+    batch->Proceed();
+  }
+};
+
+class HeaderAdders : public grpc::experimental::ClientInterceptorFactoryInterface {
+  HeaderAdder* CreateClientInterceptor(grpc::experimental::ClientRpcInfo*) override {
+    return new HeaderAdder;
+  }
+};
+
 void Close(DriverState& state) {
   state.iterator.reset();
   state.cache.reset();
@@ -56,7 +73,16 @@ absl::Status Connect(const Json& command, DriverState& state) {
   }
   options.certs_dir = command.value("certs_dir", "");
   options.token_file = command.value("token_file", "");
-  options.look_up_leaders = Has(command, "routing");
+  options.respect_proxies = Has(command, "usual_routing");
+  options.look_up_leaders = Has(command, "routing") || options.respect_proxies;
+  state.logged = std::make_shared<LoggedLines>();
+  if (Has(command, "observed")) {
+    const auto collect = [lines = state.logged](auto severity, const std::string& line) {
+      lines->Add(static_cast<int>(severity), line);
+    };
+    options.logger = client::ClientLogger(collect, client::ClientLogger::Severity::kDebug);
+    options.interceptors = {std::make_shared<HeaderAdders>()};
+  }
   options.random_first_endpoint = true;
   state.clients = std::make_unique<Clients>(
       Clients{client::Client(options), client::Log(options), client::Objects(options),
@@ -158,6 +184,8 @@ Json Answer(const Json& command, DriverState& state) {
     result["fork"] = "unused";
   } else if (name == "close") {
     Close(state);
+  } else if (name == "logged") {
+    result = state.logged->All();
   } else if (name == "stop") {
     state.iterator.reset();
   } else if (name == "parallel") {

@@ -19,18 +19,6 @@ using Result = absl::StatusOr<Json>;
 
 constexpr char kOwnError[] = "the driver's own error";
 
-kv::v1::GetRequest GetOf(const Json& command) {
-  auto request = MessageOf<kv::v1::GetRequest>(command);
-  if (Has(command, "read_index")) request.set_consistency(type::v1::CONSISTENCY_READ_INDEX);
-  return request;
-}
-
-kv::v1::SetRequest SetOf(const Json& command) {
-  auto request = MessageOf<kv::v1::SetRequest>(command);
-  if (Has(command, "quorum")) request.set_durability(type::v1::DURABILITY_QUORUM);
-  return request;
-}
-
 Json Shown(const Json& command, const kv::v1::GetResponse& response) {
   return EntryJson(command["key"], response);
 }
@@ -52,6 +40,10 @@ Json Shown(const Json& /*command*/, const kv::v1::DeleteResponse& response) {
   return result;
 }
 
+Json Shown(const Json& /*command*/, const kv::v1::AddResponse& response) {
+  return {{"sum", response.sum()}};
+}
+
 template <typename Response>
 Result ResultOf(const Json& command, const absl::StatusOr<Response>& response) {
   if (!response.ok()) return response.status();
@@ -62,6 +54,7 @@ Result ResultOf(const Json& command, const kv::v1::BatchResult& result) {
   if (result.has_error()) return client::StatusOf(result.error());
   if (result.has_get()) return Shown(command, result.get());
   if (result.has_set()) return Shown(command, result.set());
+  if (result.has_add()) return Shown(command, result.add());
   return result.has_cas() ? Shown(command, result.cas()) : Shown(command, result.delete_());
 }
 
@@ -77,16 +70,18 @@ Json AnswersOf(const Json& commands,
 
 // An operation of a batch or a commit has a field with the name of its command.
 void FillOperation(const Json& command, google::protobuf::Message* operation) {
-  const auto* const kind = operation->GetDescriptor()->FindFieldByName(command["op"]);
+  const std::string name = command["op"];
+  const auto* const kind =
+      operation->GetDescriptor()->FindFieldByName(name == "atomic_add" ? "add" : name);
   Fill(command, operation->GetReflection()->MutableMessage(operation, kind));
 }
 
 Result Get(const Invocation& call) {
-  return ResultOf(call.command, call.clients->keys.Get(GetOf(call.command)));
+  return ResultOf(call.command, call.clients->keys.Get(call.As<kv::v1::GetRequest>()));
 }
 
 Result Set(const Invocation& call) {
-  return ResultOf(call.command, call.clients->keys.Set(SetOf(call.command)));
+  return ResultOf(call.command, call.clients->keys.Set(call.As<kv::v1::SetRequest>()));
 }
 
 Result Cas(const Invocation& call) {
@@ -97,9 +92,31 @@ Result Delete(const Invocation& call) {
   return ResultOf(call.command, call.clients->keys.Delete(call.As<kv::v1::DeleteRequest>()));
 }
 
+Result AtomicAdd(const Invocation& call) {
+  return ResultOf(call.command, call.clients->keys.Add(call.As<kv::v1::AddOperation>(),
+                                                       call.command.value("collection", "")));
+}
+
+Result Counted(const absl::StatusOr<uint64_t>& count) {
+  if (!count.ok()) return count.status();
+  return Json{{"count", *count}};
+}
+
+Result Count(const Invocation& call) {
+  kv::v1::ScanRequest request;
+  FillInterval(call.command, &request);
+  return Counted(call.clients->keys.Count(request));
+}
+
+Result DeleteInterval(const Invocation& call) {
+  txn::v1::Interval interval;
+  FillInterval(call.command, &interval);
+  return Counted(call.clients->keys.DeleteInterval(interval));
+}
+
 Result Batch(const Invocation& call) {
-  kv::v1::BatchRequest request;
-  request.set_collection(call.command.value("collection", ""));
+  auto request = call.As<kv::v1::BatchRequest>();
+  request.clear_operations();
   const Json& operations = ListIn(call.command, "operations");
   for (const Json& operation : operations) FillOperation(operation, request.add_operations());
   const auto response = call.clients->keys.Batch(std::move(request));
@@ -119,8 +136,8 @@ Result Pipeline(const Invocation& call) {
     const auto done = [&, i](const auto& response) {
       answers[i] = AnswerOf(ResultOf(operations[i], response), operations[i]["op"] != "get");
     };
-    if (command["op"] == "get") pipeline.Get(GetOf(command), done);
-    if (command["op"] == "set") pipeline.Set(SetOf(command), done);
+    if (command["op"] == "get") pipeline.Get(MessageOf<kv::v1::GetRequest>(command), done);
+    if (command["op"] == "set") pipeline.Set(MessageOf<kv::v1::SetRequest>(command), done);
     if (command["op"] == "cas") pipeline.Cas(MessageOf<kv::v1::CasRequest>(command), done);
     if (command["op"] == "delete") pipeline.Delete(MessageOf<kv::v1::DeleteRequest>(command), done);
   }
@@ -147,6 +164,7 @@ Result Snapshot(const Invocation& call) {
 Result Commit(const Invocation& call) {
   txn::v1::CommitRequest request;
   for (const Json& one : ListIn(call.command, "comparisons")) Fill(one, request.add_comparisons());
+  for (const Json& one : ListIn(call.command, "appends")) Fill(one, request.add_appends());
   for (const auto& [name, branch] : {std::pair("operations", request.mutable_operations()),
                                      std::pair("otherwise", request.mutable_otherwise())}) {
     for (const Json& command : ListIn(call.command, name)) {
@@ -159,6 +177,7 @@ Result Commit(const Invocation& call) {
   if (!response.ok()) return response.status();
   Json result = Pick(*response, {"success", "version", "failed_comparison"});
   const char* const branch = response->success() ? "operations" : "otherwise";
+  result["appended"] = PickEach(response->appended(), {"stream", "partition", "first_offset"});
   result["results"] = AnswersOf(ListIn(call.command, branch), response->results());
   return result;
 }
@@ -184,6 +203,8 @@ absl::Status Step(const Json& step, client::Transaction* transaction, Json* read
   if (name == "scan") return ScanStep(step, transaction, reads);
   if (name == "set") transaction->Set(MessageOf<kv::v1::SetOperation>(step), collection);
   if (name == "delete") transaction->Delete(key, collection);
+  if (name == "atomic_add") transaction->Add(MessageOf<kv::v1::AddOperation>(step), collection);
+  if (name == "log_append") transaction->Append(MessageOf<txn::v1::LogAppend>(step));
   if (name == "require") transaction->Require(MessageOf<txn::v1::Comparison>(step));
   if (name == "log_set_position") transaction->SetPosition(MessageOf<txn::v1::LogPosition>(step));
   if (name != "get" && name != "add") return absl::OkStatus();
@@ -204,10 +225,7 @@ Result Transact(const Invocation& call) {
   const auto version = RunTransaction(&call.clients->keys, [&](client::Transaction* transaction) {
     ++runs;
     reads = Json::array();
-    for (const Json& step : ListIn(call.command, "steps")) {
-      if (absl::Status done = Step(step, transaction, &reads); !done.ok()) return done;
-    }
-    return absl::OkStatus();
+    return RunSteps(call.command, transaction, &reads);
   });
   const bool failed = version.status().message() == kOwnError;
   if (!version.ok() && !failed) return version.status();
@@ -215,6 +233,13 @@ Result Transact(const Invocation& call) {
 }
 
 }  // namespace
+
+absl::Status RunSteps(const Json& command, client::Transaction* transaction, Json* reads) {
+  for (const Json& step : ListIn(command, "steps")) {
+    if (absl::Status done = Step(step, transaction, reads); !done.ok()) return done;
+  }
+  return absl::OkStatus();
+}
 
 Json EntryJson(const Json& key, const kv::v1::GetResponse& response) {
   if (!response.found()) return nullptr;
@@ -227,11 +252,19 @@ Json EntryJson(const Json& key, const kv::v1::GetResponse& response) {
 DriverCommands KeyCommands() {
   constexpr auto kReads = DriverCommand::kReads;
   constexpr auto kWrites = DriverCommand::kWrites;
-  return {{"get", {kReads, Get}},        {"set", {kWrites, Set}},
-          {"cas", {kWrites, Cas}},       {"delete", {kWrites, Delete}},
-          {"batch", {kWrites, Batch}},   {"pipeline", {kWrites, Pipeline}},
-          {"scan", {kReads, Scan}},      {"snapshot", {kReads, Snapshot}},
-          {"commit", {kWrites, Commit}}, {"transaction", {kWrites, Transact}}};
+  return {{"get", {kReads, Get}},
+          {"set", {kWrites, Set}},
+          {"cas", {kWrites, Cas}},
+          {"delete", {kWrites, Delete}},
+          {"batch", {kWrites, Batch}},
+          {"pipeline", {kWrites, Pipeline}},
+          {"scan", {kReads, Scan}},
+          {"snapshot", {kReads, Snapshot}},
+          {"commit", {kWrites, Commit}},
+          {"transaction", {kWrites, Transact}},
+          {"atomic_add", {kWrites, AtomicAdd}},
+          {"count", {kReads, Count}},
+          {"delete_interval", {kWrites, DeleteInterval}}};
 }
 
 }  // namespace rasputin::tests

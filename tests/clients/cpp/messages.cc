@@ -51,6 +51,13 @@ void Put(const Json& value, const FieldDescriptor* field, Message* message) {
       return put(&Reflection::SetUInt32, &Reflection::AddUInt32, value.get<uint32_t>());
     case FieldDescriptor::TYPE_UINT64:
       return put(&Reflection::SetUInt64, &Reflection::AddUInt64, NumberOf(value));
+    case FieldDescriptor::TYPE_SINT32:
+      return put(&Reflection::SetInt32, &Reflection::AddInt32, value.get<int32_t>());
+    case FieldDescriptor::TYPE_INT64:
+      return put(&Reflection::SetInt64, &Reflection::AddInt64, value.get<int64_t>());
+    case FieldDescriptor::TYPE_ENUM:
+      return put(&Reflection::SetEnum, &Reflection::AddEnum,
+                 field->enum_type()->FindValueByName(value.get<std::string>()));
     case FieldDescriptor::TYPE_DOUBLE:
       return put(&Reflection::SetDouble, &Reflection::AddDouble, value.get<double>());
     case FieldDescriptor::TYPE_STRING:
@@ -58,6 +65,7 @@ void Put(const Json& value, const FieldDescriptor* field, Message* message) {
     case FieldDescriptor::TYPE_BYTES:
       return put(&Reflection::SetString, &Reflection::AddString, BytesOf(value));
     default:
+      if (!field->is_repeated()) return Fill(value, access->MutableMessage(message, field));
       // A header is a pair.
       return Fill(value.is_array() ? Json{{"name", value[0]}, {"value", value[1]}} : value,
                   access->AddMessage(message, field));
@@ -127,6 +135,11 @@ const Json& ListIn(const Json& command, const std::string& name) {
 void Fill(const Json& command, Message* message) {
   for (int i = 0; i < message->GetDescriptor()->field_count(); ++i) {
     const FieldDescriptor* const field = message->GetDescriptor()->field(i);
+    if (field->name() == "consistency" && Has(command, "read_index"))
+      Put("CONSISTENCY_READ_INDEX", field, message);
+    if (field->name() == "durability" && Has(command, "quorum"))
+      Put("DURABILITY_QUORUM", field, message);
+    if (command.contains(NameOf(field))) message->GetReflection()->ClearField(message, field);
     if (!Has(command, NameOf(field))) continue;
     const Json& value = command[NameOf(field)];
     if (!field->is_repeated()) {

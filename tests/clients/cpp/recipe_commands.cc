@@ -103,7 +103,7 @@ Result CacheGet(const Invocation& call) {
 
 Result Produce(const Invocation& call) {
   const auto request = call.As<log::v1::ProduceRequest>();
-  client::LogProducerOptions options{request.collection(), request.stream()};
+  client::LogProducerOptions options{request.collection(), request.stream(), request.durability()};
   options.divide_at_node = true;
   const auto producer = client::LogProducer::Open(&call.clients->log, options);
   if (!producer.ok()) return producer.status();
@@ -122,6 +122,7 @@ Result OpenMember(const Invocation& call) {
   if (Has(call.command, "ttl_ms")) options.ttl = milliseconds(NumberIn(call.command, "ttl_ms"));
   options.skip_trimmed = request.skip_trimmed();
   options.limit = request.limit();
+  options.processing_timeout = milliseconds(NumberIn(call.command, "processing_timeout_ms"));
   const Clients& own = *call.state.clients;
   return call.Open([member = std::make_shared<client::LogMember>(own.keys, own.log, options),
                     stop = call.cancellation, &state = call.state](OpenIterator::Items* items) {
@@ -130,7 +131,9 @@ Result OpenMember(const Invocation& call) {
     if (!found.value_or(false)) return found;
     OpenIterator::Items records;
     AddRecords(delivery.batches, &records);
-    items->push_back({{"partition", delivery.position.partition()}, {"records", records}});
+    items->push_back({{"partition", delivery.position.partition()},
+                      {"records", records},
+                      {"failures", delivery.failures}});
     state.position = delivery.position;
     return found;
   });
@@ -144,7 +147,8 @@ Result CommitDelivery(const Invocation& call) {
     const int64_t sum = std::stoll(value->value_or("0")) + call.command["amount"].get<int64_t>();
     transaction->Set(key, std::to_string(sum));
     transaction->SetPosition(call.state.position);
-    return absl::OkStatus();
+    Json reads;
+    return RunSteps(call.command, transaction, &reads);
   };
   return NoResult(RunTransaction(&call.clients->keys, add).status());
 }

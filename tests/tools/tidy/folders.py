@@ -16,7 +16,7 @@ from source_file import Finding, SourceFile
 ORDER = {
     "consensus": "core lease log|wire driver",
     "kv": "format|engine bulk|range_state|locks history|. "
-          "pairs|txn|changes|client_leases|log|object|timeseries|etcd types",
+          "pairs|changes|client_leases|log|object|timeseries|etcd txn types",
     "range": "types|client_leases placement|load|meta|changes|async replica state health "
              "review|leases lifecycle startup|snapshot repair|turn garbage|integrity . offline",
     "server": "front|os telemetry net loop status node",
@@ -41,8 +41,8 @@ ORDER = {
 # The public headers of the C++ library that its inner folders need.
 _HEADERS_ABOVE = {
     "client/internal": "call_options cancellation client_options endpoint_text limits reader "
-                       "status",
-    "client/streams": "cancellation client status",
+                       "status client_logger",
+    "client/streams": "cancellation client client_options status",
 }
 
 _TABLE = "ORDER in tests/tools/tidy/folders.py"
