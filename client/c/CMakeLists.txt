@@ -33,7 +33,7 @@ target_include_directories(rasputin
          "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>"
   PRIVATE "${root}")
 # Debian's protobuf is built with NDEBUG. The second definition removes all of glog's messages except
-# those of a failed CHECK, because a library must not write to its program's standard error.
+# those of a failed CHECK, because the library speaks through the logger of each client.
 target_compile_definitions(rasputin PRIVATE NDEBUG GOOGLE_STRIP_LOG=3)
 target_compile_options(rasputin PRIVATE
   -ffunction-sections -fdata-sections -fno-semantic-interposition -Wno-subobject-linkage

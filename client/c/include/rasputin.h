@@ -15,6 +15,7 @@
 #include "rasputin/caches.h"
 #include "rasputin/changes.h"
 #include "rasputin/client.h"
+#include "rasputin/collections.h"
 #include "rasputin/errors.h"
 #include "rasputin/keys.h"
 #include "rasputin/leases.h"

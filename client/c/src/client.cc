@@ -1,10 +1,11 @@
-// Implements rasputin/client.h: clients, cancellations and collections.
+// Implements rasputin/client.h: clients and cancellations.
 //
 // In the child of a fork, locks may be held by threads that no longer exist, and cancelling would
 // end the parent's calls. So the functions leave inherited handles as they are [L-4].
 
 #include <grpcpp/grpcpp.h>
 
+#include <cstdio>
 #include <memory>
 #include <string>
 
@@ -22,6 +23,21 @@
 
 namespace rasputin::client::c {
 namespace {
+
+ClientLogger LoggerOf(rasputin_logger logger, void* context) {
+  using Severity = ClientLogger::Severity;
+  static_assert(static_cast<int>(Severity::kWarning) == RASPUTIN_SEVERITY_WARNING);
+  if (logger == nullptr) {
+    return ClientLogger([](Severity severity, const std::string& line) {
+      std::fprintf(stderr, "rasputin: %s%s\n", severity == Severity::kWarning ? "warning: " : "",
+                   line.c_str());
+    });
+  }
+  const auto pass_on = [logger, context](Severity severity, const std::string& line) {
+    logger(context, static_cast<rasputin_severity>(severity), line.c_str());
+  };
+  return ClientLogger(pass_on, Severity::kDebug);
+}
 
 absl::StatusOr<ClientOptions> ClientOptionsOf(const char* endpoints,
                                               const rasputin_client_options* options) {
@@ -42,6 +58,8 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const char* endpoints,
   if (given.certs_dir != nullptr) out.certs_dir = given.certs_dir;
   if (given.token_file != nullptr) out.token_file = given.token_file;
   out.look_up_leaders = !given.no_routing;
+  out.respect_proxies = given.respect_proxies != 0;
+  out.logger = LoggerOf(given.logger, given.logger_context);
   out.random_first_endpoint = true;  // [L-1]
   for (const absl::string_view typed : absl::StrSplit(endpoints, ',')) {
     const absl::StatusOr<std::string> address = ParseEndpoint(typed);
@@ -96,30 +114,6 @@ void rasputin_client_close(rasputin_client* client) noexcept {
 void rasputin_client_free(rasputin_client* client) noexcept {
   rasputin_client_close(client);
   if (client != nullptr && client->clients->forks.Check().ok()) delete client;
-}
-
-rasputin_error* rasputin_collection_create(rasputin_client* client, const char* name,
-                                           rasputin_collection_type type,
-                                           const rasputin_collection_options* options) noexcept {
-  Call call(client, options);
-  admin::v1::CreateCollectionRequest request;
-  request.set_name(call.Collection(name));
-  request.set_type(static_cast<type::v1::CollectionType>(type));
-  request.mutable_options()->set_partitions(call.Options(options).partitions);
-  if (rasputin_error* error = call.Begin()) return error;
-  const auto response = call.clients().admin.With(call.options()).CreateCollection(request);
-  call.clients().partition_counts.Forget(request.name());
-  return call.End(response.status(), Effect::kWrites);
-}
-
-rasputin_error* rasputin_collection_drop(rasputin_client* client, const char* name,
-                                         const rasputin_call_options* options) noexcept {
-  Call call(client, options);
-  const std::string collection = call.Collection(name);
-  if (rasputin_error* error = call.Begin()) return error;
-  const auto response = call.clients().admin.With(call.options()).DropCollection(collection);
-  call.clients().partition_counts.Forget(collection);
-  return call.End(response.status(), Effect::kWrites);
 }
 
 }  // extern "C"

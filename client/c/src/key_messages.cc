@@ -43,6 +43,18 @@ std::string BareKey(rasputin_bytes key, const Options& options, Arguments* argum
   return arguments->Key(key);
 }
 
+void RefuseIgnoredFields(const rasputin_operation& operation, Arguments* arguments) {
+  arguments->Options(&operation);
+  arguments->Require(operation.kind == RASPUTIN_COMPARE_AND_SET ||
+                         arguments->KindOf(operation.condition) == RASPUTIN_ALWAYS,
+                     "only a compare-and-set takes a condition");
+  arguments->Require(operation.value.size == 0 || operation.kind == RASPUTIN_SET ||
+                         operation.kind == RASPUTIN_COMPARE_AND_SET,
+                     "only a set and a compare-and-set take a value");
+  arguments->Require(operation.amount == 0 || operation.kind == RASPUTIN_ADD,
+                     "only an add takes an amount");
+}
+
 template <typename Response>
 rasputin_result ResultWithValue(const Response& response, const std::string& value) {
   rasputin_result result{};
@@ -97,14 +109,27 @@ kv::v1::DeleteRequest DeleteRequestOf(rasputin_bytes key, const rasputin_write_o
   return request;
 }
 
+kv::v1::AddOperation AddOperationOf(rasputin_bytes key, int64_t amount,
+                                    const rasputin_write_options& options, Arguments* arguments) {
+  arguments->Require(!IsPresent(options.lease), "an add takes no lease; set the key with it first");
+  kv::v1::AddOperation add;
+  add.set_key(arguments->Key(key));
+  add.set_amount(amount);
+  add.set_expires_after_ms(arguments->NotNegative(options.expires_after_ms, "the expiry"));
+  return add;
+}
+
+kv::v1::AddOperation AddOperationOf(const rasputin_operation& operation, Arguments* arguments) {
+  RefuseIgnoredFields(operation, arguments);
+  rasputin_write_options options{};
+  options.expires_after_ms = operation.expires_after_ms;
+  options.lease = operation.lease;
+  return AddOperationOf(operation.key, operation.amount, options, arguments);
+}
+
 kv::v1::BatchOperation BatchOperationOf(const rasputin_operation& operation, Arguments* arguments) {
-  arguments->Options(&operation);
-  arguments->Require(operation.kind == RASPUTIN_COMPARE_AND_SET ||
-                         arguments->KindOf(operation.condition) == RASPUTIN_ALWAYS,
-                     "only a compare-and-set takes a condition");
-  arguments->Require(operation.value.size == 0 || operation.kind == RASPUTIN_SET ||
-                         operation.kind == RASPUTIN_COMPARE_AND_SET,
-                     "only a set and a compare-and-set take a value");
+  RefuseIgnoredFields(operation, arguments);
+  arguments->Require(operation.kind != RASPUTIN_ADD, "a batch takes no add; use a commit");
   kv::v1::BatchOperation out;
   if (operation.kind == RASPUTIN_GET) {
     out.mutable_get()->set_key(BareKey(operation.key, operation, arguments));
@@ -154,6 +179,13 @@ rasputin_result ResultOf(const kv::v1::BatchResult& result) {
   if (result.has_get()) return ResultOf(result.get());
   if (result.has_set()) return ResultOf(result.set());
   if (result.has_cas()) return ResultOf(result.cas());
+  if (result.has_add()) {
+    rasputin_result added{};
+    added.success = true;
+    added.version = result.add().version();
+    added.sum = result.add().sum();
+    return added;
+  }
   return result.has_delete_() ? ResultOf(result.delete_()) : rasputin_result{};
 }
 

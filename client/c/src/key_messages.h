@@ -20,7 +20,10 @@ kv::v1::CasRequest CasRequestOf(rasputin_bytes key, rasputin_bytes value,
                                 const rasputin_write_options& options, Arguments* arguments);
 kv::v1::DeleteRequest DeleteRequestOf(rasputin_bytes key, const rasputin_write_options& options,
                                       Arguments* arguments);
-// It leaves the collection to the caller.
+// These three leave the collection to the caller.
+kv::v1::AddOperation AddOperationOf(rasputin_bytes key, int64_t amount,
+                                    const rasputin_write_options& options, Arguments* arguments);
+kv::v1::AddOperation AddOperationOf(const rasputin_operation& operation, Arguments* arguments);
 kv::v1::BatchOperation BatchOperationOf(const rasputin_operation& operation, Arguments* arguments);
 
 rasputin_result ResultOf(const kv::v1::GetResponse& response);

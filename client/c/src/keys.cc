@@ -56,6 +56,7 @@ kv::v1::ScanRequest ScanRequestOf(const rasputin_interval& keys,
   request.set_at(options.at);
   request.set_staleness_max_ms(arguments->NotNegative(options.staleness_ms, "the staleness"));
   request.set_at_least_version(options.at_least_version);
+  request.set_reverse(options.reverse != 0);
   return request;
 }
 
@@ -104,6 +105,36 @@ rasputin_error* rasputin_delete(rasputin_client* client, rasputin_bytes key,
   kv::v1::DeleteRequest request = DeleteRequestOf(key, call.Options(options), &call);
   if (rasputin_error* error = call.Begin()) return error;
   return HandOverResult(call, Effect::kWrites, call.keys().Delete(std::move(request)), result);
+}
+
+rasputin_error* rasputin_add(rasputin_client* client, rasputin_bytes key, int64_t amount,
+                             const rasputin_write_options* options, int64_t* sum) noexcept {
+  Call call(client, options);
+  call.Clear(sum);
+  const rasputin_write_options& given = call.Options(options);
+  const std::string collection = call.Collection(given.collection);
+  kv::v1::AddOperation add = AddOperationOf(key, amount, given, &call);
+  if (rasputin_error* error = call.Begin()) return error;
+  const absl::StatusOr<kv::v1::AddResponse> done = call.keys().Add(std::move(add), collection);
+  if (done.ok() && sum != nullptr) *sum = done->sum();
+  return call.End(done.status(), Effect::kWrites);
+}
+
+rasputin_error* rasputin_delete_interval(rasputin_client* client, rasputin_interval keys,
+                                         const rasputin_write_options* options,
+                                         uint64_t* count) noexcept {
+  Call call(client, options);
+  call.Clear(count);
+  const rasputin_write_options& given = call.Options(options);
+  call.Require(given.expires_after_ms == 0 && !IsPresent(given.lease),
+               "a delete takes neither an expiry nor a lease");
+  txn::v1::Interval interval;
+  interval.set_collection(call.Collection(given.collection));
+  std::tie(*interval.mutable_start(), *interval.mutable_end()) = call.Bounds(keys);
+  if (rasputin_error* error = call.Begin()) return error;
+  const absl::StatusOr<uint64_t> deleted = call.keys().DeleteInterval(interval);
+  if (deleted.ok() && count != nullptr) *count = *deleted;
+  return call.End(deleted.status(), Effect::kWrites);
 }
 
 rasputin_error* rasputin_batch(rasputin_client* client, const rasputin_operation* operations,
@@ -180,6 +211,17 @@ uint64_t rasputin_scan_version(const rasputin_scan* scan) noexcept {
 }
 
 void rasputin_scan_free(rasputin_scan* scan) noexcept { FreeHandle(scan); }
+
+rasputin_error* rasputin_count(rasputin_client* client, rasputin_interval keys,
+                               const rasputin_scan_options* options, uint64_t* count) noexcept {
+  Call call(client, options);
+  call.Out(count, "the place for the count");
+  kv::v1::ScanRequest request = ScanRequestOf(keys, call.Options(options), &call);
+  if (rasputin_error* error = call.Begin()) return error;
+  const absl::StatusOr<uint64_t> counted = call.keys().Count(std::move(request));
+  if (counted.ok()) *count = *counted;
+  return call.End(counted.status());
+}
 
 }  // extern "C"
 }  // namespace rasputin::client::c

@@ -86,6 +86,21 @@ Request RequestOfGroup(const rasputin_stream& stream, rasputin_bytes group, Argu
   return request;
 }
 
+rasputin_error* TrimPartition(rasputin_client* client, rasputin_stream stream, uint32_t partition,
+                              uint64_t before, bool beyond_end,
+                              const rasputin_call_options* options, uint64_t* oldest_offset) {
+  Call call(client, options);
+  call.Clear(oldest_offset);
+  auto request = RequestTo<log::v1::TrimRequest>(stream, &call);
+  request.set_partition(partition);
+  request.set_before(before);
+  request.set_beyond_end(beyond_end);
+  if (rasputin_error* error = call.Begin()) return error;
+  const absl::StatusOr<log::v1::TrimResponse> done = call.log().Trim(request);
+  if (done.ok() && oldest_offset != nullptr) *oldest_offset = done->oldest_offset();
+  return call.End(done.status(), Effect::kWrites);
+}
+
 }  // namespace
 
 extern "C" {
@@ -156,23 +171,32 @@ rasputin_error* rasputin_log_trim(rasputin_client* client, rasputin_stream strea
                                   uint32_t partition, uint64_t before,
                                   const rasputin_call_options* options,
                                   uint64_t* oldest_offset) noexcept {
-  Call call(client, options);
-  call.Clear(oldest_offset);
-  auto request = RequestTo<log::v1::TrimRequest>(stream, &call);
-  request.set_partition(partition);
-  request.set_before(before);
-  if (rasputin_error* error = call.Begin()) return error;
-  const absl::StatusOr<log::v1::TrimResponse> done = call.log().Trim(request);
-  if (done.ok() && oldest_offset != nullptr) *oldest_offset = done->oldest_offset();
-  return call.End(done.status(), Effect::kWrites);
+  return TrimPartition(client, stream, partition, before, /*beyond_end=*/false, options,
+                       oldest_offset);
+}
+
+rasputin_error* rasputin_log_trim_beyond_end(rasputin_client* client, rasputin_stream stream,
+                                             uint32_t partition, uint64_t before,
+                                             const rasputin_call_options* options,
+                                             uint64_t* oldest_offset) noexcept {
+  return TrimPartition(client, stream, partition, before, /*beyond_end=*/true, options,
+                       oldest_offset);
 }
 
 rasputin_error* rasputin_log_describe(rasputin_client* client, rasputin_stream stream,
                                       const rasputin_call_options* options,
                                       rasputin_stream_info** info) noexcept {
+  return rasputin_log_describe_group(client, stream, {}, 0, options, info);
+}
+
+rasputin_error* rasputin_log_describe_group(rasputin_client* client, rasputin_stream stream,
+                                            rasputin_bytes group, uint64_t at,
+                                            const rasputin_call_options* options,
+                                            rasputin_stream_info** info) noexcept {
   Call call(client, options);
   call.Out(info, "the place for the description");
-  auto request = RequestTo<log::v1::DescribeRequest>(stream, &call);
+  auto request = RequestOfGroup<log::v1::DescribeRequest>(stream, group, &call);
+  request.set_at(at);
   if (rasputin_error* error = call.Begin()) return error;
   absl::StatusOr<log::v1::DescribeResponse> found = call.log().Describe(std::move(request));
   if (!found.ok()) return call.End(found.status());

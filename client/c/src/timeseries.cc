@@ -64,12 +64,13 @@ void CopyConditions(const Options& options, Arguments* arguments, Request* reque
   for (const rasputin_label_condition& given :
        arguments->Items(options.conditions, options.condition_count, "the list of conditions")) {
     series::Condition* const condition = request->add_conditions();
-    condition->set_label(arguments->Text(arguments->Options(&given).label, "the name of a label"));
+    condition->set_label(arguments->Text(given.label, "the name of a label"));
     for (const rasputin_bytes& value :
          arguments->Items(given.values, given.value_count, "the list of values")) {
       condition->add_values(arguments->Text(value, "the value of a label"));
     }
     condition->set_negated(given.negated);
+    condition->set_pattern(arguments->Text(given.pattern, "the pattern"));
   }
 }
 

@@ -12,6 +12,7 @@
 #include "client/c/src/call.h"
 #include "client/c/src/key_messages.h"
 #include "client/c/src/log_positions.h"
+#include "client/c/src/log_records.h"
 #include "client/c/src/views.h"
 #include "client/transaction.h"
 
@@ -58,15 +59,36 @@ txn::v1::Comparison ComparisonOf(const char* collection, rasputin_bytes key,
 
 txn::v1::Operation CommitOperationOf(const rasputin_operation& operation, Arguments* arguments,
                                      Effect* effect) {
-  kv::v1::BatchOperation plain = BatchOperationOf(operation, arguments);
-  arguments->Require(!plain.has_cas(), "a commit takes comparisons instead of a compare-and-set");
   txn::v1::Operation out;
   out.set_collection(arguments->Collection(operation.collection));
+  if (operation.kind != RASPUTIN_GET) *effect = Effect::kWrites;
+  if (operation.kind == RASPUTIN_ADD) {
+    *out.mutable_add() = AddOperationOf(operation, arguments);
+    return out;
+  }
+  kv::v1::BatchOperation plain = BatchOperationOf(operation, arguments);
+  arguments->Require(!plain.has_cas(), "a commit takes comparisons instead of a compare-and-set");
   if (plain.has_get()) out.mutable_get()->Swap(plain.mutable_get());
   if (plain.has_set()) out.mutable_set()->Swap(plain.mutable_set());
   if (plain.has_delete_()) out.mutable_delete_()->Swap(plain.mutable_delete_());
-  if (!plain.has_get()) *effect = Effect::kWrites;
   return out;
+}
+
+txn::v1::LogAppend CommitAppendOf(const rasputin_commit_append* append, Arguments* arguments) {
+  arguments->NotNull(append, "the append");
+  const rasputin_commit_append& given = arguments->Options(append);
+  auto out = RequestTo<txn::v1::LogAppend>(given.stream, arguments);
+  arguments->Require(given.partition.value <= UINT32_MAX, "the partition must fit into 32 bits");
+  if (IsPresent(given.partition)) out.set_partition(static_cast<uint32_t>(given.partition.value));
+  for (const rasputin_record& record :
+       arguments->Items(given.records, given.count, "the list of records")) {
+    CopyRecord(record, arguments, out.add_records());
+  }
+  return out;
+}
+
+rasputin_appended ViewOfAppended(const txn::v1::LogAppended& in) {
+  return {{in.collection().c_str(), ViewOf(in.stream())}, in.partition(), in.first_offset(), {}};
 }
 
 txn::v1::CommitRequest CommitRequestOf(const rasputin_commit_request& given, Arguments* arguments,
@@ -88,6 +110,11 @@ txn::v1::CommitRequest CommitRequestOf(const rasputin_commit_request& given, Arg
   for (const rasputin_log_position& one :
        arguments->Items(given.positions, given.position_count, "the list of positions")) {
     *request.add_positions() = PositionOf<txn::v1::LogPosition>(&one, arguments);
+    *effect = Effect::kWrites;
+  }
+  for (const rasputin_commit_append& one :
+       arguments->Items(given.appends, given.append_count, "the list of appends")) {
+    *request.add_appends() = CommitAppendOf(&one, arguments);
     *effect = Effect::kWrites;
   }
   return request;
@@ -114,6 +141,7 @@ rasputin_error* rasputin_commit(rasputin_client* client, const rasputin_commit_r
   held->version = held->message.version();
   held->lists.Add(held->message.results(), &held->results, &held->count,
                   [](const kv::v1::BatchResult& one) { return ResultOf(one); });
+  held->lists.Add(held->message.appended(), &held->appended, &held->appended_count, ViewOfAppended);
   *result = held;
   return nullptr;
 }
@@ -132,13 +160,14 @@ rasputin_error* rasputin_transact(rasputin_client* client, rasputin_transaction_
   Client keys = call.keys();
   CallbackError failure;
   Effect effect = Effect::kReads;
-  const absl::StatusOr<uint64_t> committed = RunTransaction(&keys, [&](Transaction* run) {
+  const auto body = [&](Transaction* run) {
     rasputin_transaction transaction{call, *run};
     absl::Status status = failure.Keep(function(context, &transaction));
     status.Update(transaction.refusal);
     effect = status.ok() ? transaction.effect : Effect::kReads;
     return status;
-  });
+  };
+  const absl::StatusOr<uint64_t> committed = RunTransaction(&keys, body, call.named_timeout());
   if (rasputin_error* error = failure.ReleaseFor(committed.status())) return error;
   if (committed.ok() && version != nullptr) *version = *committed;
   return call.End(committed.status(), effect);
@@ -201,6 +230,27 @@ void rasputin_transaction_delete(rasputin_transaction* transaction, const char* 
   const std::string removed = arguments.Key(key);
   if (transaction == nullptr || !transaction->Accepts(arguments)) return;
   transaction->run.Delete(removed, name);
+  transaction->effect = Effect::kWrites;
+}
+
+void rasputin_transaction_add(rasputin_transaction* transaction, rasputin_bytes key, int64_t amount,
+                              const rasputin_write_options* options) noexcept {
+  Arguments arguments;
+  const rasputin_write_options& given = arguments.Options(options);
+  arguments.NoCall(given.call);
+  const std::string name = arguments.Collection(given.collection);
+  kv::v1::AddOperation add = AddOperationOf(key, amount, given, &arguments);
+  if (transaction == nullptr || !transaction->Accepts(arguments)) return;
+  transaction->run.Add(std::move(add), name);
+  transaction->effect = Effect::kWrites;
+}
+
+void rasputin_transaction_append(rasputin_transaction* transaction,
+                                 const rasputin_commit_append* append) noexcept {
+  Arguments arguments;
+  txn::v1::LogAppend wanted = CommitAppendOf(append, &arguments);
+  if (transaction == nullptr || !transaction->Accepts(arguments)) return;
+  transaction->run.Append(std::move(wanted));
   transaction->effect = Effect::kWrites;
 }
 

@@ -60,6 +60,7 @@ void UnpackDelivery(const LogMember::Delivery& delivery, Lists* lists,
   const txn::v1::LogPosition& position = delivery.position;
   rasputin_delivery& view = views->emplace_back();
   view.partition = position.partition();
+  view.failures = delivery.failures;
   lists->Add(records, &view.records, &view.count, [](const rasputin_record& one) { return one; });
   view.position = {{position.collection().c_str(), ViewOf(position.stream())},
                    position.partition(),
@@ -147,6 +148,8 @@ rasputin_error* rasputin_member_open(rasputin_client* client, rasputin_stream st
   }
   wanted.skip_trimmed = given.skip_trimmed;
   wanted.limit = given.limit;
+  wanted.processing_timeout =
+      call.Timeout(given.processing_timeout_ms, "the processing timeout", {});
   if (rasputin_error* error = call.Begin()) return error;
   LogMember& reader =
       cursor->reader.emplace(call.clients().keys.With(call.lasting_options()),

@@ -154,6 +154,29 @@ static void text_must_be_utf8(void) {
   CHECK_REFUSED(rasputin_timeseries_record(client, "metrics", &cell, 1, NULL, NULL));
 }
 
+static void adds_appends_and_settings_drop_no_field(void) {
+  CHECK_REFUSED(rasputin_add(client, key, 1, &(rasputin_write_options){.lease.value = 7}, NULL));
+  const rasputin_operation wrong[] = {{.kind = RASPUTIN_ADD, .key = key, .value = key},
+                                      {.kind = RASPUTIN_SET, .key = key, .amount = 1}};
+  const rasputin_commit_append far = {.stream = stream, .partition.value = 1ull << 32};
+  const rasputin_commit_request commits[] = {{.operations = &wrong[0], .operation_count = 1},
+                                             {.operations = &wrong[1], .operation_count = 1},
+                                             {.appends = &far, .append_count = 1},
+                                             {.append_count = 1}};
+  for (size_t i = 0; i < sizeof commits / sizeof *commits; ++i) {
+    CHECK_REFUSED(rasputin_commit(client, &commits[i], NULL, &(rasputin_commit_result*){NULL}));
+  }
+  const rasputin_operation add = {.kind = RASPUTIN_ADD, .key = key, .amount = 1};
+  CHECK_REFUSED(rasputin_batch(client, &add, 1, NULL, &(rasputin_batch_result*){NULL}));
+  const rasputin_collection_settings settings[] = {
+      {.partitions = 3}, {.retention_ms = -1}, {.level_count = 1}, {.reserved[0] = 1}};
+  for (size_t i = 0; i < sizeof settings / sizeof *settings; ++i) {
+    const rasputin_collection_options options = {.partitions = 2, .settings = &settings[i]};
+    CHECK_REFUSED(rasputin_collection_create(client, "c", RASPUTIN_COLLECTION_LOG, &options));
+  }
+  CHECK_REFUSED(rasputin_collection_update(client, "c", NULL, NULL, NULL));
+}
+
 static void a_read_begins_in_one_way(void) {
   const rasputin_read_options options = {.from_offset = rasputin_some(0), .from_end = true};
   CHECK_REFUSED(rasputin_log_reader_open(client, stream, &options, &(rasputin_log_reader*){NULL}));
@@ -210,6 +233,7 @@ int main(void) {
   fields_of_a_later_version_are_refused();
   negative_times_are_refused();
   text_must_be_utf8();
+  adds_appends_and_settings_drop_no_field();
   a_read_begins_in_one_way();
   a_pipeline_refuses_without_calling_back();
   a_transaction_fails_with_its_own_error_or_its_bad_write();

@@ -30,9 +30,16 @@ const char* dead_endpoint(void) {
   return text;
 }
 
+// On a slow machine, the calls of a test may fail for long enough to be reported.
+static void drop_line(void* context, rasputin_severity severity, const char* line) {
+  (void)context;
+  (void)severity;
+  (void)line;
+}
+
 rasputin_client* new_client(int64_t timeout_ms) {
   rasputin_client* client;
-  const rasputin_client_options options = {.timeout_ms = timeout_ms};
+  const rasputin_client_options options = {.timeout_ms = timeout_ms, .logger = drop_line};
   CHECK_OK(rasputin_client_new(dead_endpoint(), &options, &client));
   return client;
 }

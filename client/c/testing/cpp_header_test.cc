@@ -23,7 +23,22 @@ static_assert(static_cast<int>(RefusalReason::kTooManySeries) == RASPUTIN_REFUSE
 static_assert(!std::is_reference_v<decltype(std::declval<Status>().error())>);
 static_assert(!std::is_reference_v<decltype(std::declval<Result<int>>().error())>);
 
-Client NewClient() { return Client::Connect(dead_endpoint(), {milliseconds(50)}).value(); }
+Client NewClient(std::string* lines = nullptr) {
+  ClientOptions options{milliseconds(50)};
+  options.logger = [lines](LineSeverity, std::string_view line) {
+    if (lines != nullptr) lines->append(line);
+  };
+  return Client::Connect(dead_endpoint(), options).value();
+}
+
+void TheLoggerOutlivesItsClientAndHearsOfLostRecords() {
+  std::string lines;
+  {
+    Producer producer = NewClient(&lines).OpenProducer("jobs", "work").value();
+    producer.Send({}).value();
+  }
+  CHECK(lines.find("given up 1 records") != std::string::npos);
+}
 
 void DurationsAreRoundedUpAndDoNotOverflow() {
   CHECK(Duration(std::chrono::nanoseconds(1)).ms() == 1);
@@ -97,6 +112,7 @@ void ANameDoesNotEndAtAZeroByte() {
 }  // namespace rasputin
 
 int main() {
+  rasputin::TheLoggerOutlivesItsClientAndHearsOfLostRecords();
   rasputin::DurationsAreRoundedUpAndDoNotOverflow();
   rasputin::ARangeOutlivesItsClientAndEndsWithItsError();
   rasputin::EachOperationOfAPipelineGetsItsResult();

@@ -1,9 +1,10 @@
-// Carries out the driver's commands for logs, objects and time series.
+// Carries out the driver's commands for collections, logs, objects and time series.
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <string>
@@ -14,10 +15,81 @@
 namespace rasputin::tests {
 namespace {
 
+// These leave `out` as it is if the field is missing.
+template <typename T>
+void TakeField(const Fields& in, const char* name, T* out) {
+  if (in.Has(name)) *out = in.Get(name).get<T>();
+}
+
+void TakeField(const Fields& in, const char* name, Duration* out) {
+  if (in.Has(name)) *out = in.Milliseconds(name);
+}
+
+void EditSettings(const Fields& in, CollectionSettings& out) {
+  TakeField(in, "replication_factor", &out.replication_factor);
+  TakeField(in, "history_retention_ms", &out.history_retention);
+  TakeField(in, "real_time_order", &out.real_time_order);
+  TakeField(in, "quota_bytes", &out.quota_bytes);
+  TakeField(in, "retention_ms", &out.retention);
+  TakeField(in, "retention_bytes", &out.retention_bytes);
+  TakeField(in, "partitions", &out.partitions);
+  TakeField(in, "keep_ms", &out.keep);
+  TakeField(in, "resource_attributes", &out.resource_attributes);
+  TakeField(Fields(in.Get("placement")), "required_labels", &out.required_labels);
+  const Fields split(in.Get("split"));
+  TakeField(split, "size_bytes", &out.split.size_bytes);
+  TakeField(split, "requests_per_second", &out.split.requests_per_second);
+  TakeField(split, "cpu_millicores", &out.split.cpu_millicores);
+  TakeField(split, "read_bytes_per_second", &out.split.read_bytes_per_second);
+  TakeField(split, "written_bytes_per_second", &out.split.written_bytes_per_second);
+  const Fields keyspace(in.Get("keyspace"));
+  TakeField(keyspace, "slot_number", &out.keyspace.slot_number);
+  TakeField(keyspace, "client_urls", &out.keyspace.client_urls);
+  TakeField(keyspace, "request_bytes_max", &out.keyspace.request_bytes_max);
+  TakeField(keyspace, "operations_max", &out.keyspace.operations_max);
+  if (in.Has("durability")) out.async_durability = in.Text("durability") == "DURABILITY_ASYNC";
+  if (in.Has("levels")) out.levels.clear();
+  for (const Fields& level : in.List("levels")) {
+    out.levels.push_back({level.Milliseconds("interval_ms"), level.Milliseconds("keep_ms"),
+                          static_cast<std::uint32_t>(level.Number("buckets_joined"))});
+  }
+}
+
+// The index is the number of the type.
+constexpr std::array kTypeNames = {"",       "kv",         "client_leases", "log",
+                                   "object", "timeseries", "etcd"};
+
+Json ShowCollection(const CollectionInfo& info) {
+  const CollectionSettings& settings = info.settings;
+  return {{"collection", info.name},
+          {"type", kTypeNames.at(static_cast<size_t>(info.type))},
+          {"options",
+           {{"replication_factor", settings.replication_factor},
+            {"history_retention_ms", settings.history_retention.ms()},
+            {"quota_bytes", settings.quota_bytes},
+            {"retention_ms", settings.retention.ms()},
+            {"retention_bytes", settings.retention_bytes},
+            {"partitions", settings.partitions}}}};
+}
+
+Histogram HistogramOf(const Fields& in) {
+  Histogram out;
+  TakeField(in, "count", &out.count);
+  TakeField(in, "sum", &out.sum);
+  TakeField(in, "min", &out.min);
+  TakeField(in, "max", &out.max);
+  TakeField(in, "last", &out.last);
+  TakeField(in, "buckets", &out.buckets);
+  TakeField(in, "counts", &out.counts);
+  return out;
+}
+
 Json RunAppend(const Fields& in, const Stream& stream) {
   AppendOptions options{in.call(), std::nullopt, in.IfGiven("expected_offset")};
   if (in.Has("partition")) options.partition = in.partition();
   options.spread = in.Flag("spread");
+  options.quorum = in.Flag("quorum");
+  options.time = in.Instant("time_ms");
   return Answer(stream.Append(RecordsOf(in), options), [](const AppendResult& done) -> Json {
     return {{"success", done.success},
             {"partition", done.partition},
@@ -33,6 +105,9 @@ ReadOptions ReadOptionsOf(const Fields& in) {
   options.follow = in.Flag("follow");
   options.skip_trimmed = in.Flag("skip_trimmed");
   options.limit = in.Number("limit");
+  options.at = in.Number("at");
+  options.staleness = in.Milliseconds("staleness_ms");
+  options.at_least_version = in.Number("at_least_version");
   return options;
 }
 
@@ -115,11 +190,13 @@ Json RunRecord(const Fields& in, const Timeseries& timeseries) {
   std::vector<Cell> cells;
   for (const Fields& cell : in.List("cells")) {
     cells.push_back({cell.Text("metric"), FieldAs<Labels>(cell, "labels"),
-                     FieldAs<std::vector<double>>(cell, "values"), cell.Instant("time_ms")});
+                     FieldAs<std::vector<double>>(cell, "values"), cell.Instant("time_ms"),
+                     HistogramOf(Fields(cell.Get("histogram")))});
   }
-  return Answer(timeseries.Record(cells, {in.call()}), [](const RecordResult& done) -> Json {
-    return {{"refusals", ListOf(done.refusals, ShowRefusal)}};
-  });
+  return Answer(timeseries.Record(cells, {in.call(), in.Flag("quorum")}),
+                [](const RecordResult& done) -> Json {
+                  return {{"refusals", ListOf(done.refusals, ShowRefusal)}};
+                });
 }
 
 Json ShowPoint(const Point& point) {
@@ -141,8 +218,8 @@ Json ShowPoint(const Point& point) {
 std::vector<LabelCondition> LabelConditionsOf(const Fields& in) {
   std::vector<LabelCondition> conditions;
   for (const Fields& one : in.List("conditions")) {
-    conditions.push_back(
-        {one.Text("label"), FieldAs<std::vector<std::string>>(one, "values"), one.Flag("negated")});
+    conditions.push_back({one.Text("label"), FieldAs<std::vector<std::string>>(one, "values"),
+                          one.Flag("negated"), one.Text("pattern")});
   }
   return conditions;
 }
@@ -154,7 +231,10 @@ Json RunQuery(const Fields& in, const Timeseries& timeseries) {
                        in.Instant("to_ms"),
                        in.Milliseconds("step_ms"),
                        FieldAs<std::vector<double>>(in, "quantiles"),
-                       FieldAs<std::vector<std::string>>(in, "group_by")};
+                       FieldAs<std::vector<std::string>>(in, "group_by"),
+                       in.Flag("with_buckets"),
+                       in.Number("at"),
+                       in.Number("at_least_version")};
   return Answer(timeseries.Query(in.Text("metric"), options), [](const QueryResult& found) -> Json {
     return {{"points", ListOf(found.points, ShowPoint)}, {"notes", found.notes}};
   });
@@ -195,6 +275,30 @@ Json ShowRecord(const Record& record) {
           {"time_ms", MsOf(record.time)}};
 }
 
+Json RunCollectionCommand(const Fields& in, Session* session) {
+  const Client& client = *session->client;
+  const std::string op = in.op();
+  const auto edit = [&in](CollectionSettings& out) {
+    EditSettings(Fields(in.Get("options")), out);
+  };
+  if (op == "drop_collection") return Answer(client.DropCollection(in.collection(), in.call()));
+  if (op == "update_collection")
+    return Answer(client.UpdateCollection(in.collection(), edit, in.call()));
+  if (op == "get_collection")
+    return Answer(client.GetCollection(in.collection(), in.call()), ShowCollection);
+  if (op == "list_collections") {
+    return Answer(client.ListCollections(in.call()), [](const CollectionList& list) {
+      return ListOf(list.collections, ShowCollection);
+    });
+  }
+  if (op != "create_collection") return nullptr;
+  const auto type = static_cast<CollectionType>(
+      std::find(kTypeNames.begin(), kTypeNames.end(), in.Text("type")) - kTypeNames.begin());
+  CollectionOptions options{in.call(), static_cast<std::uint32_t>(in.Number("partitions"))};
+  edit(options.settings);
+  return Answer(client.CreateCollection(in.collection(), type, options));
+}
+
 Json RunLogCommand(const Fields& in, Session* session) {
   const Stream stream = session->client->stream(in.collection(), in.Bytes("stream"));
   const std::string op = in.op();
@@ -202,10 +306,14 @@ Json RunLogCommand(const Fields& in, Session* session) {
   if (op == "log_append") return RunAppend(in, stream);
   if (op == "log_read") return session->Open(in, stream.Read(ReadOptionsOf(in)), ShowRecord);
   if (op == "log_trim") {
-    return Answer(stream.Trim(in.partition(), in.Number("before"), in.call()),
+    const auto trim = in.Flag("beyond_end") ? &Stream::TrimBeyondEnd : &Stream::Trim;
+    return Answer((stream.*trim)(in.partition(), in.Number("before"), in.call()),
                   [](std::uint64_t oldest) -> Json {
                     return {{"oldest_offset", oldest}};
                   });
+  }
+  if (op == "log_describe" && (in.Has("group") || in.Has("at"))) {
+    return Answer(stream.DescribeGroup(group, in.Number("at"), in.call()), ShowStream);
   }
   if (op == "log_describe") return Answer(stream.Describe(in.call()), ShowStream);
   if (op == "log_list") {
@@ -229,7 +337,8 @@ Json RunLogCommand(const Fields& in, Session* session) {
 
 Json RunObjectCommand(const Fields& in, Session* session) {
   const Objects objects = session->client->objects(in.collection());
-  const ObjectOptions options{in.call(), in.Number("offset"), in.Number("length")};
+  const ObjectOptions options{in.call(), in.Number("offset"), in.Number("length"), in.Number("at"),
+                              in.Flag("read_index")};
   const std::string name = in.Bytes("name");
   if (in.op() == "object_put") return RunPut(in, objects);
   if (in.op() == "object_get") {
@@ -254,7 +363,7 @@ Json RunTimeseriesCommand(const Fields& in, Session* session) {
   if (in.op() == "timeseries_record") return RunRecord(in, timeseries);
   if (in.op() == "timeseries_query") return RunQuery(in, timeseries);
   if (in.op() == "timeseries_scan") {
-    return session->Open(in, timeseries.Scan(prefix, {in.call()}), ShowCell);
+    return session->Open(in, timeseries.Scan(prefix, {in.call(), in.Number("at")}), ShowCell);
   }
   if (in.op() == "timeseries_delete") {
     const DeleteSeriesOptions options{in.call(), LabelConditionsOf(in), in.Flag("dry_run")};

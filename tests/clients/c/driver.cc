@@ -7,7 +7,6 @@
 #include <cstdio>
 #include <future>
 #include <iostream>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -31,10 +30,17 @@ Json Connect(const Fields& in, Session* session) {
   const auto path = [&in](const char* name) {
     return in.Has(name) ? std::optional(in.Text(name)) : std::nullopt;
   };
-  const Result<Client> client = Client::Connect(
-      endpoints, {in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
-                  in.Milliseconds("silence_timeout_ms"), path("certs_dir"), path("token_file"),
-                  in.Flag("routing")});
+  ClientOptions options{in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
+                        in.Milliseconds("silence_timeout_ms"), path("certs_dir"),
+                        path("token_file")};
+  options.respect_proxies = in.Flag("usual_routing");
+  options.routing = in.Flag("routing") || options.respect_proxies;
+  if (in.Flag("observed")) {
+    options.logger = [lines = session->logged](LineSeverity severity, std::string_view line) {
+      lines->Add(static_cast<int>(severity), line);
+    };
+  }
+  const Result<Client> client = Client::Connect(endpoints, options);
   if (!client) return Failure(client.error());
   session->client = *client;
   return Ok(nullptr);
@@ -83,24 +89,11 @@ Json RunInChild(const Fields& in, Session* session) {
   return Ok(std::move(answers));
 }
 
-Json RunCollectionCommand(const Fields& in, Session* session) {
-  if (in.op() == "drop_collection") {
-    return Answer(session->client->DropCollection(in.collection(), in.call()));
-  }
-  if (in.op() != "create_collection") return nullptr;
-  const std::map<std::string, CollectionType> types = {{"kv", CollectionType::kKv},
-                                                       {"log", CollectionType::kLog},
-                                                       {"object", CollectionType::kObject},
-                                                       {"timeseries", CollectionType::kTimeseries}};
-  return Answer(session->client->CreateCollection(
-      in.collection(), types.at(in.Text("type")),
-      {in.call(), static_cast<std::uint32_t>(in.Number("partitions"))}));
-}
-
 Json Dispatch(const Fields& in, Session* session) {
   const std::string op = in.op();
   if (op == "hello") return Ok({{"runtime", rasputin_runtime()}, {"fork", "unused"}});
   if (op == "connect") return Connect(in, session);
+  if (op == "logged") return Ok(session->logged->All());
   if (op == "next") return TakeItems(in, session);
   if (op == "parallel") return RunInParallel(in, session);
   if (op == "fork") return RunInChild(in, session);

@@ -40,6 +40,7 @@ class Fields {
   std::string collection() const { return Text("collection"); }
   std::string key() const { return Bytes("key"); }
   std::uint32_t partition() const { return static_cast<std::uint32_t>(Number("partition")); }
+  std::int64_t amount() const { return Get("amount").get<std::int64_t>(); }
   Interval interval() const { return {Bytes("prefix"), Bytes("start"), Bytes("end")}; }
   // Reads the fields that begin with `expected_`.
   Condition expected() const;

@@ -21,6 +21,7 @@ Json ShowState(const std::optional<Entry>& entry) {
 Json ShowOutcome(const Fields& operation, const Outcome& outcome) {
   const Json value = Encode(outcome.value);
   if (operation.op() == "set") return {{"version", outcome.version}, {"early", outcome.early}};
+  if (operation.op() == "atomic_add") return {{"sum", outcome.sum}};
   if (operation.op() == "get") {
     if (!outcome.found) return nullptr;
     return {{"key", Encode(operation.key())},
@@ -72,6 +73,7 @@ std::vector<Operation> OperationsOf(const std::vector<Fields>& list) {
     Operation one = Operation::Get(in.key());
     if (in.op() == "set") one = Operation::Set(in.key(), in.Bytes("value"));
     if (in.op() == "delete") one = Operation::Delete(in.key());
+    if (in.op() == "atomic_add") one = Operation::Add(in.key(), in.amount());
     if (in.op() == "cas")
       one = Operation::CompareAndSet(in.key(), in.Bytes("value"), in.expected());
     one.expires_after = in.Milliseconds("expires_after_ms");
@@ -124,6 +126,19 @@ Condition ComparedBy(const Fields& in) {
   return in.Flag("present") ? IfPresent() : Condition();
 }
 
+LogAppend LogAppendOf(const Fields& in) {
+  return {in.collection(), in.Bytes("stream"), RecordsOf(in), in.IfGiven("partition")};
+}
+
+Json ShowAppended(const LogAppended& one) {
+  return {{"stream", Encode(one.stream)},
+          {"partition", one.partition},
+          {"first_offset", one.first_offset}};
+}
+
+Json ShowSum(std::int64_t sum) { return {{"sum", sum}}; }
+Json ShowCount(std::uint64_t count) { return {{"count", count}}; }
+
 Json RunCommit(const Fields& command, const Client& client) {
   CommitRequest request;
   for (const Fields& in : command.List("comparisons")) {
@@ -131,11 +146,13 @@ Json RunCommit(const Fields& command, const Client& client) {
   }
   request.operations = OperationsOf(command.List("operations"));
   request.otherwise = OperationsOf(command.List("otherwise"));
+  for (const Fields& in : command.List("appends")) request.appends.push_back(LogAppendOf(in));
   return Answer(client.Commit(request, command.call()), [&](const CommitResult& done) -> Json {
     const std::vector<Fields> branch = command.List(done.success ? "operations" : "otherwise");
     return {{"success", done.success},
             {"version", done.version},
             {"failed_comparison", done.failed_comparison},
+            {"appended", ListOf(done.appended, ShowAppended)},
             {"results", AnswersTo(branch, done.results)}};
   });
 }
@@ -147,6 +164,8 @@ Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
   if (op == "fail") return Error{Code::kAborted, kFunctionFails};
   if (op == "set") transaction.Set(step.key(), step.Bytes("value"), WriteOptionsOf(step));
   if (op == "delete") transaction.Delete(step.key(), step.collection());
+  if (op == "atomic_add") transaction.Add(step.key(), step.amount(), WriteOptionsOf(step));
+  if (op == "log_append") transaction.Append(LogAppendOf(step));
   if (op == "require") transaction.Require(step.key(), ComparedBy(step), step.collection());
   if (op == "log_set_position") {
     transaction.SetPosition({step.collection(), step.Bytes("stream"), step.position()});
@@ -164,7 +183,7 @@ Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
   if (op == "get") {
     reads->push_back(Encode(*value));
   } else {
-    const auto sum = std::stoll(value->value_or("0")) + step.Get("amount").get<long long>();
+    const auto sum = std::stoll(value->value_or("0")) + step.amount();
     transaction.Set(step.key(), std::to_string(sum), WriteOptionsOf(step));
   }
   return {};
@@ -176,10 +195,7 @@ Json RunTransaction(const Fields& command, const Client& client) {
   const auto function = [&](Transaction& transaction) -> Status {
     ++runs;
     reads = Json::array();
-    for (const Fields& step : command.List("steps")) {
-      if (Status status = RunStep(step, transaction, &reads); !status) return status;
-    }
-    return {};
+    return RunSteps(command, transaction, &reads);
   };
   const Result<std::uint64_t> done = client.Transact(function, command.call());
   if (!done && done.error().message != kFunctionFails) return Failure(done.error());
@@ -204,6 +220,13 @@ Json ShowLease(const LeaseInfo& info) {
 
 }  // namespace
 
+Status RunSteps(const Fields& command, Transaction& transaction, Json* reads) {
+  for (const Fields& step : command.List("steps")) {
+    if (Status status = RunStep(step, transaction, reads); !status) return status;
+  }
+  return {};
+}
+
 Json RunKeyCommand(const Fields& in, Session* session) {
   const Client& client = *session->client;
   const std::string op = in.op();
@@ -213,16 +236,27 @@ Json RunKeyCommand(const Fields& in, Session* session) {
   }
   if (op == "batch") {
     const std::vector<Fields> operations = in.List("operations");
-    return Answer(client.Batch(OperationsOf(operations), {in.call(), in.collection()}),
-                  [&](const auto& results) { return AnswersTo(operations, results); });
+    return Answer(
+        client.Batch(OperationsOf(operations),
+                     {in.call(), in.collection(), in.Flag("read_index"), in.Flag("quorum")}),
+        [&](const auto& results) { return AnswersTo(operations, results); });
   }
   if (op == "pipeline") return RunPipeline(in, client);
-  if (op != "scan") return nullptr;
+  if (op == "atomic_add")
+    return Answer(client.Add(in.key(), in.amount(), WriteOptionsOf(in)), ShowSum);
+  if (op == "delete_interval")
+    return Answer(client.DeleteInterval(in.interval(), WriteOptionsOf(in)), ShowCount);
+  if (op != "scan" && op != "count") return nullptr;
   ScanOptions options{in.call(), in.collection(), in.Number("limit")};
   options.page_size = static_cast<std::uint32_t>(in.Number("page_size"));
   options.keys_only = in.Flag("keys_only");
   options.snapshot = in.Flag("snapshot");
   options.at = in.Number("at");
+  options.staleness = in.Milliseconds("staleness_ms");
+  options.at_least_version = in.Number("at_least_version");
+  options.read_index = in.Flag("read_index");
+  options.reverse = in.Flag("reverse");
+  if (op == "count") return Answer(client.Count(in.interval(), options), ShowCount);
   return session->Open<Entry>(in, client.Scan(in.interval(), options), ShowState);
 }
 

@@ -35,7 +35,8 @@ Json ShowLeader(const std::optional<Leader>& leader) {
 }
 
 Json RunProducer(const Fields& in, const Client& client) {
-  Result<Producer> producer = client.OpenProducer(in.collection(), in.Bytes("stream"), {in.call()});
+  Result<Producer> producer =
+      client.OpenProducer(in.collection(), in.Bytes("stream"), {in.call(), in.Flag("quorum")});
   if (!producer) return Failure(producer.error());
   for (const Record& record : RecordsOf(in)) {
     if (const Status sent = producer->Send(record); !sent) return Failure(sent.error());
@@ -54,10 +55,11 @@ Json CommitDelivery(const Fields& in, const Session& session) {
   const auto add = [&](Transaction& transaction) -> Status {
     const auto value = transaction.Get(in.key());
     if (!value) return value.error();
-    const auto sum = std::stoll(value->value_or("0")) + in.Get("amount").get<long long>();
+    const auto sum = std::stoll(value->value_or("0")) + in.amount();
     transaction.Set(in.key(), std::to_string(sum));
     transaction.SetPosition(session.position);
-    return {};
+    Json reads;
+    return RunSteps(in, transaction, &reads);
   };
   return Answer(session.client->Transact(add, in.call()), [](std::uint64_t) { return Json(); });
 }
@@ -108,13 +110,15 @@ Json RunWorkerCommand(const Fields& in, Session* session) {
   if (in.op() == "member_commit") return CommitDelivery(in, *session);
   if (in.op() != "member") return nullptr;
   const MemberOptions options{in.call(), in.Milliseconds("ttl_ms"), in.Flag("skip_trimmed"),
-                              static_cast<std::uint32_t>(in.Number("limit"))};
+                              static_cast<std::uint32_t>(in.Number("limit")),
+                              in.Milliseconds("processing_timeout_ms")};
   return session->Open<Delivery>(
       in,
       session->client->JoinGroup(in.collection(), in.Bytes("stream"), in.Text("group"), options),
       [session](const Delivery& delivery) -> Json {
         session->position = delivery.position;
         return {{"partition", delivery.partition},
+                {"failures", delivery.failures},
                 {"records", ListOf(delivery.records, ShowRecord)}};
       });
 }

@@ -7,14 +7,34 @@
 
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <rasputin.hpp>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "tests/clients/c/fields.h"
 
 namespace rasputin::tests {
+
+// Collects what the library logs. Thread-safe.
+class LoggedLines {
+ public:
+  void Add(int severity, std::string_view line) {
+    const char* const names[] = {"debug", "info", "warning"};
+    const std::lock_guard<std::mutex> lock(mutex_);
+    lines_.push_back({{"severity", names[severity]}, {"message", line}});
+  }
+  Json All() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return lines_;
+  }
+
+ private:
+  std::mutex mutex_;
+  Json lines_ = Json::array();
+};
 
 struct Session {
   template <typename T, typename Show>
@@ -27,6 +47,7 @@ struct Session {
     return Ok(nullptr);
   }
 
+  std::shared_ptr<LoggedLines> logged = std::make_shared<LoggedLines>();
   std::optional<Client> client;
   std::optional<Lease> lease;
   std::optional<Lock> lock;
@@ -42,12 +63,16 @@ Json RunKeyCommand(const Fields& command, Session* session);
 Json RunTransactionCommand(const Fields& command, Session* session);
 Json RunChangeCommand(const Fields& command, Session* session);
 Json RunLeaseCommand(const Fields& command, Session* session);
+Json RunCollectionCommand(const Fields& command, Session* session);
 Json RunLogCommand(const Fields& command, Session* session);
 Json RunObjectCommand(const Fields& command, Session* session);
 Json RunTimeseriesCommand(const Fields& command, Session* session);
 Json RunLockCommand(const Fields& command, Session* session);
 Json RunCacheCommand(const Fields& command, Session* session);
 Json RunWorkerCommand(const Fields& command, Session* session);
+
+// Carries out the `steps` of a command, and adds what they have read.
+Status RunSteps(const Fields& command, Transaction& transaction, Json* reads);
 
 // These convert the `records` of a command, and one record of an answer.
 std::vector<Record> RecordsOf(const Fields& command);

@@ -39,6 +39,18 @@ typedef struct rasputin_call_options {
 // The connections to one cluster.
 typedef struct rasputin_client rasputin_client;
 
+// How much a line of the library's log matters.
+typedef enum rasputin_severity {
+  RASPUTIN_SEVERITY_DEBUG = 0,
+  RASPUTIN_SEVERITY_INFO = 1,
+  RASPUTIN_SEVERITY_WARNING = 2
+} rasputin_severity;
+
+// Takes a line about a repeat or an outage, which holds no key, value or token [L-23]. It runs on
+// any thread, also on several at once, until the client and all its handles are freed. It must
+// neither block nor call the library.
+typedef void (*rasputin_logger)(void* context, rasputin_severity severity, const char* line);
+
 // The options of a client.
 typedef struct rasputin_client_options {
   // The time of a call with all its attempts. The default is 10 s.
@@ -53,7 +65,13 @@ typedef struct rasputin_client_options {
   const char* token_file;
   // The client calls only its endpoints, which pass calls on, and does not look for leaders.
   bool no_routing;
-  uint64_t reserved[8];
+  // Unless this is 0, the client calls leaders only if an endpoint is a node's own address. So it
+  // does not go around a proxy or a balancer [L-17].
+  uint64_t respect_proxies;
+  // It gets all lines. Without it, all but the debug lines go to standard error.
+  rasputin_logger logger;
+  void* logger_context;
+  uint64_t reserved[5];
 } rasputin_client_options;
 
 // Makes a client without waiting for the network [L-1]. `endpoints` has one or more `host:port`,
@@ -83,7 +101,9 @@ typedef struct rasputin_collection_options {
   rasputin_call_options call;
   // Each stream of a log has so many partitions. The default is 1.
   uint32_t partitions;
-  uint64_t reserved[12];
+  // It may be null; see collections.h.
+  const struct rasputin_collection_settings* settings;
+  uint64_t reserved[11];
 } rasputin_collection_options;
 
 // Creates a collection. It succeeds too if one of this name and type exists.

@@ -16,6 +16,8 @@
 #include <vector>
 
 #include "caches.hpp"
+#include "client_options.hpp"
+#include "collections.hpp"
 #include "keys.hpp"
 #include "leases.hpp"
 #include "locks.hpp"
@@ -28,32 +30,6 @@
 
 namespace rasputin {
 
-// The options of a client. See rasputin_client_options.
-struct ClientOptions {
-  Duration timeout{};
-  Duration attempt_timeout{};
-  Duration silence_timeout{};
-  std::optional<std::string> certs_dir{};
-  std::optional<std::string> token_file{};
-  // The client looks for leaders, and calls them directly.
-  bool routing = true;
-};
-
-// What a collection holds.
-enum class CollectionType {
-  kKv = RASPUTIN_COLLECTION_KV,
-  kLog = RASPUTIN_COLLECTION_LOG,
-  kObject = RASPUTIN_COLLECTION_OBJECT,
-  kTimeseries = RASPUTIN_COLLECTION_TIMESERIES,
-  kEtcd = RASPUTIN_COLLECTION_ETCD
-};
-
-// The options of a new collection. See rasputin_collection_options.
-struct CollectionOptions {
-  CallOptions call{};
-  std::uint32_t partitions = 0;
-};
-
 // The connections to one cluster. Its copies are the same client, which closes when the last of
 // them and of all that they have made is gone.
 class Client {
@@ -61,21 +37,9 @@ class Client {
   // Makes a client without waiting for the network. `endpoints` has one or more `host:port`,
   // separated by commas.
   static Result<Client> Connect(const std::string& endpoints, const ClientOptions& options = {}) {
-    const auto path = [](const std::optional<std::string>& given) {
-      return given ? detail::Text(*given) : nullptr;
-    };
-    const rasputin_client_options plain = {options.timeout.ms(),
-                                           options.attempt_timeout.ms(),
-                                           options.silence_timeout.ms(),
-                                           path(options.certs_dir),
-                                           path(options.token_file),
-                                           !options.routing,
-                                           {}};
-    rasputin_client* handle = nullptr;
-    const Status status =
-        detail::Check(rasputin_client_new(detail::Text(endpoints), &plain, &handle));
-    if (!status) return status.error();
-    return Client(handle);
+    const Result<detail::ClientHandle> handle = detail::NewClient(endpoints, options);
+    if (!handle) return handle.error();
+    return Client(*handle);
   }
 
   // Ends all calls, ranges, pipelines and renewals of the client. Later calls fail at once.
@@ -122,6 +86,26 @@ class Client {
     return OutcomeOf(rasputin_delete(native_handle(), detail::Bytes(key), &plain, &out), &out);
   }
 
+  // Adds to a decimal 64-bit integer without any conflict, and returns the sum. See rasputin_add.
+  Result<std::int64_t> Add(std::string_view key, std::int64_t amount,
+                           const WriteOptions& options = {}) const {
+    const rasputin_write_options plain = detail::ToC(options);
+    std::int64_t sum = 0;
+    const Status status =
+        detail::Check(rasputin_add(native_handle(), detail::Bytes(key), amount, &plain, &sum));
+    if (!status) return status.error();
+    return sum;
+  }
+
+  // Removes an interval page by page, and counts its keys. After any error some may be gone.
+  Result<std::uint64_t> DeleteInterval(const Interval& keys,
+                                       const WriteOptions& options = {}) const {
+    const rasputin_write_options plain = detail::ToC(options);
+    std::uint64_t count = 0;
+    return detail::Take(
+        rasputin_delete_interval(native_handle(), detail::ToC(keys), &plain, &count), &count);
+  }
+
   // Carries out independent operations, in any order and not atomically. Check each result.
   Result<std::vector<Result<Outcome>>> Batch(const std::vector<Operation>& operations,
                                              const BatchOptions& options = {}) const {
@@ -133,7 +117,7 @@ class Client {
         rasputin_batch_result_free, detail::From);
   }
 
-  // Reads keys in ascending order, and fetches a page ahead [L-8].
+  // Reads keys in order, and fetches a page ahead [L-8].
   ScanRange Scan(const Interval& keys = {}, const ScanOptions& options = {}) const {
     const rasputin_scan_options plain = detail::ToC(options);
     rasputin_scan* scan = nullptr;
@@ -141,6 +125,13 @@ class Client {
         rasputin_scan_open(native_handle(), detail::ToC(keys), &plain, &scan);
     const auto shared = detail::Share(handle_, scan, rasputin_scan_free);
     return {detail::RangeOf<Entry>(error, shared, rasputin_scan_next, detail::From), shared};
+  }
+
+  // Counts the keys that a scan would give.
+  Result<std::uint64_t> Count(const Interval& keys = {}, const ScanOptions& options = {}) const {
+    const rasputin_scan_options plain = detail::ToC(options);
+    std::uint64_t count = 0;
+    return detail::Take(rasputin_count(native_handle(), detail::ToC(keys), &plain, &count), &count);
   }
 
   // Makes a pipeline.
@@ -155,14 +146,8 @@ class Client {
 
   // Runs a transaction atomically and at most once. Check `success`.
   Result<CommitResult> Commit(const CommitRequest& request, const CallOptions& call = {}) const {
-    const auto comparisons = detail::AllToC<rasputin_comparison>(request.comparisons, detail::ToC);
-    const auto operations = detail::AllToC<rasputin_operation>(request.operations, detail::ToC);
-    const auto otherwise = detail::AllToC<rasputin_operation>(request.otherwise, detail::ToC);
-    const auto positions = detail::AllToC<rasputin_log_position>(request.positions, detail::ToC);
-    const rasputin_commit_request whole = {
-        comparisons.data(), comparisons.size(), operations.data(),
-        operations.size(),  otherwise.data(),   otherwise.size(),
-        positions.data(),   positions.size(),   {}};
+    const detail::CommitLists lists(request);
+    const rasputin_commit_request whole = lists.request();
     const rasputin_call_options plain = detail::ToC(call);
     rasputin_commit_result* out = nullptr;
     return detail::Take<CommitResult>(rasputin_commit(native_handle(), &whole, &plain, &out), &out,
@@ -229,12 +214,14 @@ class Client {
   // Waits until a key may have changed. It misses no change, but may report one too many.
   Result<WaitResult> WaitForChange(std::string_view key, Duration wait = kForever,
                                    const WaitOptions& options = {}) const {
-    return Wait(rasputin_wait_for_change, detail::Bytes(key), wait, options);
+    return detail::Wait(native_handle(), rasputin_wait_for_change, detail::Bytes(key), wait,
+                        options);
   }
   // Does the same for any key of an interval.
   Result<WaitResult> WaitForChangeIn(const Interval& keys, Duration wait = kForever,
                                      const WaitOptions& options = {}) const {
-    return Wait(rasputin_wait_for_change_in, detail::ToC(keys), wait, options);
+    return detail::Wait(native_handle(), rasputin_wait_for_change_in, detail::ToC(keys), wait,
+                        options);
   }
 
   // Grants a lease of 1 s to 365 days, and keeps it alive.
@@ -305,8 +292,7 @@ class Client {
   // Makes a member of a group of readers, which joins when it is first asked for a delivery.
   Member JoinGroup(const std::string& collection, std::string_view name, std::string_view group,
                    const MemberOptions& options = {}) const {
-    const rasputin_member_options plain = {
-        detail::ToC(options.call), options.ttl.ms(), options.skip_trimmed, options.limit, {}};
+    const rasputin_member_options plain = detail::ToC(options);
     rasputin_member* member = nullptr;
     rasputin_error* const error =
         rasputin_member_open(native_handle(), {detail::Text(collection), detail::Bytes(name)},
@@ -318,9 +304,38 @@ class Client {
   // Creates a collection. It succeeds too if one of this name and type exists.
   Status CreateCollection(const std::string& name, CollectionType type,
                           const CollectionOptions& options = {}) const {
-    const rasputin_collection_options plain = {detail::ToC(options.call), options.partitions, {}};
+    detail::SettingsLists lists;
+    rasputin_collection_settings settings{};
+    lists.Fill(options.settings, &settings);
+    const rasputin_collection_options plain = {
+        detail::ToC(options.call), options.partitions, &settings, {}};
     return detail::Check(rasputin_collection_create(
         native_handle(), detail::Text(name), static_cast<rasputin_collection_type>(type), &plain));
+  }
+  // Describes a collection, or fails with kNotFound.
+  Result<CollectionInfo> GetCollection(const std::string& name,
+                                       const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_collection_info* out = nullptr;
+    return detail::Take<CollectionInfo>(
+        rasputin_collection_get(native_handle(), detail::Text(name), &plain, &out), &out,
+        rasputin_collection_info_free, detail::From);
+  }
+  // Lists the collections.
+  Result<CollectionList> ListCollections(const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_collection_list* out = nullptr;
+    return detail::Take<CollectionList>(rasputin_collections(native_handle(), &plain, &out), &out,
+                                        rasputin_collection_list_free, detail::From);
+  }
+  // Reads the settings, runs `edit` once, and stores them. Of two updates at once, one may be lost.
+  Status UpdateCollection(const std::string& name,
+                          const std::function<void(CollectionSettings&)>& edit,
+                          const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    detail::SettingsEditor editor{edit};
+    return editor.relay.Finish(rasputin_collection_update(
+        native_handle(), detail::Text(name), detail::SettingsEditor::Run, &editor, &plain));
   }
   // Drops a collection with all its data.
   Status DropCollection(const std::string& name, const CallOptions& call = {}) const {
@@ -353,7 +368,7 @@ class Client {
     detail::Relay relay{};
   };
 
-  explicit Client(rasputin_client* handle) : handle_(handle, rasputin_client_free) {}
+  explicit Client(detail::ClientHandle handle) : handle_(std::move(handle)) {}
 
   static Result<Outcome> OutcomeOf(rasputin_error* error, rasputin_result* const* out) {
     return detail::Take<Outcome>(error, out, rasputin_result_free, detail::From);
@@ -363,16 +378,6 @@ class Client {
     auto* const attempt = static_cast<Attempt*>(context);
     Transaction transaction(handle);
     return attempt->relay.Run([&] { return attempt->function(transaction); });
-  }
-
-  template <typename Function, typename Keys>
-  Result<WaitResult> Wait(Function function, Keys keys, Duration wait,
-                          const WaitOptions& options) const {
-    const rasputin_wait_options plain = detail::ToC(options);
-    rasputin_wait_result out{};
-    const Status status = detail::Check(function(native_handle(), keys, wait.ms(), &plain, &out));
-    if (!status) return status.error();
-    return WaitResult{out.changed, out.version};
   }
 
   template <typename Function, typename Number>

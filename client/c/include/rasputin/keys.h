@@ -36,7 +36,9 @@ typedef struct rasputin_result {
   uint64_t lease;
   // A get includes every change up to this version. Pass it to rasputin_wait_for_change.
   uint64_t read_version;
-  uint64_t reserved[3];
+  // After an add, this is the new value.
+  int64_t sum;
+  uint64_t reserved[2];
 } rasputin_result;
 
 // Frees the result of a single call.
@@ -87,13 +89,28 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_compare_and_set(
 RASPUTIN_NODISCARD rasputin_error* rasputin_delete(rasputin_client* client, rasputin_bytes key,
                                                    const rasputin_write_options* options,
                                                    rasputin_result** result) RASPUTIN_NOEXCEPT;
+// Adds to a decimal 64-bit integer without any conflict [L-20]. An absent key counts as 0, and only
+// then does an expiry apply. Any other value, and an overflow, give FAILED_PRECONDITION. The call
+// takes no lease. `sum` may be null.
+RASPUTIN_NODISCARD rasputin_error* rasputin_add(rasputin_client* client, rasputin_bytes key,
+                                                int64_t amount,
+                                                const rasputin_write_options* options,
+                                                int64_t* sum) RASPUTIN_NOEXCEPT;
+// Removes an interval page by page. It must have a prefix, a start or an end. `count` gets the
+// number of its keys, and may be null. After any error some keys may be gone; repeat the call.
+RASPUTIN_NODISCARD rasputin_error* rasputin_delete_interval(rasputin_client* client,
+                                                            rasputin_interval keys,
+                                                            const rasputin_write_options* options,
+                                                            uint64_t* count) RASPUTIN_NOEXCEPT;
 
 // What an operation does.
 typedef enum rasputin_operation_kind {
   RASPUTIN_GET = 1,
   RASPUTIN_SET = 2,
   RASPUTIN_COMPARE_AND_SET = 3,
-  RASPUTIN_DELETE = 4
+  RASPUTIN_DELETE = 4,
+  // Only a commit takes it.
+  RASPUTIN_ADD = 5
 } rasputin_operation_kind;
 
 // One operation of a batch or a commit. Its fields are those of the single call.
@@ -106,7 +123,9 @@ typedef struct rasputin_operation {
   // Only a commit takes these two.
   rasputin_optional lease;
   const char* collection;
-  uint64_t reserved[4];
+  // Only an add takes it.
+  int64_t amount;
+  uint64_t reserved[3];
 } rasputin_operation;
 
 // The options of a batch.
@@ -148,7 +167,7 @@ typedef struct rasputin_entry {
   uint64_t reserved[2];
 } rasputin_entry;
 
-// Reads keys in ascending order, and fetches a page ahead [L-8].
+// Reads keys in order, and fetches a page ahead [L-8].
 typedef struct rasputin_scan rasputin_scan;
 
 // The options of a scan.
@@ -168,7 +187,9 @@ typedef struct rasputin_scan_options {
   uint64_t at;
   int64_t staleness_ms;
   uint64_t at_least_version;
-  uint64_t reserved[4];
+  // Unless this is 0, the keys descend from the end of the interval.
+  uint64_t reverse;
+  uint64_t reserved[3];
 } rasputin_scan_options;
 
 // Begins a scan.
@@ -185,6 +206,11 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_scan_next(
 uint64_t rasputin_scan_version(const rasputin_scan* scan) RASPUTIN_NOEXCEPT;
 // Ends and frees a scan.
 void rasputin_scan_free(rasputin_scan* scan) RASPUTIN_NOEXCEPT;
+
+// Counts the keys that a scan would give. It reads them all, without their values.
+RASPUTIN_NODISCARD rasputin_error* rasputin_count(rasputin_client* client, rasputin_interval keys,
+                                                  const rasputin_scan_options* options,
+                                                  uint64_t* count) RASPUTIN_NOEXCEPT;
 
 #ifdef __cplusplus
 }

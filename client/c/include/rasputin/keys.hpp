@@ -43,6 +43,7 @@ struct Outcome {
   std::uint64_t previous_version = 0;
   std::uint64_t expires = 0;
   std::uint64_t lease = 0;
+  std::int64_t sum = 0;
 };
 
 // The options of a get. See rasputin_get_options.
@@ -66,7 +67,7 @@ struct WriteOptions {
 
 // One operation of a batch or a commit. See rasputin_operation.
 struct Operation {
-  // These make the four kinds. A commit takes no compare-and-set.
+  // These make the five kinds. A commit takes no compare-and-set, and a batch no add.
   static Operation Get(std::string_view key) { return {RASPUTIN_GET, std::string(key)}; }
   static Operation Set(std::string_view key, std::string_view value) {
     return {RASPUTIN_SET, std::string(key), std::string(value)};
@@ -76,6 +77,11 @@ struct Operation {
     return {RASPUTIN_COMPARE_AND_SET, std::string(key), std::string(value), std::move(condition)};
   }
   static Operation Delete(std::string_view key) { return {RASPUTIN_DELETE, std::string(key)}; }
+  static Operation Add(std::string_view key, std::int64_t amount) {
+    Operation add{RASPUTIN_ADD, std::string(key)};
+    add.amount = amount;
+    return add;
+  }
 
   rasputin_operation_kind kind = RASPUTIN_GET;
   std::string key{};
@@ -85,6 +91,8 @@ struct Operation {
   // Only a commit takes these two.
   std::optional<std::uint64_t> lease{};
   std::string collection{};
+  // Only an add takes it.
+  std::int64_t amount = 0;
 };
 
 // The options of a batch. See rasputin_batch_options.
@@ -107,6 +115,7 @@ struct ScanOptions {
   std::uint64_t at = 0;
   Duration staleness{};
   std::uint64_t at_least_version = 0;
+  bool reverse = false;
 };
 
 // The entries of a scan.
@@ -188,6 +197,7 @@ inline rasputin_operation ToC(const Operation& in) {
           in.expires_after.ms(),
           ToC(in.lease),
           Text(in.collection),
+          in.amount,
           {}};
 }
 
@@ -196,17 +206,9 @@ inline rasputin_batch_options ToC(const BatchOptions& in) {
 }
 
 inline rasputin_scan_options ToC(const ScanOptions& in) {
-  return {ToC(in.call),
-          Text(in.collection),
-          in.limit,
-          in.page_size,
-          in.keys_only,
-          in.snapshot,
-          in.read_index,
-          in.at,
-          in.staleness.ms(),
-          in.at_least_version,
-          {}};
+  return {ToC(in.call),      Text(in.collection), in.limit,      in.page_size,
+          in.keys_only,      in.snapshot,         in.read_index, in.at,
+          in.staleness.ms(), in.at_least_version, in.reverse,    {}};
 }
 
 inline rasputin_subscription_options ToC(const SubscriptionOptions& in) {
@@ -235,7 +237,8 @@ inline Outcome From(const rasputin_result& in) {
           in.version,
           in.previous_version,
           in.expires,
-          in.lease};
+          in.lease,
+          in.sum};
 }
 
 inline Result<Outcome> OutcomeOrError(const rasputin_result& in) {
@@ -256,6 +259,16 @@ inline Change From(const rasputin_change& in) {
 
 inline ChangeBatch From(const rasputin_change_batch& in) {
   return {AllFrom<Change>(in.changes, in.count, From), in.complete_to};
+}
+
+template <typename Function, typename Keys>
+Result<WaitResult> Wait(rasputin_client* client, Function function, Keys keys, Duration wait,
+                        const WaitOptions& options) {
+  const rasputin_wait_options plain = ToC(options);
+  rasputin_wait_result out{};
+  const Status status = Check(function(client, keys, wait.ms(), &plain, &out));
+  if (!status) return status.error();
+  return WaitResult{out.changed, out.version};
 }
 
 }  // namespace detail

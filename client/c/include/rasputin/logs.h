@@ -111,6 +111,10 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_log_trim(rasputin_client* client,
                                                      uint64_t before,
                                                      const rasputin_call_options* call,
                                                      uint64_t* oldest_offset) RASPUTIN_NOEXCEPT;
+// Does the same, but `before` may lie beyond the end. The next record then gets that offset.
+RASPUTIN_NODISCARD rasputin_error* rasputin_log_trim_beyond_end(
+    rasputin_client* client, rasputin_stream stream, uint32_t partition, uint64_t before,
+    const rasputin_call_options* call, uint64_t* oldest_offset) RASPUTIN_NOEXCEPT;
 
 // The bounds of a partition.
 typedef struct rasputin_partition_info {
@@ -153,6 +157,10 @@ typedef struct rasputin_stream_info {
 RASPUTIN_NODISCARD rasputin_error* rasputin_log_describe(
     rasputin_client* client, rasputin_stream stream, const rasputin_call_options* call,
     rasputin_stream_info** info) RASPUTIN_NOEXCEPT;
+// Shows only one group unless `group` is empty, and the state of a snapshot unless `at` is 0.
+RASPUTIN_NODISCARD rasputin_error* rasputin_log_describe_group(
+    rasputin_client* client, rasputin_stream stream, rasputin_bytes group, uint64_t at,
+    const rasputin_call_options* call, rasputin_stream_info** info) RASPUTIN_NOEXCEPT;
 // Frees the description of a stream.
 void rasputin_stream_info_free(rasputin_stream_info* info) RASPUTIN_NOEXCEPT;
 

@@ -128,6 +128,22 @@ inline rasputin_record ToC(const Record& in, const std::vector<rasputin_pair>& h
   return {Bytes(in.key), Bytes(in.value), headers.data(), headers.size(), 0, 0, 0, {}};
 }
 
+// Owns the lists that the C forms of records point to.
+class RecordLists {
+ public:
+  const rasputin_record* Add(const std::vector<Record>& records) {
+    std::vector<rasputin_record>& all = records_.emplace_back();
+    for (const Record& record : records) {
+      all.push_back(ToC(record, headers_.emplace_back(AllToC<rasputin_pair>(record.headers))));
+    }
+    return all.data();
+  }
+
+ private:
+  std::vector<std::vector<rasputin_pair>> headers_;
+  std::vector<std::vector<rasputin_record>> records_;
+};
+
 inline rasputin_append_options ToC(const AppendOptions& in) {
   return {ToC(in.call),
           {in.partition.value_or(0), in.partition.has_value()},
@@ -193,16 +209,11 @@ class Stream {
   // Appends 1 to 1,024 records to one partition, all or none.
   Result<AppendResult> Append(const std::vector<Record>& records,
                               const AppendOptions& options = {}) const {
-    std::vector<std::vector<rasputin_pair>> headers;
-    std::vector<rasputin_record> all;
-    for (const Record& record : records) {
-      headers.push_back(detail::AllToC<rasputin_pair>(record.headers));
-      all.push_back(detail::ToC(record, headers.back()));
-    }
+    detail::RecordLists lists;
     const rasputin_append_options plain = detail::ToC(options);
     rasputin_append_result out{};
-    const Status status = detail::Check(
-        rasputin_log_append(client_.get(), stream(), all.data(), all.size(), &plain, &out));
+    const Status status = detail::Check(rasputin_log_append(
+        client_.get(), stream(), lists.Add(records), records.size(), &plain, &out));
     if (!status) return status.error();
     return AppendResult{out.success, out.early, out.partition, out.first_offset, out.version};
   }
@@ -226,12 +237,33 @@ class Stream {
         rasputin_log_trim(client_.get(), stream(), partition, before, &plain, &oldest), &oldest);
   }
 
+  // Does the same, but `before` may lie beyond the end. The next record then gets that offset.
+  Result<std::uint64_t> TrimBeyondEnd(std::uint32_t partition, std::uint64_t before,
+                                      const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    std::uint64_t oldest = 0;
+    return detail::Take(
+        rasputin_log_trim_beyond_end(client_.get(), stream(), partition, before, &plain, &oldest),
+        &oldest);
+  }
+
   // Describes the partitions and the groups of readers.
   Result<StreamInfo> Describe(const CallOptions& call = {}) const {
     const rasputin_call_options plain = detail::ToC(call);
     rasputin_stream_info* info = nullptr;
     return detail::Take<StreamInfo>(rasputin_log_describe(client_.get(), stream(), &plain, &info),
                                     &info, rasputin_stream_info_free, detail::From);
+  }
+
+  // Shows only one group unless `group` is empty, and the state of a snapshot unless `at` is 0.
+  Result<StreamInfo> DescribeGroup(std::string_view group, std::uint64_t at = 0,
+                                   const CallOptions& call = {}) const {
+    const rasputin_call_options plain = detail::ToC(call);
+    rasputin_stream_info* info = nullptr;
+    return detail::Take<StreamInfo>(
+        rasputin_log_describe_group(client_.get(), stream(), detail::Bytes(group), at, &plain,
+                                    &info),
+        &info, rasputin_stream_info_free, detail::From);
   }
 
   // Notes how far a group has read. Check `success`.

@@ -94,7 +94,8 @@ typedef struct rasputin_label_condition {
   const rasputin_bytes* values;
   size_t value_count;
   bool negated;
-  uint64_t reserved[2];
+  // Instead of `values`, a regular expression in the syntax of RE2 that matches the whole value.
+  rasputin_bytes pattern;
 } rasputin_label_condition;
 
 // The options of a query. By default it adds all values of a metric up to one point.

@@ -76,6 +76,7 @@ struct LabelCondition {
   std::string label{};
   std::vector<std::string> values{};
   bool negated = false;
+  std::string pattern{};
 };
 
 // The options of a query. See rasputin_query_options.
@@ -163,7 +164,8 @@ inline std::vector<rasputin_label_condition> ToC(const std::vector<LabelConditio
   std::vector<rasputin_label_condition> all;
   for (const LabelCondition& one : in) {
     values->push_back(AllToC<rasputin_bytes>(one.values));
-    all.push_back({Bytes(one.label), values->back().data(), one.values.size(), one.negated, {}});
+    all.push_back({Bytes(one.label), values->back().data(), one.values.size(), one.negated,
+                   Bytes(one.pattern)});
   }
   return all;
 }

@@ -21,7 +21,25 @@ typedef struct rasputin_comparison {
   uint64_t reserved[4];
 } rasputin_comparison;
 
-// A whole transaction. Its operations are gets, sets and deletes, and gets see the state before it.
+// Records that a commit appends to a log [L-20].
+typedef struct rasputin_commit_append {
+  rasputin_stream stream;
+  const rasputin_record* records;
+  size_t count;
+  // By default each record goes to the partition of its key, and without a key to 0.
+  rasputin_optional partition;
+  uint64_t reserved[4];
+} rasputin_commit_append;
+
+// Says where the records of a commit begin in one partition.
+typedef struct rasputin_appended {
+  rasputin_stream stream;
+  uint32_t partition;
+  uint64_t first_offset;
+  uint64_t reserved[2];
+} rasputin_appended;
+
+// A whole transaction of gets, sets, deletes and adds. Gets see the state before it.
 typedef struct rasputin_commit_request {
   const rasputin_comparison* comparisons;
   size_t comparison_count;
@@ -34,7 +52,10 @@ typedef struct rasputin_commit_request {
   // These are set together with `operations`. Each counts as a comparison behind the others.
   const rasputin_log_position* positions;
   size_t position_count;
-  uint64_t reserved[4];
+  // These run together with `operations`.
+  const rasputin_commit_append* appends;
+  size_t append_count;
+  uint64_t reserved[2];
 } rasputin_commit_request;
 
 // What a commit did.
@@ -48,6 +69,9 @@ typedef struct rasputin_commit_result {
   // There is a result for each operation that ran.
   const rasputin_result* results;
   size_t count;
+  // There is one for each partition that has got records.
+  const rasputin_appended* appended;
+  size_t appended_count;
 } rasputin_commit_result;
 
 // Runs a transaction atomically and at most once. Check `success`.
@@ -68,6 +92,8 @@ typedef rasputin_error* (*rasputin_transaction_function)(void* context,
 // Runs `function`, and commits if nothing that it read has changed. Otherwise it runs it again,
 // until the timeout ends the call with CONFLICT. An error of the function comes back unless its
 // reads were out of date or cannot be checked. `version` gets that of the commit, and may be null.
+// Transactions on a busy key take turns. One that has queued for a turn gets five minutes in all,
+// unless the call or the client names a timeout [L-21].
 RASPUTIN_NODISCARD rasputin_error* rasputin_transact(rasputin_client* client,
                                                      rasputin_transaction_function function,
                                                      void* context,
@@ -87,7 +113,7 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan(rasputin_transactio
                                                              const rasputin_pair** rows,
                                                              size_t* count) RASPUTIN_NOEXCEPT;
 
-// The next four only take notes. If an argument is wrong, rasputin_transact fails with that error
+// The next six only take notes. If an argument is wrong, rasputin_transact fails with that error
 // and writes nothing. This one writes a key. The field `call` of its options must be zero.
 void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes key,
                               rasputin_bytes value,
@@ -95,6 +121,12 @@ void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes 
 // Removes a key.
 void rasputin_transaction_delete(rasputin_transaction* transaction, const char* collection,
                                  rasputin_bytes key) RASPUTIN_NOEXCEPT;
+// Works like rasputin_add. It reads nothing, but a later get or scan does, and shows the sum.
+void rasputin_transaction_add(rasputin_transaction* transaction, rasputin_bytes key, int64_t amount,
+                              const rasputin_write_options* options) RASPUTIN_NOEXCEPT;
+// Appends records together with the writes.
+void rasputin_transaction_append(rasputin_transaction* transaction,
+                                 const rasputin_commit_append* append) RASPUTIN_NOEXCEPT;
 // Adds a condition that running again cannot mend. If it fails, the error is FAILED_PRECONDITION.
 void rasputin_transaction_require(rasputin_transaction* transaction, const char* collection,
                                   rasputin_bytes key,

@@ -26,12 +26,29 @@ struct Comparison {
   std::string collection{};
 };
 
+// Records that a commit appends to a log. See rasputin_commit_append.
+struct LogAppend {
+  std::string collection{};
+  std::string stream{};
+  std::vector<Record> records{};
+  std::optional<std::uint32_t> partition{};
+};
+
+// Says where the records of a commit begin in one partition.
+struct LogAppended {
+  std::string collection{};
+  std::string stream{};
+  std::uint32_t partition = 0;
+  std::uint64_t first_offset = 0;
+};
+
 // A whole transaction. See rasputin_commit_request.
 struct CommitRequest {
   std::vector<Comparison> comparisons{};
   std::vector<Operation> operations{};
   std::vector<Operation> otherwise{};
   std::vector<LogPosition> positions{};
+  std::vector<LogAppend> appends{};
 };
 
 // What a commit did. See rasputin_commit_result.
@@ -40,6 +57,7 @@ struct CommitResult {
   std::uint32_t failed_comparison = 0;
   std::uint64_t version = 0;
   std::vector<Outcome> results{};
+  std::vector<LogAppended> appended{};
 };
 
 // A part of the keys of a collection.
@@ -54,6 +72,68 @@ struct SnapshotOptions {
   Duration hold{};
   std::uint64_t at = 0;
 };
+
+namespace detail {
+
+inline rasputin_comparison ToC(const Comparison& in) {
+  return {Text(in.collection), Bytes(in.key), ToC(in.condition), {}};
+}
+
+inline rasputin_span ToC(const Span& in) { return {Text(in.collection), ToC(in.keys)}; }
+
+inline rasputin_commit_append ToC(const LogAppend& in, RecordLists* lists) {
+  return {{Text(in.collection), Bytes(in.stream)},
+          lists->Add(in.records),
+          in.records.size(),
+          {in.partition.value_or(0), in.partition.has_value()},
+          {}};
+}
+
+// Owns the lists that the C form of a commit points to.
+class CommitLists {
+ public:
+  explicit CommitLists(const CommitRequest& in)
+      : comparisons_(AllToC<rasputin_comparison>(in.comparisons, ToC)),
+        operations_(AllToC<rasputin_operation>(in.operations, ToC)),
+        otherwise_(AllToC<rasputin_operation>(in.otherwise, ToC)),
+        positions_(AllToC<rasputin_log_position>(in.positions, ToC)) {
+    for (const LogAppend& append : in.appends) appends_.push_back(ToC(append, &records_));
+  }
+
+  rasputin_commit_request request() const {
+    return {comparisons_.data(),
+            comparisons_.size(),
+            operations_.data(),
+            operations_.size(),
+            otherwise_.data(),
+            otherwise_.size(),
+            positions_.data(),
+            positions_.size(),
+            appends_.data(),
+            appends_.size(),
+            {}};
+  }
+
+ private:
+  std::vector<rasputin_comparison> comparisons_;
+  std::vector<rasputin_operation> operations_;
+  std::vector<rasputin_operation> otherwise_;
+  std::vector<rasputin_log_position> positions_;
+  std::vector<rasputin_commit_append> appends_;
+  RecordLists records_;
+};
+
+inline LogAppended From(const rasputin_appended& in) {
+  return {in.stream.collection, From(in.stream.name), in.partition, in.first_offset};
+}
+
+inline CommitResult From(const rasputin_commit_result& in) {
+  return {in.success, in.failed_comparison, in.version,
+          AllFrom<Outcome>(in.results, in.count, From),
+          AllFrom<LogAppended>(in.appended, in.appended_count, From)};
+}
+
+}  // namespace detail
 
 // Remembers reads, collects writes, and sees its own writes. It exists while its function runs. If
 // an argument of a write is wrong, Client::Transact fails with that error.
@@ -93,6 +173,19 @@ class Transaction {
     rasputin_transaction_delete(handle_, detail::Text(collection), detail::Bytes(key));
   }
 
+  // Works like Client::Add. It reads nothing, but a later get or scan does, and shows the sum.
+  void Add(std::string_view key, std::int64_t amount, const WriteOptions& options = {}) {
+    const rasputin_write_options plain = detail::ToC(options);
+    rasputin_transaction_add(handle_, detail::Bytes(key), amount, &plain);
+  }
+
+  // Appends records together with the writes.
+  void Append(const LogAppend& append) {
+    detail::RecordLists lists;
+    const rasputin_commit_append plain = detail::ToC(append, &lists);
+    rasputin_transaction_append(handle_, &plain);
+  }
+
   // Adds a condition that running again cannot mend. If it fails, the error is kFailedPrecondition.
   void Require(std::string_view key, const Condition& condition,
                const std::string& collection = "") {
@@ -114,21 +207,6 @@ class Transaction {
 
   rasputin_transaction* handle_;
 };
-
-namespace detail {
-
-inline rasputin_comparison ToC(const Comparison& in) {
-  return {Text(in.collection), Bytes(in.key), ToC(in.condition), {}};
-}
-
-inline rasputin_span ToC(const Span& in) { return {Text(in.collection), ToC(in.keys)}; }
-
-inline CommitResult From(const rasputin_commit_result& in) {
-  return {in.success, in.failed_comparison, in.version,
-          AllFrom<Outcome>(in.results, in.count, From)};
-}
-
-}  // namespace detail
 
 }  // namespace rasputin
 

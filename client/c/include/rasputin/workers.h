@@ -60,7 +60,10 @@ typedef struct rasputin_member_options {
   bool skip_trimmed;
   // A delivery has at most so many records. The default is 500, which fit into one commit.
   uint32_t limit;
-  uint64_t reserved[4];
+  // If a delivery is in hand for longer, the member gives its partitions to the others [L-22]. That
+  // delivery's position can no longer be set, and the next call joins again. 0 means no limit.
+  int64_t processing_timeout_ms;
+  uint64_t reserved[3];
 } rasputin_member_options;
 
 // Some records of one partition.
@@ -70,6 +73,8 @@ typedef struct rasputin_delivery {
   size_t count;
   // The writes of a commit or a transaction that sets this position happen exactly once.
   rasputin_log_position position;
+  // So many members have ended with the first of these records in hand.
+  uint32_t failures;
 } rasputin_delivery;
 
 // Makes a member, which joins when it is first asked for a delivery.

@@ -59,6 +59,7 @@ struct MemberOptions {
   Duration ttl{};
   bool skip_trimmed = false;
   std::uint32_t limit = 0;
+  Duration processing_timeout{};
 };
 
 // Some records of one partition. See rasputin_delivery.
@@ -66,6 +67,7 @@ struct Delivery {
   std::uint32_t partition = 0;
   std::vector<Record> records{};
   LogPosition position{};
+  std::uint32_t failures = 0;
 };
 
 // The deliveries to one member of a group. Asking for one marks the former one as processed.
@@ -87,13 +89,18 @@ class Member : public Range<Delivery> {
 
 namespace detail {
 
+inline rasputin_member_options ToC(const MemberOptions& in) {
+  return {ToC(in.call), in.ttl.ms(), in.skip_trimmed, in.limit, in.processing_timeout.ms(), {}};
+}
+
 inline Delivery From(const rasputin_delivery& in) {
   const rasputin_log_position& at = in.position;
   return {in.partition,
           AllFrom<Record>(in.records, in.count, From),
           {at.stream.collection,
            From(at.stream.name),
-           {From(at.group), at.partition, at.next_offset, at.claim, at.expected_offset.value}}};
+           {From(at.group), at.partition, at.next_offset, at.claim, at.expected_offset.value}},
+          in.failures};
 }
 
 }  // namespace detail
