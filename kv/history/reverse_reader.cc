@@ -52,7 +52,8 @@ class WorkCursor {
   }
   // Estimates the work of reaching and reading the key.
   uint64_t steps() const {
-    return (new_.key == key() ? new_.steps : 0) + (old_.key == key() ? old_.steps : 0);
+    return (new_.key == key() ? new_.steps : 0) +
+           (old_.key == key() ? old_.steps + kHistorySteps : 0);
   }
 
   void Seek(absl::string_view key) {
@@ -82,6 +83,7 @@ class WorkCursor {
   };
 
   static constexpr uint64_t kRunEntries = 64;
+  static constexpr uint64_t kHistorySteps = 4;  // A key with history takes two seeks.
   // [H-23] Only keys that branch at hundreds of places need more.
   static constexpr uint64_t kSeeksOfTurnMax = 2048;
 
