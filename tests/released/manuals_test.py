@@ -2,6 +2,7 @@
 """Runs the examples of each release's own manual with today's programs, and accounts for all."""
 
 import collections
+import pathlib
 import re
 import unittest
 
@@ -10,17 +11,28 @@ from tests.released import manual_examples, manual_scenes
 from tests.released.manual_desk import MACHINES, Desk
 
 RELEASES = sorted(path.parent.name for path in manual_examples.FOLDER.glob("*/manual.json"))
-# These say why no scene plays a block. The first pattern found in "PAGE LANGUAGE TEXT" counts.
+# Other tests run the code of these files. A block whose "PAGE LANGUAGE" has the pattern counts as
+# theirs only while one of the files holds it word for word.
+ELSEWHERE = (
+    (r"^client/\w+/", ("tests/released/*/samples/*.txt", "tests/released/fragments/*.txt"),
+     "the step `install` of tests/clients"),
+    (r" cpp$", ("client/examples/*.cc",), "tests/system/examples or timeseries_test"),
+    (r" (cpp|python)$", ("docs/operate/install.md",), "workspace_test of tests/packaging"),
+    (r"^(api/README|docs/reference/grpc)", ("docs/reference/grpc.md", "api/examples/*.go"),
+     "tests/system/stubs"),
+)
+# These say why no test runs a block. The first pattern found in "PAGE LANGUAGE TEXT" counts.
 NOT_RUN = (
-    (r"^client/\w+/",
-     "It installs a library or needs one installed; tests/clients runs the main samples."),
+    (r"^client/\w+/\S+ (sh|xml|cmake| (?s:.*)(install|gem ))",
+     "It installs a library, which tests/clients does with today's commands."),
+    (r"^(client/\w+|api)/(?s:.*)node1",
+     "It connects to named hosts, mostly with TLS, as scenarios of tests/clients do."),
+    (r"^client/\w+/", "It is a fragment that never ends, or that makes no call."),
     (r"event=|^\S+ json |^\S+  \[3 s\]", "It shows output, and has nothing to run."),
     (r"kubectl |^\S+  (resources|components):",
      "It needs Kubernetes, under which tests/packaging applies such overlays and commands."),
-    (r"^(api/README|docs/reference/grpc)\.md "
-     r"(go|java|js|cpp|sh (?s:.*)\b(go|java|npm|node|g\+\+)\s)",
-     "It needs downloads or a compiler; tests/system/stubs runs today's form of it."),
-    (r"^\S+ cpp |@rasputin//", "It needs a C++ build; the release's program.cc stands in for it."),
+    (r"^\S+ cpp |@rasputin//",
+     "It needs a Bazel workspace of its own; the release's program.cc makes the same calls."),
     (r"tests/|test\.sh", "It runs the tests or benchmarks of that release's sources."),
     (r"package\.sh|image/build\.sh|apt install|tar -xf|docker |systemctl |ssh root@",
      "It builds or installs packages or images, which tests/packaging does with today's."),
@@ -49,6 +61,16 @@ CHANGED = {
 def setUpModule():
     network.require_own_names(MACHINES.items())
     network.NameServer()
+
+
+def other_test(example):
+    wanted = "".join(example.text.split())
+    for pattern, files, test in ELSEWHERE:
+        if re.search(pattern, f"{example.page} {example.language}") and any(
+                wanted in "".join(path.read_text("utf-8").split())
+                for name in files for path in pathlib.Path().glob(name)):
+            return test
+    return None
 
 
 def why_not_run(example):
@@ -86,9 +108,14 @@ class ManualsTest(unittest.TestCase):
     def test_each_example_passes_or_has_a_reason(self):
         self.assertGreaterEqual(len(RELEASES), 3)
         for commit in RELEASES:
-            exceptions = collections.defaultdict(list)
+            others, exceptions = collections.defaultdict(list), collections.defaultdict(list)
             for example in self.play(commit, manual_scenes.ALL)[1]:
-                exceptions[why_not_run(example)].append(str(example))
+                if test := other_test(example):
+                    others[test].append(str(example))
+                else:
+                    exceptions[why_not_run(example)].append(str(example))
+            for test, places in others.items():
+                print(f"  {len(places)} are run by {test}.\n    {' '.join(places)}")
             for why, places in exceptions.items():
                 print(f"  {len(places)} did not run. {why}\n    {' '.join(places)}", flush=True)
             with self.subTest(commit):
