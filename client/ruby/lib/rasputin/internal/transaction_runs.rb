@@ -47,6 +47,10 @@ module Rasputin
       # Returns the turn, or nil if the time is over or the backoff must take its place [L-21].
       def await_turn(queue)
         @allowed = @allowed_in_queue
+        @transport.turn_lines.in_front(queue, @began, @transport.scope, left) { keep_asking(queue) }
+      end
+
+      def keep_asking(queue)
         while (seconds = left).positive?
           attempts = @transport.attempts([seconds, 2 * TURN_ATTEMPT].min)
           turn = @transport.run(attempts, nil, TURN_ATTEMPT, waiting: true) { ask(_1, queue) }

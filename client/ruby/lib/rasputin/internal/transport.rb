@@ -15,7 +15,7 @@ module Rasputin
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
-                         :producers)
+                         :producers, :turn_lines)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
@@ -52,6 +52,8 @@ module Rasputin
       def scope = state.scope
 
       def endpoints = state.endpoints
+
+      def turn_lines = state.turn_lines
 
       def crowd = state.crowd
 
@@ -175,7 +177,8 @@ module Rasputin
         workers = Workers.new
         endpoints = Endpoints.new(@addresses)
         State.new(Process.pid, RequestIds.new, endpoints, Scope.new, workers,
-                  Connections.new(workers, endpoints), Crowd.new(self), ObjectSpace::WeakMap.new)
+                  Connections.new(workers, endpoints), Crowd.new(self), ObjectSpace::WeakMap.new,
+                  TurnLines.new)
       end
     end
   end
