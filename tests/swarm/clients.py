@@ -68,7 +68,8 @@ class Client:
                                f"{self._driver.complaints()}") from error
 
     def ask(self, op: str, **fields: object) -> Any:
-        return self._exchange(op, **{"collection": self.collection, **fields})
+        fields.setdefault("collection", self.collection)
+        return self._exchange(op, **fields)
 
     def call(self, op: str, **fields: object) -> Any:
         return result_of(self.ask(op, **fields))
