@@ -31,6 +31,8 @@ flock 9
 rm -rf "$tree"
 mkdir "$tree"
 git archive "$commit" | tar -x -C "$tree"
+# The suite of 0.3.0 asks git for the files of a library.
+git init -q "$tree"
 chosen=()
 if [[ "$libraries" == today ]]; then
   rm -r "$tree"/{api,client}
