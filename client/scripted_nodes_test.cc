@@ -546,6 +546,13 @@ TEST_F(Scripted, AScanWithACallbackGoesOnInReverse) {
   EXPECT_EQ(node_.Requests("Scan").at(1), "end: \"m\" reverse: true");
 }
 
+// The advice leaves no time for another attempt.
+TEST_F(Scripted, APageThatBreaksAtTheEndOfItsTimeStillCounts) {
+  const grpc::Status late = Refusal(grpc::UNKNOWN, "OUTCOME_UNKNOWN retry_after {seconds: 3600}");
+  node_.On("Scan", {{{"rows {key: 'a'}"}, late}, Say("rows {key: 'b'}")});
+  EXPECT_EQ(client_.Count({}).value_or(0), 2u);
+}
+
 TEST_F(Scripted, AValidationWithinARunKeepsTheTurnForItsCommit) {
   node_.On("Get", {Say("")});
   node_.On("Commit", {Say("success: true"), Say("queue: 'q'"), Say("success: true")});

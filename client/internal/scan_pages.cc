@@ -79,7 +79,8 @@ class ScanPages : public Reader<ScanResponse> {
     stream_.reset();
     const bool advanced = MovingBound() != bound;
     // A call whose time runs out between two attempts ends with the failure of the last one.
-    const bool timed_out = absl::IsDeadlineExceeded(status) || absl::IsUnavailable(status);
+    const bool timed_out =
+        absl::IsDeadlineExceeded(status) || absl::IsUnavailable(status) || absl::IsUnknown(status);
     // A slow scan goes on for as long as it advances, with or without rows.
     if (!advanced || !timed_out || IsLate()) error_ = Explain(status);
     if (advanced) return true;
