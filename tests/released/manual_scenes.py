@@ -127,6 +127,7 @@ def dead_node(desk: Desk) -> None:
     desk.play(r"^rasputin store withdraw")
     desk.play(r"^rasputind --advertise-host=node4.*$")
     _await_store(desk, 4)
+    desk.do("await 'curl -fs node4:9090/readyz'")  # A store is listed before it answers.
     desk.play(r"^rasputin store replace")
 
 
