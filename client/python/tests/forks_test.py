@@ -49,7 +49,8 @@ def test_a_child_leaves_leases_pipelines_and_cursors_to_its_parent(run_program):
 
 def test_a_child_of_a_user_of_asyncio_fails_at_once(run_program):
     run_program("""
-        import asyncio, os, signal, pytest, rasputin
+        import asyncio, gc, os, signal, pytest, rasputin
+        gc.disable()  # The child inherits the garbage.
 
         async def main():
             async with rasputin.aio.Client(ENDPOINT) as client:
@@ -58,6 +59,7 @@ def test_a_child_of_a_user_of_asyncio_fails_at_once(run_program):
         asyncio.run(main())
         if (child := os.fork()) == 0:
             signal.alarm(30)
+            gc.collect()
             pytest.raises(rasputin.FailedPreconditionError, asyncio.run, main())
             pytest.raises(rasputin.FailedPreconditionError, rasputin.Client(ENDPOINT).get, "key")
             os._exit(0)

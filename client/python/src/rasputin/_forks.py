@@ -9,6 +9,7 @@ grpc.aio keeps gRPC running even after its last channel, so a child of its user 
 """
 
 import contextlib
+import gc
 import os
 import threading
 import time
@@ -116,6 +117,9 @@ def _in_child() -> None:
     global _spoiled
     _after()
     _spoiled = asyncio_was_used
+    if _spoiled:
+        # Collecting the last call of grpc.aio would wait for a thread that only the parent has.
+        gc.freeze()
     for client in list(clients):
         client.start_afresh()
 
