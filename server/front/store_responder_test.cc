@@ -80,10 +80,15 @@ class StoreResponderTest : public ::testing::Test {
   std::optional<GetPlanResponse> plan_;
   std::vector<type::v1::MergeWish> colocations_;
   ClusterVersion version_{&options_, FrontPorts{cluster_.store_port(1)}, /*meta=*/nullptr};
-  StoreResponder responder_{&options_,         cluster_.store_port(1),
-                            &decisions_,       &version_,
-                            /*order=*/nullptr, /*coordinator=*/nullptr,
-                            Reports(),         [](const auto& change) { return change; }};
+  StoreResponder responder_{&options_,
+                            cluster_.store_port(1),
+                            &decisions_,
+                            &version_,
+                            /*order=*/nullptr,
+                            /*coordinator=*/nullptr,
+                            /*turns=*/nullptr,
+                            Reports(),
+                            [](const auto& change) { return change; }};
 };
 
 TEST_F(StoreResponderTest, StatusCountsReplicasAndLeaders) {
@@ -176,8 +181,10 @@ TEST_F(StoreResponderTest, ARefusedTransferCarriesTheStoresReason) {
 TEST_F(StoreResponderTest, OnlyAKnownChangeOfMembersReachesTheStore) {
   RecordedOutcomes recorded;
   const range::ReplicaChange add{range::ReplicaChange::Kind::kAddLearner, StoreId(4), {}};
-  responder_.ChangeReplicas(cluster_.now, RequestFor(2, absl::Cord()), &recorded);
-  responder_.ChangeReplicas(cluster_.now, RequestFor(2, EncodeReplicaChange(add)), &recorded);
+  responder_.AnswerLater(cluster_.now, ForwardKind::kChangeReplicas, RequestFor(2, absl::Cord()),
+                         &recorded);
+  responder_.AnswerLater(cluster_.now, ForwardKind::kChangeReplicas,
+                         RequestFor(2, EncodeReplicaChange(add)), &recorded);
   EXPECT_EQ(recorded.outcomes, (std::vector{Outcome::kInvalidArgument, Outcome::kOk}));
   EXPECT_EQ(cluster_.steps_taken, 1);
 }
