@@ -316,6 +316,8 @@ class TimeseriesTest(collections.ClusterCase):
         measure(10_000)
         for node in range(3):
             os.kill(self.cluster.pid(node), signal.SIGSTOP)
+            # Its threads go on serving until one of them has taken the signal.
+            os.waitid(os.P_PID, self.cluster.pid(node), os.WSTOPPED | os.WNOWAIT)
         hung = measure(100)
         for node in range(3):
             os.kill(self.cluster.pid(node), signal.SIGCONT)
