@@ -11,12 +11,10 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// AddResult says what an add has done.
-type AddResult struct {
-	// Sum is the new value.
-	Sum int64
-	// Version is that of the write.
-	Version Version
+// Sum returns the new value after an [AddOp].
+func (r OpResult) Sum() int64 {
+	sum, _ := strconv.ParseInt(string(r.Get.Value), 10, 64) // The library has written this number.
+	return sum
 }
 
 // Add adds to a key atomically, and returns the sum. The value is a decimal 64-bit integer as text,
@@ -35,7 +33,7 @@ func (c *Client) Add(ctx context.Context, key string, amount int64, options ...O
 	} else if !result.Success {
 		return 0, wrongResult().err.afterUnknown()
 	}
-	return result.Results[0].Add.Sum, nil
+	return result.Results[0].Sum(), nil
 }
 
 // AddOp is [Client.Add] for a commit. It takes [InCollection] and [WithTTL]. A batch refuses it.

@@ -47,6 +47,12 @@ type Config struct {
 	// DisableRouting sends all calls to the endpoints. By default, calls on single keys go straight
 	// to the node that leads the key, if an endpoint is a node's own address and not a proxy's.
 	DisableRouting bool
+}
+
+// ClientOptions are the further settings that [NewWithOptions] takes.
+type ClientOptions struct {
+	_ struct{} // Literals must name their fields, so that later versions can add some.
+
 	// ForceRouting calls the leaders that can be reached, whatever the endpoints are.
 	ForceRouting bool
 	// Logger gets repeats at the debug level, and outages as warnings. The default is
@@ -59,9 +65,14 @@ type Config struct {
 	StreamInterceptors []grpc.StreamClientInterceptor
 }
 
+type clientSettings struct {
+	Config
+	ClientOptions
+}
+
 // Client calls a Rasputin cluster. It is safe for concurrent use, and a program needs only one.
 type Client struct {
-	config      Config
+	config      clientSettings
 	endpoints   *endpoints
 	credentials *credentialFiles
 	ids         requestIDs
@@ -82,18 +93,21 @@ type Client struct {
 
 // New makes a client. It reads the files of the credentials, but does not wait for the network, so
 // it succeeds while the cluster is down.
-func New(config Config) (*Client, error) {
+func New(config Config) (*Client, error) { return NewWithOptions(config, ClientOptions{}) }
+
+// NewWithOptions is [New] with a logger, interceptors or forced routing.
+func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 	if min(config.Timeout, config.AttemptTimeout, config.SilenceTimeout) < 0 {
 		return nil, invalid("a timeout of the client is negative")
 	}
-	if config.DisableRouting && config.ForceRouting {
+	if config.DisableRouting && options.ForceRouting {
 		return nil, invalid("set only one of DisableRouting and ForceRouting")
 	}
 	delivery := cmp.Or(config.Timeout, deliveryTimeout)
 	config.Timeout = cmp.Or(config.Timeout, 10*time.Second)
 	config.AttemptTimeout = cmp.Or(config.AttemptTimeout, 3*time.Second)
 	config.SilenceTimeout = cmp.Or(config.SilenceTimeout, 10*time.Second)
-	c := &Client{config: config, delivery: delivery}
+	c := &Client{config: clientSettings{config, options}, delivery: delivery}
 	var err error
 	if c.endpoints, err = newEndpoints(config.Endpoints); err != nil {
 		return nil, err
@@ -103,8 +117,8 @@ func New(config Config) (*Client, error) {
 	}
 	c.config.Endpoints = nil
 	c.endpoints.dialOptions = []grpc.DialOption{
-		grpc.WithChainUnaryInterceptor(slices.Clone(config.UnaryInterceptors)...),
-		grpc.WithChainStreamInterceptor(slices.Clone(config.StreamInterceptors)...)}
+		grpc.WithChainUnaryInterceptor(slices.Clone(options.UnaryInterceptors)...),
+		grpc.WithChainStreamInterceptor(slices.Clone(options.StreamInterceptors)...)}
 	c.lifetime, c.endLife = context.WithCancel(context.Background())
 	return c, nil
 }

@@ -4,7 +4,10 @@ package rasputin
 
 import (
 	"cmp"
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
 )
@@ -166,4 +169,17 @@ func present[M any](field **M) *M {
 		*field = new(M)
 	}
 	return *field
+}
+
+// unmetOptions names the fields that are asked for, but stored with another value.
+func unmetOptions(asked, stored protoreflect.Message) (names []string) {
+	for field, value := range asked.Range {
+		if inner, ok := value.Interface().(protoreflect.Message); ok {
+			names = append(names, unmetOptions(inner, stored.Get(field).Message())...)
+		} else if !value.Equal(stored.Get(field)) {
+			names = append(names, string(field.Name()))
+		}
+	}
+	slices.Sort(names)
+	return names
 }

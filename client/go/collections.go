@@ -36,8 +36,8 @@ var collectionTypes = map[CollectionType]typev1.CollectionType{
 }
 
 // CreateCollection creates a collection, and returns when it serves. One that exists with the same
-// type is not an error, and keeps its options. It takes [WithPartitions] and
-// [WithCollectionOptions].
+// type is not an error, and keeps its options; a warning is logged if given ones differ. It takes
+// [WithPartitions] and [WithCollectionOptions].
 func (c *Client) CreateCollection(ctx context.Context, name string, kind CollectionType,
 	options ...Option) error {
 	s, err := c.settings(options, "CreateCollection", partitionsOption|creationOption)
@@ -57,8 +57,19 @@ func (c *Client) CreateCollection(ctx context.Context, name string, kind Collect
 		}
 	}
 	defer c.partitions.Delete(name)
-	return c.call(ctx, s.plan.writing(), adminv1.CollectionService_CreateCollection_FullMethodName,
-		request, &adminv1.CreateCollectionResponse{})
+	var response adminv1.CreateCollectionResponse
+	err = c.call(ctx, s.plan.writing(), adminv1.CollectionService_CreateCollection_FullMethodName,
+		request, &response)
+	if err != nil {
+		return err
+	}
+	stored := cmp.Or(response.Collection.GetOptions(), &typev1.CollectionOptions{})
+	stored.Durability = cmp.Or(stored.Durability, typev1.Durability_DURABILITY_QUORUM)
+	if names := unmetOptions(request.Options.ProtoReflect(), stored.ProtoReflect()); names != nil {
+		c.logger().Warn("a Rasputin collection exists already, and keeps its own options; "+
+			"update it, or choose another name", "collection", name, "differing", names)
+	}
+	return nil
 }
 
 // DropCollection removes a collection with all its data. The error is [ErrNotFound] if there is

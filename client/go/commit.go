@@ -30,8 +30,6 @@ type Commit struct {
 	Else []Op
 	// Positions are set together with Then. Their conditions count as further comparisons.
 	Positions []LogPosition
-	// Appends run together with Then.
-	Appends []LogAppend
 }
 
 // CommitResult says what a commit has done.
@@ -45,15 +43,13 @@ type CommitResult struct {
 	// FailedComparison is the index of a comparison that failed, unless Success is true. Positions
 	// are counted behind the comparisons.
 	FailedComparison int
-	// Appended has one entry for each partition that got records.
-	Appended []LogAppended
 }
 
 // Commit compares, reads and writes several keys as one. A failed comparison is not an error. It
-// takes [InCollection]. To compute writes from reads, use [Client.Transact].
+// takes [InCollection] and [WithAppended]. To compute writes from reads, use [Client.Transact].
 func (c *Client) Commit(ctx context.Context, commit Commit, options ...Option) (
 	CommitResult, error) {
-	s, err := c.settings(options, "Commit", collectionOption)
+	s, err := c.settings(options, "Commit", collectionOption|appendedOption)
 	if err != nil {
 		return CommitResult{}, err
 	}
@@ -70,7 +66,7 @@ func (c *Client) commit(ctx context.Context, s *settings, commit Commit, t *turn
 	request.Turn = t.granted
 	const method = txnv1.TxnService_Commit_FullMethodName
 	var response txnv1.CommitResponse
-	writes := len(request.Positions)+len(request.Appends) > 0 ||
+	writes := len(request.Positions) > 0 ||
 		slices.ContainsFunc(commit.Then, Op.writes) || slices.ContainsFunc(commit.Else, Op.writes)
 	if writes {
 		err = c.write(ctx, s.plan, method, &request.RequestId, request, &response)
@@ -87,6 +83,9 @@ func (c *Client) commit(ctx context.Context, s *settings, commit Commit, t *turn
 	} else if f != nil {
 		return CommitResult{}, f.err
 	}
+	if s.appended != nil {
+		*s.appended = appendedOf(&response)
+	}
 	return result, nil
 }
 
@@ -97,10 +96,10 @@ func (c Commit) request(collection string) (*txnv1.CommitRequest, error) {
 	request.Comparisons, errs[0] = convertAll(c.If, func(c Comparison) (*txnv1.Comparison, error) {
 		return c.encode(collection)
 	})
-	request.Operations, errs[1] = convertAll(c.Then, inCommit)
+	request.Operations, errs[1] = convertAll(onKeys(c.Then), inCommit)
 	request.Otherwise, errs[2] = convertAll(c.Else, inCommit)
 	request.Positions, errs[3] = convertAll(c.Positions, LogPosition.inCommit)
-	request.Appends, errs[4] = encodeAppends(c.Appends)
+	request.Appends, errs[4] = encodeAppends(c.Then)
 	return &request, cmp.Or(errs[:]...)
 }
 
@@ -120,20 +119,21 @@ func (c Commit) result(response *txnv1.CommitResponse) (CommitResult, *failure) 
 	if response.Success {
 		ran = c.Then
 	}
-	if len(response.Results) != len(ran) {
+	if len(response.Results) != len(onKeys(ran)) {
 		return CommitResult{}, wrongResult()
 	}
 	result := CommitResult{Success: response.Success, Version: Version(response.Version),
 		Results: make([]OpResult, len(ran)), FailedComparison: int(response.FailedComparison)}
-	for _, a := range response.Appended {
-		result.Appended = append(result.Appended,
-			LogAppended{a.Collection, string(a.Stream), int(a.Partition), a.FirstOffset})
-	}
+	answers := response.Results
 	for i, op := range ran {
+		if op.appends() {
+			continue
+		}
 		var f *failure
-		if result.Results[i], f = op.result(response.Results[i]); f != nil {
+		if result.Results[i], f = op.result(answers[0]); f != nil {
 			return CommitResult{}, f
 		}
+		answers = answers[1:]
 	}
 	return result, nil
 }

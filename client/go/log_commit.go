@@ -4,6 +4,7 @@ package rasputin
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,17 +12,22 @@ import (
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 )
 
-// LogAppend has records that a commit appends together with its writes.
-type LogAppend struct {
-	// Collection names the log.
-	Collection string
-	// Stream is the name of the stream.
-	Stream string
-	// Partition may point to the partition of all records. Otherwise each goes to that of its key,
-	// and those without a key go to partition 0.
-	Partition *int
-	// Records keep their order in each partition.
-	Records []Record
+type logAppend struct {
+	collection, stream string
+	records            []Record
+}
+
+// AppendOp adds records to a stream of a log, and may stand only in [Commit.Then]. Without
+// [InPartition], each record goes to the partition of its key, or to 0 if it has none. Its
+// [OpResult] is empty, but [WithAppended] gives the offsets.
+func AppendOp(collection, stream string, records []Record, options ...Option) Op {
+	return Op{kind: appendOp, log: &logAppend{collection, stream, records}, options: options}
+}
+
+// WithAppended makes [Client.Commit] store one entry for each partition that got records. After an
+// error it stores nothing.
+func WithAppended(into *[]LogAppended) Option {
+	return Option{"WithAppended", appendedOption, nil, func(s *settings) { s.appended = into }}
 }
 
 // LogAppended says where a commit has put the records of one partition.
@@ -36,38 +42,59 @@ type LogAppended struct {
 	FirstOffset uint64
 }
 
-// Append adds records to a stream if the transaction commits, and places them as [LogAppend] says.
+// Append adds records to a stream if the transaction commits, and places them as [AppendOp] says.
 // It takes [InPartition].
 func (tx *Tx) Append(collection, stream string, records []Record, options ...Option) {
 	tx.checkOpen()
-	s, err := settings{}.with(options, "Tx.Append", partitionOption)
+	_, err := settings{}.with(options, "Tx.Append", partitionOption)
 	if tx.mistake = cmp.Or(tx.mistake, err); len(records) == 0 {
 		return
 	}
-	one := LogAppend{Collection: collection, Stream: stream}
-	if s.has(partitionOption) {
-		one.Partition = &s.partition
+	copies := make([]Record, len(records))
+	for i, r := range records { // The caller may use its buffers again before the commit.
+		copies[i] = decodeRecord(proto.Clone(r.encode()).(*logv1.Record))
 	}
-	for _, r := range records { // The caller may use its buffers again before the commit.
-		one.Records = append(one.Records, decodeRecord(proto.Clone(r.encode()).(*logv1.Record)))
-	}
-	tx.appends = append(tx.appends, one)
+	tx.appends = append(tx.appends, AppendOp(collection, stream, copies, slices.Clone(options)...))
 }
 
-// encodeAppends leaves out those without records.
-func encodeAppends(appends []LogAppend) (all []*txnv1.LogAppend, err error) {
-	for _, one := range appends {
-		encoded := &txnv1.LogAppend{Collection: one.Collection, Stream: []byte(one.Stream)}
-		if one.Partition != nil {
-			err = cmp.Or(err, checkPartition(*one.Partition))
-			encoded.Place = &txnv1.LogAppend_Partition{Partition: uint32(*one.Partition)}
+func (op Op) appends() bool { return op.kind == appendOp }
+
+// onKeys returns the operations that are no appends.
+func onKeys(ops []Op) []Op {
+	if !slices.ContainsFunc(ops, Op.appends) {
+		return ops
+	}
+	return slices.DeleteFunc(slices.Clone(ops), Op.appends)
+}
+
+// encodeAppends leaves out other operations, and appends without records.
+func encodeAppends(ops []Op) ([]*txnv1.LogAppend, error) {
+	var all []*txnv1.LogAppend
+	for _, op := range ops {
+		if !op.appends() {
+			continue
 		}
-		for _, record := range one.Records {
+		s, err := settings{}.with(op.options, "AppendOp", partitionOption)
+		if err != nil {
+			return nil, err
+		}
+		encoded := &txnv1.LogAppend{Collection: op.log.collection, Stream: []byte(op.log.stream)}
+		if s.has(partitionOption) {
+			encoded.Place = &txnv1.LogAppend_Partition{Partition: uint32(s.partition)}
+		}
+		for _, record := range op.log.records {
 			encoded.Records = append(encoded.Records, record.encode())
 		}
 		if len(encoded.Records) > 0 {
 			all = append(all, encoded)
 		}
 	}
-	return all, err
+	return all, nil
+}
+
+func appendedOf(response *txnv1.CommitResponse) (all []LogAppended) {
+	for _, a := range response.Appended {
+		all = append(all, LogAppended{a.Collection, string(a.Stream), int(a.Partition), a.FirstOffset})
+	}
+	return all
 }

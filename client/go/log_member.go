@@ -25,12 +25,13 @@ const (
 // Member reads its share of the partitions of a stream. It waits through outages, and joins again
 // if its lease is lost. One goroutine may use it at a time, and it must be closed.
 type Member struct {
-	tenant  tenant
-	request *logv1.PollRequest // It gathers the marks for the next poll.
-	waiting []*logv1.Delivery
-	polled  time.Time
-	inHand  *logv1.Progress
-	err     error
+	tenant   tenant
+	request  *logv1.PollRequest // It gathers the marks for the next poll.
+	waiting  []*logv1.Delivery
+	polled   time.Time
+	inHand   *logv1.Progress
+	failures int
+	err      error
 
 	processing time.Duration
 	alarm      *time.Timer // It runs while the program has a delivery [L-22].
@@ -45,9 +46,6 @@ type Delivery struct {
 	// Position lies behind the records. A transaction that passes it to [Tx.SetPosition] takes
 	// effect exactly once.
 	Position LogPosition
-	// Failures says how many members have ended with only this record in hand. Unless it is 0, the
-	// delivery has one record, which you may move to a dead-letter stream.
-	Failures int
 }
 
 // WithProcessingTimeout makes a member leave its group if a delivery is in hand for longer, so that
@@ -93,12 +91,17 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	m.waiting, m.inHand = m.waiting[1:], progress
 	partition, expected := int(progress.GetPartition()), progress.GetExpectedOffset()
 	m.setAlarm(partition)
-	return Delivery{Partition: partition, Failures: int(next.Failures),
+	m.failures = int(next.Failures)
+	return Delivery{Partition: partition,
 		Records: slices.Collect(recordsOf(next.Batches, math.MaxUint64)),
 		Position: LogPosition{Collection: m.request.Collection, Stream: string(m.request.Stream),
 			Partition: partition, Group: m.request.Group, NextOffset: progress.GetNextOffset(),
 			Claim: progress.GetClaim(), ExpectedOffset: &expected}}, nil
 }
+
+// Failures says how many members have ended with only the record of the last delivery in hand.
+// Unless it is 0, that delivery has one record, which you may move to a dead-letter stream.
+func (m *Member) Failures() int { return m.failures }
 
 func (m *Member) setAlarm(partition int) {
 	if m.processing == 0 {

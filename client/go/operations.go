@@ -4,6 +4,7 @@ package rasputin
 
 import (
 	"cmp"
+	"strconv"
 
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
@@ -16,6 +17,7 @@ type Op struct {
 	key       string
 	value     []byte
 	amount    int64
+	log       *logAppend
 	condition Condition
 	options   []Option
 }
@@ -28,6 +30,7 @@ const (
 	compareAndSetOp
 	deleteOp
 	addOp
+	appendOp
 )
 
 // GetOp reads a key. In a commit it takes [InCollection].
@@ -53,7 +56,7 @@ func DeleteOp(key string, options ...Option) Op {
 type OpResult struct {
 	// Err is the error that the single call would have had. It is always nil in a commit.
 	Err error
-	// Get is the result of [GetOp].
+	// Get is the result of [GetOp]. After [AddOp] it has the new value and its version.
 	Get Entry
 	// Set is the result of [SetOp].
 	Set SetResult
@@ -61,8 +64,6 @@ type OpResult struct {
 	CompareAndSet CompareAndSetResult
 	// Delete is the result of [DeleteOp].
 	Delete DeleteResult
-	// Add is the result of [AddOp].
-	Add AddResult
 }
 
 func (op Op) writes() bool { return op.kind != getOp }
@@ -76,6 +77,8 @@ func (op Op) settings(where, collection string, extra optionKinds) (settings, er
 		err = invalid("an operation is empty; make it with GetOp, SetOp or their like")
 	case setOp:
 		allowed = extra | expiryOption
+	case appendOp:
+		err = invalid("an AppendOp may stand only in the Then of a commit; move it, or use Log.Append")
 	case addOp:
 		allowed |= expiryOption
 	case compareAndSetOp:
@@ -145,7 +148,8 @@ func (op Op) result(answer *kvv1.BatchResult) (OpResult, *failure) {
 	case op.kind == deleteOp && answer.GetDelete() != nil:
 		return OpResult{Delete: deleteResultOf(answer.GetDelete())}, nil
 	case op.kind == addOp && answer.GetAdd() != nil:
-		return OpResult{Add: AddResult{answer.GetAdd().Sum, Version(answer.GetAdd().Version)}}, nil
+		return OpResult{Get: Entry{Key: op.key, Found: true, Version: Version(answer.GetAdd().Version),
+			Value: strconv.AppendInt(nil, answer.GetAdd().Sum, 10)}}, nil
 	case answer.GetError() != nil:
 		return OpResult{}, failureOfOperation(answer.GetError())
 	}

@@ -56,6 +56,8 @@ const (
 	recordTimeOption
 	beyondEndOption
 	groupOption
+	appendedOption
+	patternOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -77,6 +79,8 @@ type settings struct {
 	recordTimeMs                       uint64
 	group                              string
 	creation                           *CollectionOptions
+	appended                           *[]LogAppended
+	patterns                           []labelPattern
 	holder                             []byte
 	maxBytes                           int
 	log                                *logSettings

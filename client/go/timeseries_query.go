@@ -37,8 +37,26 @@ type LabelCondition struct {
 	Values []string
 	// Negated means that it must have none of them instead.
 	Negated bool
-	// Pattern takes the place of Values. It is a regular expression of RE2 for the whole value.
-	Pattern string
+}
+
+type labelPattern struct {
+	label, pattern string
+	negated        bool
+}
+
+// WhereMatches adds a condition to a query or a deletion of series: the whole value of the label
+// must match a regular expression of RE2. It may be given several times.
+func WhereMatches(label, pattern string) Option {
+	return labelPattern{label, pattern, false}.option("WhereMatches")
+}
+
+// WhereNotMatches is the opposite of [WhereMatches].
+func WhereNotMatches(label, pattern string) Option {
+	return labelPattern{label, pattern, true}.option("WhereNotMatches")
+}
+
+func (p labelPattern) option(name string) Option {
+	return Option{name, patternOption, nil, func(s *settings) { s.patterns = append(s.patterns, p) }}
 }
 
 // Point has the values of one group in one step.
@@ -75,11 +93,11 @@ type QueryResult struct {
 }
 
 // Query adds up the cells of one metric by group and step. One attempt may take the whole timeout.
-// It takes [At] and [AtLeast].
+// It takes [At], [AtLeast], [WhereMatches] and [WhereNotMatches].
 func (t *TimeSeries) Query(ctx context.Context, query Query, options ...Option) (
 	QueryResult, error) {
-	s, err := t.client.settings(options, "Query", atOption|atLeastOption)
-	request, queryErr := query.request()
+	s, err := t.client.settings(options, "Query", atOption|atLeastOption|patternOption)
+	request, queryErr := query.request(s.patterns)
 	if err := cmp.Or(err, queryErr); err != nil {
 		return QueryResult{}, err
 	}
@@ -96,20 +114,22 @@ func (t *TimeSeries) Query(ctx context.Context, query Query, options ...Option) 
 	return result, nil
 }
 
-func (q Query) request() (*tsv1.QueryRequest, error) {
+func (q Query) request(patterns []labelPattern) (*tsv1.QueryRequest, error) {
 	from, fromErr := unixMilliseconds("the beginning of the query", q.From)
 	to, toErr := nonZeroMilliseconds("the end of the query", q.To)
 	request := &tsv1.QueryRequest{Metric: q.Metric, FromMs: from, ToMs: to, GroupBy: q.GroupBy,
 		StepMs: milliseconds(q.Step), Quantiles: q.Quantiles, WithBuckets: q.WithBuckets,
-		Conditions: encodeLabelConditions(q.Where)}
+		Conditions: encodeLabelConditions(q.Where, patterns)}
 	return request, cmp.Or(fromErr, toErr, checkNotNegative("the step", q.Step))
 }
 
-func encodeLabelConditions(where []LabelCondition) []*tsv1.Condition {
+func encodeLabelConditions(where []LabelCondition, patterns []labelPattern) []*tsv1.Condition {
 	all := make([]*tsv1.Condition, len(where))
 	for i, c := range where {
-		all[i] = &tsv1.Condition{Label: c.Label, Values: c.Values, Negated: c.Negated,
-			Pattern: c.Pattern}
+		all[i] = &tsv1.Condition{Label: c.Label, Values: c.Values, Negated: c.Negated}
+	}
+	for _, p := range patterns {
+		all = append(all, &tsv1.Condition{Label: p.label, Pattern: p.pattern, Negated: p.negated})
 	}
 	return all
 }
@@ -144,17 +164,18 @@ type DeletedSeries struct {
 }
 
 // DeleteSeries deletes series with all their cells, in portions that each have the timeout. After
-// any error some may be gone, and the call is safe to repeat.
+// any error some may be gone, and the call is safe to repeat. It takes [WhereMatches] and
+// [WhereNotMatches].
 func (t *TimeSeries) DeleteSeries(ctx context.Context, which SeriesDeletion, options ...Option) (
 	DeletedSeries, error) {
 	var deleted DeletedSeries
-	s, err := t.client.settings(options, "DeleteSeries", 0)
+	s, err := t.client.settings(options, "DeleteSeries", patternOption)
 	if err != nil {
 		return deleted, err
 	}
 	s.plan.write = !which.DryRun
 	request := &tsv1.DeleteSeriesRequest{Collection: t.collection, Metric: which.Metric,
-		Conditions: encodeLabelConditions(which.Where), DryRun: which.DryRun}
+		Conditions: encodeLabelConditions(which.Where, s.patterns), DryRun: which.DryRun}
 	for {
 		var portion tsv1.DeleteSeriesResponse
 		err := t.client.call(ctx, s.plan, tsv1.TimeseriesService_DeleteSeries_FullMethodName,

@@ -32,7 +32,7 @@ type Tx struct {
 	reads     []Comparison
 	required  []Comparison
 	positions []LogPosition
-	appends   []LogAppend
+	appends   []Op
 	turn      turn
 	mistake   error
 	ended     bool
@@ -102,11 +102,11 @@ func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated boo
 		return 0, err == nil && !result.Success, failed
 	}
 	commit := Commit{If: slices.Concat(tx.required, tx.reads), Positions: tx.positions,
-		Appends: tx.appends}
+		Then: tx.appends}
 	for _, where := range slices.SortedFunc(maps.Keys(tx.writes), comparePlaces) {
 		commit.Then = append(commit.Then, tx.writes[where])
 	}
-	if len(commit.If)+len(commit.Then)+len(commit.Positions)+len(commit.Appends) == 0 {
+	if len(commit.If)+len(commit.Then)+len(commit.Positions) == 0 {
 		return 0, false, nil
 	}
 	result, err := tx.client.commit(ctx, &tx.settings, commit, &tx.turn)

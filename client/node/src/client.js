@@ -74,7 +74,7 @@ class Client {
 
   /** @type {api.Client['add']} */
   async add(key, amount, options = {}) {
-    /** @type {api.Commit} */
+    /** @type {api.FullCommit} */
     const given = { operations: [{ ...options, type: 'add', key, amount }] };
     const { results } = await commit(this.#caller, given, this.#caller.plan(options));
     return /** @type {api.AddResult} */ (results[0]).sum;

@@ -1,6 +1,7 @@
 // Converts between the settings of a collection and the message CollectionOptions.
 'use strict';
 
+const { isDeepStrictEqual } = require('node:util');
 const check = require('./arguments');
 const { invalid } = require('./errors');
 const { toNumber, toTexts } = require('./wire');
@@ -98,4 +99,19 @@ const SETTINGS = groupOf({
   }),
 });
 
-module.exports = { SETTINGS };
+/**
+ * Names the settings that are not 0 or empty, and are stored with another value.
+ * @param {any} asked
+ * @param {any} stored
+ * @returns {string[]}
+ */
+function unmetSettings(asked, stored) {
+  return Object.entries(asked).flatMap(([name, value]) => {
+    const own = stored?.[name] ?? (name === 'durability' ? 'quorum' : undefined);
+    if (!value || (typeof value === 'object' && Object.keys(value).length === 0)) return [];
+    if (['split', 'placement', 'keyspace'].includes(name)) return unmetSettings(value, own);
+    return isDeepStrictEqual(value, own) ? [] : [name];
+  });
+}
+
+module.exports = { SETTINGS, unmetSettings };

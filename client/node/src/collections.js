@@ -2,14 +2,15 @@
 'use strict';
 
 const check = require('./arguments');
-const { SETTINGS } = require('./collection-settings');
+const { SETTINGS, unmetSettings } = require('./collection-settings');
 const { invalid } = require('./errors');
-const { EMPTY, decode, namesOf, service, toBigInt } = require('./wire');
+const { EMPTY, decode, namesOf, root, service, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
 
 const admin = service('admin', 'CollectionService');
+const OPTIONS = 'rasputin.type.v1.CollectionOptions';
 const TYPES = new Map(
   [...namesOf('rasputin.type.v1.CollectionType', 'COLLECTION_TYPE_')].map(([number, name]) => [
     name.toLowerCase(),
@@ -36,7 +37,7 @@ function infoOf({ id, name, type, ready, dropping, overQuota, options }) {
     ready,
     dropping,
     overQuota,
-    options: SETTINGS.read(options ?? decode('rasputin.type.v1.CollectionOptions', EMPTY)),
+    options: SETTINGS.read(options ?? decode(OPTIONS, EMPTY)),
   };
 }
 
@@ -74,7 +75,7 @@ class PartitionCounts {
   }
 }
 
-/** @implements {api.Collections} */
+/** @implements {api.Catalog} */
 class Collections {
   #caller;
   #partitions;
@@ -88,33 +89,44 @@ class Collections {
     this.#partitions = partitions;
   }
 
-  /** @type {api.Collections['create']} */
+  /** @type {api.Catalog['create']} */
   async create(name, options = {}) {
     const type = TYPES.get(options.type ?? 'kv');
     if (!type) throw invalid('type must be kv, log, object, timeseries or etcd');
     const request = { name, type, options: SETTINGS.write(options, 'the options') };
-    await this.#change(admin.CreateCollection, request, options);
+    const { collection } = await this.#change(admin.CreateCollection, request, options);
+    // Reading the request back gives both sides the same form.
+    const bytes = root.lookupType(OPTIONS).encode(Object(request.options)).finish();
+    const asked = SETTINGS.read(decode(OPTIONS, Buffer.from(bytes)));
+    const names = unmetSettings(asked, SETTINGS.read(collection?.options)).join(', ');
+    if (!names) return;
+    this.#caller.journal.log(
+      'warn',
+      `the collection ${name} exists already, and keeps its own ${names}; ` +
+        'update it, or choose another name',
+    );
   }
 
-  /** @type {api.Collections['get']} */
+  /** @type {api.Catalog['get']} */
   async get(name, options = {}) {
     return infoOf(await this.#read(name, options));
   }
 
-  /** @type {api.Collections['list']} */
+  /** @type {api.Catalog['list']} */
   async list(options = {}) {
     const found = await this.#caller.call(admin.ListCollections, {}, this.#caller.plan(options));
     return { collections: found.collections.map(infoOf), incomplete: found.more };
   }
 
-  /** @type {api.Collections['update']} */
+  /** @type {api.Catalog['update']} */
   async update(name, options) {
+    check.without(options, ['retention', 'historyRetention', 'keep'], 'add Ms to its name');
     const former = await this.#read(name, options);
     const request = { name, options: SETTINGS.write(options, 'the options', former.options) };
     return infoOf((await this.#change(admin.UpdateCollection, request, options)).collection);
   }
 
-  /** @type {api.Collections['drop']} */
+  /** @type {api.Catalog['drop']} */
   async drop(name, options = {}) {
     await this.#change(admin.DropCollection, { name }, options);
   }

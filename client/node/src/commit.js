@@ -65,7 +65,7 @@ function appendedOf({ collection, stream, partition, firstOffset }) {
 }
 
 /**
- * @param {api.CommitOperation} operation
+ * @param {api.CommitOperation | api.AddOperation} operation
  * @returns {ReturnType<typeof parseOperation>}
  */
 function parseStep(operation) {
@@ -95,7 +95,7 @@ function sendCommit(caller, request, plan) {
 
 /**
  * @param {Caller} caller
- * @param {api.Commit} given
+ * @param {api.FullCommit} given
  * @param {Plan} plan
  * @returns {Promise<api.CommitResult>}
  */

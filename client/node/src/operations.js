@@ -152,7 +152,7 @@ const DELETE = {
 
 /**
  * Reads an operation of a batch or a commit. Their messages have the fields of the single calls.
- * @param {api.BatchOperation | api.CommitOperation} operation
+ * @param {api.BatchOperation | api.CommitOperation | api.AddOperation} operation
  * @returns {{kind: Kind<any>, request: Message}}
  */
 function parseOperation(operation) {

@@ -70,7 +70,7 @@ function conditionsOf(given) {
   }));
 }
 
-/** @param {api.QueryOptions} options */
+/** @param {api.QueryOptions<api.LabelCondition | api.LabelPattern>} options */
 function queryFields(options) {
   const toMs = check.time(options.to, 'to');
   if (toMs === 0) throw invalid('to must be above 0; leave it out for a query without an end');

@@ -127,7 +127,7 @@ function placeOf({ collection, key }) {
   return `${collection}\0${key.toString('latin1')}`;
 }
 
-/** @implements {api.Transaction} */
+/** @implements {api.FullTransaction} */
 class Transaction {
   /** @type {Map<string, Promise<Buffer | null>>} */
   #values = new Map();
@@ -230,14 +230,14 @@ class Transaction {
     this.#footprint.writes.set(placeOf(request), operationOf({ kind: DELETE, request }));
   }
 
-  /** @type {api.Transaction['add']} */
+  /** @type {api.FullTransaction['add']} */
   add(key, amount, options = {}) {
     const request = this.#inCollection(addRequest(key, amount, options));
     const { writes } = this.#footprint;
     writes.set(placeOf(request), joinAdd(writes.get(placeOf(request)), request));
   }
 
-  /** @type {api.Transaction['append']} */
+  /** @type {api.FullTransaction['append']} */
   append(collection, stream, records, options = {}) {
     check.options(options);
     for (const append of appendsOf({ ...options, collection, stream, records })) {
@@ -313,7 +313,7 @@ async function isOutOfDate(caller, { reads, turn }, plan, error) {
 /**
  * @template T
  * @param {Caller} caller
- * @param {(transaction: api.Transaction) => T | PromiseLike<T>} body
+ * @param {api.TransactionBody<T>} body
  * @param {api.TransactionOptions} options
  * @returns {Promise<T>}
  */

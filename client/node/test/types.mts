@@ -39,6 +39,9 @@ for await (const { position } of client.logs('l').member('s', { group: 'g' })) {
   await client.commit({ comparisons: [lock.guard], positions: [position] });
 }
 
+await client.transaction((tx) => tx.add('k', 1));
+await client.commit({ operations: [{ type: 'add', key: 'k', amount: 1 }] });
+await client.timeseries('t').query('m', { conditions: [{ label: 'l', pattern: 'a.*' }] });
 (await client.add('k', -1)) satisfies bigint;
 // @ts-expect-error An add is no operation of a batch.
 await client.batch([{ type: 'add', key: 'k', amount: 1 }]);

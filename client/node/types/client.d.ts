@@ -9,7 +9,7 @@ import type {
   WaitResult,
   WatchOptions,
 } from './changes';
-import type { Collections } from './collections';
+import type { Catalog } from './collections';
 import type {
   BatchOperation,
   BatchOptions,
@@ -36,10 +36,10 @@ import type { Logs } from './logs';
 import type { Objects } from './objects';
 import type { Timeseries } from './timeseries';
 import type {
-  Commit,
   CommitResult,
+  FullCommit,
   SnapshotOptions,
-  Transaction,
+  TransactionBody,
   TransactionOptions,
 } from './transactions';
 
@@ -92,7 +92,7 @@ export class Client implements KeyCalls, AsyncDisposable {
   constructor(options: ClientOptions);
 
   /** These calls create, describe, change and drop collections. */
-  readonly collections: Collections;
+  readonly collections: Catalog;
   /** These calls grant and end client leases. */
   readonly leases: Leases;
 
@@ -137,17 +137,14 @@ export class Client implements KeyCalls, AsyncDisposable {
   pipeline(options?: CallOptions): Pipeline;
 
   /** Executes comparisons and operations as one. A failed comparison is not an error. */
-  commit(commit: Commit, options?: CallOptions): Promise<CommitResult>;
+  commit(commit: FullCommit, options?: CallOptions): Promise<CommitResult>;
   /**
    * Runs `body`, commits its writes if nothing that it has read has changed, and resolves to its
    * result. After a conflict `body` runs again, so it should have no other effects. If it throws,
    * nothing is written. The timeout applies to each read and commit, and no run begins after it.
    * Transactions that conflict on a key which they write take turns, the oldest first.
    */
-  transaction<T>(
-    body: (transaction: Transaction) => T | PromiseLike<T>,
-    options?: TransactionOptions,
-  ): Promise<T>;
+  transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T>;
   /** Chooses one version for the intervals, and keeps it readable. Pass it as `at` or `after`. */
   snapshot(intervals?: Interval | readonly Interval[], options?: SnapshotOptions): Promise<bigint>;
   /** Keeps the version of a snapshot readable for longer. */

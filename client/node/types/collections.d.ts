@@ -84,10 +84,19 @@ export interface CollectionInfo {
   options: CollectionSettings;
 }
 
-/** The calls for collections. A missing one gives a `NotFoundError`. */
+/** The calls that create and drop collections. */
 export interface Collections {
-  /** Creates a collection. One that exists with the same type is not an error. */
+  /**
+   * Creates a collection. One that exists with the same type is not an error. It keeps its own
+   * settings, and a warning is logged if they differ.
+   */
   create(name: string, options?: CollectionOptions): Promise<void>;
+  /** Drops a collection with all its data. */
+  drop(name: string, options?: CallOptions): Promise<void>;
+}
+
+/** All calls for collections. A missing one gives a `NotFoundError`. */
+export interface Catalog extends Collections {
   /** Describes a collection. */
   get(name: string, options?: CallOptions): Promise<CollectionInfo>;
   /** Describes the collections by id. The list is `incomplete` if there are more than 1,000. */
@@ -97,6 +106,4 @@ export interface Collections {
    * an update that runs at the same time.
    */
   update(name: string, options: CollectionSettings & CallOptions): Promise<CollectionInfo>;
-  /** Drops a collection with all its data. */
-  drop(name: string, options?: CallOptions): Promise<void>;
 }

@@ -127,7 +127,7 @@ export interface Producer extends AsyncDisposable {
    * After a failure, this has the other accepted records in their order, and otherwise none. If the
    * outcome is unknown, up to 1,024 of the first may be appended all the same.
    */
-  readonly unconfirmed: Pick<LogRecord, 'key' | 'value' | 'headers'>[];
+  readonly unconfirmed?: Pick<LogRecord, 'key' | 'value' | 'headers'>[];
   /** Takes a record of up to 1 MiB. It resolves once less than 16 MiB have no answer. */
   send(record: NewRecord): Promise<void>;
   /** Waits until the records that were sent so far are appended. */
@@ -157,8 +157,8 @@ export interface Delivery {
   records: LogRecord[];
   /** A transaction or commit that sets this position makes its writes happen exactly once. */
   position: LogPosition;
-  /** So many members have ended with the first record in hand. */
-  failures: number;
+  /** So many members have ended with the first record in hand. The client always sets it. */
+  failures?: number;
 }
 
 /** The streams of one collection. A stream needs no creation, and an unused one is empty. */

@@ -65,9 +65,11 @@ export interface LabelPattern {
 }
 
 /** The options of a query. */
-export interface QueryOptions extends CallOptions, Pick<ReadOptions, 'at' | 'atLeastVersion'> {
+export interface QueryOptions<Condition = LabelCondition>
+  extends CallOptions,
+    Pick<ReadOptions, 'at' | 'atLeastVersion'> {
   /** A series counts if it meets all of these. */
-  conditions?: readonly (LabelCondition | LabelPattern)[] | undefined;
+  conditions?: readonly Condition[] | undefined;
   /** Cells count if they end after this time. */
   from?: Time | undefined;
   /** Cells count if they begin before this time. */
@@ -141,7 +143,10 @@ export interface Timeseries {
   /** Adds values to 1 to 1,024 cells. Refused cells are a result, not an error. */
   record(cells: Iterable<NewCell>, options?: CallOptions & Durability): Promise<RecordResult>;
   /** Adds up the cells of one metric by group and step. */
-  query(metric: string, options?: QueryOptions): Promise<QueryResult>;
+  query(
+    metric: string,
+    options?: QueryOptions<LabelCondition | LabelPattern>,
+  ): Promise<QueryResult>;
   /**
    * Deletes the series that meet all conditions, in portions that each have the timeout. After any
    * error some may be gone, and the call is safe to repeat. `dryRun` only counts the series.

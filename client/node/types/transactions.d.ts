@@ -18,8 +18,14 @@ export type CommitOperation = InCollection &
     | { type: 'get'; key: Bytes }
     | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased)
     | { type: 'delete'; key: Bytes }
-    | ({ type: 'add'; key: Bytes; amount: bigint | number } & Expiry)
   );
+
+/** A step of a commit that does what the client's `add` does. */
+export interface AddOperation extends InCollection, Expiry {
+  type: 'add';
+  key: Bytes;
+  amount: bigint | number;
+}
 
 /** The new position of a group of readers, which is set together with the writes of a commit. */
 export interface LogPosition extends NewPosition {
@@ -50,17 +56,20 @@ export interface AddResult extends SetResult {
 }
 
 /** Comparisons and operations that are executed as one, in any collections. */
-export interface Commit {
+export interface Commit<Operation = CommitOperation> {
   comparisons?: readonly Comparison[] | undefined;
   /** These run if all comparisons hold. */
-  operations?: readonly CommitOperation[] | undefined;
+  operations?: readonly Operation[] | undefined;
   /** These run if a comparison fails. */
-  otherwise?: readonly CommitOperation[] | undefined;
+  otherwise?: readonly Operation[] | undefined;
   /** These are set with `operations`. Their conditions count as further comparisons. */
   positions?: readonly LogPosition[] | undefined;
   /** These run with `operations`. Those of one partition keep their order. */
   appends?: readonly LogAppend[] | undefined;
 }
+
+/** A commit that may also add. */
+export type FullCommit = Commit<CommitOperation | AddOperation>;
 
 /** Says what a commit did. */
 export interface CommitResult {
@@ -72,8 +81,8 @@ export interface CommitResult {
   failedComparison: number | undefined;
   /** There is one result for each operation of the branch that ran. */
   results: (PartialEntry | null | SetResult | DeleteResult | AddResult)[];
-  /** There is one item for each partition that got records. */
-  appended: LogAppended[];
+  /** There is one item for each partition that got records. The client always sets it. */
+  appended?: LogAppended[];
 }
 
 /** The options of a transaction. Its `collection` is the default of its reads and writes. */
@@ -91,6 +100,14 @@ export interface Transaction {
   set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased): void;
   /** Removes a key at the commit. */
   delete(key: Bytes, options?: InCollection): void;
+  /** Adds a condition. If it fails, the transaction ends with a `FailedPreconditionError`. */
+  require(condition: Comparison): void;
+  /** Sets the position of a group at the commit. Its conditions count as required ones. */
+  setPosition(position: LogPosition): void;
+}
+
+/** The transaction that a client passes to its body, which can also add and append. */
+export interface FullTransaction extends Transaction {
   /** Adds to a key at the commit, as the client's `add` does. It does not read the key. */
   add(key: Bytes, amount: bigint | number, options?: InCollection & Expiry): void;
   /** Appends records to a stream of a log at the commit. */
@@ -100,10 +117,13 @@ export interface Transaction {
     records: Iterable<NewRecord>,
     options?: Pick<LogAppend, 'partition'>,
   ): void;
-  /** Adds a condition. If it fails, the transaction ends with a `FailedPreconditionError`. */
-  require(condition: Comparison): void;
-  /** Sets the position of a group at the commit. Its conditions count as required ones. */
-  setPosition(position: LogPosition): void;
+}
+
+/** The function that a transaction runs. */
+export interface TransactionBody<T> {
+  (transaction: FullTransaction): T | PromiseLike<T>;
+  /** Every function has it. Naming it lets a subclass declare its body with a `Transaction`. */
+  readonly name?: string;
 }
 
 /** The options of a snapshot. */

@@ -45,6 +45,7 @@ lint() {
   cp -r "$cache/newest"/{library,linted}
   cd "$cache/newest/linted"
   PATH="$cache/newest/node_modules/.bin:$PATH"
+  cp "$here/../../released/shapes/doubles.mts" test
   npm run --silent lint
   cp -r ../{driver,bench.js} test
   biome ci --error-on-warnings test

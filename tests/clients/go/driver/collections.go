@@ -208,14 +208,15 @@ func (d *driver) timeSeries(ctx context.Context, c *command) (any, error) {
 			return object{"reason": r.Reason, "cells": r.Cells}
 		})}, err
 	case "timeseries_query":
-		r, err := series.Query(ctx, rasputin.Query{Metric: c.Metric, Where: c.Conditions,
+		where, all := c.where()
+		r, err := series.Query(ctx, rasputin.Query{Metric: c.Metric, Where: where,
 			From: timeOf(c.FromMs), To: timeOf(c.ToMs), Step: c.StepMs.duration(),
-			Quantiles: c.Quantiles, GroupBy: c.GroupBy, WithBuckets: c.WithBuckets},
-			c.guarantees()...)
+			Quantiles: c.Quantiles, GroupBy: c.GroupBy, WithBuckets: c.WithBuckets}, all...)
 		return object{"points": each(r.Points, pointOf), "notes": r.Notes}, err
 	case "timeseries_delete":
+		where, all := c.where()
 		r, err := series.DeleteSeries(ctx, rasputin.SeriesDeletion{Metric: c.Metric,
-			Where: c.Conditions, DryRun: c.DryRun}, c.guarantees()...)
+			Where: where, DryRun: c.DryRun}, all...)
 		return object{"series": r.Series, "cells": r.Cells}, err
 	case "timeseries_scan":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Cell, error] {

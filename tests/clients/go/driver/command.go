@@ -47,7 +47,7 @@ type command struct {
 	Options                             json.RawMessage
 	Metadata                            map[string]string
 	Quantiles                           []float64
-	Conditions                          []rasputin.LabelCondition
+	Conditions                          []labelCondition
 	Records                             []record
 	Cells                               []cell
 
@@ -226,4 +226,25 @@ func timeOf(unixMilliseconds int64) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(unixMilliseconds)
+}
+
+type labelCondition struct {
+	rasputin.LabelCondition
+	Pattern string
+}
+
+// where returns the conditions with values, and the call's options with the patterns.
+func (c *command) where() (where []rasputin.LabelCondition, all []rasputin.Option) {
+	all = c.guarantees()
+	for _, one := range c.Conditions {
+		switch {
+		case one.Pattern == "":
+			where = append(where, one.LabelCondition)
+		case one.Negated:
+			all = append(all, rasputin.WhereNotMatches(one.Label, one.Pattern))
+		default:
+			all = append(all, rasputin.WhereMatches(one.Label, one.Pattern))
+		}
+	}
+	return where, all
 }

@@ -96,7 +96,7 @@ func answersOf(operations []command, results []rasputin.OpResult) []object {
 	for i, r := range results {
 		answers[i] = answerOf(object{"get": entryOf(r.Get), "set": setOf(r.Set),
 			"cas": casOf(r.CompareAndSet), "delete": deleteOf(r.Delete),
-			"atomic_add": object{"sum": r.Add.Sum}}[operations[i].Op], r.Err)
+			"atomic_add": object{"sum": r.Sum()}}[operations[i].Op], r.Err)
 	}
 	return answers
 }
@@ -131,16 +131,17 @@ var errPlanned = errors.New("the command has asked for this failure")
 func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 	switch c.Op {
 	case "commit":
+		var appended []rasputin.LogAppended
 		r, err := d.client.Commit(ctx, rasputin.Commit{If: each(c.Comparisons, command.comparison),
-			Then: each(c.Operations, opOf), Else: each(c.Otherwise, opOf),
-			Appends: each(c.Appends, appendOf)}, c.keyOptions()...)
+			Then: append(each(c.Appends, appendOf), each(c.Operations, opOf)...),
+			Else: each(c.Otherwise, opOf)}, append(c.keyOptions(), rasputin.WithAppended(&appended))...)
 		ran := c.Otherwise
 		if r.Success {
-			ran = c.Operations
+			ran, r.Results = c.Operations, r.Results[len(c.Appends):]
 		}
 		return object{"success": r.Success, "version": r.Version,
 			"failed_comparison": r.FailedComparison, "results": answersOf(ran, r.Results),
-			"appended": each(r.Appended, appendedOf)}, err
+			"appended": each(appended, appendedOf)}, err
 	case "transaction":
 		return d.transaction(ctx, c)
 	case "snapshot":
@@ -155,9 +156,13 @@ func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 	return nil, errUnknownCommand
 }
 
-func appendOf(c command) rasputin.LogAppend {
-	return rasputin.LogAppend{Collection: c.Collection, Stream: string(c.Stream),
-		Partition: c.Partition, Records: each(c.Records, record.forLibrary)}
+func appendOf(c command) rasputin.Op {
+	var place []rasputin.Option
+	if c.Partition != nil {
+		place = append(place, rasputin.InPartition(*c.Partition))
+	}
+	return rasputin.AppendOp(c.Collection, string(c.Stream), each(c.Records, record.forLibrary),
+		place...)
 }
 
 func appendedOf(a rasputin.LogAppended) object {

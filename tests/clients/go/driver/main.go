@@ -105,12 +105,12 @@ func (d *driver) session(ctx context.Context, c *command) (any, error) {
 		config := rasputin.Config{Endpoints: c.Endpoints,
 			Timeout: c.TimeoutMs.duration(), AttemptTimeout: c.AttemptTimeoutMs.duration(),
 			SilenceTimeout: c.SilenceTimeoutMs.duration(), CertsDir: c.CertsDir,
-			TokenFile: c.TokenFile, ForceRouting: c.Routing,
-			DisableRouting: !c.Routing && !c.UsualRouting}
+			TokenFile: c.TokenFile, DisableRouting: !c.Routing && !c.UsualRouting}
+		further := rasputin.ClientOptions{ForceRouting: c.Routing}
 		if d.observer = new(observer); c.Observed {
-			d.observer.attach(&config)
+			d.observer.attach(&further)
 		}
-		client, err := rasputin.New(config)
+		client, err := rasputin.NewWithOptions(config, further)
 		d.client = client
 		return nil, err
 	case "close":

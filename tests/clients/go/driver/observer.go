@@ -24,10 +24,10 @@ type observer struct {
 	lines []string
 }
 
-func (o *observer) attach(config *rasputin.Config) {
-	config.Logger = slog.New(slog.NewTextHandler(o, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	config.UnaryInterceptors = []grpc.UnaryClientInterceptor{markCall}
-	config.StreamInterceptors = []grpc.StreamClientInterceptor{markStream}
+func (o *observer) attach(options *rasputin.ClientOptions) {
+	options.Logger = slog.New(slog.NewTextHandler(o, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	options.UnaryInterceptors = []grpc.UnaryClientInterceptor{markCall}
+	options.StreamInterceptors = []grpc.StreamClientInterceptor{markStream}
 }
 
 func (o *observer) Write(line []byte) (int, error) {

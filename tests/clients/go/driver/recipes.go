@@ -102,15 +102,16 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 	case "member":
 		all := timed(c.logReadOptions(), c.TTLMs, rasputin.WithTTL)
 		all = timed(all, c.ProcessingMs, rasputin.WithProcessingTimeout)
+		var member *rasputin.Member
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.Delivery, error] {
 			return func(yield func(rasputin.Delivery, error) bool) {
-				member := log.Member(stream, c.Group, all...)
+				member = log.Member(stream, c.Group, all...)
 				defer member.Close()
 				member.Deliveries(ctx)(yield)
 			}
 		}, func(delivery rasputin.Delivery) object {
 			d.position = delivery.Position
-			return object{"partition": delivery.Partition, "failures": delivery.Failures,
+			return object{"partition": delivery.Partition, "failures": member.Failures(),
 				"records": each(delivery.Records, recordOf)}
 		})
 	case "member_commit":
