@@ -10,11 +10,14 @@
 #include <random>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
 #include "client/status.h"
+#include "google/protobuf/util/message_differencer.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::client {
@@ -56,6 +59,37 @@ bool IgnoresUnknownOptions(const std::shared_ptr<grpc::Channel>& channel,
          status.initialized() && !status.has_upgrade();
 }
 
+// Lists the fields that are asked for, but stored with another value.
+void ListUnmetOptions(const google::protobuf::Message& asked,
+                      const google::protobuf::Message& stored, std::string* names) {
+  const google::protobuf::Reflection& reflection = *asked.GetReflection();
+  std::vector<const google::protobuf::FieldDescriptor*> fields;
+  reflection.ListFields(asked, &fields);
+  google::protobuf::util::MessageDifferencer differencer;
+  for (const auto* field : fields) {
+    if (field->message_type() != nullptr && !field->is_repeated()) {
+      ListUnmetOptions(reflection.GetMessage(asked, field), reflection.GetMessage(stored, field),
+                       names);
+    } else if (!differencer.CompareWithFields(asked, stored, {field}, {field})) {
+      absl::StrAppend(names, names->empty() ? "" : ", ", field->name());
+    }
+  }
+}
+
+void WarnOfUnmetOptions(const admin::v1::CreateCollectionRequest& request,
+                        type::v1::CollectionOptions stored, const ClientLogger& logger) {
+  if (stored.durability() == type::v1::DURABILITY_UNSPECIFIED) {
+    stored.set_durability(type::v1::DURABILITY_QUORUM);
+  }
+  std::string names;
+  ListUnmetOptions(request.options(), stored, &names);
+  if (names.empty()) return;
+  logger.Write(
+      ClientLogger::Severity::kWarning,
+      absl::StrCat("the collection ", request.name(), " exists already, and keeps its own ", names,
+                   "; update it, or choose another name"));
+}
+
 }  // namespace
 
 class Admin::Impl {
@@ -79,6 +113,8 @@ class Admin::Impl {
                                 const Request& request) {
     return CallUntil<Service>(Deadline(), mutation, method, request);
   }
+
+  const ClientLogger& logger() const { return options_.logger; }
 
   std::chrono::steady_clock::time_point Deadline() const {
     return std::min(options_.ends_at, std::chrono::steady_clock::now() + options_.deadline);
@@ -208,7 +244,10 @@ absl::StatusOr<admin::v1::ListCollectionsResponse> Admin::ListCollections() {
 
 absl::StatusOr<admin::v1::CreateCollectionResponse> Admin::CreateCollection(
     const admin::v1::CreateCollectionRequest& request) {
-  return impl_->Call<CollectionService>(true, &CollectionService::Stub::CreateCollection, request);
+  auto response =
+      impl_->Call<CollectionService>(true, &CollectionService::Stub::CreateCollection, request);
+  if (response.ok()) WarnOfUnmetOptions(request, response->collection().options(), impl_->logger());
+  return response;
 }
 
 absl::StatusOr<admin::v1::GetCollectionResponse> Admin::GetCollection(const std::string& name) {

@@ -40,6 +40,12 @@ def test_the_options_of_a_collection_make_another(rasputin_client):
     assert client.update_collection("log", retention=week).options["retention"] == week
     with pytest.raises(TypeError, match="retention_bytes"):
         client.update_collection("log", retension=week)
+    with pytest.raises(TypeError, match="retention must not be None"):
+        client.update_collection("log", retention=None)
+    for text in ("7d", ""):
+        with pytest.raises(TypeError, match="retention must be a number of seconds"):
+            client.update_collection("log", retention=text)
+    assert not client.update_collection("log", retention=0).options["retention"]
 
 
 def test_async_with_takes_locks_leases_and_caches(rasputin_endpoints):

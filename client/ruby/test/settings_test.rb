@@ -29,6 +29,10 @@ module Rasputin
       assert_raises(ArgumentError) { MESSAGES.fields({ split: { size: 1 } }) }
       assert_raises(InvalidArgumentError) { MESSAGES.fields({ retention: -1 }) }
       assert_raises(TypeError) { MESSAGES.fields({ quota_bytes: "1 GB" }) }
+      [nil, "7d"].each do |retention|
+        error = assert_raises(TypeError) { MESSAGES.changes({ retention: }) }
+        assert_match(/retention/, error.message)
+      end
     end
   end
 end

@@ -1,6 +1,7 @@
 """The options of collections [L-24]."""
 
 from tests.clients.faults import answer
+from tests.clients.scenarios.observing import lines
 from tests.clients.scene import same, scenario
 from tests.harness.callers import PROTOS
 
@@ -19,8 +20,30 @@ ALL = dict(
                   operations_max=9))
 
 
+def creation_warnings(s):
+    return [line for line in lines(s, "warning") if "exists already" in line]
+
+
+@scenario
+def a_creation_warns_if_the_collection_keeps_other_options(s):
+    s.connect(observed=True)
+    log = dict(collection=s.prefix[:-1].decode(), type="log")
+    first = dict(partitions=2, retention_ms=86400000)
+    for options in (first, first, {}, dict(durability="DURABILITY_QUORUM")):
+        s.call("create_collection", options=options, **log)
+    same(creation_warnings(s), [])
+    other = dict(first, partitions=64, split=dict(size_bytes=1 << 33),
+                 placement=dict(required_labels={"disk": "ssd"}))
+    s.call("create_collection", options=other, **log)
+    (warning,) = creation_warnings(s)
+    words = (log["collection"], "partitions", "size", "required", "retention")
+    same([word for word in words if word not in warning], ["retention"])
+    s.call("drop_collection", collection=log["collection"])
+
+
 @scenario
 def a_creation_and_an_update_carry_every_option(s):
+    s.connect(observed=True)
     stored = dict(ALL, restore_note="restored")
     described = answer(dict(collection=dict(
         id=9, name="all", type="COLLECTION_TYPE_LOG", ready=True, options=stored)))
@@ -28,6 +51,7 @@ def a_creation_and_an_update_carry_every_option(s):
         s.on(f"Collection/{verb}Collection", described)
     s.call("create_collection", collection="all", type="log", options=ALL)
     same(s.requests("Collection/CreateCollection")[-1].options, Options(**ALL))
+    same(creation_warnings(s), [])
     changes = dict(real_time_order=False, resource_attributes=["none"])
     s.call("update_collection", collection="all", options=changes)
     same(s.requests("Collection/UpdateCollection")[-1].options, Options(**stored | changes))

@@ -143,7 +143,12 @@ def timeout(name: str, duration: Duration) -> float:
 
 def _seconds(name: str, duration: Duration) -> float:
     result = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
-    if not result >= 0:
+    try:
+        valid = result >= 0
+    except TypeError:
+        kind = type(duration).__name__
+        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {kind}") from None
+    if not valid:
         raise InvalidArgumentError(f"{name} must not be negative")
     return result
 

@@ -1,6 +1,7 @@
 """Turns the options of collections into the API's messages, and back."""
 
 import dataclasses
+from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
@@ -8,6 +9,7 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._kv_messages import Fields
+from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.collection import (
     CollectionInfo,
@@ -23,7 +25,7 @@ _DURABILITIES = {"quorum": protocol.DURABILITY_QUORUM, "async": protocol.DURABIL
 
 def _milliseconds(name: str, duration: Duration) -> int:
     """Keeps 0, which switches an option off."""
-    return arguments.milliseconds(name, duration or None)
+    return arguments.milliseconds(name, duration) if arguments.seconds(name, duration) else 0
 
 
 def _level_fields(level: Level) -> Fields:
@@ -63,6 +65,38 @@ def option_fields(options: CollectionOptions) -> Fields:
     if unknown := options.keys() - known:
         raise TypeError(f"{min(unknown)!r} is no option; choose from {', '.join(sorted(known))}")
     return dict(_field(name, given) for name, given in options.items() if given is not None)
+
+
+def changed_fields(options: CollectionOptions) -> Fields:
+    """Does the same for an update, where None could mean both "keep" and "switch off"."""
+    fields = option_fields(options)
+    for name, given in options.items():
+        if given is None and name not in ("partitions", "keyspace"):
+            raise TypeError(
+                f"{name} must not be None; leave it out to keep it, or give a value, "
+                "such as 0 to lift a limit"
+            )
+    return fields
+
+
+def _unmet(asked: Message, stored: Message) -> Iterator[str]:
+    for field, value in asked.ListFields():
+        if hasattr(value, "ListFields"):
+            yield from _unmet(value, getattr(stored, field.name))
+        elif value != getattr(stored, field.name):
+            yield field.name
+
+
+def warn_of_unmet_options(request: Message, stored: Message) -> None:
+    """Compares the options of a CreateCollectionRequest with those of its answer."""
+    stored.durability = stored.durability or protocol.DURABILITY_QUORUM
+    if names := ", ".join(_unmet(request.options, stored)):
+        logger.warning(
+            "the Rasputin collection %s exists already, and keeps its own %s; "
+            "update it, or choose another name",
+            request.name,
+            names,
+        )
 
 
 def _options(message: Message) -> CollectionOptions:

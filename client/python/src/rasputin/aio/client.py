@@ -9,7 +9,12 @@ from rasputin import _arguments as arguments
 from rasputin import _endpoints
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
-from rasputin._collection_messages import collection_info, option_fields
+from rasputin._collection_messages import (
+    changed_fields,
+    collection_info,
+    option_fields,
+    warn_of_unmet_options,
+)
 from rasputin._credentials import CredentialFiles, Path
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
@@ -210,7 +215,8 @@ class Client(KeyCalls, TransactionCalls):
     ) -> None:
         """Creates a collection, unless there is one of this name and type.
 
-        `rasputin.CollectionOptions` explains the options.
+        `rasputin.CollectionOptions` explains the options. An existing collection keeps its own, and
+        a warning is logged if they differ.
         """
         if type not in protocol.COLLECTION_TYPES:
             known = ", ".join(protocol.COLLECTION_TYPES)
@@ -219,7 +225,8 @@ class Client(KeyCalls, TransactionCalls):
             name=name, type=protocol.COLLECTION_TYPES[type], options=option_fields(options)
         )
         self._partition_counts.pop(name, None)
-        await self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+        response = await self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+        warn_of_unmet_options(request, response.collection.options)
 
     async def update_collection(
         self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
@@ -228,7 +235,7 @@ class Client(KeyCalls, TransactionCalls):
 
         It reads all options and writes them back, so of two updates at one time only one may stay.
         """
-        fields, method = option_fields(options), protocol.COLLECTION_UPDATE
+        fields, method = changed_fields(options), protocol.COLLECTION_UPDATE
         request = method.request(name=name, options=(await self._collection(name, timeout)).options)
         for field in fields:
             request.options.ClearField(field)

@@ -10,7 +10,12 @@ from rasputin import _arguments as arguments
 from rasputin import _endpoints
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
-from rasputin._collection_messages import collection_info, option_fields
+from rasputin._collection_messages import (
+    changed_fields,
+    collection_info,
+    option_fields,
+    warn_of_unmet_options,
+)
 from rasputin._credentials import CredentialFiles, Path
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
@@ -209,7 +214,8 @@ class Client(KeyCalls, TransactionCalls):
     ) -> None:
         """Creates a collection, unless there is one of this name and type.
 
-        `rasputin.CollectionOptions` explains the options.
+        `rasputin.CollectionOptions` explains the options. An existing collection keeps its own, and
+        a warning is logged if they differ.
         """
         if type not in protocol.COLLECTION_TYPES:
             known = ", ".join(protocol.COLLECTION_TYPES)
@@ -218,7 +224,8 @@ class Client(KeyCalls, TransactionCalls):
             name=name, type=protocol.COLLECTION_TYPES[type], options=option_fields(options)
         )
         self._partition_counts.pop(name, None)
-        self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+        response = self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
+        warn_of_unmet_options(request, response.collection.options)
 
     def update_collection(
         self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
@@ -227,7 +234,7 @@ class Client(KeyCalls, TransactionCalls):
 
         It reads all options and writes them back, so of two updates at one time only one may stay.
         """
-        fields, method = option_fields(options), protocol.COLLECTION_UPDATE
+        fields, method = changed_fields(options), protocol.COLLECTION_UPDATE
         request = method.request(name=name, options=(self._collection(name, timeout)).options)
         for field in fields:
             request.options.ClearField(field)

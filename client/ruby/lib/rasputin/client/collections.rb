@@ -10,7 +10,8 @@ module Rasputin
                 timeseries: :COLLECTION_TYPE_TIMESERIES, etcd: :COLLECTION_TYPE_ETCD }.freeze
       private_constant :TYPES
 
-      # Creates a collection. It is not an error if one of this name and type exists.
+      # Creates a collection. It is not an error if one of this name and type exists. That one
+      # keeps its own options, and a warning is logged if they differ.
       # @param type [:kv, :log, :object, :timeseries, :etcd] what it holds
       # @option options [Integer] :replication_factor 1, 3, 5 or 7, or 0 for the cluster's default
       # @option options [Integer] :quota_bytes writes are refused beyond this size; 0 is no limit
@@ -35,18 +36,25 @@ module Rasputin
       def create_collection(name, type: :kv, timeout: nil, **options)
         type = TYPES.fetch(type) { Internal::Arguments.refuse("type must be one of #{TYPES.keys}") }
         options = Internal::CollectionMessages.fields(options)
-        change_collection(:create_collection, name, timeout, type:, options:)
+        stored = change_collection(:create_collection, name, timeout, type:, options:).collection
+        names = Internal::CollectionMessages.unmet(options, stored).join(", ")
+        return if names.empty?
+
+        @transport.journal.log(:warn, "the collection #{name} exists already, and keeps its own " \
+                                      "#{names}; update it, or choose another name")
+        nil
       end
 
-      # Changes those options of {#create_collection} that are given and not nil. It reads the
+      # Changes those options of {#create_collection} that are given; 0 lifts a limit. It reads the
       # others and writes them back, so it can undo an update that runs at the same time.
       # @return [nil]
       # @raise [NotFoundError] if there is no such collection
       def update_collection(name, timeout: nil, **options)
-        fields = Internal::CollectionMessages.fields(options)
+        fields = Internal::CollectionMessages.changes(options)
         former = Internal::CollectionMessages.options_of(read_collection(name, timeout))
         options = Internal::CollectionMessages.apply(former, fields)
         change_collection(:update_collection, name, timeout, options:)
+        nil
       end
 
       # Describes a collection.
@@ -67,7 +75,10 @@ module Rasputin
       # Drops a collection with all its data.
       # @return [nil]
       # @raise [NotFoundError] if there is no such collection
-      def drop_collection(name, timeout: nil) = change_collection(:drop_collection, name, timeout)
+      def drop_collection(name, timeout: nil)
+        change_collection(:drop_collection, name, timeout)
+        nil
+      end
 
       # Names a collection of the type +:log+, without a call.
       # @return [LogCollection]
@@ -92,7 +103,6 @@ module Rasputin
         name = Internal::Arguments.text(name, "name")
         rpc = Internal::Api::COLLECTION[method]
         @transport.call(rpc, { name:, **fields }, timeout, write: true)
-        nil
       ensure
         @partitioner.forget(name)
       end

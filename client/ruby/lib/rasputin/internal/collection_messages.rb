@@ -33,6 +33,34 @@ module Rasputin
         end
       end
 
+      # Does the same for an update, where nil for a number could mean both "keep" and "switch off".
+      def changes(given)
+        given.each do |name, value|
+          next unless value.nil? && %i[small large seconds].include?(SETTINGS[name])
+
+          raise TypeError, "#{name} must not be nil; leave it out to keep it, or give 0 to reset it"
+        end
+        fields(given)
+      end
+
+      # Names the fields that are not 0, and have another value in the collection.
+      def unmet(fields, collection)
+        stored = options_of(collection)
+        stored.durability = :DURABILITY_QUORUM if stored.durability == :DURABILITY_UNSPECIFIED
+        differing(stored.class.new(fields), stored)
+      end
+
+      def differing(asked, stored)
+        blank = asked.class.new
+        asked.class.descriptor.map(&:name).flat_map do |name|
+          value = asked[name]
+          own = (stored || blank)[name]
+          next differing(value, own) if value.class.respond_to?(:descriptor)
+
+          value == blank[name] || value == own ? [] : [name]
+        end
+      end
+
       # Changes a message in place, so that it keeps the fields of newer servers too.
       def apply(message, fields)
         changed = message.class.new(fields)

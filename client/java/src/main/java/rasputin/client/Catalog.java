@@ -2,13 +2,16 @@
 
 package rasputin.client;
 
+import com.google.protobuf.Message;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import rasputin.client.internal.AdminProto;
 import rasputin.client.internal.CollectionProto;
+import rasputin.client.internal.RequestProto;
 
 /** The calls on collections as a whole. This is a cheap view of its client. */
 public final class Catalog {
@@ -58,7 +61,10 @@ public final class Catalog {
     create(name, type, CollectionOptions.defaults());
   }
 
-  /** Creates a collection with options. One of this name and type that exists keeps its own. */
+  /**
+   * Creates a collection with options. One of this name and type that exists keeps its own, and a
+   * warning is logged if they differ.
+   */
   public void create(String name, CollectionType type, CollectionOptions options) {
     caller.await(() -> startCreate(name, type, options));
   }
@@ -139,7 +145,32 @@ public final class Catalog {
         .setName(name)
         .setType(CollectionProto.CollectionType.valueOf("COLLECTION_TYPE_" + type))
         .setOptions(options.message);
-    return caller.change(CREATE, request.build(), response -> forget(name));
+    return caller.change(CREATE, request.build(), response -> {
+      var stored = response.getCollection().getOptions().toBuilder();
+      if (stored.getDurabilityValue() == 0) {
+        stored.setDurability(RequestProto.Durability.DURABILITY_QUORUM);
+      }
+      List<String> names = unmetOptions(options.message, stored.build());
+      if (!names.isEmpty()) {
+        caller.cluster().logger.log(System.Logger.Level.WARNING, "the Rasputin collection " + name
+            + " exists already, and keeps its own " + String.join(", ", names)
+            + "; update it, or choose another name");
+      }
+      return forget(name);
+    });
+  }
+
+  /** Names the fields that are asked for, but stored with another value. */
+  private static List<String> unmetOptions(Message asked, Message stored) {
+    List<String> names = new ArrayList<>();
+    asked.getAllFields().forEach((field, value) -> {
+      if (value instanceof Message inner) {
+        names.addAll(unmetOptions(inner, (Message) stored.getField(field)));
+      } else if (!stored.toBuilder().setField(field, value).build().equals(stored)) {
+        names.add(field.getName()); // Only whole messages compare their maps in any order.
+      }
+    });
+    return names;
   }
 
   private Work<Void> startDrop(String name) {
