@@ -4,8 +4,10 @@ package rasputin
 
 import (
 	"context"
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"google.golang.org/grpc/codes"
 )
@@ -145,17 +147,23 @@ func (e *Error) because(cause error) *Error {
 	return &changed
 }
 
+// From such a clause on, a message denies a write or advises a repeat [L-6].
+var denial = regexp.MustCompile(`(?s)[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*`)
+
 // afterUnknown returns the error of a write of which some attempt may have been executed.
 func (e *Error) afterUnknown() *Error {
 	if e.Reason == ReasonInvalidArgument { // Each attempt has got this answer.
 		return e
 	}
+	last := cmp.Or(string(e.Reason), e.Code.String()) + ": " + e.Message
 	unknown := &Error{Code: codes.Unknown, Reason: e.Reason, Message: e.Message,
 		OutcomeUnknown: true, cause: e.cause}
-	if e.Reason != ReasonOutcomeUnknown && e.Reason != ReasonSessionExpired {
+	if e.Reason != ReasonSessionExpired {
 		unknown.Reason = ReasonOutcomeUnknown
+	}
+	if !e.OutcomeUnknown {
 		unknown.Message = "the write may have been executed, so read before you write again; " +
-			"the last error: " + e.Message
+			"the last attempt ended with " + denial.ReplaceAllString(last, "")
 	}
 	return unknown
 }

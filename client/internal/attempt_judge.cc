@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/internal/error_table.h"
+#include "client/internal/repeat_status.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -104,8 +105,9 @@ absl::Status AttemptJudge::Conclude(const absl::Status& last) const {
   if (!outcome_unknown_ || !options_.mutation || OutcomeIsUnknown(status)) return status;
   // An invalid request is refused in every attempt, so it was never executed.
   if (ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) return status;
-  return OutcomeUnknownError(absl::StrCat(
-      "an attempt got no answer and may have been executed; the last one: ", status.message()));
+  return OutcomeUnknownError(
+      absl::StrCat("an attempt got no answer and may have been executed; the last one: ",
+                   CauseWithoutDenial(status)));
 }
 
 }  // namespace rasputin::client

@@ -4,6 +4,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/string_view.h"
 #include "client/status.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -17,12 +19,28 @@ constexpr char kRefused[] = "an earlier attempt may have been executed; its repe
 
 }  // namespace
 
+std::string CauseWithoutDenial(const absl::Status& status) {
+  const absl::string_view message = status.message();
+  for (const absl::string_view word : absl::StrSplit(message, absl::ByAnyChar(" \n,.:;()"))) {
+    if (word != "executed" && word != "again" && word != "retry" && word != "repeat" &&
+        word != "nothing") {
+      continue;
+    }
+    const size_t end =
+        message.find_last_of(":;", static_cast<size_t>(word.data() - message.data()));
+    return end == absl::string_view::npos ? absl::StatusCodeToString(status.code())
+                                          : std::string(message.substr(0, end));
+  }
+  return std::string(message);
+}
+
 absl::Status StatusOfRepeat(const absl::Status& status) {
   if (status.ok() || OutcomeIsUnknown(status) ||
       ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) {
     return status;
   }
-  return OutcomeUnknownError(absl::StrCat(MayPass(status) ? kFailed : kRefused, status.message()));
+  return OutcomeUnknownError(
+      absl::StrCat(MayPass(status) ? kFailed : kRefused, CauseWithoutDenial(status)));
 }
 
 bool MayPass(const absl::Status& status) {

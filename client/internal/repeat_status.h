@@ -6,9 +6,15 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_REPEAT_STATUS_H_
 #define RASPUTIN_CLIENT_INTERNAL_REPEAT_STATUS_H_
 
+#include <string>
+
 #include "absl/status/status.h"
 
 namespace rasputin::client {
+
+// Returns what an unknown outcome may quote of a later error. The text ends before the first clause
+// that denies the write or advises a repeat [L-6].
+std::string CauseWithoutDenial(const absl::Status& status);
 
 // Returns the status of the write, given that of its repeat.
 absl::Status StatusOfRepeat(const absl::Status& status);

@@ -22,12 +22,12 @@ def code_of(reason):
     return _CODES.get(reason, reason)
 
 
-def operation_error(reason):
-    return dict(code=grpc.StatusCode[code_of(reason)].value[0], message=MESSAGE,
+def operation_error(reason, message=MESSAGE):
+    return dict(code=grpc.StatusCode[code_of(reason)].value[0], message=message,
                 detail=dict(reason="ERROR_REASON_" + reason))
 
 
-def refuse(reason, code=None, retry_after_ms=0, **fields):
+def refuse(reason, code=None, retry_after_ms=0, message=MESSAGE, **fields):
     """`reason` is a name, a number that no library knows, or None for no detail."""
     status = grpc.StatusCode[code or code_of(reason)]
     details = b""
@@ -38,12 +38,12 @@ def refuse(reason, code=None, retry_after_ms=0, **fields):
             detail.retry_after.seconds, milliseconds = divmod(retry_after_ms, 1000)
             detail.retry_after.nanos = milliseconds * 1000000
         details = PROTOS.message("google.rpc.Status")(
-            code=status.value[0], message=MESSAGE, details=[dict(
+            code=status.value[0], message=message, details=[dict(
                 type_url="type.googleapis.com/rasputin.v1.ErrorDetail",
                 value=detail.SerializeToString())]).SerializeToString()
 
     def fault(call):
-        raise Refusal(status, MESSAGE, details)
+        raise Refusal(status, message, details)
     return fault
 
 

@@ -7,10 +7,12 @@ const { Cluster } = require('./cluster');
 const { CredentialFiles } = require('./credentials');
 const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
+const { Gate } = require('./gate');
 const { Journal } = require('./journal');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
 const { Scope, checkSignal, startTimer } = require('./scope');
+const { TurnLines } = require('./turn-lines');
 
 /** @import * as api from '../types' */
 /** @import { OpenRoute } from './cluster' */
@@ -31,6 +33,7 @@ const GRACE_MS = 5000;
  * @property {boolean} write The call can have an unknown outcome.
  * @property {boolean} lasting The call may stay open for long.
  * @property {boolean} [outlastsOverload] See Repeats.
+ * @property {boolean} [urgent] The call does not wait behind a burst.
  */
 
 /**
@@ -53,6 +56,8 @@ class Caller {
   /** It ends when the client is closed. */
   scope = new Scope();
   ids = new RequestIds();
+  turnLines = new TurnLines();
+  #gate = new Gate();
   /**
    * These producers have unanswered records.
    * @type {Set<api.Producer>}
@@ -162,6 +167,8 @@ class Caller {
     repeats.outlastsOverload = plan.outlastsOverload ?? false;
     let underWay = false;
     try {
+      const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);
+      if (!free) await this.#gate.wait(repeats, scope);
       for (;;) {
         scope.check();
         const route = this.cluster.route(plan.lasting, repeats.refusedBy);
@@ -181,12 +188,14 @@ class Caller {
           underWay = false;
           const wait = this.cluster.afterFailure(repeats, route, failure);
           if (wait === undefined) throw repeats.error();
+          this.#gate.leave(repeats);
           await scope.sleep(wait);
         }
       }
     } catch (error) {
       throw scope.ended && error === scope.reason ? repeats.errorAfterEnd(error, underWay) : error;
     } finally {
+      this.#gate.leave(repeats);
       if (plan.signal) scope.end();
     }
   }

@@ -27,6 +27,24 @@ const AVOID_MS = 10_000;
 const LINK_AGE_MIN_MS = 1000;
 // After this time, calls go ahead with the address of a name that answers first.
 const FIRST_LOOKUP_WAIT_MS = 500;
+const PATIENCE_STEPS = 10;
+
+/**
+ * Calls `giveUp` when a node has had its time for a connection, and returns a function to prevent
+ * that. The time passes in steps, so that the delays of a busy event loop do not count.
+ * @param {number} mostMs
+ * @param {() => void} giveUp
+ */
+function startPatience(mostMs, giveUp) {
+  let steps = 0;
+  const step = () => ++steps === PATIENCE_STEPS && giveUp();
+  const ticker = setInterval(step, DIAL_PATIENCE_MS / PATIENCE_STEPS);
+  const stop = startTimer(mostMs, giveUp);
+  return () => {
+    clearInterval(ticker);
+    stop();
+  };
+}
 
 class Cluster {
   #names;
@@ -89,7 +107,7 @@ class Cluster {
     if (!this.#settled) return this.#settle(ms, scope);
     const wait = scope.child();
     const giveUp = () => wait.end(new Error('it does not answer'));
-    const stop = startTimer(Math.min(ms, DIAL_PATIENCE_MS), giveUp);
+    const stop = startPatience(ms, giveUp);
     try {
       await wait.race(endpoint.dial(credentials.tls));
     } catch (cause) {

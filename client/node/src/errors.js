@@ -71,13 +71,20 @@ function refusal(message, details) {
   return new (byReason ?? CLASS_OF_CODE[details.code] ?? RasputinError)(message, details);
 }
 
+// From such a clause on, a message denies a write or advises a repeat [L-6].
+const DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/s;
+
 /**
  * Makes the error of a write that may have been executed.
- * @param {RasputinError} cause is the error of its last attempt.
+ * @param {RasputinError} last is the error of its last attempt.
  */
-function unknownOutcome(cause) {
+function unknownOutcome(last) {
+  const text = `${last.reason ?? last.code}: ${last.message}`.replace(DENIAL, '');
+  // Node prints an error together with its cause.
+  const cause = DENIAL.test(last.message) ? refusal(text, { ...last, cause: undefined }) : last;
   return new OutcomeUnknownError(
-    `the write may or may not have taken effect, so read before you write again: ${cause.message}`,
+    'the write may or may not have taken effect, so read before you write again; ' +
+      `the last attempt ended with ${text}`,
     {
       code: 'UNKNOWN',
       reason: cause.reason === 'SESSION_EXPIRED' ? cause.reason : 'OUTCOME_UNKNOWN',

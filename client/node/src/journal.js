@@ -22,9 +22,10 @@ class Journal {
   /** Attempts have failed since this time, and none was answered. */
   #since = Infinity;
   #failedAt = -Infinity;
+  #warnedAt = -Infinity;
   /**
    * This is the last warning of the present outage. Other calls are answered during a partial one.
-   * @type {{at: number, partial: boolean} | undefined}
+   * @type {{partial: boolean} | undefined}
    */
   #warning;
   #endpoints;
@@ -68,8 +69,11 @@ class Journal {
     this.#failedAt = now;
     call.failingSince ??= now;
     const ms = now - Math.min(this.#since, call.failingSince);
-    if (ms < WARN_AFTER_MS || (this.#warning && now - this.#warning.at < WARN_AGAIN_MS)) return;
-    this.#warning = { at: now, partial: call.failingSince < this.#since };
+    // Calls that fail between the answers to others do not make a new outage.
+    const isNew = !this.#warning && now - this.#since >= WARN_AFTER_MS;
+    if (ms < WARN_AFTER_MS || (!isNew && now - this.#warnedAt < WARN_AGAIN_MS)) return;
+    this.#warnedAt = now;
+    this.#warning = { partial: call.failingSince < this.#since };
     this.log(
       'warn',
       `calls to ${this.#endpoints} have failed for ${Math.round(ms / 1000)} s; ` +

@@ -41,7 +41,7 @@ class Stopwatch {
  */
 function timedCall(caller, method, request, plan) {
   const bytes = method.encode(request);
-  return caller.run(plan, async ({ link, credentials }, ms, scope) => {
+  return caller.run({ ...plan, urgent: true }, async ({ link, credentials }, ms, scope) => {
     const sent = new Stopwatch();
     return { sent, response: await link.unary(method, bytes, credentials, ms, scope) };
   });

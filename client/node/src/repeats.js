@@ -12,6 +12,9 @@ const FIRST_WAIT_MS = 4;
 const WAIT_MAX_MS = 400;
 const ATTEMPT_MIN_MS = 50;
 const OVERLOADS_MAX = 5;
+const UNSENT =
+  'the time ran out before the request could be sent; make fewer calls at once, or give them a ' +
+  'longer timeout';
 
 /**
  * Returns the wait before the next repeat, or `undefined` if the call ends.
@@ -125,7 +128,7 @@ class Repeats {
   error() {
     const failure =
       this.last ??
-      new Failure('the time ran out before the request could be sent', {
+      new Failure(UNSENT, {
         code: 'DEADLINE_EXCEEDED',
         reason: 'DEADLINE_EXCEEDED',
       });

@@ -72,6 +72,7 @@ class Turns {
    */
   async #await(queue, plan) {
     plan.scope.onEnd(startTimer(this.#leftMs, () => plan.scope.end(conflict())));
+    await this.#caller.turnLines.reachFront(queue, this.#beganAt, plan.scope);
     /** @type {Attempt<Message>} */
     const attempt = ({ link, credentials }, ms, scope) => {
       const waitedMs = Math.ceil(performance.now() - this.#beganAt);

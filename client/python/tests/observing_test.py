@@ -9,8 +9,8 @@ import grpc
 import pytest
 
 import rasputin
-from rasputin import _outages
-from rasputin._failure import NoConnection
+from rasputin import _outages, _protocol
+from rasputin._failure import Failure, NoConnection
 
 
 @pytest.mark.parametrize("others_succeed", [False, True])
@@ -26,6 +26,13 @@ def test_an_outage_is_told_after_3_and_every_30_seconds(monkeypatch, caplog, oth
         told += [(now, record.levelname) for record in caplog.records]
         caplog.clear()
     assert told == [(3, "WARNING"), (33, "WARNING"), (63, "WARNING"), (65, "INFO")]
+
+
+def test_a_busy_key_is_no_outage(caplog):
+    detail = _protocol.ErrorDetail(reason="ERROR_REASON_CONFLICT")
+    conflict = Failure(rasputin.Code.ABORTED, "busy", detail)
+    _outages.Outages(["127.0.0.1:1"]).note_failure("node", conflict, since=-60)
+    assert not caplog.records
 
 
 def test_an_interceptor_that_waits_holds_up_neither_other_calls_nor_closing(endpoint):

@@ -51,6 +51,22 @@ def a_worker_without_a_node_warns_once_also_without_any_set_up(s):
 
 
 @scenario
+def calls_that_recover_one_by_one_give_one_warning(s):
+    s.connect(observed=True)
+    s.node_in_use()
+    keys = [s.prefix + b"%d" % number for number in range(4)]
+
+    def recovering(call):
+        failing = time.monotonic() - began < 3.5 + 0.5 * keys.index(call.request.key)
+        return (faults.refuse("RANGE_MISMATCH") if failing else faults.forward)(call)
+    s.always("Kv/Get", recovering)
+    began = time.monotonic()
+    for answer in s.call("parallel", commands=[dict(op="get", key=key) for key in keys]):
+        result_of(answer)
+    assert len(lines(s, "warning")) <= 1 and len(lines(s, "info")) <= 1, lines(s, "warning")
+
+
+@scenario
 def a_lock_without_a_node_is_not_held_by_another(s):
     for node in s.nodes:
         node.relay.close()

@@ -164,6 +164,23 @@ def a_later_refusal_leaves_the_outcome_unknown(s):
 
 
 @scenario
+def an_unknown_outcome_quotes_no_denial_of_a_later_attempt(s):
+    write = dict(op="set", key=s.key, value=b"v")
+    for text in ("it is full: try again; not executed", "it is full; nothing was written",
+                 "it is full: retry in a moment", "it ended before the request was executed"):
+        for name in ("Kv/Set", "Kv/Batch", "Txn/Commit"):
+            s.on(name, faults.broken, refuse("QUOTA_EXCEEDED", message=text))
+        error = faults.operation_error("QUOTA_EXCEEDED", text)
+        s.on("Kv/Pipeline", faults.broken, lambda call: [call.response_type(
+            results=[dict(id=call.request.operations[0].id, error=error)])])
+        batch = s.driver.ask("batch", operations=[write])
+        for answer in (s.driver.ask(**write), s.driver.ask("transaction", steps=[write]),
+                       *s.call("pipeline", operations=[write]), *(batch.ok or [batch])):
+            message = s.check_unknown(answer).message
+            assert message.endswith("it is full") if "full" in text else text not in message, answer
+
+
+@scenario
 def a_node_that_dies_after_the_write_leaves_it_unknown(s):
     s.connect(s.nodes[:1])
     s.on("Kv/Set", executed(faults.preceded(s.node_in_use().relay.close, faults.hang)))

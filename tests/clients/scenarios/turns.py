@@ -1,12 +1,14 @@
 """Transactions that wait for their turn [L-21]."""
 
 import copy
+import threading
 import time
 
 from tests.clients import faults
+from tests.clients.driver import result_of
 from tests.clients.faults import answer, preceded
 from tests.clients.scenarios.transactions import add
-from tests.clients.scene import same, scenario
+from tests.clients.scene import same, scenario, until
 
 COMMIT, AWAIT = "Txn/Commit", "Txn/AwaitTurn"
 QUEUED = answer(dict(success=False, queue=b"queue"))
@@ -69,3 +71,23 @@ def the_wait_for_a_turn_ends_with_a_named_timeout_or_a_cancellation(s):
     # On a busy machine the last call may run out of time.
     assert ended.error.code in ("ABORTED", "DEADLINE_EXCEEDED") or ended.error.outcome_unknown
     same(s.driver.ask("transaction", steps=[add(s.key)], cancel_after_ms=300), {"cancelled": True})
+
+
+# A waiting call costs these languages too little to hold up the transaction that has the turn.
+@scenario(without=("go", "java", "c", "cpp"))
+def only_the_oldest_of_a_crowd_ask_for_their_turn(s):
+    count, released = 20, threading.Event()
+    s.on(COMMIT, *[QUEUED] * count)
+    s.always(COMMIT, without_turn)
+    s.always(AWAIT, preceded(released.wait, answer(dict(turn=b"turn"))))
+    s.driver.send("parallel", commands=[
+        dict(op="transaction", steps=[add(s.key + b"%d" % number)]) for number in range(count)])
+    try:
+        until(lambda: len(s.calls(COMMIT)) == count and len(s.calls(AWAIT)) >= 4, "the crowd")
+        time.sleep(0.5)
+        asking = sum(not call.ended.is_set() for call in s.calls(AWAIT))
+    finally:
+        released.set()
+    same([result_of(one).runs for one in result_of(s.driver.receive())], [2] * count)
+    # One that comes late but is older asks too.
+    assert asking < count, f"{asking} ask at once"

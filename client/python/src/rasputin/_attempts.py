@@ -98,7 +98,11 @@ class Attempts:
         """Returns the error with which the call ends."""
         failure = self.last
         if failure is None:
-            failure = Failure(Code.DEADLINE_EXCEEDED, "the time ran out before the call was sent")
+            failure = Failure(
+                Code.DEADLINE_EXCEEDED,
+                "the time ran out before the call was sent; make fewer calls at once, or give "
+                "them a longer timeout",
+            )
         elif isinstance(failure, NoConnection):
             problem = "the TLS handshake failed" if failure.handshake else "no node answered"
             advice = "check certs_dir and the nodes' names" if failure.handshake else "check them"

@@ -84,6 +84,8 @@ _NOT_CONNECTED = re.compile(
     r"failed to connect to all addresses|DNS resolution failed|errors resolving", re.IGNORECASE
 )
 _HANDSHAKE = re.compile(r"handshake failed|certificate|verification|SSL routines", re.IGNORECASE)
+# From such a clause on, a message denies a write or advises a repeat [L-6].
+_DENIAL = re.compile(r"[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*", re.DOTALL)
 
 
 def _judge(code: Code, reason: Reason | None, has_detail: bool) -> Verdict:
@@ -118,8 +120,10 @@ class Failure(Exception):
         """Returns what the user sees. `unknown` says that a write may have been executed [L-6]."""
         error: RasputinError
         if unknown and self.reason is not Reason.INVALID_ARGUMENT:
+            cause = _DENIAL.sub("", f"{(self.reason or self.code).name}: {self.message}")
             error = errors.OutcomeUnknownError(
-                f"the write may have been executed, so read before you write again: {self.message}"
+                "the write may have been executed, so read before you write again; "
+                f"the last attempt ended with {cause}"
             )
             if self.reason is Reason.SESSION_EXPIRED:
                 error.reason = self.reason

@@ -15,8 +15,9 @@ from rasputin._credentials import CredentialFiles
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
-from rasputin.aio._nodes import CONNECT_SECONDS, Link, Nodes
+from rasputin.aio._nodes import Link, Nodes
 from rasputin.aio._scope import Scope
+from rasputin.aio._turn_lines import TurnLines
 
 T = TypeVar("T")
 
@@ -59,6 +60,7 @@ class Caller:
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
         self.ids = RequestIds()
+        self.turn_lines = TurnLines()
         with _forks.lock:
             _forks.clients.add(self)
 
@@ -70,6 +72,7 @@ class Caller:
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
         self.ids = RequestIds()
+        self.turn_lines = TurnLines()
         self.producers = set()
         if closed:
             self.scope.end()
@@ -107,6 +110,21 @@ class Caller:
         attempt: Callable[[Link, float], Awaitable[T]],
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
+    ) -> T:
+        """Is like `run_at_once`, but in a burst the call first waits for its place [L-2]."""
+        gate = self.nodes.first_attempts
+        try:
+            await gate.enter(attempts, scope or self.scope, None)
+            return await self.run_at_once(attempts, attempt, scope, attempt_timeout)
+        finally:
+            gate.leave(attempts)
+
+    async def run_at_once(
+        self,
+        attempts: Attempts,
+        attempt: Callable[[Link, float], Awaitable[T]],
+        scope: Scope | None = None,
+        attempt_timeout: float | None = None,
         *,
         waiting: bool = False,
     ) -> T:
@@ -128,7 +146,7 @@ class Caller:
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
                 if not link.established:
-                    await link.establish(scope, min(left, CONNECT_SECONDS, attempt_timeout or left))
+                    await link.establish(scope, min(left, attempt_timeout or left))
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
@@ -146,6 +164,7 @@ class Caller:
             finally:
                 if waiting and link is not None:
                     link.waiters.discard(attempts)
+            self.nodes.first_attempts.leave(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 
@@ -157,7 +176,7 @@ class Caller:
         try:
             patience = min(self.attempt_timeout, (attempts.deadline - time.monotonic()) / 2)
             await gate.enter(attempts, scope, patience)
-            result = await self.run(attempts, attempt, scope, waiting=True)
+            result = await self.run_at_once(attempts, attempt, scope, waiting=True)
             begun = True
         finally:
             gate.leave(attempts, begun=begun)

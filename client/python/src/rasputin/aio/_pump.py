@@ -15,11 +15,12 @@ from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import next_wait
 from rasputin._backlog import Backlog, Operation
+from rasputin._connect_limit import CONNECT_SECONDS_MAX
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
-from rasputin.aio._nodes import CONNECT_SECONDS, Link
+from rasputin.aio._nodes import Link
 from rasputin.aio._scope import Scope
 
 
@@ -190,7 +191,7 @@ class Pump:
             backlog.address, backlog.identity = address, link.credentials.identity
             if not link.established:
                 backlog.connecting = True
-                await link.establish(self.scope, CONNECT_SECONDS)
+                await link.establish(self.scope, CONNECT_SECONDS_MAX)
             backlog.connecting = False
             leg = self._leg = _Leg(link, turn)
             await self._exchange(leg)

@@ -44,7 +44,8 @@ async def timed_call(
         return method.response.FromString(response), sent
 
     third = None if scope is None else caller.seconds(timeout) / 3
-    return await caller.run(attempts, attempt, scope, third and min(third, caller.attempt_timeout))
+    run = caller.run if scope is None else caller.run_at_once
+    return await run(attempts, attempt, scope, third and min(third, caller.attempt_timeout))
 
 
 async def grant(caller: Caller, ttl_ms: int, timeout: Duration | None, parent: Scope) -> "Lease":

@@ -311,7 +311,9 @@ async def run(
         turn = b""
         if transaction._queue:
             deadline = began + caller.delivery_seconds(timeout)
-            turn = await _await_turn(caller, transaction._queue, began, deadline)
+            with caller.turn_lines.place(transaction._queue, began, caller.scope) as behind:
+                await behind.pause(deadline - time.monotonic())
+                turn = await _await_turn(caller, transaction._queue, began, deadline)
         wait = next_wait(waits, 0, deadline - time.monotonic(), _WAIT_MAX)
         if wait is None:
             raise ConflictError(

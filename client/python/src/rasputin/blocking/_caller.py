@@ -16,8 +16,9 @@ from rasputin._credentials import CredentialFiles
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
-from rasputin.blocking._nodes import CONNECT_SECONDS, Link, Nodes
+from rasputin.blocking._nodes import Link, Nodes
 from rasputin.blocking._scope import Scope
+from rasputin.blocking._turn_lines import TurnLines
 
 T = TypeVar("T")
 
@@ -60,6 +61,7 @@ class Caller:
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
         self.ids = RequestIds()
+        self.turn_lines = TurnLines()
         with _forks.lock:
             _forks.clients.add(self)
 
@@ -71,6 +73,7 @@ class Caller:
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
         self.ids = RequestIds()
+        self.turn_lines = TurnLines()
         self.producers = set()
         if closed:
             self.scope.end()
@@ -108,6 +111,21 @@ class Caller:
         attempt: Callable[[Link, float], T],
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
+    ) -> T:
+        """Is like `run_at_once`, but in a burst the call first waits for its place [L-2]."""
+        gate = self.nodes.first_attempts
+        try:
+            gate.enter(attempts, scope or self.scope, None)
+            return self.run_at_once(attempts, attempt, scope, attempt_timeout)
+        finally:
+            gate.leave(attempts)
+
+    def run_at_once(
+        self,
+        attempts: Attempts,
+        attempt: Callable[[Link, float], T],
+        scope: Scope | None = None,
+        attempt_timeout: float | None = None,
         *,
         waiting: bool = False,
     ) -> T:
@@ -129,7 +147,7 @@ class Caller:
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
                 if not link.established:
-                    link.establish(scope, min(left, CONNECT_SECONDS, attempt_timeout or left))
+                    link.establish(scope, min(left, attempt_timeout or left))
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
@@ -147,6 +165,7 @@ class Caller:
             finally:
                 if waiting and link is not None:
                     link.waiters.discard(attempts)
+            self.nodes.first_attempts.leave(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 
@@ -158,7 +177,7 @@ class Caller:
         try:
             patience = min(self.attempt_timeout, (attempts.deadline - time.monotonic()) / 2)
             gate.enter(attempts, scope, patience)
-            result = self.run(attempts, attempt, scope, waiting=True)
+            result = self.run_at_once(attempts, attempt, scope, waiting=True)
             begun = True
         finally:
             gate.leave(attempts, begun=begun)

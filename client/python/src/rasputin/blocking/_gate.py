@@ -1,5 +1,5 @@
 # Generated from aio/_gate.py by client/python/generate.sh. Do not edit.
-"""Lets waiting calls begin a few at a time [L-12].
+"""Lets the calls of a burst begin a few at a time [L-2] [L-12].
 
 Thousands that begin together would keep the interpreter busy for seconds. Renewals of leases and
 the calls themselves would then run out of time, again and again.
@@ -18,26 +18,29 @@ _BEGINNING_MAX = 32
 class Gate:
     """The calls that are beginning, and those that stand in line."""
 
-    def __init__(self) -> None:
+    def __init__(self, places: int = _BEGINNING_MAX) -> None:
+        self._places = places
         self._lock = runtime.Lock()
         self._inside: set[Attempts] = set()
         self._line: dict[Attempts, Scope] = {}
         self._last_begun = -math.inf
 
-    def enter(self, call: Attempts, scope: Scope, patience: float) -> None:
+    def enter(self, call: Attempts, scope: Scope, patience: float | None) -> None:
         """Waits for the call's turn, or until no call has begun for `patience` seconds.
 
         The call gets the time back in which others began. It must leave, even after an exception.
+        Without a patience, it waits until its deadline and gets no time back.
         """
         came = time.monotonic()
         with self._lock:
-            if len(self._inside) < _BEGINNING_MAX:
+            if len(self._inside) < self._places:
                 self._inside.add(call)
                 return
             turn = self._line[call] = Scope(scope)
         try:
             while not turn.ended:
-                left = max(came, self._last_begun) + patience - time.monotonic()
+                end = call.deadline if patience is None else max(came, self._last_begun) + patience
+                left = end - time.monotonic()
                 if left <= 0:
                     break
                 turn.pause(left)
@@ -45,15 +48,16 @@ class Gate:
             with self._lock:
                 self._line.pop(call, None)
             turn.end()
-        call.deadline += max(self._last_begun - came, 0)
+        if patience is not None:
+            call.deadline += max(self._last_begun - came, 0)
 
-    def leave(self, call: Attempts, *, begun: bool) -> None:
+    def leave(self, call: Attempts, *, begun: bool = False) -> None:
         """Gives the call's place to the next one, if it has one."""
         with self._lock:
             if begun:
                 self._last_begun = time.monotonic()
             self._inside.discard(call)
-            if not self._line or len(self._inside) >= _BEGINNING_MAX:
+            if not self._line or len(self._inside) >= self._places:
                 return
             following = next(iter(self._line))
             self._inside.add(following)

@@ -13,6 +13,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from rasputin import _failure, _forks, _protocol
+from rasputin._connect_limit import CONNECT_SECONDS_MAX, ConnectLimit
 from rasputin._credentials import CredentialFiles, Credentials
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, Interrupted, NoConnection
@@ -22,11 +23,14 @@ from rasputin.blocking._gate import Gate
 from rasputin.blocking._scope import Scope
 from rasputin.errors import Code
 
-CONNECT_SECONDS = 1.0
+# A process that notices a timeout so late was busy itself, and gives the node another chance.
+_LATE_SECONDS = 0.1
 # A connection on which a call fails is replaced unless it is younger than this.
 _AGE_SECONDS_MIN = 1.0
 # A node takes 1,024 calls on a connection, and lets further ones wait without a word.
 _WAITING_CALLS_MAX = 500
+# With more, a busy process would not read the answers in time [L-2].
+_FIRST_ATTEMPTS_MAX = 500
 _NAME_POLL_SECONDS = 0.001
 
 
@@ -34,7 +38,11 @@ class Link:
     """A connection to a node with certain credentials."""
 
     def __init__(
-        self, address: Address, credentials: Credentials, interceptors: Sequence[object]
+        self,
+        address: Address,
+        credentials: Credentials,
+        interceptors: Sequence[object],
+        limit: ConnectLimit,
     ) -> None:
         self.address = address
         self.credentials = credentials
@@ -48,6 +56,7 @@ class Link:
         self.broken = False
         # The calls that need the connection at the same time share one health check.
         self._checked = runtime.Condition()
+        self._limit = limit
         self._checker: object = None
         self._trouble: str | None = None
 
@@ -75,7 +84,10 @@ class Link:
             return response
 
     def establish(self, scope: Scope, timeout: float) -> None:
-        """Raises NoConnection unless the node answers a health check, even with a refusal."""
+        """Raises NoConnection unless the node answers a health check, even with a refusal.
+
+        The check has a limit of its own, so `timeout` is only the time that the caller can spare.
+        """
         turn = object()
         try:
             with self._checked:
@@ -117,19 +129,30 @@ class Link:
         raise Interrupted(sent=False) if trouble is None else NoConnection(trouble)
 
     def _check(self, scope: Scope, timeout: float) -> None:
+        began, limit = time.monotonic(), min(timeout, self._limit.seconds())
+        answered = self._answers(scope, limit)
+        spent = time.monotonic() - began
+        if not answered and limit + _LATE_SECONDS < spent < timeout:
+            answered = self._answers(scope, min(spent, timeout - spent, CONNECT_SECONDS_MAX))
+        self._limit.note(silent=not answered)
+        if not answered:
+            # A first connection goes on being made.
+            self.broken = self.was_established
+            raise NoConnection(f"{self.address} did not answer in {limit:.2g} s")
+        self.established = self.was_established = True
+
+    def _answers(self, scope: Scope, timeout: float) -> bool:
         try:
             self.call(scope, _protocol.HEALTH_CHECK_PATH, b"", timeout)
         except Interrupted:
             raise Interrupted(sent=False) from None
         except Failure as failure:
-            if failure.detail is None and failure.code is Code.DEADLINE_EXCEEDED:
-                # A first connection goes on being made.
-                self.broken = self.was_established
-                raise NoConnection(f"{self.address} did not answer in {timeout:.2g} s") from None
             if failure.detail is None and failure.code in (Code.UNAVAILABLE, Code.CANCELLED):
                 self.broken = True
+                self._limit.note(silent=False)
                 raise NoConnection(failure.message) from None
-        self.established = self.was_established = True
+            return failure.detail is not None or failure.code is not Code.DEADLINE_EXCEEDED
+        return True
 
 
 class Nodes:
@@ -140,7 +163,9 @@ class Nodes:
     ) -> None:
         self.rotation = Rotation(endpoints)
         self.gate = Gate()
+        self.first_attempts = Gate(_FIRST_ATTEMPTS_MAX)
         self.outages = Outages(endpoints)
+        self._limit = ConnectLimit(self.rotation)
         self._files = files
         self._interceptors = interceptors
         self._lock = runtime.Lock()
@@ -182,17 +207,20 @@ class Nodes:
             self._retire_unfit(credentials, {address, *self.rotation.addresses})
             if waiter is None:
                 if address not in self._links:
-                    self._links[address] = Link(address, credentials, self._interceptors)
+                    self._links[address] = self._new_link(address, credentials)
                 return self._links[address]
             for link in self._waiting_links:
                 calls = len(link.waiters) + link.connection.streams()
                 if link.address == address and calls < _WAITING_CALLS_MAX:
                     break
             else:
-                link = Link(address, credentials, self._interceptors)
+                link = self._new_link(address, credentials)
                 self._waiting_links.append(link)
             link.waiters.add(waiter)
             return link
+
+    def _new_link(self, address: Address, credentials: Credentials) -> Link:
+        return Link(address, credentials, self._interceptors, self._limit)
 
     def _retire_unfit(self, credentials: Credentials, addresses: set[Address]) -> None:
         for link in [*self._links.values(), *self._waiting_links]:

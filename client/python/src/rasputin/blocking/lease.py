@@ -45,7 +45,8 @@ def timed_call(
         return method.response.FromString(response), sent
 
     third = None if scope is None else caller.seconds(timeout) / 3
-    return caller.run(attempts, attempt, scope, third and min(third, caller.attempt_timeout))
+    run = caller.run if scope is None else caller.run_at_once
+    return run(attempts, attempt, scope, third and min(third, caller.attempt_timeout))
 
 
 def grant(caller: Caller, ttl_ms: int, timeout: Duration | None, parent: Scope) -> "Lease":

@@ -308,7 +308,9 @@ def run(caller: Caller, function: Callable[[Transaction], T], timeout: Duration 
         turn = b""
         if transaction._queue:
             deadline = began + caller.delivery_seconds(timeout)
-            turn = _await_turn(caller, transaction._queue, began, deadline)
+            with caller.turn_lines.place(transaction._queue, began, caller.scope) as behind:
+                behind.pause(deadline - time.monotonic())
+                turn = _await_turn(caller, transaction._queue, began, deadline)
         wait = next_wait(waits, 0, deadline - time.monotonic(), _WAIT_MAX)
         if wait is None:
             raise ConflictError(

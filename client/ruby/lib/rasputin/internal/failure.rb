@@ -9,6 +9,8 @@ module Rasputin
       CODES = %i[ok cancelled unknown invalid_argument deadline_exceeded not_found already_exists
                  permission_denied resource_exhausted failed_precondition aborted out_of_range
                  unimplemented internal unavailable data_loss unauthenticated].freeze
+      # From such a clause on, a message denies a write or advises a repeat [L-6].
+      DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/m
       UNCERTAIN_CODES = %i[cancelled deadline_exceeded unknown internal].freeze
 
       # A row of the table. The repeat is :yes, :no, :overload or :each_endpoint.
@@ -156,9 +158,10 @@ module Rasputin
       end
 
       def unknown_outcome
+        cause = "#{(reason || code).upcase}: #{message}".scrub.sub(DENIAL, "")
         OutcomeUnknownError.new(
           "the write may or may not have been executed, so read before you write again; " \
-          "the last attempt ended with #{(reason || code).upcase}: #{message}",
+          "the last attempt ended with #{cause}",
           code: :unknown, reason: reason == :session_expired ? reason : :outcome_unknown
         )
       end

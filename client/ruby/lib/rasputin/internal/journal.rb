@@ -16,7 +16,9 @@ module Rasputin
         end
         @endpoints = addresses.join(", ")
         @lock = Mutex.new
-        @since = @failed_at = @warned_at = nil
+        @since = @failed_at = nil
+        @warned_at = -Float::INFINITY
+        @announced = false
         # Other calls are answered during a partial outage, and do not end it.
         @partial = false
       end
@@ -43,7 +45,7 @@ module Rasputin
       end
 
       def answered(call)
-        return unless (@since || @warned_at) && @lock.synchronize { recover(call) }
+        return unless (@since || @announced) && @lock.synchronize { recover(call) }
 
         log(:info, "calls to #{@endpoints} are answered again")
       end
@@ -56,19 +58,23 @@ module Rasputin
         @since = now if @since.nil? || now - @failed_at > WARN_AGAIN
         @failed_at = now
         seconds = now - [@since, call.failing_since ||= now].min
-        return if seconds < WARN_AFTER || (@warned_at && now - @warned_at < WARN_AGAIN)
+        return if seconds < WARN_AFTER || said?(now)
 
         @warned_at = now
+        @announced = true
         @partial = call.failing_since < @since
         seconds
       end
 
-      # Returns nil unless an outage ends for which there was a warning.
+      # Calls that fail between the answers to others do not make a new outage.
+      def said?(now) = now - @warned_at < WARN_AGAIN && (@announced || now - @since < WARN_AFTER)
+
+      # Tells whether an outage ends for which there was a warning.
       def recover(call)
         @since = nil
         return if @partial && !call&.failing_since && Clock.now - @failed_at < WARN_AGAIN
 
-        @warned_at.tap { @warned_at = nil }
+        @announced.tap { @announced = false }
       end
     end
   end

@@ -8,6 +8,7 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 import rasputin.client.internal.ErrorProto.ErrorDetail;
 import rasputin.client.internal.KvProto;
@@ -21,6 +22,9 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
   static final Failure SILENT = bare(Code.DEADLINE_EXCEEDED, "the node did not answer in time");
   static final Failure CUT_SHORT = bare(Code.UNAVAILABLE, "the node ended the call too early");
 
+  /** From such a clause on, a message denies a write or advises a repeat [L-6]. */
+  private static final Pattern DENIAL =
+      Pattern.compile("(?s)[:;]?[^:;]*\\b(executed|again|retry|repeat|nothing)\\b.*");
   private static final Metadata.Key<byte[]> DETAILS =
       Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
 
@@ -106,7 +110,9 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
       return toException();
     }
     Reason why = reason() == Reason.SESSION_EXPIRED ? reason() : Reason.OUTCOME_UNKNOWN;
-    String text = "the write may have been executed, so read before you write again: " + message;
+    String last = (reason() == null ? code() : reason()) + ": " + message;
+    String text = "the write may have been executed, so read before you write again; "
+        + "the last attempt ended with " + DENIAL.matcher(last).replaceFirst("");
     return new RasputinException.OutcomeUnknown(of(Code.UNKNOWN, why, text, cause));
   }
 
