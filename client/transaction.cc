@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/delivery_time.h"
+#include "client/internal/queued_deadline.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/scan_pages.h"
 #include "client/route/retry_policy.h"
@@ -302,6 +303,8 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
   const ClientOptions& options = client->options();
   const Clock::time_point began = Clock::now();
   Clock::time_point end = std::min(began + timeout.value_or(options.deadline), options.ends_at);
+  const Clock::time_point queued_end =
+      std::min(began + timeout.value_or(DeliveryTimeOf(options)), options.ends_at);
   RetryOptions pauses;
   pauses.backoff_max = kPauseMax;
   Backoff backoff(pauses, RandomId());
@@ -310,7 +313,7 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
     Transaction transaction(client);
     transaction.turn_.swap(turn);
     absl::Status status = body(&transaction);
-    if (status.ok() || transaction.ended()) {
+    if (const QueuedDeadline queued(queued_end); status.ok() || transaction.ended()) {
       absl::StatusOr<uint64_t> version = transaction.Commit();
       if (version.ok()) return version;
       status = version.status();
@@ -321,7 +324,7 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
     }
     if (!IsConflict(status)) return status;
     if (!transaction.queue_.empty()) {
-      end = std::min(began + timeout.value_or(DeliveryTimeOf(options)), options.ends_at);
+      end = queued_end;
       turn = WaitForTurn(client, transaction.queue_, began, end);
       if (!turn.empty()) continue;
       if (Clock::now() + kTurnTimeMin >= end) return status;

@@ -24,6 +24,8 @@ type plan struct {
 	target target
 	// Refusals for overload end the call only at its timeout [L-16].
 	outlastsOverload bool
+	// A conflict moves the deadline on to this time [L-21].
+	queuedDeadline time.Time
 }
 
 // planFor returns the plan of a call on one key.
@@ -82,6 +84,9 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 			return nil
 		}
 		c.noteFailure(f, &a.failingSince)
+		if f.err.Reason == ReasonConflict && p.queuedDeadline.After(a.deadline) {
+			a.deadline = p.queuedDeadline
+		}
 		if p.outlastsOverload {
 			a.overloads = 0
 		}

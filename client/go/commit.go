@@ -64,14 +64,16 @@ func (c *Client) commit(ctx context.Context, s *settings, commit Commit, t *turn
 		return CommitResult{}, err
 	}
 	request.Turn = t.granted
+	p := s.plan
+	p.queuedDeadline = t.deadline
 	const method = txnv1.TxnService_Commit_FullMethodName
 	var response txnv1.CommitResponse
 	writes := len(request.Positions) > 0 ||
 		slices.ContainsFunc(commit.Then, Op.writes) || slices.ContainsFunc(commit.Else, Op.writes)
 	if writes {
-		err = c.write(ctx, s.plan, method, &request.RequestId, request, &response)
+		err = c.write(ctx, p, method, &request.RequestId, request, &response)
 	} else {
-		err = c.call(ctx, s.plan, method, request, &response)
+		err = c.call(ctx, p, method, request, &response)
 	}
 	if err != nil {
 		return CommitResult{}, err

@@ -60,16 +60,17 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 	}
 	began := time.Now()
 	runs := beginAttempts(ctx, began, s.plan.timeout)
+	queued := beginAttempts(ctx, began, c.deliveryTimeout(&s))
 	var granted []byte
 	for waits := 0; ; waits++ {
 		tx := &Tx{client: c, settings: s, known: map[place]Entry{}, writes: map[place]Op{}}
-		tx.turn.granted, granted = granted, nil
+		tx.turn, granted = turn{granted: granted, deadline: queued.deadline}, nil
 		version, outdated, err := tx.finish(ctx, function(tx))
 		if !outdated {
 			return version, err
 		}
 		if len(tx.turn.queue) > 0 {
-			runs = beginAttempts(ctx, began, c.deliveryTimeout(&s))
+			runs = queued
 			granted = c.awaitTurn(ctx, s.plan, tx.turn.queue, began, &runs)
 			if err := c.interruption(ctx); err != nil {
 				return 0, err

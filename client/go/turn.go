@@ -13,7 +13,10 @@ import (
 const turnAttemptTimeMin = 3 * time.Second
 
 // A turn is what one run of a transaction passes to the next.
-type turn struct{ queue, granted []byte }
+type turn struct {
+	queue, granted []byte
+	deadline       time.Time // It holds once the transaction has queued.
+}
 
 // awaitTurn returns nil after any failure, and when the time of the runs is over.
 func (c *Client) awaitTurn(ctx context.Context, p plan, queue []byte, began time.Time,

@@ -11,6 +11,7 @@
 #include "client/internal/either_cancellation.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
+#include "client/internal/queued_deadline.h"
 #include "client/internal/request_stamp.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
@@ -105,6 +106,10 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
       shared_->leaders.LearnFromError(std::nullopt, address, Clock::now());
     }
     follower = false;
+    // The attempts read the deadline anew after this hook.
+    if (detail.has_value() && detail->reason() == v1::ERROR_REASON_CONFLICT) {
+      options.deadline = QueuedDeadline::Extend(options.deadline);
+    }
     return shared_->leaders.LearnFromError(detail, address, Clock::now());
   };
   hooks.call = [&](const Channel& channel, grpc::ClientContext* context) {

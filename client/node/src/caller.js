@@ -33,6 +33,7 @@ const GRACE_MS = 5000;
  * @property {boolean} write The call can have an unknown outcome.
  * @property {boolean} lasting The call may stay open for long.
  * @property {boolean} [outlastsOverload] See Repeats.
+ * @property {number} [queuedDeadline] See Repeats.
  * @property {boolean} [urgent] The call does not wait behind a burst.
  */
 
@@ -165,6 +166,7 @@ class Caller {
     const scope = plan.signal ? plan.scope.child(plan.signal) : plan.scope;
     const repeats = new Repeats(plan.timeoutMs, plan.write);
     repeats.outlastsOverload = plan.outlastsOverload ?? false;
+    repeats.queuedDeadline = plan.queuedDeadline ?? 0;
     let underWay = false;
     try {
       const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);

@@ -34,6 +34,8 @@ class Repeats {
   unknown = false;
   /** Refusals for overload end the call only at its timeout [L-16]. */
   outlastsOverload = false;
+  /** A conflict moves the deadline on to this time [L-21]. */
+  queuedDeadline = 0;
   /**
    * The journal notes the time of the first failure here.
    * @type {number | undefined}
@@ -89,6 +91,9 @@ class Repeats {
     const { repeat, unknown } = failure.verdict;
     this.last = failure;
     this.unknown ||= this.#write && unknown;
+    if (failure.details.reason === 'CONFLICT') {
+      this.deadline = Math.max(this.deadline, this.queuedDeadline);
+    }
     if (repeat === 'no') return undefined;
     if (repeat === 'overload' && !this.outlastsOverload) this.#overloads++;
     if (this.#overloads === OVERLOADS_MAX) return undefined;

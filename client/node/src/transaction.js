@@ -321,7 +321,9 @@ function runTransaction(caller, body, options) {
   if (typeof body !== 'function') throw invalid('a transaction needs a function');
   const collection = check.collection(options);
   return inScope(caller.plan(options), async (plan) => {
-    const turns = new Turns(caller, plan, caller.plan(options, caller.deliveryMs).timeoutMs);
+    const queuedMs = caller.plan(options, caller.deliveryMs).timeoutMs;
+    const turns = new Turns(caller, plan, queuedMs);
+    const committing = { ...plan, queuedDeadline: performance.now() + queuedMs };
     /** @type {Buffer | undefined} */
     let turn;
     for (;;) {
@@ -331,13 +333,13 @@ function runTransaction(caller, body, options) {
           body(new Transaction(caller, plan, collection, footprint)),
         );
         await footprint.end();
-        if (await commitRun(caller, footprint, plan)) return result;
+        if (await commitRun(caller, footprint, committing)) return result;
       } catch (error) {
         const inBody = !footprint.ended;
         footprint.ended = true;
         const again =
           error instanceof ConflictError ||
-          (inBody && (await isOutOfDate(caller, footprint, plan, error)));
+          (inBody && (await isOutOfDate(caller, footprint, committing, error)));
         if (!again) throw error;
       }
       turn = await turns.next(footprint.queue);

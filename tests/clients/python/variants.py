@@ -41,7 +41,7 @@ def replace(owner, name):
 @caught_by("a_lost_answer_takes_effect_once")
 def new_id_for_each_attempt():
     @replace(_caller.Caller, "write")
-    def _(right, caller, method, request, timeout, attempt_timeout=None):
+    def _(right, caller, method, request, timeout, attempt_timeout=None, **options):
         def attempt(link, seconds):
             caller.ids.end(caller.ids.begin(request.request_id, 1))
             return link.connection.call(method.path, request.SerializeToString(), seconds)

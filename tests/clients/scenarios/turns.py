@@ -91,3 +91,18 @@ def only_the_oldest_of_a_crowd_ask_for_their_turn(s):
     same([result_of(one).runs for one in result_of(s.driver.receive())], [2] * count)
     # One that comes late but is older asks too.
     assert asking < count, f"{asking} ask at once"
+
+
+@scenario
+def a_commit_whose_keys_are_held_outlasts_the_default_timeout_under_one_id(s):
+    s.call("connect", endpoints=[node.address for node in s.nodes])
+    s.node_in_use()
+    steps = [dict(op="atomic_add", key=s.key, amount=1)]
+    # This advice reaches beyond the default timeout.
+    held = faults.refuse("CONFLICT", retry_after_ms=10000)
+    s.on(COMMIT, faults.executed(faults.broken), held)
+    same((s.call("transaction", steps=steps).runs, s.stored(s.key)), (1, b"1"))
+    s.always(COMMIT, held)
+    s.refused("CONFLICT", "commit", operations=steps)
+    s.on(COMMIT, faults.broken)
+    s.unknown("transaction", steps=steps, timeout_ms=9000)

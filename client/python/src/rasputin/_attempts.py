@@ -9,7 +9,7 @@ import time
 
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, NoConnection, Repeat
-from rasputin.errors import Code, RasputinError
+from rasputin.errors import Code, RasputinError, Reason
 
 _FIRST_WAIT = 0.004
 _WAIT_MAX = 0.4
@@ -40,6 +40,8 @@ class Attempts:
     bound_to: bytes | None = None
     # Refusals for overload end the call only at its timeout [L-16].
     outlasts_overload = False
+    # A conflict moves the deadline on to this time [L-21].
+    queued_deadline = -math.inf
     _waits = 0
     _overloads = 0
     _refusals = 0
@@ -57,6 +59,8 @@ class Attempts:
         # The traceback leads back here, and that cycle would keep the user's cursor alive.
         self.last = failure.with_traceback(None)
         self.failing_since = min(self.failing_since, time.monotonic())
+        if failure.reason is Reason.CONFLICT:
+            self.deadline = max(self.deadline, self.queued_deadline)
         if self.write and failure.verdict.unknown:
             self.unknown = True
             self.bound_to = identity

@@ -1,5 +1,6 @@
 """Transactions: a function reads and writes, and commits if nothing that it read has changed."""
 
+import math
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterable
@@ -48,12 +49,16 @@ def _sum(value: bytes | None, amount: int) -> bytes:
     return b"%d" % (number + amount)
 
 
-async def send_commit(caller: Caller, request: Message, timeout: Duration | None) -> Message:
+async def send_commit(
+    caller: Caller, request: Message, timeout: Duration | None, queued_deadline: float = -math.inf
+) -> Message:
     """Sends a commit. One that cannot write is a read, and has no unknown outcome."""
     operations = (*request.operations, *request.otherwise)
     if request.positions or request.appends or not all(one.HasField("get") for one in operations):
-        return await caller.write(protocol.COMMIT, request, timeout)
-    return await caller.call(protocol.COMMIT, request, timeout)
+        return await caller.write(
+            protocol.COMMIT, request, timeout, queued_deadline=queued_deadline
+        )
+    return await caller.call(protocol.COMMIT, request, timeout, queued_deadline=queued_deadline)
 
 
 class Transaction:
@@ -62,10 +67,13 @@ class Transaction:
     It sees its own writes. Nothing is written before the function has returned.
     """
 
-    def __init__(self, caller: Caller, timeout: float, turn: bytes = b"") -> None:
+    def __init__(
+        self, caller: Caller, timeout: float, turn: bytes = b"", queued_deadline: float = -math.inf
+    ) -> None:
         self._caller = caller
         self._timeout = timeout
         self._turn = turn
+        self._queued_deadline = queued_deadline
         # After a conflict, the next run can wait for its turn in this queue [L-21].
         self._queue = b""
         self._ended = False
@@ -268,7 +276,7 @@ class Transaction:
 
     async def _send(self, **fields: object) -> Message:
         request = protocol.COMMIT.request(turn=self._turn, **fields)
-        response = await send_commit(self._caller, request, self._timeout)
+        response = await send_commit(self._caller, request, self._timeout, self._queued_deadline)
         self._queue = response.queue
         return response
 
@@ -293,10 +301,10 @@ async def run(
 ) -> T:
     """Runs the function until it commits."""
     began, seconds = time.monotonic(), caller.seconds(timeout)
-    deadline = began + seconds
+    deadline, queued_deadline = began + seconds, began + caller.delivery_seconds(timeout)
     waits, turn = 0, b""
     while True:
-        transaction = Transaction(caller, seconds, turn)
+        transaction = Transaction(caller, seconds, turn, queued_deadline)
         try:
             result = await function(transaction)
         except Exception as error:
@@ -310,7 +318,7 @@ async def run(
             transaction._ended = True
         turn = b""
         if transaction._queue:
-            deadline = began + caller.delivery_seconds(timeout)
+            deadline = queued_deadline
             with caller.turn_lines.place(transaction._queue, began, caller.scope) as behind:
                 await behind.pause(deadline - time.monotonic())
                 turn = await _await_turn(caller, transaction._queue, began, deadline)

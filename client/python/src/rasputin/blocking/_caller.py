@@ -4,6 +4,7 @@
 All parts of a client share its Caller. It knows nothing about the meaning of a call.
 """
 
+import math
 import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
@@ -205,6 +206,7 @@ class Caller:
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
         outlasts_overload: bool = False,
+        queued_deadline: float = -math.inf,
     ) -> Message:
         """Makes a single call that is safe to repeat as it is."""
         path, encoded = method.path, encode(request)
@@ -216,6 +218,7 @@ class Caller:
 
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
         attempts.outlasts_overload = outlasts_overload
+        attempts.queued_deadline = queued_deadline
         return method.response.FromString(self.run(attempts, attempt, scope, attempt_timeout))
 
     def write(
@@ -224,12 +227,20 @@ class Caller:
         request: Message,
         timeout: Duration | None,
         attempt_timeout: float | None = None,
+        queued_deadline: float = -math.inf,
     ) -> Message:
         """Gives a write its request id, and makes the call."""
         ids = self.ids
         ticket = ids.begin(request.request_id, 1)
         try:
-            return self.call(method, request, timeout, write=True, attempt_timeout=attempt_timeout)
+            return self.call(
+                method,
+                request,
+                timeout,
+                write=True,
+                attempt_timeout=attempt_timeout,
+                queued_deadline=queued_deadline,
+            )
         finally:
             ids.end(ticket)
 

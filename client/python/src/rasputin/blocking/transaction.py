@@ -1,6 +1,7 @@
 # Generated from aio/transaction.py by client/python/generate.sh. Do not edit.
 """Transactions: a function reads and writes, and commits if nothing that it read has changed."""
 
+import math
 import re
 import time
 from collections.abc import Callable, Iterable
@@ -49,12 +50,14 @@ def _sum(value: bytes | None, amount: int) -> bytes:
     return b"%d" % (number + amount)
 
 
-def send_commit(caller: Caller, request: Message, timeout: Duration | None) -> Message:
+def send_commit(
+    caller: Caller, request: Message, timeout: Duration | None, queued_deadline: float = -math.inf
+) -> Message:
     """Sends a commit. One that cannot write is a read, and has no unknown outcome."""
     operations = (*request.operations, *request.otherwise)
     if request.positions or request.appends or not all(one.HasField("get") for one in operations):
-        return caller.write(protocol.COMMIT, request, timeout)
-    return caller.call(protocol.COMMIT, request, timeout)
+        return caller.write(protocol.COMMIT, request, timeout, queued_deadline=queued_deadline)
+    return caller.call(protocol.COMMIT, request, timeout, queued_deadline=queued_deadline)
 
 
 class Transaction:
@@ -63,10 +66,13 @@ class Transaction:
     It sees its own writes. Nothing is written before the function has returned.
     """
 
-    def __init__(self, caller: Caller, timeout: float, turn: bytes = b"") -> None:
+    def __init__(
+        self, caller: Caller, timeout: float, turn: bytes = b"", queued_deadline: float = -math.inf
+    ) -> None:
         self._caller = caller
         self._timeout = timeout
         self._turn = turn
+        self._queued_deadline = queued_deadline
         # After a conflict, the next run can wait for its turn in this queue [L-21].
         self._queue = b""
         self._ended = False
@@ -267,7 +273,7 @@ class Transaction:
 
     def _send(self, **fields: object) -> Message:
         request = protocol.COMMIT.request(turn=self._turn, **fields)
-        response = send_commit(self._caller, request, self._timeout)
+        response = send_commit(self._caller, request, self._timeout, self._queued_deadline)
         self._queue = response.queue
         return response
 
@@ -290,10 +296,10 @@ def _await_turn(caller: Caller, queue: bytes, began: float, deadline: float) -> 
 def run(caller: Caller, function: Callable[[Transaction], T], timeout: Duration | None) -> T:
     """Runs the function until it commits."""
     began, seconds = time.monotonic(), caller.seconds(timeout)
-    deadline = began + seconds
+    deadline, queued_deadline = began + seconds, began + caller.delivery_seconds(timeout)
     waits, turn = 0, b""
     while True:
-        transaction = Transaction(caller, seconds, turn)
+        transaction = Transaction(caller, seconds, turn, queued_deadline)
         try:
             result = function(transaction)
         except Exception as error:
@@ -307,7 +313,7 @@ def run(caller: Caller, function: Callable[[Transaction], T], timeout: Duration 
             transaction._ended = True
         turn = b""
         if transaction._queue:
-            deadline = began + caller.delivery_seconds(timeout)
+            deadline = queued_deadline
             with caller.turn_lines.place(transaction._queue, began, caller.scope) as behind:
                 behind.pause(deadline - time.monotonic())
                 turn = _await_turn(caller, transaction._queue, began, deadline)

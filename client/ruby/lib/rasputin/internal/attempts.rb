@@ -29,8 +29,10 @@ module Rasputin
       # The journal notes the time of the first failure here.
       attr_accessor :failing_since
 
+      # A conflict moves the deadline on to queued_deadline [L-21].
       def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout,
-                     outlasts_overload: false)
+                     outlasts_overload: false, queued_deadline: deadline)
+        @queued_deadline = queued_deadline
         @deadline = deadline
         @time_min = Attempts.time_min(timeout)
         @endpoints = endpoints
@@ -52,6 +54,7 @@ module Rasputin
       # Notes how an attempt by this principal has failed.
       def note(failure, principal)
         @last = failure
+        @deadline = [@deadline, @queued_deadline].max if failure.reason == :conflict
         maybe_written! if failure.unknown?
         @principal ||= principal if @maybe_written
       end

@@ -11,18 +11,18 @@ module Rasputin
       KEY_BYTES = 1 << 20
 
       # Sends a commit. One that cannot write needs no id, and has no unknown outcome.
-      def self.commit(transport, fields, timeout)
+      def self.commit(transport, fields, timeout, **options)
         rpc = Api::TXN[:commit]
         operations = fields.values_at(:operations, :otherwise, :positions, :appends).compact.flatten
-        return transport.call(rpc, fields, timeout) if operations.all? { |one| one.key?(:get) }
+        return transport.call(rpc, fields, timeout, **options) if operations.all? { _1.key?(:get) }
 
-        transport.write(rpc, fields, timeout)
+        transport.write(rpc, fields, timeout, **options)
       end
 
       # The next run waits in this queue, if the commit has named one [L-21].
       attr_reader :queue
 
-      def initialize(transport, timeout, turn)
+      def initialize(transport, timeout, turn, queued_deadline)
         @transport = transport
         @timeout = timeout
         @values = {}
@@ -32,6 +32,7 @@ module Rasputin
         @positions = []
         @appends = []
         @turn = turn
+        @queued_deadline = queued_deadline
         @queue = nil
         @reading = @ended = false
       end
@@ -92,7 +93,7 @@ module Rasputin
                    positions: @positions, appends: @appends }
         return true if fields.values.all?(&:empty?)
 
-        response = Ledger.commit(@transport, { **fields, turn: @turn }, @timeout)
+        response = send_commit(**fields)
         @queue = response.queue unless response.queue.empty?
         check_conditions(response.failed_comparison) unless response.success
         response.success
@@ -100,8 +101,7 @@ module Rasputin
 
       # Tells whether the cluster says that something that was read has changed.
       def out_of_date?
-        fields = { comparisons: @reads, turn: @turn }
-        !@reads.empty? && !Ledger.commit(@transport, fields, @timeout).success
+        !@reads.empty? && !send_commit(comparisons: @reads).success
       rescue Error
         false
       end
@@ -124,6 +124,11 @@ module Rasputin
       rescue Error => e
         @reading = e.is_a?(UnavailableError) || e.is_a?(DeadlineExceededError)
         raise
+      end
+
+      def send_commit(**fields)
+        Ledger.commit(@transport, { **fields, turn: @turn }, @timeout,
+                      queued_deadline: @queued_deadline)
       end
 
       def read(collection, key)

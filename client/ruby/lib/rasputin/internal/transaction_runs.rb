@@ -23,17 +23,19 @@ module Rasputin
       end
 
       def run(&)
-        ledger = Ledger.new(@transport, @timeout, nil)
+        ledger = new_ledger(nil)
         while CONFLICT.equal?(result = run_once(ledger, &))
           @transport.journal.log(:debug, "a transaction has met a conflict")
           turn = ledger.queue && await_turn(ledger.queue)
           back_off unless turn
-          ledger = Ledger.new(@transport, @timeout, turn)
+          ledger = new_ledger(turn)
         end
         result
       end
 
       private
+
+      def new_ledger(turn) = Ledger.new(@transport, @timeout, turn, @began + @allowed_in_queue)
 
       def left = @began + @allowed - Clock.now
 

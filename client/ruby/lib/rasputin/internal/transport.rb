@@ -69,9 +69,9 @@ module Rasputin
 
       # Makes a call with one response. Pass write for a write that needs no request id.
       def call(rpc, fields, timeout, write: false, scope: nil, attempt_timeout: @attempt_timeout,
-               outlasts_overload: false)
+               **patience)
         request = rpc.encode(fields)
-        attempts = Attempts.new(timeout(timeout), endpoints, write:, outlasts_overload:)
+        attempts = Attempts.new(timeout(timeout), endpoints, write:, **patience)
         run(attempts, scope, attempt_timeout) { |attempt| attempt.unary(rpc, request) }
       end
 

@@ -82,7 +82,7 @@ public final class Commit {
   }
 
   Work<CommitResult> start(Caller caller) {
-    return start(caller, new Turn());
+    return start(caller, new Turn(System.nanoTime()));
   }
 
   /** Uses the turn up, and notes there where the next one can be had. */
@@ -97,8 +97,15 @@ public final class Commit {
     boolean writes = !positions.isEmpty() || !appends.isEmpty()
         || Stream.concat(operations.stream(), otherwise.stream()).anyMatch(Operation::writes);
     return writes
-        ? caller.write(COMMIT, id -> request.setRequestId(id).build(), got -> resultOf(got, turn))
-        : caller.read(COMMIT, request.build(), got -> resultOf(got, turn));
+        ? caller.numbered(1, id -> call(caller, request.setRequestId(id).build(), turn))
+        : call(caller, request.build(), turn).start();
+  }
+
+  private Call<?, CommitResult> call(Caller caller, TxnProto.CommitRequest request, Turn turn) {
+    Call<?, CommitResult> call = new UnaryCall<>(
+        caller, COMMIT, request.hasRequestId(), request, got -> resultOf(got, turn));
+    call.repeats.queueUntil(turn.deadline);
+    return call;
   }
 
   private CommitResult resultOf(TxnProto.CommitResponse response, Turn turn) {

@@ -20,8 +20,9 @@ final class Repeats {
 
   private final Cluster cluster;
   private final boolean write;
-  private final long deadline;
   private final long attemptMin;
+  private long deadline;
+  private long queuedDeadline;
   private int waits;
   private long failingSince;
   private int overloads;
@@ -37,6 +38,7 @@ final class Repeats {
     this.cluster = cluster;
     this.write = write;
     deadline = System.nanoTime() + timeout;
+    queuedDeadline = deadline;
     attemptMin = Math.min(ATTEMPT_MIN, timeout / 8);
   }
 
@@ -57,6 +59,11 @@ final class Repeats {
   /** Lets refusals for overload end the call only at its timeout [L-16]. */
   void outlastOverload() {
     outlastsOverload = true;
+  }
+
+  /** Lets a conflict move the deadline on to this time [L-21]. */
+  void queueUntil(long time) {
+    queuedDeadline = time;
   }
 
   long deadline() {
@@ -80,6 +87,9 @@ final class Repeats {
     }
     cluster.outage.noteFailure(failure, verdict, failingSince);
     note(failure, route, sent && verdict.unknown());
+    if (failure.reason() == Reason.CONFLICT && queuedDeadline - deadline > 0) {
+      deadline = queuedDeadline;
+    }
     boolean renewed = failure.code() == Code.UNAUTHENTICATED && cluster.renewCredentials(route);
     if (verdict.moveOn() && !renewed) {
       cluster.moveOn(route);

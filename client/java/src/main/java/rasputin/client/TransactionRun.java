@@ -39,7 +39,7 @@ final class TransactionRun {
     caller.cluster().checkOpen();
     long began = System.nanoTime();
     long deadline = began + caller.timeout();
-    Turn turn = new Turn();
+    Turn turn = new Turn(began + caller.deliveryTimeout());
     for (int waits = 0; ; waits++) {
       TransactionRun run = new TransactionRun(caller, turn);
       T result = null;
@@ -58,8 +58,8 @@ final class TransactionRun {
         return result;
       }
       if (turn.hasQueue()) {
-        deadline = began + caller.deliveryTimeout();
-        if (turn.await(caller, began, deadline)) {
+        deadline = turn.deadline;
+        if (turn.await(caller, began)) {
           continue;
         }
       }

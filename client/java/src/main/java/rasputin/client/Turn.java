@@ -14,8 +14,15 @@ final class Turn {
   /** A node answers within about two seconds. */
   private static final long ATTEMPT_NANOS_MIN = TimeUnit.SECONDS.toNanos(3);
 
+  /** This deadline holds once the transaction has queued. */
+  final long deadline;
+
   private ByteString queue = ByteString.EMPTY;
   private ByteString granted = ByteString.EMPTY;
+
+  Turn(long deadline) {
+    this.deadline = deadline;
+  }
 
   /** Returns the turn for one commit, or no bytes. */
   ByteString take() {
@@ -34,7 +41,7 @@ final class Turn {
   }
 
   /** Returns false at the deadline and after any failure, but throws an interrupt or a closing. */
-  boolean await(Caller caller, long began, long deadline) {
+  boolean await(Caller caller, long began) {
     while (granted.isEmpty()) {
       long now = System.nanoTime();
       if (deadline - now <= 0) {
