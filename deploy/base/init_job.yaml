@@ -7,6 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: rasputin
     app.kubernetes.io/component: init
+  annotations:
+    # See ../namespace/without_job.yaml.
+    config.kubernetes.io/local-config: "false"
 spec:
   backoffLimit: 60
   # Kubernetes refuses any change to a Job's pod, so the Job must be gone before the next update.

@@ -6,7 +6,11 @@ resources:
   - network_policy.yaml
 patches:
   - path: stateful_set.yaml
+  # With a target, the Job may be missing.
   - path: init_job.yaml
+    target:
+      kind: Job
+      name: rasputin-init
   - path: backup.yaml
   # A merge would replace all arguments of the base.
   - target:

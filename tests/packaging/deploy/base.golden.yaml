@@ -81,6 +81,8 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
+  annotations:
+    config.kubernetes.io/local-config: 'false'
   labels:
     app.kubernetes.io/component: init
     app.kubernetes.io/name: rasputin

@@ -20,6 +20,7 @@ from tests.packaging.install import harness
 from tests.packaging.install.harness import run
 
 PODS = [f"rasputin-{number}" for number in range(3)]
+INIT = "Job/rasputin-init"
 MANUAL = pathlib.Path("docs/operate/kubernetes.md").read_text().replace("\\\n", "")
 CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", MANUAL)[1])
 SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", MANUAL))
@@ -89,8 +90,8 @@ class ManifestsTest(unittest.TestCase):
         text = manifests.canonical_text(renamed)
         self.assertEqual(set(re.findall(r"([\w./-]*): rasputin(?:-[a-z]+)?\n", text)),
                          {"app.kubernetes.io/name", "secretName", "name"})
-        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 2,
-                         "only the containers of the Jobs keep their names")
+        self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 1,
+                         "only the container of the backups keeps its name")
         self.assertNotRegex(text, r"- rasputin|=rasputin")
 
     def test_the_patches_of_each_release_give_every_container_the_image(self):
@@ -114,6 +115,21 @@ class ManifestsTest(unittest.TestCase):
                 patches=patches, namePrefix="a-", transformers=["same_image"]))
             self.assertEqual(re.findall(r"image: (?!other)(.*)", text), ["own"] * 4, patches)
 
+    def test_an_overlay_with_the_namespace_lacks_the_job_but_keeps_its_own(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("base", "namespace", "secure"):
+            shutil.copytree(f"deploy/{name}", folder / name)
+        (folder / "own.yaml").write_text("apiVersion: batch/v1\nkind: Job\nmetadata: {name: own}")
+        (folder / "kustomization.yaml").write_text(
+            "resources: [namespace, base, own.yaml]\ncomponents: [secure]\nnamespace: shop")
+        self.assertEqual(set(map(manifests.name_of, manifests.render(folder))),
+                         set(OBJECTS) - {INIT} | {"Job/own", "Namespace/shop"})
+
+    def test_the_manuals_patch_leaves_the_job_out(self):
+        patches = yaml.safe_load(re.search(r"(?s)```\n(patches:.*?)```", MANUAL)[1])
+        objects = manifests.render_secure(**patches, transformers=["same_image"])
+        self.assertEqual(set(map(manifests.name_of, objects)), set(OBJECTS) - {INIT})
+
     def test_one_overlay_holds_two_clusters(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree("deploy/base", folder / "base")
@@ -132,7 +148,7 @@ class ManifestsTest(unittest.TestCase):
         (container,) = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]["containers"]
         container["args"].remove("--etcd-keyspace=etcd")
         container["ports"].remove({"name": "etcd", "containerPort": 2379})
-        self.assertEqual(objects, OBJECTS)
+        self.assertEqual(objects, {name: one for name, one in OBJECTS.items() if name != INIT})
         self.assertEqual(service["selector"], NODE["metadata"]["labels"])
         self.assertEqual(service["ports"], [{"name": "etcd", "port": 2379, "targetPort": "etcd"}])
         self.assertIn("rasputin-etcd.shop.svc", CREATE[-1].split("+"))
@@ -202,7 +218,7 @@ class PodsTest(harness.TestCase):
             path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
             harness.wait_for("200", lambda: http_status(path))
 
-        init = OBJECTS["Job/rasputin-init"]["spec"]["template"]
+        init = OBJECTS[INIT]["spec"]["template"]
         self.assertIn("existed already", run(*self.command(init, "init", "rasputin")))
 
         def ask(pod, name, line, code=0):

@@ -36,14 +36,13 @@ def _kubernetes():
 
 
 class Scenario(harness.TestCase):
-    """`create` must come first. The logs of all pods are shown if the test fails."""
+    """`create` or `start_kubernetes` comes first. A failure shows the logs of all pods."""
 
     @classmethod
     def setUpClass(cls):
         _kubernetes()  # This may need the machine's network, which each test leaves.
 
-    def create(self, replicas=3, gates="", prefix="", **more):
-        """Applies the manual's overlay to a new control plane, and waits for the cluster."""
+    def start_kubernetes(self, gates="", prefix=""):
         self.began, self.name, self.certs = time.monotonic(), prefix + "rasputin", ""
         witness = os.path.join(programs.bin_folder(), "tests/packaging/kubernetes/witness")
         self.programs = {os.path.basename(path): os.path.realpath(path)
@@ -59,10 +58,19 @@ class Scenario(harness.TestCase):
         for name in ("base", "namespace", "same_image", "secure"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
+        self.overlay = {}
+
+    def create(self, replicas=3, gates="", prefix="", with_job=False, **more):
+        """Applies the manual's overlay to a new control plane, and waits for the cluster."""
+        self.start_kubernetes(gates, prefix)
         self.overlay = yaml.safe_load(re.search(r"(?s)```\n(resources:.*?)```", _MANUAL)[1])
         self.overlay["images"][0]["newName"] = "registry.example/rasputin"
+        if with_job:
+            self.overlay["resources"].remove("../namespace")
+            self.kubectl("create", "namespace", "shop")
         self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}], **more)
-        self.wait_for_init()
+        if with_job:
+            self.wait_for_init()
         self.settle()
         self.operator = self.job(volumes=[])
         for key in _SPLIT_KEYS:
@@ -83,9 +91,18 @@ class Scenario(harness.TestCase):
                            f"--cache-dir={self.folder}/cache", "-n", "shop", *words,
                            cwd=self.folder)
 
-    def apply(self, **changes):
+    def shell(self, line):
+        folders = (_kubernetes(), os.path.dirname(self.programs["rasputin"]), os.environ["PATH"])
+        return harness.run("bash", "-ec", line, cwd=self.folder, env={
+            "PATH": ":".join(map(str, folders)), "HOME": self.folder,
+            "KUBECONFIG": self.plane.kubeconfig})
+
+    def write_overlay(self, **changes):
         self.overlay |= changes
         (self.folder / "deploy/shop/kustomization.yaml").write_text(yaml.dump(self.overlay))
+
+    def apply(self, **changes):
+        self.write_overlay(**changes)
         return self.kubectl("apply", "-k", "deploy/shop")
 
     def wait_for_init(self):

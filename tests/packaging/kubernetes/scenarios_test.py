@@ -35,7 +35,7 @@ class Scenarios(Scenario):
         before, ids = self.pods, self.store_ids()
         founder = self.machine.get("configmaps/blue-rasputin-founder")["data"]
         with self.load(faults=True):
-            self.assertNotRegex(self.apply(), r"(?<!-init) created")
+            self.assertNotIn("created", self.apply())
             self.settle()
             self.assertEqual(self.pods, before)
             self.lose_volumes(0)
@@ -48,8 +48,8 @@ class Scenarios(Scenario):
             patch("test", "template/spec/containers/0/args/7",
                   "--init-permit=/var/lib/rasputin/data/FOUNDER"),
             patch("replace", "template/spec/containers/0/args/7", "--tls=off")]
-        self.create(images=[], patches=[image, image | {"target": {"kind": "Job"}},
-                                        *without_permit], transformers=["../same_image"])
+        self.create(with_job=True, images=[], transformers=["../same_image"],
+                    patches=[image, image | {"target": {"kind": "Job"}}, *without_permit])
         before = self.pods
         self.assertEqual(before[0].spec["initContainers"][0]["image"], "registry.example/own:1")
         self.wait("the Job has expired", lambda: "-init" not in self.kubectl("get", "jobs"))
@@ -102,7 +102,7 @@ class Scenarios(Scenario):
             self.expect_healed(0, ids)
 
     def test_lose_two_volumes_and_then_all(self):
-        self.create()
+        self.create(with_job=True)  # Not even the Job may found a second cluster.
         for lost in ((0, 1), (0, 1, 2)):
             self.lose_volumes(*lost)
             self.apply()

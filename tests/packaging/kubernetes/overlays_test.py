@@ -1,0 +1,97 @@
+#!/usr/bin/python3
+"""Applies the overlays of each release's own manual unchanged, and types its commands.
+
+It runs like scenarios_test.py. Lines that need a kubelet or a registry are left out, and
+tests/released/manuals_test.py lists their blocks as exceptions.
+"""
+
+import os
+import re
+import sys
+
+import yaml
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.getcwd())
+
+from tests.packaging.install import harness
+from tests.packaging.kubernetes import pods
+from tests.packaging.kubernetes.scenario import Scenario
+from tests.released import manual_examples
+
+
+class Overlays(Scenario):
+    def begin(self, *commits):
+        self.unplayed = [one.text for commit in commits for one in manual_examples.load(commit)
+                         if re.search(manual_examples.FOR_KUBERNETES, one.text)]
+        self.start_kubernetes()
+
+    def take(self, pattern):
+        (text,) = {one for one in self.unplayed if re.search(pattern, one)}
+        self.unplayed = [one for one in self.unplayed if one != text]
+        return text.replace("REGISTRY", "registry.example").replace("NAMESPACE", "shop")
+
+    def type(self, pattern):
+        for line in self.take(pattern).splitlines():
+            if not re.search(manual_examples.BEYOND_CONTROL_PLANE, line):
+                self.shell(line)
+
+    def add_to_overlay(self, pattern):
+        self.write_overlay(**yaml.safe_load(self.take(pattern)))
+
+    def back_up(self):
+        self.type("create job")
+        self.kubectl("wait", "--for=condition=complete", "job/backup-now", "--timeout=240s")
+
+    def move_to_tls(self):
+        self.add_to_overlay("^components:")
+        self.type("create secret")
+        self.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=server", "--force")
+        self.settle()
+        self.act_as_root()
+        self.assertEqual(sorted(self.stores()), [0, 1, 2])
+
+    def expect_all_played(self):
+        for text in self.unplayed:
+            self.assertRegex(text, manual_examples.BEYOND_CONTROL_PLANE)
+
+    def test_those_before_0_3_0_wait_for_the_job(self):
+        # The manual of 0.2.0 asks for this before a change.
+        delete_job = ("delete", "job", "rasputin-init", "--ignore-not-found")
+        self.begin("fef9d64", "8a8308a")
+        self.kubectl("create", "namespace", "shop")
+        self.type("-k deploy/base")
+        self.settle()
+        self.back_up()
+        self.kubectl(*delete_job)
+        self.add_to_overlay("^resources:")
+        self.type("buildah push")
+        self.apply()
+        self.kubectl(*delete_job)
+        self.move_to_tls()
+        self.apply()
+        self.wait_for_init()
+        self.assertRegex(self.pods[0].container["image"], "^registry.example/")
+        self.expect_all_played()
+
+    def test_that_of_0_3_0_takes_a_new_image_at_any_time(self):
+        self.begin("055c51e")
+        self.add_to_overlay("^resources:")
+        for tag in (pods.BAD_TAG, pods.BAD_TAG, "new"):
+            self.apply_image(tag)
+        self.kubectl("delete", "pod", "--all")
+        self.settle()
+        self.assertNotIn("created", self.apply())
+        self.type("buildah push")
+        self.back_up()
+        self.type("patch pvc")
+        self.move_to_tls()
+        self.assertEqual(self.pods[0].container["image"], "registry.example/rasputin:new")
+        self.type("patch configmap")
+        self.assertNotIn("data", self.machine.get("configmaps/rasputin-founder"))
+        self.expect_all_played()
+
+
+if __name__ == "__main__":
+    os.umask(0o022)
+    harness.main()
