@@ -18,6 +18,24 @@ from tests.harness import network, servers
 
 HERE = pathlib.Path("tests/system/examples").absolute()
 LIBRARY = pathlib.Path("client/python/src").absolute()
+# Its first call lasts until the member has left the group.
+LATE_HANDLER = """
+import rasputin
+client, calls = rasputin.Client("127.0.0.1:8880"), []
+client.create_collection("shop", "log")
+shop = client.logs("shop")
+shop.append("sales", ["rice"])
+
+def handle(transaction, delivery):
+    calls.append(delivery)
+    while len(calls) == 1 and shop.describe("sales").members:
+        time.sleep(0.1)
+    transaction.add("handled", 1)
+    transaction.set_position(delivery.position)
+
+serve("sales", "late", handle, processing_timeout=2)
+print(client.get("handled").value)
+"""
 PAGES = [pathlib.Path("README.md"), *sorted(pathlib.Path("docs/guide").glob("*.md"))]
 # Its examples start nodes of their own; see tests/system/process/dev_node_test.py.
 PAGES.remove(pathlib.Path("docs/guide/testing.md"))
@@ -78,6 +96,13 @@ class GuideTest(unittest.TestCase):
             for check in (self.check_shell, self.check_python):
                 with self.subTest(page=str(page), check=check.__name__):
                     check(page)
+
+    def test_the_worker_joins_again_after_its_processing_timeout(self):
+        page = pathlib.Path("docs/guide/logs.md")
+        (worker,) = [block for block in blocks(page, "python") if "def serve(" in block]
+        printed = self.python(worker + LATE_HANDLER)
+        self.assertIn("joining again", printed)
+        self.assertEqual(printed.splitlines()[-1], "b'1'")
 
     def run_with_lock(self, scenario):
         """Returns the lines that a function of lock_scenarios.py prints."""
