@@ -86,13 +86,14 @@ def measurement(histogram=None, **fields):
 
 
 def options(placement=(), split=None, keyspace=None, levels=None, durability=None, **others):
-    return others | dict(
+    converted = dict(
         placement,
         split=split and rasputin.SplitThresholds(**split),
         keyspace=keyspace and rasputin.KeyspaceOptions(**keyspace),
         levels=levels and [rasputin.Level(**level) for level in levels],
         durability=durability and durability.removeprefix("DURABILITY_").lower(),
     )
+    return others | {name: given for name, given in converted.items() if given is not None}
 
 
 def collection(info):

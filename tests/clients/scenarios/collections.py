@@ -39,11 +39,12 @@ def a_creation_warns_if_the_collection_keeps_other_options(s):
     words = (log["collection"], "partitions", "size", "required", "retention")
     same([word for word in words if word not in warning], ["retention"])
     s.call("drop_collection", collection=log["collection"])
+    a_creation_and_an_update_carry_every_option(s)
+    same(creation_warnings(s), [warning])
 
 
 @scenario
 def a_creation_and_an_update_carry_every_option(s):
-    s.connect(observed=True)
     stored = dict(ALL, restore_note="restored")
     described = answer(dict(collection=dict(
         id=9, name="all", type="COLLECTION_TYPE_LOG", ready=True, options=stored)))
@@ -51,7 +52,6 @@ def a_creation_and_an_update_carry_every_option(s):
         s.on(f"Collection/{verb}Collection", described)
     s.call("create_collection", collection="all", type="log", options=ALL)
     same(s.requests("Collection/CreateCollection")[-1].options, Options(**ALL))
-    same(creation_warnings(s), [])
     changes = dict(real_time_order=False, resource_attributes=["none"])
     s.call("update_collection", collection="all", options=changes)
     same(s.requests("Collection/UpdateCollection")[-1].options, Options(**stored | changes))
