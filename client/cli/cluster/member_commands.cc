@@ -203,6 +203,28 @@ int StoreLs(const Context& context) {
 
 namespace {
 
+int64_t FullVotersOf(const RangeDescriptor& range) {
+  return std::count_if(range.replicas().begin(), range.replicas().end(),
+                       [](const auto& one) { return one.role() == type::v1::REPLICA_ROLE_VOTER; });
+}
+
+// Says whether the range is known to have more voters than its collection wants, and than three.
+bool HasSpareVoter(Admin* admin, const RangeDescriptor& range) {
+  const int64_t voters = FullVotersOf(range);
+  if (voters <= 3) return false;
+  const auto listed = admin->ListCollections();
+  if (!listed.ok()) return false;
+  for (const auto& collection : listed->collections()) {
+    if (collection.id() != range.collection_id()) continue;
+    const uint32_t factor = collection.options().replication_factor();
+    if (factor != 0) return voters > factor;
+    // No call tells the default, but the meta range wants at least as many.
+    const auto meta = admin->DescribeRange(1);
+    return meta.ok() && voters > FullVotersOf(meta->range());
+  }
+  return false;
+}
+
 // Replaces the replicas of the ranges, up to the first that fails.
 absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, uint64_t to,
                            const std::vector<RangeDescriptor>& ranges, Replaced* replaced) {
@@ -212,8 +234,8 @@ absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, 
     const uint64_t range = ranges[i].range_id();
     const auto* held = ReplicaOn(ranges[i], to);
     const bool copy = IsCopy(ReplicaOn(ranges[i], from));
-    // It would have a replica less.
-    if (!copy && held != nullptr && !IsCopy(held)) {
+    const bool votes_already = held != nullptr && !IsCopy(held);
+    if (!copy && votes_already && !HasSpareVoter(admin, ranges[i])) {
       replaced->kept.insert(range);
       continue;
     }
@@ -221,7 +243,7 @@ absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, 
     admin::v1::ChangeReplicasRequest request;
     request.set_range_id(range);
     // A copy without a vote is nobody's place to take.
-    if (!copy) request.set_add_store_id(to);
+    if (!copy && !votes_already) request.set_add_store_id(to);
     request.set_remove_store_id(from);
     const auto changed = ChangeShown(context, admin, request);
     if (!changed.ok()) return changed.status();

@@ -185,16 +185,17 @@ std::string PointsOpenMetrics(const QueryRequest& query, const QueryResponse& re
       absl::StrAppendFormat(&text, " %d.%03d", time_ms / 1000, time_ms % 1000);
     text += '\n';
   };
-  for (size_t figure = 0; figure < kFigures.size(); ++figure) {
-    begin(kFigures[figure]);
-    for (int i = 0; i < response.points_size(); ++i)
-      add(i, labels[i], FiguresOf(response.points(i), NumberText)[figure]);
-  }
-  // The suffix `_total` would promise a counter.
+  // The suffix `_total` would promise a counter. This comes first, because the manual of 0.2.0
+  // takes the other figures from the end.
   if (HasTotal(response, 1)) begin("combined");
   for (int i = 0; i < response.points_size(); ++i) {
     const Point& point = response.points(i);
     if (point.total_series() != 0) add(i, labels[i], NumberText(point.total()));
+  }
+  for (size_t figure = 0; figure < kFigures.size(); ++figure) {
+    begin(kFigures[figure]);
+    for (int i = 0; i < response.points_size(); ++i)
+      add(i, labels[i], FiguresOf(response.points(i), NumberText)[figure]);
   }
   if (!query.quantiles().empty()) begin("quantile");
   for (int q = 0; q < query.quantiles_size(); ++q) {

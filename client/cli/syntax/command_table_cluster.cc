@@ -131,9 +131,9 @@ std::vector<CommandRow> StoreCommands() {
       {"store replace",
        "STORE NEW",
        "Moves every replica of a store, dead or alive, to another one, a range after the other. "
-       "Ranges of which that one holds a replica already keep both, are named, and make the exit "
-       "code 4. Repeating it goes on where it ended; waits ten minutes for each range unless "
-       "--timeout is given.",
+       "Ranges of which that one holds a replica already keep both unless they have one to spare; "
+       "they are named, and make the exit code 4. Repeating it goes on where it ended; waits ten "
+       "minutes for each range unless --timeout is given.",
        {}},
       {"store drain",
        "STORE",
