@@ -307,6 +307,7 @@ class Reader {
                    [&](absl::string_view key, const RowView& row) {
                      if (described_bytes_ >= read_.size_bytes()) return false;
                      status.Update(DescribeRow(ParseLogKey(key).value_or(LogKeyParts()), row));
+                     NameIfResting(key, row);
                      return true;
                    });
     if (!scan.ok()) return scan.status();
@@ -318,6 +319,13 @@ class Reader {
     result_.set_resume_key(locked);
     if (locked != read_.key()) refusal_.reset();
     return status;
+  }
+
+  // A description names the keys of its rows that were last written before `time_ms`.
+  void NameIfResting(absl::string_view key, const RowView& row) {
+    if (row.version >> 16 >= read_.time_ms()) return;
+    result_.add_names(std::string(key));
+    described_bytes_ += key.size();
   }
 
   absl::Status DescribeRow(const LogKeyParts& key, const RowView& row) {

@@ -478,6 +478,29 @@ TEST_F(FailingMembers, AHungMemberIsReportedButNoSlowOrAbsentOne) {
   EXPECT_EQ(health.log_lags(0).records(), 32u);
 }
 
+TEST_F(FailingMembers, NewLeadersReportAHungMemberButNoSlowOrIdleOne) {
+  const auto stalls_at_next_leader = [this] {
+    for (const auto& [id, descriptor] : cluster_->KnownRanges()) {
+      const int leader = cluster_->LeadingNode(id);
+      if (leader >= 0)
+        cluster_->node(leader).TransferLease(id, range::StoreId((leader + 1) % 3 + 1));
+    }
+    return HealthAfter(8 * kSecond).log_stalls_size();
+  };
+  CreateJobs(4);
+  PollRequest member = NewMember();
+  member.set_limit(1);
+  Poll(&member);
+  Run(30 * kSecond);
+  for (uint32_t partition = 0; partition < 4; ++partition) Append(partition, 5);
+  for (int i = 0; i < 4; ++i) {
+    const PollResponse response = Receive(&member);
+    for (int change = 0; change < 2; ++change) EXPECT_EQ(stalls_at_next_leader(), 0);
+    *member.add_processed() = response.deliveries(0).progress();
+  }
+  for (int change = 0; change < 3; ++change) EXPECT_EQ(stalls_at_next_leader(), 4);
+}
+
 TEST_F(FailingMembers, OnlyTheHundredLargestLagsHaveNames) {
   CreateJobs(1);
   Append(0, 104);

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <iterator>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "kv/log/log_keys.h"
@@ -103,6 +104,7 @@ void GroupMonitor::CarryOver(const Findings& former, Findings* found) const {
       const auto old = known->second.waits.find(partition);
       if (old == known->second.waits.end() || old->second.offset != wait.offset) continue;
       wait.held = old->second.held;
+      wait.is_dated = old->second.is_dated;
       wait.positions_sum = old->second.positions_sum;
       if (!wait.is_held || !old->second.is_held) continue;
       wait.held += passed;
@@ -111,22 +113,32 @@ void GroupMonitor::CarryOver(const Findings& former, Findings* found) const {
   }
 }
 
+GroupMonitor::Findings::Group* GroupMonitor::FindGroup(uint64_t range_id,
+                                                       const Findings::Name& name) {
+  const auto range = by_range_.find(range_id);
+  if (range == by_range_.end()) return nullptr;
+  const auto group = range->second.groups_.find(name);
+  return group == range->second.groups_.end() ? nullptr : &group->second;
+}
+
 void GroupMonitor::Check(const ClockReading& now, uint64_t range_id, const Findings::Name& name) {
-  const auto done = [this, range_id, name](const ClockReading&, const LogAnswer& last,
+  const auto done = [this, range_id, name](const ClockReading& when, const LogAnswer& last,
                                            const LogGroupRows& rows) {
     --checks_;
-    const auto range = by_range_.find(range_id);
-    if (range == by_range_.end()) return;
-    const auto group = range->second.groups_.find(name);
-    if (group == range->second.groups_.end()) return;
-    // What cannot be read here holds the members up too, so their time begins anew.
-    if (!last.ok()) return group->second.waits.clear();
-    Judge(rows, &group->second);
+    Findings::Group* const group = FindGroup(range_id, name);
+    if (group == nullptr) return;
+    // What cannot be read here holds the members up too, so they get another period.
+    if (!last.ok()) return group->waits.clear();
+    Judge(rows, group);
+    DateWaits(when, range_id, name, rows);
   };
   const Findings& found = by_range_.at(range_id);
+  const uint64_t now_ms = items_->ClockVersion(now) >> 16;
+  const uint64_t stall_ms = items_->options().logs.stall_duration / std::chrono::milliseconds(1);
   ++checks_;
   ranges_->ReadGroup(now, {found.collection_id_, kv::LogPartitionKey(name.first, 0)},
-                     found.partitions_, name.second, Instant::max(), done);
+                     found.partitions_, name.second, Instant::max(), done,
+                     now_ms - std::min(now_ms, stall_ms));
 }
 
 void GroupMonitor::Judge(const LogGroupRows& rows, Findings::Group* group) const {
@@ -141,6 +153,55 @@ void GroupMonitor::Judge(const LogGroupRows& rows, Findings::Group* group) const
     if (wait.held >= items_->options().logs.stall_duration)
       wait.stuck_lease_id = one->second.lease_id;
   }
+}
+
+// A member whose rows have all rested for the time of a stall may just have had nothing to do, so
+// the age of its record decides.
+void GroupMonitor::DateWaits(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
+                             const LogGroupRows& rows) {
+  std::set<uint64_t> active_leases;
+  for (const auto& [partition, one] : rows.partitions) {
+    if (!one.rests()) active_leases.insert(one.lease_id);
+  }
+  for (const auto& [partition, wait] : by_range_.at(range_id).groups_.at(name).waits) {
+    if (checks_ >= kGroupChecksAtOnceMax) return;
+    const auto one = rows.partitions.find(partition);
+    if (!wait.is_held || wait.is_dated || wait.stuck_lease_id != 0 || one == rows.partitions.end())
+      continue;
+    const uint64_t lease_id = one->second.lease_id;
+    if (lease_id != 0 && active_leases.count(lease_id) == 0)
+      DateWait(now, range_id, name, partition, lease_id);
+  }
+}
+
+// The version of the batch counts, because a producer may choose the time of its records.
+void GroupMonitor::DateWait(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
+                            uint32_t partition, uint64_t lease_id) {
+  const Findings& found = by_range_.at(range_id);
+  const Findings::Wait asked = found.groups_.at(name).waits.at(partition);
+  const auto done = [=](const ClockReading& when, const LogAnswer& answer) {
+    --checks_;
+    Findings::Group* const group = FindGroup(range_id, name);
+    if (!answer.ok() || group == nullptr || group->waits.count(partition) == 0) return;
+    Findings::Wait& wait = group->waits.at(partition);
+    if (!wait.is_held || wait.offset != asked.offset || wait.positions_sum != asked.positions_sum)
+      return;
+    log::v1::ReadResponse page;
+    if (!page.ParseFromString(std::string(answer.response)) || page.batches().empty()) return;
+    const uint64_t clock = items_->ClockVersion(when);
+    const Duration age =
+        std::chrono::milliseconds((clock - std::min(clock, page.batches(0).version())) >> 16);
+    const Duration stall = items_->options().logs.stall_duration;
+    wait.is_dated = true;
+    wait.held = std::max(wait.held, std::min(age, stall));
+    if (wait.held >= stall) wait.stuck_lease_id = lease_id;
+  };
+  const LogPartition place{found.collection_id_, kv::LogPartitionKey(name.first, partition)};
+  ++checks_;
+  ranges_->Read(
+      now, place.collection,
+      LogRanges::NewRead(storage::v1::LogRead::KIND_PAGE, place, asked.offset, asked.offset + 1),
+      Instant::max(), done);
 }
 
 void GroupMonitor::Report(const ClockReading& now, inspection::v1::StoreHealth* health) {

@@ -2,8 +2,9 @@
 //
 // The job of retention shows it each range. A member is stuck only if it moves none of its
 // positions, because a slow one leaves each partition alone while it serves the others. Those may
-// lie in other ranges, so the monitor reads the whole group when a position stands still. Memory is
-// bounded for each range. The class is not thread-safe.
+// lie in other ranges, so the monitor reads the whole group when a position stands still. The
+// versions of those rows and of the record tell a new leader what happened before its time. Memory
+// is bounded for each range. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_GROUP_MONITOR_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_GROUP_MONITOR_H_
@@ -48,6 +49,7 @@ class GroupMonitor {
       Duration held{};
       uint64_t positions_sum = 0;
       uint64_t stuck_lease_id = 0;
+      bool is_dated = false;  // `held` includes what the stored versions prove.
     };
     struct Group {
       std::map<uint32_t, Wait> waits;  // The key is the partition.
@@ -79,13 +81,19 @@ class GroupMonitor {
   void CarryOver(const Findings& former, Findings* found) const;
   void Check(const ClockReading& now, uint64_t range_id, const Findings::Name& name);
   void Judge(const LogGroupRows& rows, Findings::Group* group) const;
+  void DateWaits(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
+                 const LogGroupRows& rows);
+  void DateWait(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
+                uint32_t partition, uint64_t lease_id);
+  // Returns null if the last visit did not find the group.
+  Findings::Group* FindGroup(uint64_t range_id, const Findings::Name& name);
   static void ReportStalls(const Findings& found, inspection::v1::StoreHealth* health);
 
   const StorePort* const store_;
   Items* const items_;
   LogRanges* const ranges_;
   std::map<uint64_t, Findings> by_range_;
-  int checks_ = 0;  // So many reads of groups are under way.
+  int checks_ = 0;  // So many reads of groups and records are under way.
 };
 
 }  // namespace rasputin::server

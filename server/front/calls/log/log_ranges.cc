@@ -65,6 +65,11 @@ void AddGroupPage(LogAnswer* answer, LogGroupRows* rows) {
   for (const auto& one : page.members()) rows->members.push_back(one.lease_id());
   for (const auto& one : answer->result.suspicions())
     rows->partitions[one.partition()].suspicion = one.suspicion();
+  for (const std::string& name : answer->result.names()) {
+    const std::optional<kv::LogKeyParts> key = kv::ParseLogKey(name);
+    if (key.has_value() && key->row != kv::LogRow::kHead && key->row != kv::LogRow::kMember)
+      ++rows->partitions[key->partition].resting_rows;
+  }
   rows->floor = std::min(rows->floor, answer->result.floor());
 }
 
@@ -134,11 +139,13 @@ void LogRanges::ReadHead(const ClockReading& now, const LogPartition& partition,
 }
 
 void LogRanges::ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
-                          const std::string& group, Instant deadline, const GroupDone& done) {
+                          const std::string& group, Instant deadline, const GroupDone& done,
+                          uint64_t resting_before_ms) {
   LogRead read;
   read.set_kind(LogRead::KIND_DESCRIBE);
   read.set_key(kv::LogHeadKey(first.key));
   read.set_group(group);
+  read.set_time_ms(resting_before_ms);
   read.set_partition_count(end);
   read.set_steps_max(items_->options().logs.steps_max);
   read.set_size_bytes(items_->options().logs.page_bytes);

@@ -42,12 +42,17 @@ struct LogGroupRows {
   struct Partition {
     // Returns the offset of the oldest record that the group has not read, or at least the end.
     uint64_t next() const { return std::max(position, bounds.oldest_offset()); }
+    // Returns whether position, claim and suspicion are all older than `resting_before_ms`.
+    bool rests() const {
+      return resting_rows >= (position != 0 ? 1 : 0) + (claim != 0 ? 1 : 0) + (suspicion ? 1 : 0);
+    }
 
     log::v1::Partition bounds;
     uint64_t position = 0;
     uint64_t claim = 0;  // Both are 0 if the partition is free.
     uint64_t lease_id = 0;
     std::optional<storage::v1::LogSuspicion> suspicion;
+    int resting_rows = 0;
   };
 
   std::map<uint32_t, Partition> partitions;  // Those without rows are left out.
@@ -75,7 +80,8 @@ class LogRanges {
                 Done done);
   // Reads the partitions from `first` to before the one with the number `end`, page by page.
   void ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
-                 const std::string& group, Instant deadline, const GroupDone& done);
+                 const std::string& group, Instant deadline, const GroupDone& done,
+                 uint64_t resting_before_ms = 0);
   // [C-12] These are the two steps of a trim. Both answer with the head. Remove takes the head of
   // an earlier answer, and deletes the rows below its oldest offset.
   void MoveOldest(const ClockReading& now, const LogPartition& partition,
