@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <random>
 #include <set>
 #include <thread>
 #include <utility>
@@ -60,7 +61,11 @@ class GroupMember {
         on_loss_(&lease.lost(), [this] { stop_.Cancel(); }) {}
 
   absl::Status Run() {
-    StopIf(options_.follow ? Follow() : Drain());
+    if (options_.isolate_failures) {
+      StopIf(Poll());
+    } else {
+      StopIf(options_.follow ? Follow() : Drain());
+    }
     stop_.Cancel();
     for (auto& [partition, worker] : workers_) worker.thread.join();
     StopIf(lease_.status());
@@ -131,6 +136,62 @@ class GroupMember {
     return status;
   }
 
+  absl::Status Poll() {
+    auto request = NewRequest<log::v1::PollRequest>();
+    request.set_lease_id(lease_.id());
+    request.set_skip_trimmed(options_.skip_trimmed);
+    request.set_limit(options_.limit);
+    std::map<uint32_t, uint64_t> ends;
+    while (!wait_.IsOver()) {
+      absl::StatusOr<log::v1::PollResponse> response = log_->Poll(request, wait_);
+      if (wait_.IsOver()) break;
+      if (!response.ok()) return response.status();
+      request.set_cursor(response->cursor());
+      std::vector<std::thread> threads;
+      for (log::v1::Delivery& delivery : *response->mutable_deliveries()) {
+        threads.emplace_back([this, &delivery] {
+          pthread_setname_np(pthread_self(), "log-member");
+          StopIf(DeliverPolled(&delivery));
+        });
+      }
+      for (std::thread& thread : threads) thread.join();
+      if (options_.follow || wait_.IsOver()) continue;
+      const auto group = log_->Describe(NewRequest<log::v1::DescribeRequest>());
+      if (!group.ok() || HasReached(*group, &ends)) return group.status();
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns whether the member has read its partitions to `ends`, which keeps the first end seen.
+  bool HasReached(const DescribeResponse& group, std::map<uint32_t, uint64_t>* ends) const {
+    std::map<uint32_t, uint64_t> next;
+    for (const auto& one : group.positions()) next[one.partition()] = one.next_offset();
+    std::set<uint32_t> unread;
+    for (const log::v1::Partition& one : group.partitions()) {
+      const uint64_t end = ends->emplace(one.partition(), one.end_offset()).first->second;
+      if (std::max(next[one.partition()], one.oldest_offset()) < end)
+        unread.insert(one.partition());
+    }
+    return std::none_of(group.claims().begin(), group.claims().end(), [&](const auto& claim) {
+      return claim.lease_id() == lease_.id() && unread.count(claim.partition()) != 0;
+    });
+  }
+
+  absl::Status DeliverPolled(log::v1::Delivery* polled) {
+    const log::v1::Progress& progress = polled->progress();
+    log::v1::ReadResponse page;
+    page.mutable_batches()->Swap(polled->mutable_batches());
+    page.set_next_offset(progress.next_offset());
+    page.set_end_offset(progress.next_offset());
+    LogDelivery delivery{page, NewRequest<txn::v1::LogPosition>()};
+    delivery.position.set_partition(progress.partition());
+    delivery.position.set_claim(progress.claim());
+    delivery.position.set_expected_offset(progress.expected_offset());
+    delivery.position.set_next_offset(progress.next_offset());
+    delivery.failures = polled->failures();
+    return Deliver(&delivery);
+  }
+
   // The first members take the remainder, so the shares add up to all partitions.
   size_t ShareOf(const DescribeResponse& group) const {
     const auto members = static_cast<uint32_t>(group.members_size());
@@ -154,8 +215,11 @@ class GroupMember {
     }
     std::set<uint32_t> taken;
     for (const log::v1::Claim& claim : group.claims()) taken.insert(claim.partition());
-    for (uint32_t i = 0; i < group.partition_count() && workers_.size() < share && !wait_.IsOver();
-         ++i) {
+    // With a fixed order, a bad record would end each member before it claims the later partitions.
+    const uint64_t first = std::random_device()();
+    const uint32_t count = group.partition_count();
+    for (uint32_t step = 0; step < count && workers_.size() < share && !wait_.IsOver(); ++step) {
+      const auto i = static_cast<uint32_t>((first + step) % count);
       if (taken.count(i) != 0 || workers_.count(i) != 0) continue;
       const absl::StatusOr<ClaimResponse> claim = Claim(i);
       if (!claim.ok()) return claim.status();

@@ -38,6 +38,11 @@ struct LogGroupOptions {
   // If a handler runs for longer, the member gives its partitions to the others, and fails with
   // DEADLINE_EXCEEDED once its handlers have returned [L-22]. 0 means no limit.
   std::chrono::milliseconds processing_timeout{0};
+  // The cluster singles out a record at which members keep ending, and pauses only its partition
+  // [C-40]. For that, the member takes new deliveries only when all its handlers have returned.
+  // Without `follow`, it reads its share of the partitions at once, and waits through their pauses.
+  // Deliveries then name neither the history nor the true end of the partition.
+  bool isolate_failures = false;
 };
 
 // Some records of one partition.
@@ -50,6 +55,8 @@ struct LogDelivery {
   // writes then happen exactly once. Otherwise the member sets the position after the handler, and
   // a crash in between has the records delivered again.
   bool committed = false;
+  // With `isolate_failures`, so many members have ended with this one record in hand.
+  uint32_t failures = 0;
 };
 
 // It is called in order for each partition, but for several partitions at once.

@@ -512,6 +512,29 @@ TEST_F(Scripted, AHandlerGetsAPageInPartsOfItsLimit) {
   EXPECT_THAT(parts, ElementsAre("ab", "bc", "d"));
 }
 
+TEST_F(Scripted, AHandlerWithIsolationGetsOtherPartitionsDuringAPauseAndThenTheFailures) {
+  const std::string stream = "partitions {end_offset: 1} claims {lease_id: 4}";
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Poll", {Say("deliveries {progress {partition: 1 claim: 7 next_offset: 2}} cursor: 'c'"),
+                    Say(""), Say("deliveries {progress {claim: 8 next_offset: 1} failures: 3}")});
+  node_.On("Describe", {Say(stream), Say(stream), Say(stream + " positions {next_offset: 1}")});
+  node_.On("SetPosition", {Say("success: true")});
+  node_.On("Revoke", {Say("")});
+  Log log(options_);
+  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  options.isolate_failures = true;
+  std::vector<uint32_t> failures;
+  const auto handler = [&](LogDelivery* delivery) {
+    failures.push_back(delivery->failures);
+    return absl::OkStatus();
+  };
+  EXPECT_EQ(RunLogGroupMember(&client_, &log, options, handler), absl::OkStatus());
+  EXPECT_THAT(failures, ElementsAre(0, 3));
+  EXPECT_THAT(node_.Requests("Poll").at(1), HasSubstr("cursor: \"c\" limit: 500"));
+  EXPECT_THAT(node_.Requests("SetPosition"),
+              ElementsAre(HasSubstr("claim: 7"), HasSubstr("claim: 8")));
+}
+
 TEST_F(Scripted, AHungHandlerLosesItsLeaseWhileItHangs) {
   node_.On("Grant", {Say("lease_id: 4")});
   node_.On("Describe", {Say("partitions {end_offset: 1}")});
