@@ -101,6 +101,27 @@ const char* AdviceIfLost(const SurveyedStore& store, const Outages& outages) {
   return " If its disk is lost for good, add a node and use `rasputin store decommission`.";
 }
 
+// Leaders stay until their leases run out, so for some seconds only the silence shows this loss.
+std::string DescribeLostMajorities(const Survey& survey, const Outages& outages, uint64_t store) {
+  std::set<uint64_t> gone;
+  for (const uint64_t id : outages.silent_stores) {
+    if (WitnessOf(survey, id, /*besides=*/survey.own_store_id) == 0) gone.insert(id);
+  }
+  std::set<uint64_t> lost;
+  for (const SurveyedRange& range : survey.ranges) {
+    size_t missing = 0;
+    for (const uint64_t id : range.voters) missing += gone.count(id);
+    if (2 * missing >= range.voters.size() &&
+        std::find(range.voters.begin(), range.voters.end(), store) != range.voters.end())
+      lost.insert(range.id);
+  }
+  if (lost.empty()) return "";
+  const std::string without = absl::StrCat(" Without ", NameIds("store", gone), ", ");
+  if (lost.size() == survey.ranges.size())
+    return without + "no range has a majority, so the cluster serves nothing.";
+  return absl::StrCat(without, NameIds("range", lost), " cannot serve, for lack of a majority.");
+}
+
 admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store,
                                    const Outages& outages) {
   const std::string name =
@@ -118,7 +139,8 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
     return MakeProblem(
         "store-silent", store.id(),
         absl::StrCat(name, " is not open, although a node answers there. ",
-                     why.empty() ? "That node has another store." : AsSentence(why)),
+                     why.empty() ? "That node has another store." : AsSentence(why),
+                     DescribeLostMajorities(survey, outages, store.id())),
         absl::StrCat("Restart no other node. Wait if this one is starting, or replaces the store "
                      "by itself, as a pod of Kubernetes does. Otherwise give it its own disk back.",
                      if_lost),
@@ -133,9 +155,11 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
         "between the two nodes, and whether the silent one is overloaded.",
         "rasputin cluster status");
   }
-  return MakeProblem(
-      "store-silent", store.id(), absl::StrCat(name, " does not answer: ", store.failure, "."),
-      absl::StrCat("Start its node, or mend the network.", if_lost), "rasputin cluster status");
+  return MakeProblem("store-silent", store.id(),
+                     absl::StrCat(name, " does not answer: ", store.failure, ".",
+                                  DescribeLostMajorities(survey, outages, store.id())),
+                     absl::StrCat("Start its node, or mend the network.", if_lost),
+                     "rasputin cluster status");
 }
 
 // Returns the stores that are down, may come back, and hold a voter of one of the ranges.

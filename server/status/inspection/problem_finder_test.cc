@@ -77,6 +77,19 @@ TEST_F(ProblemFinderTest, ReportsADeadStoreBeforeItsEffectsAndThenLooksOnlyOnce)
   EXPECT_EQ(surveys_, 5);
 }
 
+TEST_F(ProblemFinderTest, SaysThatNothingIsServedBeforeTheLeasesOfALostMajorityEnd) {
+  for (const uint64_t id : {2, 3}) Store(1)->add_supporting_store_ids(id);
+  LoseContact(&survey_, 3);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent"));
+  EXPECT_THAT(Text(), testing::Not(HasSubstr("majority")));
+  LoseContact(&survey_, 2);
+  EXPECT_THAT(Ids(), ElementsAre("store-silent", "store-silent"));
+  EXPECT_THAT(Text(), HasSubstr("the cluster serves nothing"));
+  survey_.ranges[0] = {1, 1, {1}};
+  EXPECT_THAT(Ids(), ElementsAre("store-silent", "store-silent"));
+  EXPECT_THAT(Text(), HasSubstr("Without stores 2 and 3, ranges 2 and 3 cannot serve"));
+}
+
 TEST_F(ProblemFinderTest, BlamesTheNetworkIfAnotherStoreHearsTheSilentOne) {
   LoseContact(&survey_, 3);
   Store(2)->add_supporting_store_ids(3);
