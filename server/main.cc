@@ -19,11 +19,14 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <filesystem>
+#include <future>
 #include <iostream>
 #include <string>
 #include <system_error>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -211,6 +214,29 @@ void AwaitEnd(Node* node, const Flags& flags, bool ends_with_terminal) {
   }
 }
 
+// A stop waits for the loop and the disk, and either may hang. Two of its steps may each use up
+// --shutdown-timeout-ms.
+void StopInTime(Node* node, const Flags& flags) {
+  constexpr std::chrono::seconds kClosingTimeMax(30);
+  const auto limit = 2 * std::chrono::milliseconds(flags.shutdown_timeout_ms) + kClosingTimeMax;
+  std::promise<void> stopped;
+  std::thread watch([limit, end = stopped.get_future()] {
+    pthread_setname_np(pthread_self(), "stop-watch");
+    if (end.wait_for(limit) == std::future_status::ready) return;
+    alarm(5);  // The log may hang too.
+    g_log->Flush();
+    LOG(ERROR) << "The node has not stopped in " << limit / std::chrono::seconds(1)
+               << " s, and ends as if it were killed. Check its disk, and the earlier lines of "
+                  "this log. event=stop-forced";
+    RemoveTemporaryDirectory();
+    _exit(1);
+  });
+  g_log->Flush();
+  node->Stop();
+  stopped.set_value();
+  watch.join();
+}
+
 // A request whose text is not UTF-8 is answered with an error; a line of the parser's own for each
 // would let a client fill the log. Why it ends the process, if it does, is worth a line.
 void TakeProtobufLine(google::protobuf::LogLevel level, const char* file, int line,
@@ -361,8 +387,7 @@ int main(int argc, char** argv) {
   // A second signal ends the process at once. After the end of the input it may be the first.
   const sigset_t ending = EndingSignals();
   if (!flags.end_with_stdin) pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
-  g_log->Flush();
-  node->Stop();
+  StopInTime(node, flags);
   RemoveTemporaryDirectory();
   g_log->Flush();
   // The node is left to the system: tearing it down gains nothing.

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import struct
 import subprocess
 import tempfile
 import unittest
@@ -12,7 +13,7 @@ import unittest
 import grpc
 
 from tests.harness import network
-from tests.harness.programs import TODAY
+from tests.harness.programs import TODAY, bin_folder
 from tests.harness.waiting import until
 
 THROWAWAY = ("--dev", "--free-ports", "--end-with-stdin")
@@ -49,6 +50,24 @@ class DevNodeTest(unittest.TestCase):
         nodes[1].send_signal(signal.SIGTERM)
         nodes[2].send_signal(signal.SIGINT)
         self.assertEqual([(node.stdout.read(), node.wait()) for node in nodes], [("", 0)] * 3)
+        self.assertEqual(self.stores(), [])
+
+    def test_a_node_whose_stop_hangs_still_ends_and_leaves_nothing(self):
+        shim = pathlib.Path(bin_folder(), "tests/system/problems/fault_shim.so").resolve()
+        faults = self.folder / "faults"
+        faults.write_bytes(bytes(64))
+        nodes = [self.start("env", f"LD_PRELOAD={shim}", f"RASPUTIN_TEST_FAULTS={faults}",
+                            "rasputind", *THROWAWAY, "--logfile=log") for _ in range(2)]
+        for node in nodes:
+            endpoints = node.stdout.readline().strip()
+            call = self.start("env", endpoints, "rasputin", "kv", "set", "key", "value")
+            self.assertEqual(call.wait(), 0)
+        with faults.open("r+b") as file:
+            file.write(struct.pack("8q", 0, 1, 1, 0, 0, 0, 0, 1))  # Syncs, reads and tables hang.
+        nodes[0].stdin.close()
+        nodes[1].send_signal(signal.SIGTERM)
+        self.assertEqual([node.wait(timeout=120) for node in nodes], [1, 1])
+        self.assertEqual((self.folder / "log").read_text().count("stop-forced"), 2)
         self.assertEqual(self.stores(), [])
 
     def test_the_node_of_the_guides_script_ends_when_that_is_killed(self):
