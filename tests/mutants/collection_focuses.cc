@@ -129,6 +129,14 @@ void Groups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->repeated = 1;
 }
 
+// Many records of one partition end their members.
+void Poison(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Groups(cluster, load, plan);
+  load->settings["recipes.partitions"] = 1;
+  load->settings["recipes.poison"] = 2;
+  load->repeated = 0;
+}
+
 // Values come late and twice, and none expires.
 void RollUps(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Only("timeseries", cluster, load, plan);
@@ -220,6 +228,7 @@ constexpr CollectionFocus kFocuses[] = {
     {"log-orders", LogOrders},
     {"lock-queues", LockQueues},
     {"groups", Groups},
+    {"poison", Poison},
     {"roll-ups", RollUps},
     {"senders", Senders},
     {"early-splits", EarlySplits},

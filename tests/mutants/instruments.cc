@@ -129,7 +129,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kSickness:
       return sim::RunSickness(seed).violation;
     case Instrument::kClocks:
-      return sim::RunWrongClocks(seed).violation;
+      return (*hunt.with == '\0' ? sim::RunWrongClocks : sim::RunUnconfirmedDate)(seed).violation;
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:
@@ -172,6 +172,8 @@ bool Knows(const Hunt& hunt) {
       return hunt.with[0] == '\0' || std::string(hunt.with) == "hold";
     case Instrument::kRecoveries:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "keyspace";
+    case Instrument::kClocks:
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "lone";
     default:
       return hunt.with[0] == '\0';
   }

@@ -34,7 +34,7 @@ constexpr int kWriters = 2;
 constexpr int kReplacementsMax = 4;
 constexpr range::RangeId kKeysRange(2);
 
-ClusterOptions ClockRunOptions(uint64_t seed, bool rewinds) {
+ClusterOptions ClockRunOptions(uint64_t seed, bool rewinds, bool lone) {
   ClusterOptions options;
   options.seed = seed;
   options.stores = seed % 3 == 0 ? 5 : 3;
@@ -46,15 +46,21 @@ ClusterOptions ClockRunOptions(uint64_t seed, bool rewinds) {
   options.store.lease_duration = std::chrono::milliseconds(800);
   options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
   options.store.rewinds_versions = rewinds;
+  if (lone) {
+    options.stores = options.replicas = 1;
+    options.cluster_version = range::kNewestClusterVersion;
+    options.store.lease_duration = std::chrono::seconds(2);
+    options.sample_interval = kSecond;
+  }
   return options;
 }
 
 class ClockRun {
  public:
-  explicit ClockRun(uint64_t seed)
+  ClockRun(uint64_t seed, bool lone)
       : random_(Random(seed).Fork(23)),
         rewinds_(random_.Chance(0.5)),
-        cluster_(ClockRunOptions(seed, rewinds_)),
+        cluster_(ClockRunOptions(seed, rewinds_, lone)),
         quarantine_(&cluster_, cluster_.ClientEndpoint(kWriters), random_.Fork(1)),
         asker_(&cluster_, cluster_.ClientEndpoint(kWriters + 1), random_.Fork(2)),
         directory_(&cluster_, cluster_.ClientEndpoint(kWriters + 2), random_.Fork(9)),
@@ -80,12 +86,43 @@ class ClockRun {
     ExpectKey("lasting", true);
     ExpectService();
     if (rewinds_ && !Failed()) VisitTheFuture();
+    return Finish();
+  }
+
+  ClockReport GoAlone() {
+    cluster_.Start();
+    Set("lasting", kDayMs, /*with_id=*/true);
+    cluster_.node(0).Kill(random_.Chance(0.5) ? KillKind::kProcess : KillKind::kPowerLoss);
+    cluster_.node(0).Start();
+    ExpectService();
+    const int64_t jump_ms = random_.Between(2 * kDayMs, kYearMs);
+    SetOddClock(jump_ms);
+    cluster_.RunFor(random_.Between(0, 3000) * kMillisecond);
+    Call dated = SetCall("of the new date", 20'000);
+    dated.id = kv::RequestId{random_.Next() | 1, 1, 0, TrueMs() + jump_ms};
+    const auto first = Demand("a set of the new date", dated);
+    Set("of the former date", 20'000, /*with_id=*/true);
+    // This outlasts the session of an idle client.
+    for (int minute = 0; minute < 30 && !Failed(); ++minute) {
+      cluster_.node(0).Pause(random_.Between(1, 55) * kSecond, /*suspend=*/false);
+      cluster_.RunFor(60 * kSecond);
+      ExpectService();
+    }
+    ExpectKey("lasting", true);
+    ExpectKey("of the new date", true);
+    ExpectKey("of the former date", false);
+    const auto again = Demand("the repeat of a set of the new date", dated);
+    if (again.has_value() && again != first) Violate("a set of the new date was executed twice");
+    return Finish();
+  }
+
+ private:
+  ClockReport Finish() {
     if (const auto& violation = cluster_.checkers().violation())
       report_.violation = absl::StrCat(violation->guarantee, ": ", violation->details);
     return report_;
   }
 
- private:
   bool Failed() const { return cluster_.checkers().violation().has_value(); }
   void Violate(const std::string& what) { cluster_.checkers().Report("True Time", what); }
   RealTime Now() { return cluster_.scheduler().now(); }
@@ -265,6 +302,8 @@ class ClockRun {
 
 }  // namespace
 
-ClockReport RunWrongClocks(uint64_t seed) { return ClockRun(seed).Go(); }
+ClockReport RunWrongClocks(uint64_t seed) { return ClockRun(seed, /*lone=*/false).Go(); }
+
+ClockReport RunUnconfirmedDate(uint64_t seed) { return ClockRun(seed, /*lone=*/true).GoAlone(); }
 
 }  // namespace rasputin::sim

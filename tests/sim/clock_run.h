@@ -19,6 +19,9 @@ struct ClockReport {
 };
 
 ClockReport RunWrongClocks(uint64_t seed);
+// [T-70] The clock of a lone store jumps ahead. It must serve clients of both dates, execute their
+// writes once, and expire nothing early.
+ClockReport RunUnconfirmedDate(uint64_t seed);
 
 }  // namespace rasputin::sim
 

@@ -22,5 +22,10 @@ TEST(ClockRun, OneWrongClockMovesNothingAndRangesComeBackFromTheFuture) {
   EXPECT_GE(rewound, 5);
 }
 
+TEST(ClockRun, ALoneStoreServesAnUnconfirmedDateAndExpiresNothingEarly) {
+  for (uint64_t seed = 1; seed <= 4; ++seed)
+    EXPECT_EQ(RunUnconfirmedDate(seed).violation, "") << "seed " << seed;
+}
+
 }  // namespace
 }  // namespace rasputin::sim
