@@ -3,8 +3,8 @@
 package rasputin
 
 import (
-	"context"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
