@@ -89,6 +89,11 @@ void StoreResponder::AnswerLater(const ClockReading& now, ForwardKind kind,
   store_->ChangeReplicas(now, request.range, request.generation, *change, completion);
 }
 
+std::optional<Response> StoreResponder::Defer(const ClockReading& now,
+                                              const range::RangeRequest& request) {
+  return turns_->reservations().Defer(now.boot, request);
+}
+
 Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   const ReplicaCounts counts = store_->CountReplicas(now);
   admin::v1::StoreStatus status;

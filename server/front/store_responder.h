@@ -54,6 +54,8 @@ class StoreResponder final : public StoreRequestHandler {
                          const range::RangeRequest& request, StoreId target) override;
   void AnswerLater(const ClockReading& now, ForwardKind kind, const range::RangeRequest& request,
                    range::Completion* completion) override;
+  std::optional<range::Response> Defer(const ClockReading& now,
+                                       const range::RangeRequest& request) override;
 
  private:
   range::Response DescribeStatus(const ClockReading& now) const;

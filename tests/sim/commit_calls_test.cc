@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/cluster.h"
@@ -95,6 +96,35 @@ class CommitCalls : public testing::Test {
     return call.has_value() ? Parse<txn::v1::AwaitTurnResponse>(call->result.body).turn() : "";
   }
 
+  void KeepWriting(int node, Method method, const google::protobuf::Message& write) {
+    if (!writing_) return;
+    cluster_.node(node).Call(method, absl::Cord(write.SerializeAsString()), 5 * kSecond,
+                             [this, node, method, &write](const FrontAnswer& answer) {
+                               EXPECT_EQ(answer.result.code, absl::StatusCode::kOk);
+                               ++written_;
+                               KeepWriting(node, method, write);
+                             });
+  }
+  // Reads the key `hot`, works for a while and sets it, as a library does. It gives up at 30 runs.
+  int RunsToRewrite(const std::string& more) {
+    auto commit = MessageFrom<txn::v1::CommitRequest>(
+        "comparisons {key: 'hot'} operations {set {key: 'hot' value: '0'}}" + more);
+    int runs = 1;
+    for (; runs < 30; ++runs) {
+      commit.mutable_comparisons(0)->set_version(
+          Commit("operations {get {key: 'hot'}}").results(0).get().version());
+      cluster_.RunFor(40 * kMillisecond);
+      const auto done = Parse<txn::v1::CommitResponse>(Call(Method::kCommit, commit).result.body);
+      if (done.success()) break;
+      txn::v1::AwaitTurnRequest request;
+      request.set_queue(done.queue());
+      commit.set_turn(TurnIn(Call(Method::kAwaitTurn, request)));
+    }
+    return runs;
+  }
+
+  bool writing_ = false;
+  int written_ = 0;
   std::deque<Pending> calls_;
   Cluster cluster_{Options()};
 };
@@ -180,6 +210,27 @@ TEST_F(CommitCalls, TheOldestLoserAtAnyNodeGetsTheNextTurn) {
   EXPECT_NE(TurnIn(young), "");
   ASSERT_TRUE(youngest.has_value());
   EXPECT_EQ(TurnIn(youngest), "");
+}
+
+TEST_F(CommitCalls, AReaderAndBlindWritersOfOneKeyAllMakeProgress) {
+  const std::string add = "operations {add {key: 'hot' amount: 1}}";
+  const auto alone = MessageFrom<txn::v1::CommitRequest>(add);
+  const auto wide = MessageFrom<txn::v1::CommitRequest>(add + Append("records {}"));
+  const auto set = MessageFrom<kv::v1::SetRequest>("key: 'hot' value: '1'");
+  const std::pair<Method, const google::protobuf::Message*> writes[] = {
+      {Method::kCommit, &alone}, {Method::kCommit, &wide}, {Method::kSet, &set}};
+  for (const auto& [method, write] : writes) {
+    writing_ = true;
+    for (int writer = 0; writer < 12; ++writer) KeepWriting(writer % 3, method, *write);
+    cluster_.RunFor(100 * kMillisecond);
+    for (const std::string& more : {std::string(), Append("records {}")}) {
+      const int written_before = written_;
+      for (int i = 0; i < 3; ++i) EXPECT_LT(RunsToRewrite(more), 30) << write->DebugString();
+      EXPECT_GT(written_, written_before + 3);
+    }
+    writing_ = false;
+    cluster_.RunFor(3 * kSecond);
+  }
 }
 
 }  // namespace

@@ -40,11 +40,9 @@ std::string TurnCalls::QueueOf(const std::string& collection, absl::string_view 
   return queue.SerializeAsString();
 }
 
-StoreId TurnCalls::KeeperOf(const std::string& collection, const std::string& key) const {
+StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
   const client::Router& router = items_->router();
-  const type::v1::Collection* known = HasTurns() ? router.FindCollection(collection) : nullptr;
-  const range::RangeDescriptor* range =
-      known == nullptr ? nullptr : router.Locate(client::FullKey(known->id(), key));
+  const range::RangeDescriptor* range = HasTurns() ? router.Locate(full_key) : nullptr;
   const StoreId leader(range == nullptr ? 0 : router.Leader(range->range_id()));
   return leader.IsSet() ? leader : items_->dispatcher().self();
 }
@@ -62,6 +60,8 @@ void TurnCalls::Await(const ClockReading& now, CallId id, const absl::Cord& requ
                 "the queue is malformed: pass that of a CommitResponse on unchanged")));
   }
   const Duration wait = std::clamp<Duration>((deadline - now.boot) / 2, {}, TurnQueues::kWaitMax);
+  const type::v1::Collection* known = items_->router().FindCollection(queue.collection());
+  queue.set_key(client::FullKey(known == nullptr ? 0 : known->id(), queue.key()));
   queue.set_waited_ms(asked->waited_ms());
   queue.set_wait_ms(wait / std::chrono::milliseconds(1));
   const auto then = [this, id](const ClockReading& when, const RangeAnswer& answer) {
@@ -73,20 +73,20 @@ void TurnCalls::Await(const ClockReading& now, CallId id, const absl::Cord& requ
     response.set_turn(answer.response.outcome == range::Outcome::kOk
                           ? std::string(answer.response.body)
                           : none.SerializeAsString());
-    if (!items_->calls().Contains(id)) return End(when, response.turn());
+    if (!items_->calls().Contains(id)) return End(when, response.turn(), "");
     items_->calls().Finish(id, OkResult(response));
   };
-  items_->dispatcher().Send(
-      now, TurnCallTo(KeeperOf(queue.collection(), queue.key()), queue, deadline), then);
+  items_->dispatcher().Send(now, TurnCallTo(KeeperOf(queue.key()), queue, deadline), then);
 }
 
-void TurnCalls::End(const ClockReading& now, const std::string& turn) {
+void TurnCalls::End(const ClockReading& now, const std::string& turn, const std::string& lost_key) {
   storage::v1::TxnTurn given;
   if (!HasTurns() || !given.ParseFromString(turn) || given.number() == 0) return;
   const StoreId keeper(given.store());
   if (keeper != items_->dispatcher().self() && items_->router().FindStore(given.store()) == nullptr)
     return;
   given.clear_wait_ms();
+  given.set_key(lost_key);
   items_->dispatcher().Send(now, TurnCallTo(keeper, given, now.boot + TurnQueues::kWaitMax),
                             [](const ClockReading&, const RangeAnswer&) {});
 }

@@ -23,12 +23,13 @@ class TurnCalls {
   // Returns CommitResponse.queue for a user's key. It is empty while older nodes may take part.
   std::string QueueOf(const std::string& collection, absl::string_view key) const;
   void Await(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  // Takes CommitRequest.turn, and ignores one that is malformed or has ended.
-  void End(const ClockReading& now, const std::string& turn);
+  // Takes CommitRequest.turn, and ignores one that is malformed or has ended. `lost_key` is the
+  // full key for which the transaction has lost a race again, or empty.
+  void End(const ClockReading& now, const std::string& turn, const std::string& lost_key);
 
  private:
   bool HasTurns() const;
-  StoreId KeeperOf(const std::string& collection, const std::string& key) const;
+  StoreId KeeperOf(const std::string& full_key) const;
 
   Items* const items_;
   const ClusterVersion* const version_;

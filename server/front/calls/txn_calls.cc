@@ -2,7 +2,6 @@
 
 #include "server/front/calls/txn_calls.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -95,6 +94,19 @@ void RenumberFailedComparison(const std::vector<uint32_t>& numbers, absl::Cord* 
   if (response.failed_comparison() >= numbers.size()) return;
   response.set_failed_comparison(numbers[response.failed_comparison()]);
   *encoded = response.SerializeAsString();
+}
+
+// Returns the key whose comparison has failed if the transaction would write it, and else nothing.
+std::string KeyLostBy(const storage::v1::Transaction& transaction, const absl::Cord& response) {
+  using Response = txn::v1::CommitResponse;
+  if (NumberInResponse(response, Response::kSuccessFieldNumber) != 0) return "";
+  const uint64_t failed = NumberInResponse(response, Response::kFailedComparisonFieldNumber);
+  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return "";
+  const std::string& key = transaction.comparisons(static_cast<int>(failed)).key();
+  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
+    if (kv::Writes(operation) && !operation.hidden() && operation.key() == key) return key;
+  }
+  return "";
 }
 
 bool Fits(const type::v1::Collection& collection, const TxnRequest::Collection& use) {
@@ -248,6 +260,7 @@ void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) 
   commit.transaction = call->request.transaction;
   commit.id = call->request.id;
   commit.deadline = call->deadline;
+  commit.has_turn = !call->request.turn.empty();
   commit.is_wanted = [this, id = call->id] { return calls_->Contains(id); };
   coordinator_->Commit(now, std::move(commit),
                        [this, call](const ClockReading& when, const RangeAnswer& answer) {
@@ -255,19 +268,8 @@ void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) 
                        });
 }
 
-void TxnCalls::OfferQueue(const Call& call, absl::Cord* response) const {
-  using Response = txn::v1::CommitResponse;
-  if (NumberInResponse(*response, Response::kSuccessFieldNumber) != 0) return;
-  const storage::v1::Transaction& transaction = *call.request.transaction;
-  const uint64_t failed = NumberInResponse(*response, Response::kFailedComparisonFieldNumber);
-  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return;
-  const std::string& key = transaction.comparisons(static_cast<int>(failed)).key();
-  const auto writes_key = [&key](const storage::v1::TxnOperation& operation) {
-    return kv::Writes(operation) && !operation.hidden() && operation.key() == key;
-  };
-  if (std::none_of(transaction.operations().begin(), transaction.operations().end(), writes_key))
-    return;
-  Response offer;
+void TxnCalls::OfferQueue(const Call& call, const std::string& key, absl::Cord* response) const {
+  txn::v1::CommitResponse offer;
   for (const TxnRequest::Collection& collection : call.request.collections) {
     if (collection.id == client::CollectionOf(key))
       offer.set_queue(turns_->QueueOf(collection.name, client::UserKeyOf(key)));
@@ -277,8 +279,10 @@ void TxnCalls::OfferQueue(const Call& call, absl::Cord* response) const {
 
 void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
   CallResult result = ToCallResult(answer, *router_);
-  if (!call.request.turn.empty()) turns_->End(now, call.request.turn);
-  if (result.code == absl::StatusCode::kOk) OfferQueue(call, &result.body);
+  const std::string lost_key =
+      result.code == absl::StatusCode::kOk ? KeyLostBy(*call.request.transaction, result.body) : "";
+  if (!call.request.turn.empty()) turns_->End(now, call.request.turn, lost_key);
+  if (!lost_key.empty()) OfferQueue(call, lost_key, &result.body);
   NameAppended(call.appended, &result.body);
   RenumberFailedComparison(call.request.comparison_numbers, &result.body);
   if (call.convert != nullptr && result.code == absl::StatusCode::kOk)

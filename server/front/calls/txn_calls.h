@@ -57,8 +57,8 @@ class TxnCalls {
   bool TakeCollection(const type::v1::Collection& collection, Call* call);
   void AttachAndSend(const ClockReading& now, const std::shared_ptr<Call>& call);
   void Send(const ClockReading& now, const std::shared_ptr<Call>& call);
-  // Adds `queue` to an encoded CommitResponse, if the transaction has lost a race [T-67].
-  void OfferQueue(const Call& call, absl::Cord* response) const;
+  // Adds the `queue` of a full key to an encoded CommitResponse [T-67].
+  void OfferQueue(const Call& call, const std::string& key, absl::Cord* response) const;
   void Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer);
 
   const FrontOptions* const options_;

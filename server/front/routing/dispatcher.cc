@@ -263,6 +263,7 @@ void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
     attempt->Done(handler_->Answer(now, call.kind, call, call.target));
     return;
   }
+  if (auto deferral = handler_->Defer(now, call)) return attempt->Done(*std::move(deferral));
   pending->admission_id = admission_->Submit(now, range::Request{call, call.deadline, attempt});
 }
 

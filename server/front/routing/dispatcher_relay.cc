@@ -45,6 +45,7 @@ void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest
   }
   range::Request local{request.payload, attempt->deadline, attempt};
   attempt->forwarded = std::move(request);
+  if (auto deferral = handler_->Defer(now, local)) return attempt->Done(*std::move(deferral));
   admission_->Submit(now, std::move(local));
 }
 

@@ -7,6 +7,8 @@
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_STORE_REQUEST_HANDLER_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_STORE_REQUEST_HANDLER_H_
 
+#include <optional>
+
 #include "range/types/request.h"
 #include "server/front/ports/ports.h"
 
@@ -25,6 +27,9 @@ class StoreRequestHandler {
   // Executes one of those. Answers to `completion` exactly once, during this call or later.
   virtual void AnswerLater(const ClockReading& now, ForwardKind kind,
                            const range::RangeRequest& request, range::Completion* completion) = 0;
+  // Returns an answer if a request to a range must not reach this store yet.
+  virtual std::optional<range::Response> Defer(const ClockReading& now,
+                                               const range::RangeRequest& request) = 0;
 };
 
 }  // namespace rasputin::server

@@ -22,6 +22,8 @@ struct CommitCall {
   Instant deadline;
   // No further attempt begins once this returns false. It may be null.
   std::function<bool()> is_wanted;
+  // It has waited already [T-67], so it passes this node's other transactions.
+  bool has_turn = false;
 };
 
 }  // namespace rasputin::server

@@ -75,6 +75,7 @@ Job::Job(const JobContext* context, uint64_t ticket, CommitCall call, bool maybe
       ticket_(ticket),
       call_(std::move(call)),
       done_(std::move(done)),
+      shuns_queue_(call_.has_turn),
       maybe_executed_(maybe_executed) {}
 
 void Job::Start(const ClockReading& now) {
@@ -191,7 +192,10 @@ void Job::Read(const ClockReading& now, Plan plan) {
 }
 
 VoteOrder Job::OrderFor(const Plan& plan) const {
-  if (!reads_much_ && conflicts_ < context_.options->parallel_attempts) return {};
+  // Without comparisons, a job has nothing to learn from an attempt that is bound to meet locks.
+  const bool expects_locks =
+      call_.transaction->comparisons().empty() && context_.queue->HoldsSharedKey(ticket_);
+  if (!reads_much_ && !expects_locks && conflicts_ < context_.options->parallel_attempts) return {};
   const Duration time_in_turn = vote_time_ * static_cast<int64_t>(plan.parts.size() - 1);
   const bool suits_key_order =
       !lost_in_key_order_ && plan.parts.size() <= kPartsInKeyOrderMax &&

@@ -100,7 +100,7 @@ class Job : public std::enable_shared_from_this<Job> {
   std::string contested_;           // See AttemptResult.
 
   bool has_keys_ = false;
-  bool shuns_queue_ = false;  // Other jobs must not wait for this one any more.
+  bool shuns_queue_;  // Other jobs must not wait for this one any more.
   uint32_t waits_ = 0;
   uint32_t unclean_attempts_ = 0;
   uint64_t committed_at_ = 0;  // This is set once an attempt has written the chosen branch.

@@ -6,8 +6,6 @@
 
 #include <algorithm>
 
-#include "rasputin/storage/v1/txn.pb.h"
-
 namespace rasputin::server {
 namespace {
 
@@ -28,17 +26,17 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
         range::Refuse(range::Outcome::kInvalidArgument, "the turn is malformed"));
   }
   if (request.number() != 0) {
+    NoteResult(now.boot, request);
     End(now, request.number());
     return completion->Done({});
   }
-  Name name(request.collection(), request.key());
   if (by_waiter_.size() >= kTurnWaitersMax ||
-      (queues_.size() >= kTurnQueuesMax && queues_.count(name) == 0)) {
+      (queues_.size() >= kTurnQueuesMax && queues_.count(request.key()) == 0)) {
     return completion->Done(range::Refuse(
         range::Outcome::kOverloaded,
         "too many transactions await their turns: run this one again without a turn"));
   }
-  const auto [queue, is_new] = queues_.try_emplace(std::move(name));
+  const auto [queue, is_new] = queues_.try_emplace(request.key());
   const Place place(now.boot - milliseconds(std::min(request.waited_ms(), kTurnAgeMsMax)),
                     ++arrivals_);
   queue->second.waiters.emplace(place, completion);
@@ -51,7 +49,7 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
 uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
 
 void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
-  auto& [turn, waiters] = queue->second;
+  auto& [turn, given_at, waiters] = queue->second;
   by_turn_.erase(turn);
   if (waiters.empty()) {
     queues_.erase(queue);
@@ -60,6 +58,7 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   const auto oldest = waiters.extract(waiters.begin());
   by_waiter_.erase(oldest.key());
   turn = NewNumber();
+  given_at = now.boot;
   by_turn_.emplace(turn, queue);
   CHECK_EQ(by_turn_.size(), queues_.size()) << "[T-67] each queue has one turn";
   dispatcher_->After(now, kTurnDuration,
@@ -70,6 +69,14 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   range::Response response;
   response.body = given.SerializeAsString();
   oldest.mapped()->Done(std::move(response));
+}
+
+void TurnQueues::NoteResult(Instant now, const storage::v1::TxnTurn& ended) {
+  const auto found = by_turn_.find(ended.number());
+  if (found == by_turn_.end()) return;
+  const auto& [key, queue] = *found->second;
+  if (ended.key().empty()) return reservations_.OnSuccess(now, key, !queue.waiters.empty());
+  if (ended.key() == key) reservations_.OnLoss(now, key, now - queue.given_at);
 }
 
 void TurnQueues::End(const ClockReading& now, uint64_t turn) {

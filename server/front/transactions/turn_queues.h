@@ -14,7 +14,9 @@
 
 #include "absl/strings/cord.h"
 #include "range/types/request.h"
+#include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/routing/dispatcher.h"
+#include "server/front/transactions/key_reservations.h"
 
 namespace rasputin::server {
 
@@ -29,18 +31,21 @@ class TurnQueues {
   // Serves ForwardKind::kTurn. It answers exactly once, during this call or later.
   void Submit(const ClockReading& now, const absl::Cord& body, range::Completion* completion);
 
+  KeyReservations& reservations() { return reservations_; }
+
  private:
-  using Name = std::pair<std::string, std::string>;  // These are the collection and the key.
-  using Place = std::pair<Instant, uint64_t>;        // It begins with the start of the transaction.
+  using Place = std::pair<Instant, uint64_t>;  // It begins with the start of the transaction.
   struct Queue {
     uint64_t turn = 0;
+    Instant given_at;
     std::map<Place, range::Completion*> waiters;
   };
-  using Queues = std::map<Name, Queue>;
+  using Queues = std::map<std::string, Queue>;  // They go by full keys.
 
   uint64_t NewNumber();
   // Ends the present turn, and gives the next one or removes the queue.
   void PassOn(const ClockReading& now, Queues::iterator queue);
+  void NoteResult(Instant now, const storage::v1::TxnTurn& ended);
   void End(const ClockReading& now, uint64_t turn);
   void GiveUp(Place place);
 
@@ -50,6 +55,7 @@ class TurnQueues {
   std::map<uint64_t, Queues::iterator> by_turn_;
   std::map<Place, Queues::iterator> by_waiter_;
   uint64_t arrivals_ = 0;
+  KeyReservations reservations_;
 };
 
 }  // namespace rasputin::server

@@ -480,7 +480,7 @@ WorkloadKind LogWorkload() {
            "log: a trim has overtaken a reader", "log: a trim went over several ranges",
            "log: a trim by age", "log: a trim by size", "log: a position was committed",
            "log: an old claim was refused", "log: an event was committed",
-           "log: an add has failed its commit"},
+           "log: an add has failed its commit", "log: a transaction has lost in its turn"},
           TuneLogs,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<LogClients>(stage);

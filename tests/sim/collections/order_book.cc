@@ -70,7 +70,33 @@ void OrderBook::Place(const Events& events, const Then& done) {
     commit.add_comparisons()->set_key(kNoCounter);
     commit.mutable_comparisons(0)->set_absent(true);
   }
+  if (random.Chance(0.1)) return Send(std::move(order), [this, done] { LoseCounter("", done); });
   Send(std::move(order), done);
+}
+
+void OrderBook::LoseCounter(const std::string& turn, const Then& done) {
+  txn::v1::CommitRequest commit;
+  commit.add_comparisons()->set_key(kShopCounters[0]);
+  commit.mutable_comparisons(0)->set_version(1);
+  commit.add_operations()->mutable_set()->set_key(kShopCounters[0]);
+  *commit.mutable_request_id() = stage_->NewRequestId();
+  commit.set_turn(turn);
+  stage_->Write(Method::kCommit, commit, [this, turn, done](const Reply& lost) {
+    if (!lost.ok()) return done();
+    if (!turn.empty()) {
+      stage_->Hit("log: a transaction has lost in its turn");
+      return done();
+    }
+    txn::v1::AwaitTurnRequest request;
+    request.set_queue(Parse<txn::v1::CommitResponse>(lost.body).queue());
+    const auto on_turn = [this, done](const Reply& reply) {
+      const std::string given = Parse<txn::v1::AwaitTurnResponse>(reply.body).turn();
+      if (given.empty()) return done();
+      stage_->After(stage_->random.Between(0, 300) * kMillisecond,
+                    [this, given, done] { LoseCounter(given, done); });
+    };
+    stage_->Write(Method::kAwaitTurn, request, on_turn, [](const Reply&) {});
+  });
 }
 
 // The ledgers need every outcome, so a commit is repeated for as long as that can help.

@@ -40,6 +40,8 @@ class OrderBook {
 
   void Require(bool holds, const std::string& what) const;
   void Send(Order order, const Then& done);
+  // Loses a race for a counter twice, so that its leader defers the adds for a while [T-71].
+  void LoseCounter(const std::string& turn, const Then& done);
   void OnCommitted(const Order& order, const txn::v1::CommitResponse& response);
 
   Stage* const stage_;
