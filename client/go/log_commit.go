@@ -83,13 +83,22 @@ func encodeAppends(ops []Op) ([]*txnv1.LogAppend, error) {
 			encoded.Place = &txnv1.LogAppend_Partition{Partition: uint32(s.partition)}
 		}
 		for _, record := range op.log.records {
-			encoded.Records = append(encoded.Records, record.encode())
+			encoded.Records = append(encoded.Records, record.inCommit())
 		}
 		if len(encoded.Records) > 0 {
 			all = append(all, encoded)
 		}
 	}
 	return all, nil
+}
+
+func (r Record) inCommit() *txnv1.LogAppend_Record {
+	encoded := &txnv1.LogAppend_Record{Key: []byte(r.Key), Value: r.Value}
+	for _, header := range r.Headers {
+		encoded.Headers = append(encoded.Headers,
+			&txnv1.LogAppend_Header{Name: []byte(header.Name), Value: header.Value})
+	}
+	return encoded
 }
 
 func appendedOf(response *txnv1.CommitResponse) (all []LogAppended) {

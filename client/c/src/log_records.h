@@ -15,13 +15,15 @@
 
 namespace rasputin::client::c {
 
-inline void CopyRecord(const rasputin_record& record, Arguments* arguments, log::v1::Record* copy) {
+// The copy is the record of a log or that of a commit.
+template <typename Record>
+void CopyRecord(const rasputin_record& record, Arguments* arguments, Record* copy) {
   arguments->Options(&record);
   copy->set_key(arguments->Bytes(record.key, "the key of a record"));
   copy->set_value(arguments->Bytes(record.value, "the value of a record"));
   for (const rasputin_pair& header :
        arguments->Items(record.headers, record.header_count, "the list of headers")) {
-    log::v1::Header* const added = copy->add_headers();
+    auto* const added = copy->add_headers();
     added->set_name(arguments->Bytes(header.name, "the name of a header"));
     added->set_value(arguments->Bytes(header.value, "the value of a header"));
   }

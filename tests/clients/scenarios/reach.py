@@ -49,7 +49,8 @@ def tour_transactions(s, lease):
     s.on(turns.AWAIT, answer(dict(turn=b"turn")))
     s.on(turns.COMMIT, turns.without_turn)
     s.call("transaction", steps=[dict(op="scan", prefix=s.prefix), dict(
-        op="log_append", collection="log", stream=s.key, partition=1, records=[dict(value=b"v")])])
+        op="log_append", collection="log", stream=s.key, partition=1,
+        records=[dict(key=b"k", value=b"v", headers=[[b"n", b"v"]])])])
 
 
 def tour_changes(s):

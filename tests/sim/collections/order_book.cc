@@ -54,7 +54,8 @@ void OrderBook::Place(const Events& events, const Then& done) {
     append->set_collection(event->request.collection());
     append->set_stream(ledger->stream);
     append->set_partition(ledger->partition);
-    *append->mutable_records() = event->request.records();
+    for (const auto& record : event->request.records())
+      append->add_records()->ParseFromString(record.SerializeAsString());
   }
   if (events.empty() || random.Chance(0.8)) {
     commit.add_operations()->mutable_set()->set_key(

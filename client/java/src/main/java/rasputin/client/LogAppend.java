@@ -24,7 +24,12 @@ public final class LogAppend {
   /** Returns an append to a stream of a collection of logs. */
   public static LogAppend of(String collection, Bytes stream, List<LogRecord> records) {
     var request = TxnProto.LogAppend.newBuilder().setCollection(collection).setStream(stream.raw);
-    records.forEach(record -> request.addRecords(record.encode()));
+    for (LogRecord record : records) {
+      var added = request.addRecordsBuilder().setKey(record.key().raw).setValue(record.value().raw);
+      for (LogRecord.Header header : record.headers()) {
+        added.addHeadersBuilder().setName(header.name().raw).setValue(header.value().raw);
+      }
+    }
     return new LogAppend(request);
   }
 
