@@ -203,9 +203,10 @@ int StoreLs(const Context& context) {
 
 namespace {
 
+// A replica whose role is unspecified is a voter too.
 int64_t FullVotersOf(const RangeDescriptor& range) {
   return std::count_if(range.replicas().begin(), range.replicas().end(),
-                       [](const auto& one) { return one.role() == type::v1::REPLICA_ROLE_VOTER; });
+                       [](const auto& one) { return one.role() <= type::v1::REPLICA_ROLE_VOTER; });
 }
 
 // Says whether the range is known to have more voters than its collection wants, and than three.
