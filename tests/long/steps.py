@@ -174,6 +174,9 @@ STEPS = (
     *(_released_drivers(commit, libraries, suffix)
       for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"))
       for libraries in ("released", "today")),
+    Step("released-examples", "released-scenarios", 1, _PROGRAMS,
+         ["tests/released/manual_tools.py"], alone=True, amounts=r"^Ran (\d+) tests",
+         seconds_max=3600, environment={"RASPUTIN_BIN": "{bin}"}.items()),
     Step("caught-nodes", "replacements", 1, _PROGRAMS,
          ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),

@@ -9,8 +9,8 @@ import unittest
 from tests.harness import network
 from tests.released import manual_examples, manual_scenes
 from tests.released.manual_desk import MACHINES, Desk
+from tests.released.manual_examples import RELEASES
 
-RELEASES = sorted(path.parent.name for path in manual_examples.FOLDER.glob("*/manual.json"))
 # Other tests run the code of these files. A block whose "PAGE LANGUAGE" has the pattern counts as
 # theirs only while one of the files holds it word for word.
 ELSEWHERE = (
@@ -23,29 +23,24 @@ ELSEWHERE = (
 )
 # These say why no test runs a block. The first pattern found in "PAGE LANGUAGE TEXT" counts.
 NOT_RUN = (
-    (r"^client/\w+/\S+ (sh|xml|cmake| (?s:.*)(install|gem ))",
-     "It installs a library, which tests/clients does with today's commands."),
-    (r"^(client/\w+|api)/(?s:.*)node1",
-     "It connects to named hosts, mostly with TLS, as scenarios of tests/clients do."),
-    (r"^client/\w+/", "It is a fragment that never ends, or that makes no call."),
+    (r"^client/\w+/(?!.*package\.sh)(?s:.*)(rasputin\.git.*v0\.2\.0|v0\.2\.0 https|<version>)",
+     "It installs that release's own library by its version, and so uses nothing of today."),
+    (r"^client/\w+/(?s:.*)(install|go get)",
+     "It installs a library, which tests/clients does with the commands of today's README."),
+    (r"ofMillis\(200\)", "Its first call has 200 ms, so it depends on the machine's speed."),
     (r"event=|^\S+ json |^\S+  \[3 s\]", "It shows output, and has nothing to run."),
-    (r"kubectl |^\S+  (resources|components):",
-     "It needs Kubernetes, under which tests/packaging applies such overlays and commands."),
+    (manual_examples.BEYOND_CONTROL_PLANE, "A line needs a kubelet, a registry or cert-manager."),
     (r"^\S+ cpp |@rasputin//",
      "It needs a Bazel workspace of its own; the release's program.cc makes the same calls."),
     (r"tests/|test\.sh", "It runs the tests or benchmarks of that release's sources."),
-    (r"package\.sh|image/build\.sh|apt install|tar -xf|docker |systemctl |ssh root@",
-     "It builds or installs packages or images, which tests/packaging does with today's."),
-    (r"OTEL_|remote_write:|prometheus --|postrotate", "It configures another program."),
-    (r"kube-apiserver|etcdutl|--from https://etcd1", "It needs the servers of etcd or Kubernetes."),
+    (r"package\.sh|image/build\.sh|apt install|docker |systemctl |ssh root@",
+     "It changes the machine as root; tests/packaging does the like in systems of its own."),
+    (r"pkill ", "It signals every rasputind of the machine."),
 )
 # These pass only with a change. Each has its reason, and pairs of the text then and now.
 CHANGED = {
-    "fef9d64 README.md:27": (
-        "Since 0.2.0, `store replace` refuses to leave a range with a replica less.",
-        ("2 add 4", "2 replace 3 4")),
     "8a8308a LOGS.md:85": (
-        "The table of groups has two more columns at its end.",
+        "The table of groups has two more columns at its end, as the manual of 0.3.0 shows.",
         ("MEMBER\n", "MEMBER EXPIRING LOST\n"), (" -\n", " - 0 0\n")),
     "8a8308a TIMESERIES.md:7": (
         "Relative buckets give other estimates, within the error that is shown.",
@@ -53,8 +48,6 @@ CHANGED = {
     "8a8308a TIMESERIES.md:38": (
         "Standard error may carry a note that the span was widened.",
         ("--quantile 0.5\n", "--quantile 0.5 2>/dev/null\n")),
-    "8a8308a TIMESERIES.md:62": (
-        "The output has one more metric, rtt_combined.", ("| tail", "| grep -v _combined | tail")),
 }
 
 
@@ -64,6 +57,11 @@ def setUpModule():
 
 
 def other_test(example):
+    if re.search("|".join(manual_examples.WITH_TOOLS.values()), example.labelled()):
+        return "manual_tools.py"
+    if (re.search(manual_examples.FOR_KUBERNETES, example.text) and
+            not re.search(manual_examples.BEYOND_CONTROL_PLANE, example.text)):
+        return "overlays_test of tests/packaging"
     wanted = "".join(example.text.split())
     for pattern, files, test in ELSEWHERE:
         if re.search(pattern, f"{example.page} {example.language}") and any(
@@ -74,8 +72,7 @@ def other_test(example):
 
 
 def why_not_run(example):
-    text = f"{example.page} {example.language} {example.text}"
-    return next((why for pattern, why in NOT_RUN if re.search(pattern, text)), None)
+    return next((why for pattern, why in NOT_RUN if re.search(pattern, example.labelled())), None)
 
 
 class ManualsTest(unittest.TestCase):

@@ -1,0 +1,184 @@
+#!/usr/bin/python3
+"""Plays the examples of the released manuals that need downloaded tools or a built package.
+
+Usage: [RASPUTIN_BIN=FOLDER] tests/released/manual_tools.py [-k CASE]...
+
+All is fetched first, because the examples run in a network of their own.
+"""
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.getcwd())
+
+from tests.etcd.programs import supplies
+from tests.harness import control_plane, downloads, network
+from tests.released import manual_examples
+from tests.released.manual_desk import MACHINES, Desk
+
+_ROOT = pathlib.Path.cwd()
+_PATTERNS = manual_examples.WITH_TOOLS
+_SINGLE = "rasputind --single-node --storage-dir=disk/data"
+_SERVES = "await 'rasputin kv set greeting hello'"
+_GO = """package main
+import ("context"; "fmt"; rasputin "rasputin.example/rasputin.git/client/go")
+func main() {
+%s
+if err != nil { panic(err) }
+entry, err := client.Get(context.Background(), "greeting")
+fmt.Println(string(entry.Value), err)
+}"""
+_JAVA = """import java.nio.file.Path; import java.time.Duration; import java.util.Optional;
+import java.util.concurrent.CompletableFuture; import rasputin.client.*;
+class Main { public static void main(String[] arguments) {
+%s
+System.out.println(client.get("greeting").orElseThrow().value().utf8());
+client.close();
+}}"""
+_NODE = """import { Client } from 'rasputin-client';
+%s
+console.log(String((await client.get('greeting')).value));
+await client.close();"""
+_SENDER = """
+from opentelemetry.exporter.otlp.proto.grpc.metric_exporter import OTLPMetricExporter
+from opentelemetry.sdk.metrics import MeterProvider, export
+provider = MeterProvider([export.PeriodicExportingMetricReader(OTLPMetricExporter())])
+provider.get_meter("shop").create_histogram("rtt").record(4217)
+provider.shutdown()"""
+_TOOLS: dict[str, pathlib.Path] = {}
+
+
+def setUpModule() -> None:
+    for language in ("go", "java", "node"):
+        downloads.run(f"tests/clients/{language}/run.sh", "prepare")
+    downloads.run("third_party/install.sh", "deploy")
+    _TOOLS.update(
+        etcd=supplies.etcd(), etcdutl=supplies.etcdutl(), kubernetes=control_plane.install(),
+        python=downloads.python_with("otel-python", _ROOT / "tests/senders/requirements.txt"))
+    network.require_own_names([*MACHINES.items(), *((f"etcd{n}", f"127.0.0.3{n}") for n in "123")])
+    network.NameServer()
+
+
+class ToolsTest(unittest.TestCase):
+    """The case test_NAME must pass all examples that WITH_TOOLS[NAME] finds."""
+
+    def setUp(self) -> None:
+        pattern = _PATTERNS[self._testMethodName.removeprefix("test_")]
+        self.results: dict[manual_examples.Example, str] = {}
+        self.desk = self.enterContext(Desk(
+            [one for commit in manual_examples.RELEASES for one in manual_examples.load(commit)
+             if re.search(pattern, one.labelled())], self.results))
+
+    def tearDown(self) -> None:
+        self.assertTrue(self.desk.examples)
+        for example in self.desk.examples:
+            wrong = self.results.get(example, "It was not played.")
+            with self.subTest(str(example)):
+                self.assertTrue(not wrong, wrong)
+
+    def start_with_tls(self) -> None:
+        self.desk.do(f"""rasputin certs create --nodes=node1,node2,node3,etcd1
+            for ON in node1 node2 node3; do
+              rasputind --seed-peers=node1:7770,node2:7770,node3:7770 --storage-dir=disk/data \
+                --certs-dir=../certs/$ON --etcd-keyspace=k8s
+            done
+            export RASPUTIN_ENDPOINTS=node1:8880 RASPUTIN_CERTS_DIR=certs/root
+            rasputin --timeout 1m cluster init; {_SERVES}""")
+
+    def build_go(self, name: str, text: str) -> None:
+        source = self.desk.home / f"{name}.go"
+        source.write_text(text)
+        subprocess.run(["bash", "-ec", 'source client/go/toolchain.sh; use_go; '
+                        'cd tests/clients/go; go build -o "${0%.go}" "$0"', source], check=True)
+
+    def test_credentials(self) -> None:
+        desk = self.desk
+        self.start_with_tls()
+        desk.do(f"""rasputin role create shop --allow read:default
+            rasputin user create web --role shop; rasputin certs user web
+            rasputin token create web --out web.token --wait
+            unset RASPUTIN_ENDPOINTS RASPUTIN_CERTS_DIR
+            export XDG_CACHE_HOME={downloads.TOOLS.parent}
+            ln -s api protos; ln -s {downloads.TOOLS}/clients/node/newest/node_modules .""")
+        self.build_go("library", _GO % desk.find("CertsDir: ")[0].text)
+        self.build_go("stubs", desk.find("^package main")[0].text.replace(
+            "example.com/app", "rasputin.example/rasputin.git/client/go/gen"))
+        as_web = "RASPUTIN_CERTS_DIR=certs/web"
+        stand_ins = _ROOT / "tests/system/examples/stand_ins"
+        for pattern, command, around in (
+                ("CertsDir: ", "./library unused", "%s"),
+                ("^package main", f"{as_web} ./stubs unused", "%s"),
+                ("^const fs", f"{as_web} node stubs.js", "%s"),
+                ("^const client", "node library.mjs", _NODE),
+                (r"^RasputinClient\.", f"{_ROOT}/tests/clients/java/run.sh try Main.java",
+                 _JAVA % "RasputinClient client = %s"),
+                ("^client =", f"PYTHONPATH={_ROOT}/client/python/src:{stand_ins} python3 -B a.py",
+                 "import rasputin\n%sprint(client.get('greeting').value)"),
+                ("^Rasputin::", f"ruby -I {_ROOT}/client/ruby/lib -r rasputin a.rb",
+                 "puts %%q(%s).lines.map { eval(_1).get('greeting').text }")):
+            desk.play_file(pattern, command, around, shows="hello")
+
+    def test_etcd(self) -> None:
+        desk = self.desk
+        self.start_with_tls()
+        desk.do(f"""ln -s {_TOOLS['etcdutl']} bin; cp certs/root/ca.crt .
+            cp certs/root/tls.crt client.crt; cp certs/root/tls.key client.key
+            {_TOOLS['etcd']} --listen-client-urls=https://127.0.0.31:2379 --trusted-ca-file=ca.crt \
+              --advertise-client-urls=https://etcd1:2379 --cert-file=certs/etcd1/tls.crt \
+              --key-file=certs/etcd1/tls.key &>etcd.log &
+            tls="--cacert=ca.crt --cert=client.crt --key=client.key"
+            await 'etcdctl --endpoints=https://etcd1:2379 $tls put moved yes'
+            await 'etcdctl --endpoints=https://node1:2379 $tls get moved'""")
+        desk.play("etcd import")
+        self.assertIn("yes", desk.do("etcdctl --endpoints=https://node1:2379 $tls get moved"))
+        desk.do("rasputin etcd export k8s k8s.db")
+        desk.play("^etcdutl", ("/var/lib/etcd", "restored"))
+        # The manual adds its flags to the API server's others.
+        desk.do("openssl ecparam -name prime256v1 -genkey -noout -out accounts.key")
+        desk.do(f"""kube-apiserver() {{
+              {_TOOLS['kubernetes']}/kube-apiserver "$@" --cert-dir=. --bind-address=127.0.0.1 \
+                --advertise-address=127.0.0.1 --endpoint-reconciler-type=none \
+                --authorization-mode=RBAC --service-account-issuer=https://127.0.0.1 \
+                --service-account-{{,signing-}}key-file=accounts.key &>api.log &
+              until curl -fsk https://127.0.0.1:6443/readyz; do
+                kill -0 $! || {{ tail api.log; return 1; }}
+                sleep 1
+              done
+            }}""")
+        desk.play("kube-apiserver", shows="ok")
+
+    def test_metrics(self) -> None:
+        desk = self.desk
+        desk.do(f"""{_SINGLE}; {_SERVES}; ON=node1 {_SINGLE}; ln -s {_ROOT}/deploy .
+            for name in metrics web; do rasputin collection create $name --type timeseries; done
+            send() {{ (source $2; {_TOOLS['python']} -Bc '{_SENDER}') &&
+                      rasputin metrics query rtt --collection $1; }}
+            ask() {{ await "curl -s 127.0.0.1:9099/api/v1/query?query=$1 | grep $2"; }}
+            both_ways() {{
+              prometheus --config.file=$1 --web.listen-address=127.0.0.1:9099 &>log &
+              rasputin metrics record sent 7 --label by=hand --collection web && ask sent hand &&
+                await 'rasputin metrics query up --collection web'
+            }}""")
+        desk.play_file("OTLP_ENDPOINT", "send metrics variables", shows="4217")
+        desk.play_file("OTLP_METRICS_ENDPOINT", "send web variables", shows="4217")
+        desk.play("^prometheus", ("\n", " &>log &\nask rasputin_replicas node1; kill $!; wait $!"))
+        desk.play_file("^remote_write", "both_ways remote.yaml", "%sscrape_configs: [{job_name: a,"
+                       " scrape_interval: 1s, static_configs: [{targets: ['node1:9090']}]}]")
+
+    def test_tarball(self) -> None:
+        home = self.desk.home
+        downloads.run("deploy/package.sh", "--programs", home / "bin", "--output", home, "tarball")
+        (tarball,) = home.glob("*.tar.gz")
+        for example in self.desk.examples:
+            then = example.text.split()[2].removesuffix(".tar.gz")
+            self.desk.play(then, (then, tarball.name.removesuffix(".tar.gz")), shows="version")
+            self.desk.do("kill $!; wait $!; cd")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
