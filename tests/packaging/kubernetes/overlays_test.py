@@ -46,7 +46,8 @@ class Overlays(Scenario):
     def move_to_tls(self):
         self.add_to_overlay("^components:")
         self.type("create secret")
-        self.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=server", "--force")
+        self.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=server", "--force",
+                     "--wait=false")
         self.settle()
         self.act_as_root()
         self.assertEqual(sorted(self.stores()), [0, 1, 2])
@@ -79,7 +80,7 @@ class Overlays(Scenario):
         self.add_to_overlay("^resources:")
         for tag in (pods.BAD_TAG, pods.BAD_TAG, "new"):
             self.apply_image(tag)
-        self.kubectl("delete", "pod", "--all")
+        self.kubectl("delete", "pod", "--all", "--force", "--wait=false")
         self.settle()
         self.assertNotIn("created", self.apply())
         self.type("buildah push")
