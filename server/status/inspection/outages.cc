@@ -310,7 +310,13 @@ Outages FindOutages(const Survey& survey) {
 }
 
 std::vector<std::vector<uint64_t>> ListWorkingVoters(const Survey& survey) {
-  const Evidence evidence(survey);
+  Evidence evidence(survey);
+  // The asking store's own lease outlasts the death of those that support it.
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.contact == Contact::kSilent &&
+        WitnessOf(survey, store.id(), /*besides=*/survey.own_store_id) == 0)
+      evidence.down.insert(store.id());
+  }
   std::vector<std::vector<uint64_t>> voters;
   voters.reserve(survey.ranges.size());
   for (const SurveyedRange& range : survey.ranges) voters.push_back(evidence.WorkingVoters(range));
