@@ -137,7 +137,11 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
 google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router) {
   CHECK(answer.response.outcome != Outcome::kOk);
   const CodeAndReason as = ClassifyOutcome(answer.response.outcome, answer.unreachable);
-  return MakeStatus(as.code, DetailOf(answer, as.reason, router), answer.response.message);
+  std::string message = answer.response.message;
+  // An unknown outcome may quote the refusal of one range, which does not hold for the whole call.
+  if (answer.response.outcome == Outcome::kOutcomeUnknown)
+    message = message.substr(0, message.find("; not executed"));
+  return MakeStatus(as.code, DetailOf(answer, as.reason, router), message);
 }
 
 CallResult ToCallResult(const RangeAnswer& answer, const client::Router& router) {
