@@ -183,6 +183,7 @@ class Node : public Script,
   SCRIPTED(log, Claim, Single)
   SCRIPTED(log, Describe, Single)
   SCRIPTED(log, Poll, Single)
+  SCRIPTED(log, SetPosition, Single)
   SCRIPTED(log, Read, grpc::ServerWriter)
   SCRIPTED(log, Release, Single)
   SCRIPTED(txn, AwaitTurn, Single)
