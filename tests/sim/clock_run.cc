@@ -111,6 +111,14 @@ class ClockRun {
     ExpectKey("lasting", true);
     ExpectKey("of the new date", true);
     ExpectKey("of the former date", false);
+    // Sessions are swept only while the clock agrees with the versions.
+    for (const int64_t error_ms : {int64_t{0}, jump_ms}) {
+      SetOddClock(error_ms);
+      for (int minute = 0; minute < 3 && !Failed(); ++minute) {
+        cluster_.RunFor(60 * kSecond);
+        ExpectService();
+      }
+    }
     const auto again = Demand("the repeat of a set of the new date", dated);
     if (again.has_value() && again != first) Violate("a set of the new date was executed twice");
     return Finish();
