@@ -66,6 +66,8 @@ const Fields kJudged = {
     {"PipelineOperation", "id get set cas delete"},
     {"CommitRequest", "request_id comparisons operations otherwise positions appends turn"},
     {"LogAppend", "collection stream partition records"},
+    {"Record", "key value headers"},
+    {"Header", "name value"},
     {"AddOperation", "key amount expires_after_ms"},
     {"AwaitTurnRequest", "queue waited_ms"},
     {"Comparison", "collection key value version absent interval present"},

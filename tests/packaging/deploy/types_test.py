@@ -137,7 +137,8 @@ class TypesTest(unittest.TestCase):
 
     def test_every_object_of_the_etcd_overlay_has_its_type(self):
         objects = manifests.render_secure("etcd")
-        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 2))
+        # It adds two objects, and leaves the Job out.
+        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 1))
 
     def test_wrong_objects_do_not_compile(self):
         for (change, expected), messages in zip(_WRONG, self.of_wrong):
