@@ -92,11 +92,12 @@ std::string ColdCluster::ScanUpToALock() {
 std::string ColdCluster::RepeatBehindAColdSplit() {
   constexpr uint64_t kChild = 10;
   const kv::RequestId id{7, 1, 1, static_cast<uint64_t>(cluster.Now().wall_us / 1000)};
-  // With few sessions, the split would copy them at once instead of in a job.
+  // With few outcomes, the split would copy the sessions at once instead of in jobs. They belong
+  // to few clients, so that the first job takes the rows of all clients.
   const Reply* last = nullptr;
   for (uint64_t other = 1; other <= 5 * StoreOptions().slice_rows; ++other) {
     last = &Send(kv::Operation::kSet, "z", SetBody("z", "old"), kRange,
-                 kv::RequestId{id.client_id + other, 1, 1, id.issued_at_ms});
+                 kv::RequestId{100 + other % 8, 1 + other / 8, 0, id.issued_at_ms});
   }
   CHECK(Await(*last).outcome == Outcome::kOk);
   cluster.RunFor(100);
