@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <map>
 #include <random>
 #include <type_traits>
 #include <utility>
@@ -17,7 +18,6 @@
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
 #include "client/status.h"
-#include "google/protobuf/util/message_differencer.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::client {
@@ -59,21 +59,53 @@ bool IgnoresUnknownOptions(const std::shared_ptr<grpc::Channel>& channel,
          status.initialized() && !status.has_upgrade();
 }
 
-// Lists the fields that are asked for, but stored with another value.
-void ListUnmetOptions(const google::protobuf::Message& asked,
-                      const google::protobuf::Message& stored, std::string* names) {
-  const google::protobuf::Reflection& reflection = *asked.GetReflection();
-  std::vector<const google::protobuf::FieldDescriptor*> fields;
-  reflection.ListFields(asked, &fields);
-  google::protobuf::util::MessageDifferencer differencer;
-  for (const auto* field : fields) {
-    if (field->message_type() != nullptr && !field->is_repeated()) {
-      ListUnmetOptions(reflection.GetMessage(asked, field), reflection.GetMessage(stored, field),
-                       names);
-    } else if (!differencer.CompareWithFields(asked, stored, {field}, {field})) {
-      absl::StrAppend(names, names->empty() ? "" : ", ", field->name());
-    }
-  }
+// Lists the options that are asked for, but stored with another value. The messages of librasputin
+// are lite ones, which have no reflection.
+void ListUnmetOptions(const type::v1::CollectionOptions& asked,
+                      const type::v1::CollectionOptions& stored, std::string* names) {
+  const auto compare = [names](const char* name, auto wish, const auto& has) {
+    if (wish != decltype(wish)() && wish != has)
+      absl::StrAppend(names, names->empty() ? "" : ", ", name);
+  };
+  const auto texts = [](const auto& list) {
+    return std::vector<std::string>(list.begin(), list.end());
+  };
+  const auto labels = [](const type::v1::CollectionOptions& options) {
+    const auto& required = options.placement().required_labels();
+    return std::map<std::string, std::string>(required.begin(), required.end());
+  };
+  const auto levels = [](const type::v1::CollectionOptions& options) {
+    std::string encoded;
+    for (const type::v1::Level& level : options.levels()) encoded += level.SerializeAsString();
+    return encoded;
+  };
+  compare("replication_factor", asked.replication_factor(), stored.replication_factor());
+  compare("history_retention_ms", asked.history_retention_ms(), stored.history_retention_ms());
+  compare("real_time_order", asked.real_time_order(), stored.real_time_order());
+  compare("durability", asked.durability(), stored.durability());
+  compare("quota_bytes", asked.quota_bytes(), stored.quota_bytes());
+  compare("retention_ms", asked.retention_ms(), stored.retention_ms());
+  compare("retention_bytes", asked.retention_bytes(), stored.retention_bytes());
+  compare("partitions", asked.partitions(), stored.partitions());
+  compare("keep_ms", asked.keep_ms(), stored.keep_ms());
+  compare("size_bytes", asked.split().size_bytes(), stored.split().size_bytes());
+  compare("requests_per_second", asked.split().requests_per_second(),
+          stored.split().requests_per_second());
+  compare("cpu_millicores", asked.split().cpu_millicores(), stored.split().cpu_millicores());
+  compare("read_bytes_per_second", asked.split().read_bytes_per_second(),
+          stored.split().read_bytes_per_second());
+  compare("written_bytes_per_second", asked.split().written_bytes_per_second(),
+          stored.split().written_bytes_per_second());
+  compare("slot_number", asked.keyspace().slot_number(), stored.keyspace().slot_number());
+  compare("request_bytes_max", asked.keyspace().request_bytes_max(),
+          stored.keyspace().request_bytes_max());
+  compare("operations_max", asked.keyspace().operations_max(), stored.keyspace().operations_max());
+  compare("client_urls", texts(asked.keyspace().client_urls()),
+          texts(stored.keyspace().client_urls()));
+  compare("resource_attributes", texts(asked.resource_attributes()),
+          texts(stored.resource_attributes()));
+  compare("required_labels", labels(asked), labels(stored));
+  compare("levels", levels(asked), levels(stored));
 }
 
 void WarnOfUnmetOptions(const admin::v1::CreateCollectionRequest& request,

@@ -29,7 +29,7 @@ target_include_directories(rasputin PRIVATE "${generated}")
 
 file(GLOB protos CONFIGURE_DEPENDS RELATIVE "${root}/api" "${root}/api/google/rpc/*.proto"
   "${root}/api/rasputin/v1/*.proto" "${root}/api/rasputin/*/v1/*.proto")
-list(FILTER protos EXCLUDE REGEX "/(auth|peer|storage)/|/rights\\.proto$")
+list(FILTER protos EXCLUDE REGEX "/(auth|inspection|peer|storage)/|/rights\\.proto$")
 set(services ${protos})
 list(FILTER services INCLUDE REGEX "/(admin|change|kv|lease|lock|timeseries|txn)/")
 list(TRANSFORM protos REPLACE "\\.proto$" ".pb.cc" OUTPUT_VARIABLE messages)
