@@ -29,7 +29,7 @@ def check_includes(headers: list[str], files: list[str]) -> None:
                 raise unified_diff.PatchError(
                     f"{file} includes the unpatched {header}, so one program would have two "
                     "definitions of its classes. Include it only from .cc files and patched "
-                    "headers whose target depends on it directly, or move the fault into the "
+                    "headers of its folder and subfolders, or move the fault into the "
                     "patch of a .cc file.")
 
 

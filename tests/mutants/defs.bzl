@@ -7,13 +7,13 @@ programs share the copies. README.md explains the limits of patching a header.
 
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
 load("//third_party/cc:defs.bzl", "cc_binary", "cc_test")
+load("//third_party/cc:unit.bzl", "UnitInfo", "join_sources")
 
 _PATCH_PATH = "tests/mutants/patches/%s.patch"
 
 _PatchedInfo = provider(
     doc = "The result of patching a target and everything that it depends on.",
     fields = {
-        "exports_patched_header": "Whether one of the target's own `hdrs` has a patch.",
         "patched_headers": "A depset of the original headers that have a patch.",
         "untouched_files": "A depset of the sources and headers that see no patched header.",
         "replacements": "A depset of the LinkerInputs that replace the libraries of their owners.",
@@ -47,14 +47,26 @@ def _copy_and_patch(ctx, originals, patches):
         outputs = copies,
         mnemonic = "ApplyMutantPatches",
     )
-    return copies
+    return dict(zip(originals, copies))
+
+def _units(ctx):
+    """Maps each joined translation unit of the visited target to its sources."""
+    return {
+        src.files.to_list()[0]: src[UnitInfo].sources
+        for src in ctx.rule.attr.srcs
+        if UnitInfo in src
+    }
 
 def _compile(target, ctx, copies):
-    units = [file.basename for file in ctx.rule.files.srcs if file.extension == "cc"]
-    included = depset([file for file in copies if file.basename not in units] + [ctx.file._switch])
+    srcs = [copies[file] for file in ctx.rule.files.srcs if file in copies and file.extension == "cc"]
+    for unit, sources in _units(ctx).items():
+        if any([file in copies for file in sources]):
+            srcs.append(ctx.actions.declare_file("_mutated/" + unit.basename))
+            join_sources(ctx, [copies.get(file, file) for file in sources], srcs[-1])
+    included = depset([file for file in copies.values() if file.extension == "h"] + [ctx.file._switch])
     _, outputs = cc_common.compile(
         name = ctx.label.name + ".mutated",
-        srcs = [file for file in copies if file.basename in units],
+        srcs = srcs,
         compilation_contexts = [
             target[CcInfo].compilation_context,
             cc_common.create_compilation_context(headers = included),
@@ -109,7 +121,7 @@ def _patch_aspect_impl(target, ctx):
         return []
     deps = [dep[_PatchedInfo] for dep in ctx.rule.attr.deps if _PatchedInfo in dep]
     hdrs = getattr(ctx.rule.files, "hdrs", [])
-    joined = getattr(ctx.rule.files, "textual_hdrs", [])  # See third_party/cc/unity.bzl.
+    joined = [file for sources in _units(ctx).values() for file in sources]
     files = [file for file in ctx.rule.files.srcs + hdrs + joined if file.is_source]
     by_path = {patch.path: patch for patch in ctx.files._patches}
     patched = [file for file in files if _PATCH_PATH % file.path in by_path]
@@ -117,12 +129,10 @@ def _patch_aspect_impl(target, ctx):
     all_headers = depset(own_headers, transitive = [dep.patched_headers for dep in deps])
 
     sources, headers = patched, []
-    if own_headers or any([dep.exports_patched_header for dep in deps]):
+    folders = tuple([file.dirname + "/" for file in all_headers.to_list()])
+    if ctx.rule.kind == "cc_library" and (target.label.package + "/").startswith(folders):
         sources = [file for file in files if file.extension == "cc"]
         headers = all_headers.to_list()
-
-    if sources and joined:
-        sources = sources + ctx.rule.files.srcs
 
     objects = []
     if sources:
@@ -130,7 +140,6 @@ def _patch_aspect_impl(target, ctx):
         objects = _compile(target, ctx, _copy_and_patch(ctx, sources + headers, patches))
     needs_library = objects or ctx.rule.kind != "cc_library"
     return [_PatchedInfo(
-        exports_patched_header = any([file in hdrs for file in own_headers]),
         patched_headers = all_headers,
         untouched_files = depset(
             # Only the copies that are made together with the headers include the patched ones.

@@ -1,18 +1,18 @@
 """What the targets of one layer may depend on, as Bazel itself sees it."""
 
-# One target of each layer that its users may depend on; a leaf, so that the query stays quick.
+# One target of each layer that its users may depend on.
 REPRESENTATIVES = {
     "api": "//api/rasputin/type/v1:type",
-    "client": "//client/internal:session",
-    "client/console": "//client/console/http:http_server",
+    "client": "//client/internal:internal",
+    "client/console": "//client/console/http:http",
     "client/identity": "//client/identity:identity",
-    "client/route": "//client/route:host_port",
-    "consensus": "//consensus/log:segment_file",
-    "consensus/core": "//consensus/core:types",
-    "consensus/lease": "//consensus/lease:message",
-    "consensus/wire": "//consensus/wire:frame",
-    "kv": "//kv/format:command",
-    "range": "//range/types:request",
+    "client/route": "//client/route:route",
+    "consensus": "//consensus/log:log",
+    "consensus/core": "//consensus/core:core",
+    "consensus/lease": "//consensus/lease:lease",
+    "consensus/wire": "//consensus/wire:wire",
+    "kv": "//kv/format:format",
+    "range": "//range/types:types",
     "server": "//server/os/clock:clock",
     "server/front": "//server/front/ports:ports",
     "grpc": "@grpc//:grpc++",

@@ -139,6 +139,8 @@ def check_build_file(source):
         code = line.split("#")[0]
         if code[:1].isalpha():
             own = _own_layer(source, is_test=code.startswith("cc_test("))
+        elif code.startswith("    test_deps = "):
+            own = _own_layer(source, is_test=True)
         if "//visibility:public" in code and not _MAY_BE_PUBLIC.match(source.folder):
             findings.append(source.finding(number, "visibility", "use a package group of the root "
                                            "BUILD.bazel instead of //visibility:public"))
