@@ -1,4 +1,4 @@
-# Everything external is a system library or a local shim: nothing is downloaded.
+# Everything external is an installed library or a local shim: Bazel downloads nothing.
 # third_party/repositories.bzl lists them, for this workspace and for those that use it.
 workspace(name = "rasputin")
 
