@@ -1,7 +1,7 @@
-// Reads an answer of HTTP/1.1 from the bytes that have arrived so far.
+// Reads an answer of HTTP/1.1, piece by piece.
 //
 // The answer must give its length or come in chunks, so that a part never passes for the whole.
-// The function is pure.
+// The reader is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_KUBERNETES_HTTP_ANSWER_H_
 #define RASPUTIN_CLIENT_KUBERNETES_HTTP_ANSWER_H_
@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "client/console/http/http_parser.h"
 
 namespace rasputin::client::kubernetes {
 
@@ -19,8 +20,18 @@ struct HttpAnswer {
   std::string body;
 };
 
-// Returns no value while bytes are missing, and UNAVAILABLE if the bytes are no such answer.
-absl::StatusOr<std::optional<HttpAnswer>> ParseHttpAnswer(absl::string_view bytes);
+class HttpAnswerReader {
+ public:
+  HttpAnswerReader();
+
+  // Takes the next bytes. Returns no value while bytes are missing, and UNAVAILABLE if the bytes
+  // are no such answer. The caller limits their number, and stops at the answer.
+  absl::StatusOr<std::optional<HttpAnswer>> Add(absl::string_view bytes);
+
+ private:
+  HttpParser parser_;
+  std::string body_;
+};
 
 }  // namespace rasputin::client::kubernetes
 

@@ -100,13 +100,15 @@ absl::StatusOr<HttpAnswer> HttpsGet(const HttpsRequest& request) {
     return BIO_write(connection, text.data(), static_cast<int>(text.size()));
   };
   if (Complete(connection, end, send) <= 0) return WhyNoAnswer(session, request);
-  for (std::string bytes; bytes.size() < kAnswerBytesMax;) {
+  HttpAnswerReader reader;
+  for (size_t read_bytes = 0; read_bytes < kAnswerBytesMax;) {
     char piece[SSL3_RT_MAX_PLAIN_LENGTH];
     const int size =
         Complete(connection, end, [&] { return BIO_read(connection, piece, sizeof(piece)); });
     if (size <= 0) return WhyNoAnswer(session, request);
-    bytes.append(piece, static_cast<size_t>(size));
-    absl::StatusOr<std::optional<HttpAnswer>> answer = ParseHttpAnswer(bytes);
+    const absl::string_view bytes(piece, static_cast<size_t>(size));
+    read_bytes += bytes.size();
+    absl::StatusOr<std::optional<HttpAnswer>> answer = reader.Add(bytes);
     if (!answer.ok()) return answer.status();
     if (answer->has_value()) return **std::move(answer);
   }

@@ -1,4 +1,4 @@
-// Reads the head of an HTTP/1.1 request, piece by piece. llhttp checks the syntax of RFC 9112.
+// Reads the head of an HTTP/1.1 request, piece by piece. HttpParser checks the syntax.
 //
 // The reader keeps only the target and the headers that tell who asks. So its memory stays small
 // although browsers send all cookies of `localhost` to every port there. It reads no body, and is
@@ -7,13 +7,12 @@
 #ifndef RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_REQUEST_H_
 #define RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_REQUEST_H_
 
-#include <llhttp.h>
-
 #include <cstddef>
 #include <map>
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "client/console/http/http_parser.h"
 
 namespace rasputin::client {
 
@@ -50,21 +49,17 @@ class RequestReader {
   const HttpRequest& request() const { return request_; }
 
  private:
-  static llhttp_settings_t Callbacks();
+  void TakeHeader();
+  void TakeFault();
   void TakeHead();
   void TakeTarget();
   void TakeSender();
   void Refuse(int code, const char* sentence);
 
-  llhttp_t parser_;
+  HttpParser parser_;
   HttpRequest request_;
-  std::string target_;
-  std::string header_name_;  // This is the beginning of the name that is being read.
-  std::string kept_name_;    // This names the current header if it is kept.
   int host_headers_ = 0;
   std::map<std::string, std::string> headers_;  // The values of a repeated one are joined.
-  size_t size_bytes_ = 0;
-  char last_byte_ = '\0';
   bool ended_ = false;
   int refusal_code_ = 0;
   const char* refusal_ = "";

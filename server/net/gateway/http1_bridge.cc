@@ -6,7 +6,6 @@
 
 #include <iterator>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -26,6 +25,12 @@ constexpr size_t kDroppedBytesMax = 128 << 20;
 constexpr int32_t kOpenWindowBytes = 1 << 30;
 // This estimate covers nghttp2's buffer for frames, its tables, and the head of a request.
 constexpr size_t kBridgeBytes = 64 << 10;
+
+client::HttpParser NewRequestParser() {
+  client::HttpParser::Options options;
+  options.head_bytes_max = kMetadataBytesMax;
+  return client::HttpParser(options);
+}
 
 bool IsPassedOn(absl::string_view name, absl::string_view value) {
   // gRPC has its status in trailers, which the bridge does not carry.
@@ -74,63 +79,6 @@ nghttp2_nv FieldOf(absl::string_view name, absl::string_view value) {
 
 struct Http1Bridge::Callbacks {
   static Http1Bridge* Self(void* user) { return static_cast<Http1Bridge*>(user); }
-
-  template <std::string Exchange::*kText>
-  static int AddToHead(llhttp_t* parser, const char* piece, size_t size) {
-    Exchange& exchange = Self(parser->data)->exchange_;
-    exchange.head_bytes += size;
-    if (exchange.head_bytes > kHeadBytesMax) return -1;
-    (exchange.*kText).append(piece, size);
-    return 0;
-  }
-
-  static int EndField(llhttp_t* parser) {
-    Exchange& exchange = Self(parser->data)->exchange_;
-    exchange.head_bytes += kFieldOverheadBytes;
-    absl::AsciiStrToLower(&exchange.name);
-    absl::StripAsciiWhitespace(&exchange.value);
-    exchange.fields.emplace_back(std::exchange(exchange.name, {}),
-                                 std::exchange(exchange.value, {}));
-    return exchange.head_bytes > kHeadBytesMax ? -1 : 0;
-  }
-
-  static int EndHead(llhttp_t* parser) {
-    if (parser->http_major != 1) return -1;
-    parser->upgrade = 0;  // A server may ignore the wish for another protocol.
-    Self(parser->data)->SubmitRequest();
-    return 0;
-  }
-
-  static int AddToBody(llhttp_t* parser, const char* piece, size_t size) {
-    Exchange& exchange = Self(parser->data)->exchange_;
-    if (exchange.response_ended) {
-      exchange.dropped_bytes += size;
-    } else {
-      exchange.body.append(piece, size);
-    }
-    return exchange.dropped_bytes > kDroppedBytesMax ? -1 : 0;
-  }
-
-  static int EndRequest(llhttp_t* parser) {
-    Self(parser->data)->exchange_.request_ended = true;
-    return HPE_PAUSED;
-  }
-
-  static void ResetParser(Http1Bridge* self) {
-    static const llhttp_settings_t kSettings = [] {
-      llhttp_settings_t settings{};
-      settings.on_url = AddToHead<&Exchange::target>;
-      settings.on_header_field = AddToHead<&Exchange::name>;
-      settings.on_header_value = AddToHead<&Exchange::value>;
-      settings.on_header_value_complete = EndField;
-      settings.on_headers_complete = EndHead;
-      settings.on_body = AddToBody;
-      settings.on_message_complete = EndRequest;
-      return settings;
-    }();
-    llhttp_init(&self->parser_, HTTP_REQUEST, &kSettings);
-    self->parser_.data = self;
-  }
 
   static ssize_t OfferBody(nghttp2_session*, int32_t id, uint8_t* into, size_t size_max,
                            uint32_t* flags, nghttp2_data_source*, void* user) {
@@ -200,8 +148,7 @@ struct Http1Bridge::Callbacks {
   }
 };
 
-Http1Bridge::Http1Bridge() {
-  Callbacks::ResetParser(this);
+Http1Bridge::Http1Bridge() : parser_(NewRequestParser()) {
   nghttp2_session_callbacks* all = nullptr;
   CHECK_EQ(nghttp2_session_callbacks_new(&all), 0);
   nghttp2_session_callbacks_set_on_header_callback(all, Callbacks::ResponseField);
@@ -263,24 +210,50 @@ void Http1Bridge::Parse() {
     if (!keeps_alive_) return Close();
     exchange_ = Exchange();
     exchange_.body.shrink_to_fit();
-    Callbacks::ResetParser(this);
-    if (input_.empty()) return;
+    parser_ = NewRequestParser();
   }
-  const llhttp_errno_t result = llhttp_execute(&parser_, input_.data(), input_.size());
-  if (result == HPE_OK || result == HPE_PAUSED) {
-    if (result == HPE_OK) {
-      input_.clear();
-    } else {
-      input_.erase(0, static_cast<size_t>(llhttp_get_error_pos(&parser_) - input_.data()));
-    }
-    if (input_.empty()) input_.shrink_to_fit();
-    // This fails unless nghttp2 waits for more of the body, and then nothing needs to be done.
-    if (exchange_.stream > 0) nghttp2_session_resume_data(session_, exchange_.stream);
-    if (exchange_.stream >= 0) return;
-  } else if (!exchange_.responding) {
-    const int status = exchange_.head_bytes > kHeadBytesMax ? 431 : 400;
-    const std::string text = absl::StrCat(status, " ", ReasonPhraseOf(status));
-    to_client_.Append(absl::StrCat("HTTP/1.1 ", text,
+  const std::string input = std::exchange(input_, {});
+  absl::string_view rest = input;
+  while (!closed_ && !exchange_.request_ended) {
+    const client::HttpParser::Event event = parser_.Next(&rest);
+    if (event == client::HttpParser::Event::kNeedsMore) break;
+    Take(event);
+  }
+  if (closed_) return;
+  input_ = std::string(rest);
+  // This fails unless nghttp2 waits for more of the body, and then nothing needs to be done.
+  if (exchange_.stream > 0) nghttp2_session_resume_data(session_, exchange_.stream);
+}
+
+void Http1Bridge::Take(client::HttpParser::Event event) {
+  using Event = client::HttpParser::Event;
+  const client::HttpParser::Message& request = parser_.message();
+  if (event == Event::kHeader) {
+    exchange_.field_bytes += request.name.size() + request.value.size() + kFieldOverheadBytes;
+    exchange_.fields.emplace_back(request.name, request.value);
+  }
+  if (request.target.size() + exchange_.field_bytes > kHeadBytesMax ||
+      (event == Event::kRefused && request.fault == client::HttpParser::Fault::kLongHead)) {
+    Refuse(431, "The address and the headers may have about 16 KiB together. Shorten them.");
+  } else if (event == Event::kRefused) {
+    Refuse(400, request.advice);
+  } else if (event == Event::kHeadEnd) {
+    SubmitRequest();
+  } else if (event == Event::kBody && exchange_.response_ended) {
+    exchange_.dropped_bytes += request.body_piece.size();
+    if (exchange_.dropped_bytes > kDroppedBytesMax) Close();
+  } else if (event == Event::kBody) {
+    exchange_.body.append(request.body_piece.data(), request.body_piece.size());
+  } else if (event == Event::kEnd) {
+    exchange_.request_ended = true;
+  }
+}
+
+void Http1Bridge::Refuse(int status, absl::string_view advice) {
+  if (!exchange_.responding) {
+    const std::string title = absl::StrCat(status, " ", ReasonPhraseOf(status));
+    const std::string text = absl::StrCat(title, ": ", advice, "\n");
+    to_client_.Append(absl::StrCat("HTTP/1.1 ", title,
                                    "\r\ncontent-type: text/plain; charset=utf-8\r\n"
                                    "connection: close\r\ncontent-length: ",
                                    text.size(), "\r\n\r\n", text));
@@ -289,12 +262,13 @@ void Http1Bridge::Parse() {
 }
 
 void Http1Bridge::SubmitRequest() {
-  exchange_.is_old = parser_.http_minor == 0;
-  if (exchange_.is_old || llhttp_should_keep_alive(&parser_) == 0) keeps_alive_ = false;
-  if (!exchange_.is_old && parser_.method == HTTP_POST) exchange_.target += kChunksQuery;
-  std::vector<nghttp2_nv> fields = {
-      FieldOf(":method", llhttp_method_name(static_cast<llhttp_method_t>(parser_.method))),
-      FieldOf(":scheme", "http"), FieldOf(":path", exchange_.target)};
+  const client::HttpParser::Message& request = parser_.message();
+  exchange_.is_old = request.is_old;
+  if (!request.keeps_alive) keeps_alive_ = false;
+  std::string path = request.target;
+  if (!exchange_.is_old && request.method == "POST") path += kChunksQuery;
+  std::vector<nghttp2_nv> fields = {FieldOf(":method", request.method), FieldOf(":scheme", "http"),
+                                    FieldOf(":path", path)};
   bool waits = false;
   for (const auto& [name, value] : exchange_.fields) {
     if (IsPassedOn(name, value)) fields.push_back(FieldOf(name, value));
@@ -307,6 +281,7 @@ void Http1Bridge::SubmitRequest() {
   exchange_.stream =
       nghttp2_submit_request(session_, nullptr, fields.data(), fields.size(), &body, nullptr);
   started_ = true;
+  if (exchange_.stream < 0) Close();
 }
 
 void Http1Bridge::BeginResponse() {

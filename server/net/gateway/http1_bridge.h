@@ -1,6 +1,6 @@
 // Turns a client's HTTP/1.1 into HTTP/2, and the server's answers back.
 //
-// So one class of connection serves both, with the same limits. llhttp reads the requests, and
+// So one class of connection serves both, with the same limits. HttpParser reads the requests, and
 // nghttp2 acts as their client. One request is under way at a time, and only the headers that the
 // gateway reads are passed on. To end the connection, the bridge sends the server a GOAWAY.
 //
@@ -9,7 +9,6 @@
 #ifndef RASPUTIN_SERVER_NET_GATEWAY_HTTP1_BRIDGE_H_
 #define RASPUTIN_SERVER_NET_GATEWAY_HTTP1_BRIDGE_H_
 
-#include <llhttp.h>
 #include <nghttp2/nghttp2.h>
 
 #include <cstddef>
@@ -20,6 +19,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "client/console/http/http_parser.h"
 
 namespace rasputin::server {
 
@@ -48,11 +48,8 @@ class Http1Bridge {
   struct Callbacks;
   // One request and its response.
   struct Exchange {
-    std::string target;
     std::vector<std::pair<std::string, std::string>> fields;
-    std::string name;  // This and `value` are the field that is being read.
-    std::string value;
-    size_t head_bytes = 0;
+    size_t field_bytes = 0;
     int32_t stream = 0;  // It is 0 until the head is complete.
     std::string body;    // This has been parsed, but not sent to the server.
     size_t dropped_bytes = 0;
@@ -68,12 +65,14 @@ class Http1Bridge {
 
   bool CanParse() const;
   void Parse();
+  void Take(client::HttpParser::Event event);
+  void Refuse(int status, absl::string_view advice);
   void SubmitRequest();
   void BeginResponse();
   void EndResponse();
   void Close();
 
-  llhttp_t parser_;
+  client::HttpParser parser_;
   nghttp2_session* session_ = nullptr;
   Exchange exchange_;
   std::string input_;   // The parser has not seen these bytes.
