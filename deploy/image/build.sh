@@ -4,7 +4,7 @@
 #   deploy/image/build.sh [--tag NAME] [--programs FOLDER] [--archive FILE]
 #
 #   --tag       the image's name in this machine's storage (default: rasputin:VERSION)
-#   --programs  where rasputind and rasputin are (default: builds them)
+#   --programs  where rasputind and rasputin are (default: builds them as deploy/package.sh does)
 #   --archive   also writes the image as an OCI archive, compressed as a registry keeps it
 #
 # Runs as root. Needs buildah (third_party/install.sh build deploy) and Debian's package archive as
@@ -17,6 +17,8 @@ user=65532
 
 here="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
 root="$here/../.."
+# shellcheck source=deploy/programs.sh
+source "$here/../programs.sh"
 fail() { echo "build.sh: $*" >&2; exit 1; }
 
 tag=""
@@ -36,15 +38,14 @@ done
 [[ "$(id -u)" -eq 0 ]] || fail "run as root: the files of an image belong to it"
 command -v buildah >/dev/null || fail "no buildah: run third_party/install.sh deploy"
 
+scratch="$(mktemp -d)"
+trap 'rm -rf "$scratch"' EXIT
 if [[ -z "$programs" ]]; then
-  (cd "$root" && third_party/bazel.sh build //server:rasputind //client:rasputin)
-  programs="$root/bazel-bin"
-  rasputind="$programs/server/rasputind"
-  rasputin="$programs/client/rasputin"
-else
-  rasputind="$programs/rasputind"
-  rasputin="$programs/rasputin"
+  programs="$scratch"
+  build_programs "$programs"
 fi
+rasputind="$programs/rasputind"
+rasputin="$programs/rasputin"
 for program in "$rasputind" "$rasputin"; do
   [[ -x "$program" ]] || fail "$program is missing"
 done
@@ -55,7 +56,7 @@ date_seconds="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct || echo 0)}"
 revision="$("$rasputind" --version | sed -n 's/.*(commit \([^;]*\);.*/\1/p')"
 
 container="$(buildah from scratch)"
-trap 'buildah rm "$container" >/dev/null' EXIT
+trap 'rm -rf "$scratch"; buildah rm "$container" >/dev/null' EXIT
 rootfs="$(buildah mount "$container")"
 "$here/rootfs.sh" "$rootfs" "$user" "$rasputind" "$rasputin"
 size_bytes="$(du -s --apparent-size --block-size=1 "$rootfs" | cut -f 1)"

@@ -4,11 +4,16 @@
 #
 #   deploy/image/rootfs.sh DESTINATION USER_ID PROGRAM...
 #
-# Libraries come whole from Debian's packages, fetched from the package archive that this machine is
-# set up with; documentation, translations and the like are left out, copyright files are kept.
-# What is installed is recorded under /var/lib/dpkg/status.d, where image scanners look. Runs as
-# root, so that files belong to it.
+# The libraries of the locked toolchain go to /usr/lib/rasputin. All others, and so always glibc,
+# come whole from Debian's packages, fetched from the package archive that this machine is set up
+# with; documentation, translations and the like are left out, copyright files are kept. Those
+# packages are recorded under /var/lib/dpkg/status.d, where image scanners look. Runs as root, so
+# that files belong to it.
 set -euo pipefail
+umask 022
+deploy="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+# shellcheck source=deploy/programs.sh
+source "$deploy/programs.sh"
 
 destination="$(readlink -f "$1")"
 user="$2"
@@ -17,9 +22,19 @@ programs=("$@")
 
 fail() { echo "rootfs.sh: $*" >&2; exit 1; }
 
-libraries() {  # Absolute paths of what the programs load, the loader included.
+install_programs() {
+  local copy=()
+  install -t "$destination/usr/bin" "${programs[@]}"
+  strip --strip-all "$destination"/usr/bin/*
+  [[ "$(toolchain_of "${programs[0]}")" == system ]] ||
+    copy=(--copy-to "$destination/usr/lib/rasputin" --installed-at /usr/lib/rasputin)
+  "$deploy/libraries.py" "${copy[@]}" --notices "$destination/usr/share/doc/rasputin" \
+    "$destination"/usr/bin/* >/dev/null
+}
+
+libraries() {  # Absolute paths of what the programs load from the system, the loader included.
   local output
-  output="$(ldd "${programs[@]}")" || fail "ldd failed: $output"
+  output="$(ldd "$destination"/usr/bin/* | grep -vF "$destination/")" || fail "ldd failed: $output"
   if grep -q 'not found' <<<"$output"; then fail "libraries are missing: $output"; fi
   # "name => /path (address)" or, for the loader, "/path (address)".
   sed -n 's|^\s\(.* => \)\?\(/[^ ]*\) (0x.*|\2|p' <<<"$output" | sort -u
@@ -68,6 +83,14 @@ unpack() {  # FILE.deb
   dpkg-deb -f "$1" >"$destination/var/lib/dpkg/status.d/$name"
 }
 
+# `rasputin etcd` trusts these when it is given no others. The package's own script needs a shell.
+join_root_certificates() {
+  local LC_ALL=C
+  awk 1 "$destination"/usr/share/ca-certificates/mozilla/*.crt \
+    >"$destination/etc/ssl/certs/ca-certificates.crt"
+  rm -rf "$destination"/usr/{sbin/update-ca-certificates,share/ca-certificates}
+}
+
 prune() {
   rm -rf "$destination"/{boot,home,media,mnt,opt,root,srv,tmp,var/backups,var/cache,var/local} \
     "$destination"/{var/lock,var/log,var/mail,var/opt,var/run,var/spool,var/tmp,var/lib/misc} \
@@ -88,21 +111,19 @@ write_names() {
 
 scratch="$(mktemp -d)"
 trap 'rm -rf "$scratch"' EXIT
+lay_out
+install_programs
 mapfile -t needed < <(libraries)
 [[ ${#needed[@]} -gt 0 ]] || fail "no libraries found"
 # base-files says which system this is.
-mapfile -t packages < <({ echo base-files
+mapfile -t packages < <({ echo base-files; echo ca-certificates
   for library in "${needed[@]}"; do package_of "$library"; done; } | sort -u)
 
-lay_out
 (cd "$scratch" && fetch "${packages[@]}")
 for archive in "$scratch"/*.deb; do unpack "$archive"; done
+join_root_certificates
 prune
 write_names
-for program in "${programs[@]}"; do
-  strip --strip-all -o "$scratch/stripped" "$program"
-  install -D -m 0755 "$scratch/stripped" "$destination/usr/bin/$(basename "$program")"
-done
 for library in "${needed[@]}"; do
   [[ -e "$destination$library" ]] || fail "$library is not in the packages ${packages[*]}"
 done

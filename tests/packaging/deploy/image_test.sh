@@ -145,6 +145,12 @@ check_contents() {
   found="$(find "$rootfs" -xdev ! -type l \( -user 65532 -o -perm /002 \) \
     ! -path "*/var/lib/rasputin")"
   [[ -z "$found" ]] || fail "the node's user may write to $found"
+  grep -q 'BEGIN CERTIFICATE' "$rootfs/etc/ssl/certs/ca-certificates.crt" ||
+    fail "the image has no root certificates"
+  for found in boost rocksdb; do
+    grep -rq "$found" "$rootfs"/{usr/share/doc/rasputin/libraries.txt,var/lib/dpkg/status.d} ||
+      fail "the image does not list $found"
+  done
 }
 
 start_by_buildah() {  # FLAG...: more flags for the node.

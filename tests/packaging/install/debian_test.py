@@ -1,7 +1,10 @@
-"""The tarball and the .deb files on a bare Debian 12, without systemd and booted with it."""
+"""The same debs, tarball and wheel on bare Debian 11, 12 and 13, and the debs under systemd."""
 
+import functools
 import os
 import pathlib
+import platform
+import shutil
 import unittest
 
 import harness
@@ -9,32 +12,60 @@ from harness import run, wait_for
 
 APT = "apt-get --yes --no-install-recommends"
 INSTALL = APT + " install /packages/rasputin.deb /packages/rasputin-server.deb"
+REINSTALL = APT + " --reinstall --allow-downgrades install"
+PYTHON = "python3-pip python3-venv"
+UV = "uv=0.12.21"
+RELEASE = "055c51e"  # Version 0.3.0, whose debs depend on the libraries of Debian 12.
+THIS_SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME")
 SETTINGS = "/etc/rasputin/rasputind.conf"
 SERVICE = "rasputin-server"
 GET = "rasputin --timeout=60s kv get greeting"
 SET = "rasputin --timeout=60s kv set greeting hello"
 SHELL = ("env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
          "sh", "-ec")
+AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups env HOME=/tmp"
+AS_SERVICE = "setpriv --reuid=rasputin --regid=rasputin --clear-groups"
 
 
 def setUpModule():
-    """Makes a system of apt and the essential packages, with later downloads in apt's cache."""
-    global BARE
-    BARE = harness.scratch(unittest.addModuleCleanup) / "bare"
-    packages = harness.package("deb", "tarball")
-    run("mmdebstrap", "--variant=apt", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io",
-        f'--customize-hook=cp -r "{packages}" "$1/packages"',
-        f'--customize-hook=chroot "$1" {INSTALL} --download-only systemd logrotate',
-        "bookworm", BARE, *os.environ.get("DEBIAN_MIRROR", "").split())
+    global PACKAGES, SYSTEMS
+    PACKAGES = harness.package("deb", "tarball", "wheel")
+    SYSTEMS = pathlib.Path(os.environ.get("RASPUTIN_SYSTEMS")
+                           or harness.scratch(unittest.addModuleCleanup))
+    SYSTEMS.mkdir(parents=True, exist_ok=True)
+
+
+@functools.cache
+def bare(suite):
+    """Returns a system of apt and the essential packages, with ours in its folder /packages."""
+    root = SYSTEMS / suite
+    if not root.exists():
+        partial = root.with_suffix(".partial")
+        run("rm", "-rf", "--one-file-system", partial)
+        run("mmdebstrap", "--variant=apt", "--skip=cleanup/apt", "--dpkgopt=force-unsafe-io", suite,
+            partial, *os.environ.get("DEBIAN_MIRROR", "").split())
+        partial.rename(root)
+    run("rm", "-rf", root / "packages")
+    shutil.copytree(PACKAGES, root / "packages", ignore=shutil.ignore_patterns("*.tar", "clients"))
+    return root
 
 
 class Machine(harness.TestCase):
-    """A copy of the bare system. Commands run in it as a container, or once it is booted."""
+    """A copy of a bare system. Commands run in it as a container, or once it is booted."""
+
+    suite = THIS_SUITE
+    downloads = ""  # The tests have no network, so these packages wait in apt's cache.
+
+    @classmethod
+    def setUpClass(cls):
+        if cls.suite != THIS_SUITE and not harness.environment():
+            raise unittest.SkipTest("packages of the system's toolchain are for its release only")
+        run("chroot", bare(cls.suite), *SHELL, f"{INSTALL} --download-only {cls.downloads}")
 
     def setUp(self):
         super().setUp()
         self.root = self.folder / "root"
-        run("cp", "-a", BARE, self.root)
+        run("cp", "-a", bare(self.suite), self.root)
         self.enter = ("unshare", "--pid", "--fork", f"--root={self.root}", "--mount-proc")
         self.system = None
 
@@ -50,32 +81,116 @@ class Machine(harness.TestCase):
         self.enter = ("nsenter", "--all", "--target", init)
 
 
-class WithoutSystemdTest(Machine):
+class Debian12Test(Machine):
+    suite = "bookworm"
+    downloads = PYTHON + " pipx"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.uv = run(harness.ROOT / "third_party/conda.sh", UV, code=None).splitlines()[-1]
+
+    def serve_from(self, folder):
+        """A user without rights sets a key, and gets it after a restart."""
+        server = (*self.enter, *SHELL, f"cd /tmp; exec {AS_USER} {folder}/rasputind --single-node "
+                  "--storage-dir=/tmp/data")
+        self.sh("rm -rf /tmp/data")
+        with self.start(*server):
+            self.sh(f"{AS_USER} {folder}/{SET}")
+        with self.start(*server):
+            self.assertEqual(self.sh(f"{AS_USER} {folder}/{GET}"), "hello")
+
     def test_the_tarball_runs_from_a_path_with_spaces_through_links(self):
         self.sh("mkdir '/opt/my tools'; tar -C '/opt/my tools' -xf /packages/*.tar.gz;"
                 "ln -s '/opt/my tools'/*/bin/* /usr/local/bin")
-        server = (*self.enter, *SHELL, "cd /tmp; exec setpriv --reuid=nobody --regid=nogroup "
-                  "--clear-groups rasputind --single-node")
-        with self.start(*server):
-            self.sh(SET)
-        with self.start(*server):
-            self.assertEqual(self.sh(GET), "hello")
+        self.serve_from("/usr/local/bin")
 
-    def test_the_packages_need_no_init_system_and_an_unused_one_leaves_nothing(self):
-        self.sh(f"{APT} install /packages/rasputin-server.deb; ! command -v systemctl")
-        self.assertNotIn("was kept", self.sh(f"{APT} purge {SERVICE}"))
-        self.assertEqual(self.sh("find /etc /usr /var/lib /var/log -name '*rasputin*'"), "")
+    def test_each_deb_installs_alone_and_needs_no_init_system(self):
+        for package, program in (("rasputin", "rasputin"), (SERVICE, "rasputind")):
+            self.sh(f"{APT} install /packages/{package}.deb; ! command -v systemctl")
+            run("chroot", self.root, *SHELL, program + " --version")  # This has no /proc.
+            self.assertNotIn("was kept", self.sh(f"{APT} purge {package}"))
+            self.assertEqual(self.sh("find /etc /usr /var/lib /var/log -name '*rasputin*'"), "")
         self.sh(INSTALL)
-        self.start(*self.enter, *SHELL, "exec setpriv --reuid=rasputin --regid=rasputin "
-                   f"--clear-groups rasputind --config={SETTINGS}")
+        self.start(*self.enter, *SHELL, f"exec {AS_SERVICE} rasputind --config={SETTINGS}")
         self.sh(SET)
         self.assertEqual(self.sh(GET), "hello")
 
+    def test_the_wheel_gives_both_programs_without_root(self):
+        self.sh(f"{APT} install {self.downloads}; {AS_USER} python3 -m venv /tmp/venv")
+        user = (AS_USER + " PIP_NO_INDEX=1 PIP_FIND_LINKS=/usr/share/python-wheels"
+                " PIP_BREAK_SYSTEM_PACKAGES=1 UV_OFFLINE=1")
+        for tool, install, uninstall, folder in (
+                ("/tmp/venv/bin/pip", "install", "uninstall --yes", "/tmp/venv"),
+                ("pip", "install --user", "uninstall --yes", "/tmp/.local"),
+                ("pipx", "install", "uninstall", "/tmp/.local"),
+                ("uv", "tool install", "tool uninstall", "/tmp/.local")):
+            with self.subTest(tool):
+                if tool == "pipx" and tool not in self.downloads:
+                    self.skipTest("this release of Debian has no pipx")
+                if tool == "uv":
+                    if not os.path.isdir(self.uv):
+                        self.skipTest(self.uv)
+                    shutil.copy(self.uv + "/bin/uv", self.root / "usr/local/bin")
+                self.sh(f"{user} {tool} {install} /packages/*.whl")
+                self.serve_from(folder + "/bin")
+                self.sh(f"{user} {tool} {uninstall} rasputin-server")
+                self.assertEqual(self.sh(f"find {folder} -path '*rasputin*' ! -type d"), "")
+
+
+class Debian13Test(Debian12Test):
+    suite = "trixie"
+
+
+class Debian11Test(Debian12Test):
+    """It has the glibc of Ubuntu 20.04, and a dpkg that cannot read zstd."""
+
+    suite = "bullseye"
+    downloads = PYTHON
+
+
+class ReleasedDebsTest(Machine):
+    downloads = "systemd"
+
+    @classmethod
+    def setUpClass(cls):
+        if cls.suite != "bookworm":
+            raise unittest.SkipTest("the released debs can be built only on Debian 12")
+        super().setUpClass()
+        debs = bare(cls.suite) / RELEASE
+        if not (debs / "SHA256SUMS").exists():
+            sources = harness.scratch(cls.addClassCleanup)
+            run("git", "-C", harness.ROOT, "archive", "--output", sources / "all.tar", RELEASE)
+            run("tar", "-xf", "all.tar", cwd=sources)
+            programs = run(harness.ROOT / "tests/released/programs.sh", RELEASE).splitlines()[-1]
+            run(sources / "deploy/package.sh", "--programs", programs, "--output", debs, "deb")
+        run("chroot", debs.parent, *SHELL, f"{REINSTALL} --download-only /{RELEASE}/*.deb")
+
+    def test_the_service_is_upgraded_and_goes_back_one_deb_at_a_time(self):
+        self.sh(APT + " install systemd")
+        self.boot()
+        self.sh(f"{REINSTALL} /{RELEASE}/*.deb; {SET}")
+        running = f"sha256sum </proc/$(systemctl show --value --property=MainPID {SERVICE})/exe"
+        files = "find /usr -path '*rasputin*' | sort"
+        released_program, released_files = self.sh(running), self.sh(files)
+        keys = ["greeting"]
+        for folder in ("packages", RELEASE):
+            for package in (SERVICE, "rasputin"):
+                keys.append(f"{folder}-{package}")
+                self.sh(f"{REINSTALL} /{folder}/{package}.deb; {APT} autoremove")
+                self.sh(SET.replace("greeting", keys[-1]))
+                for key in keys:
+                    self.assertEqual(self.sh(GET.replace("greeting", key)), "hello")
+            self.assertEqual(self.sh(running) == released_program, folder == RELEASE)
+        self.assertEqual(self.sh(files), released_files)
+
 
 class WithSystemdTest(Machine):
+    downloads = "systemd logrotate"
+
     def setUp(self):
         super().setUp()
-        self.sh(APT + " install systemd logrotate")
+        self.sh(f"{APT} install {self.downloads}")
         self.boot()
         self.sh(f"{INSTALL}; {SET}")
 

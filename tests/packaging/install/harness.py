@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -90,6 +91,21 @@ def package(*kinds, **options):
     folder = scratch(unittest.addModuleCleanup) / "the packages"
     run(ROOT / "deploy/package.sh", "--programs", programs(), "--output", folder, *kinds, **options)
     return folder
+
+
+def environment():
+    """Returns the locked environment that the programs were built with, or None."""
+    library = re.search(r"libprotobuf\S* => (.*) \(0x", run("ldd", programs() / "rasputind"))[1]
+    prefix = pathlib.Path(library).resolve().parents[1]
+    return prefix if (prefix / "conda-meta").exists() else None
+
+
+def libraries(folder):
+    """Returns version, licence and its text for each library that a package lists in `folder`."""
+    table = (folder / "libraries.txt").read_text().split("\n\n")[1]
+    return {name: (version, licence,
+                   (folder / f"libraries/{name}_{version}.copyright").read_text(errors="replace"))
+            for name, version, licence in (row.split(None, 2) for row in table.splitlines())}
 
 
 def commit_all(folder):

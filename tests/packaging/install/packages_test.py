@@ -1,11 +1,16 @@
 #!/usr/bin/python3
-"""The .deb files and the tarball, as far as they can be judged without a bare system."""
+"""The .deb files, the tarball and the wheel, as far as they can be judged without a bare system."""
 
+import base64
+import csv
+import hashlib
 import json
 import os
 import re
 import signal
 import tarfile
+import tomllib
+import zipfile
 
 import harness
 from harness import run
@@ -15,9 +20,17 @@ from manual_test import dead_links
 class PackagesTest(harness.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.packages = harness.package("deb", "tarball", umask=0o077)
+        cls.packages = harness.package("deb", "tarball", "wheel", umask=0o077)
         cls.debs = sorted(cls.packages.glob("*.deb"))
         (cls.tarball,) = cls.packages.glob("*.tar.gz")
+        (cls.wheel,) = cls.packages.glob("*.whl")
+        cls.environment = harness.environment()
+        cls.unpacked = harness.scratch(cls.addClassCleanup)
+        run("tar", "-xf", cls.tarball, "--strip-components=1", "-C", cls.unpacked)
+        cls.unzipped = harness.scratch(cls.addClassCleanup)
+        with zipfile.ZipFile(cls.wheel) as wheel:
+            wheel.extractall(cls.unzipped)
+        (cls.wheel_data,) = cls.unzipped.glob("*.data/data")
         cls.root = harness.scratch(cls.addClassCleanup)
         for deb in cls.debs:
             run("dpkg-deb", "--extract", deb, cls.root)
@@ -34,6 +47,10 @@ class PackagesTest(harness.TestCase):
         file.write_text(self.settings.replace("single-node = true", "\n".join(lines)))
         return self.start(self.rasputind, "--config", file, f"--storage-dir={self.folder}/{number}")
 
+    def need_locks(self):
+        if not self.environment:
+            self.skipTest("only the programs of the locked toolchain promise this")
+
     def test_lintian_has_no_error_and_no_warning(self):
         run("lintian", "--fail-on=error,warning", *self.debs)
 
@@ -43,7 +60,8 @@ class PackagesTest(harness.TestCase):
         for name in ("rasputin", "rasputind"):
             self.assertRegex(run(self.root / "usr/bin" / name, "--version"),
                              rf"^{name} {harness.VERSION} \(commit [-\w]+; reads formats: .+\)$")
-        self.assertEqual(run("sha256sum", "-c", "SHA256SUMS", cwd=self.packages).count(": OK"), 3)
+        self.assertEqual(run("sha256sum", "-c", "SHA256SUMS", cwd=self.packages).count(": OK"),
+                         len(list(self.packages.glob("rasputin*"))))
 
     def test_manual_pages_have_the_flags_of_help(self):
         for name, *command in (["rasputind"], ["rasputin", "kv", "import"]):
@@ -55,8 +73,7 @@ class PackagesTest(harness.TestCase):
             self.assertNotIn("Flags:", page)
 
     def test_no_link_of_the_manual_is_dead(self):
-        run("tar", "-xf", self.tarball, "--strip-components=1", "-C", self.folder)
-        self.assertEqual(dead_links(self.folder / "share/doc/rasputin"), [])
+        self.assertEqual(dead_links(self.unpacked / "share/doc/rasputin"), [])
         self.assertEqual(dead_links(self.root / "usr/share/doc/rasputin-server"), [])
 
     def test_every_commented_setting_is_valid(self):
@@ -70,8 +87,7 @@ class PackagesTest(harness.TestCase):
         self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(2379))
 
     def test_one_flag_in_the_environment_lets_the_tarball_serve_a_keyspace(self):
-        run("tar", "-xf", self.tarball, "--strip-components=1", "-C", self.folder)
-        server = self.folder / "bin/rasputind"
+        server = self.unpacked / "bin/rasputind"
         self.assertIn("RASPUTIND_FLAGS", run("env", "RASPUTIND_FLAGS=--etcd", server, code=2))
         # The command line wins.
         self.start("env", "RASPUTIND_FLAGS= --etcd-keyspace=etcd  --cli-port=2379", server,
@@ -86,12 +102,68 @@ class PackagesTest(harness.TestCase):
         self.assertEqual(found, {(self.tarball.name.removesuffix(".tar.gz"), 0, 0, 0o755)})
 
     def test_the_tarball_takes_only_glibc_from_the_system(self):
-        run("tar", "-xf", self.tarball, "--strip-components=1", "-C", self.folder)
-        loaded = set(re.findall(r"=> (\S+)", run("ldd", *self.folder.glob("bin/*"))))
-        foreign = {os.path.basename(path) for path in loaded if str(self.folder) not in path}
+        loaded = set(re.findall(r"=> (\S+)", run("ldd", *self.unpacked.glob("bin/*"))))
+        foreign = {os.path.basename(path) for path in loaded if str(self.unpacked) not in path}
         glibc = {os.path.basename(path) for path in run("dpkg", "--listfiles", "libc6").split()}
         self.assertIn("libc.so.6", foreign)
         self.assertEqual(foreign - glibc, set())
+
+    def test_each_package_lists_its_libraries_with_their_licences(self):
+        compiled_in = {"boost": "Boost Software License", "nlohmann": "Niels Lohmann"}
+        client = {**compiled_in, "grpc": "Apache License", "libstdc": "GNU GENERAL PUBLIC LICENSE"}
+        server = {**client, "rocksdb": "Apache License"}
+        documents = self.root / "usr/share/doc"
+        for folder, expected in (
+                (self.unpacked / "share/doc/rasputin", server),
+                (self.wheel_data / "share/doc/rasputin", server),
+                (documents / "rasputin", client if self.environment else compiled_in),
+                (documents / "rasputin-server", server if self.environment else compiled_in)):
+            listed = harness.libraries(folder)
+            for part, words in expected.items():
+                self.assertTrue(any(part in name and words in text
+                                    for name, (_, _, text) in listed.items()), (folder, part))
+            components = json.loads((folder / "libraries.cdx.json").read_text())["components"]
+            self.assertEqual([one["name"] for one in components], list(listed))
+
+    def test_the_wheel_records_each_file_and_keeps_to_its_own_name_and_folders(self):
+        (record,) = self.unzipped.glob("*.dist-info/RECORD")
+        rows = {self.unzipped / name: rest
+                for name, *rest in csv.reader(record.read_text().splitlines())}
+        self.assertCountEqual(rows, filter(os.path.isfile, self.unzipped.rglob("*")))
+        for path in rows.keys() - {record}:
+            digest = base64.urlsafe_b64encode(hashlib.sha256(path.read_bytes()).digest()).decode()
+            self.assertEqual(rows[path], ["sha256=" + digest[:-1], str(path.stat().st_size)])
+        client = tomllib.loads((harness.ROOT / "client/python/pyproject.toml").read_text())
+        self.assertNotEqual(self.wheel.name.split("-")[0], client["project"]["name"])
+        self.assertEqual({path.parent for path in self.unzipped.rglob("*.so*")},
+                         {self.wheel_data / "libexec/rasputin"})
+
+    def test_no_file_leads_to_the_builder_or_needs_more_than_glibc_2_28(self):
+        self.need_locks()
+        trees = (self.root, self.unpacked, self.unzipped)
+        libraries = [path for tree in trees for path in tree.rglob("*.so*")]
+        programs = [*self.root.glob("usr/bin/*"), *self.unpacked.glob("bin/*"),
+                    *self.unzipped.glob("*/scripts/*")]
+        run("grep", "-lF", "-e", self.environment, "-e", "_placehold_", *libraries, code=1)
+        headers = run("objdump", "--private-headers", *programs, *libraries)
+        places = re.findall(r"R(?:UN)?PATH +(.*)", headers)
+        self.assertEqual(len(places), 6)
+        for place in ":".join(places).split(":"):
+            self.assertRegex(place, r"^(\$ORIGIN/\.\.|/usr)/lib(exec)?/rasputin(-server)?$")
+        self.assertLessEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", headers))), 28)
+        self.assertIn("-manylinux_2_28_", self.wheel.name)
+        self.assertCountEqual([run("dpkg-deb", "--field", deb, "Depends") for deb in self.debs],
+                              ["libc6 (>= 2.28)", "adduser, libc6 (>= 2.28)"])
+
+    def test_the_tarball_serves_on_glibc_2_28(self):
+        self.need_locks()
+        (loader,) = self.environment.glob("*/sysroot/lib64/ld-2.28.so")
+        old = ("env", "LD_BIND_NOW=1", loader, "--inhibit-cache", "--library-path", loader.parent)
+        node = self.start(*old, self.unpacked / "bin/rasputind", "--single-node", cwd=self.folder)
+        self.assertIn("libc-2.28.so", run("cat", f"/proc/{node.pid}/maps"))
+        client = (*old, self.unpacked / "bin/rasputin", "--timeout=60s", "kv")
+        run(*client, "set", "greeting", "hello")
+        self.assertEqual(run(*client, "get", "greeting"), "hello")
 
     def test_one_node_grows_to_three_as_the_readme_says(self):
         first = self.node(1, "single-node = true")

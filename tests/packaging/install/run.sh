@@ -3,11 +3,14 @@
 #
 #   tests/packaging/install/run.sh [--programs FOLDER] [TEST...]
 #
-#   --programs  takes rasputind and rasputin from this folder instead of building them
-#   TEST        debian_test, container_test, workspace_test.FullTest, or a class or case in them
+#   --programs  takes rasputind and rasputin from this folder instead of building them as
+#               deploy/package.sh does
+#   TEST        debian_test, container_test, workspace_test.FullTest, or a class or case in them;
+#               also packages_test, which otherwise runs under Bazel
 #
 # Needs root (exit code 77 without) and Debian's package archive; DEBIAN_MIRROR names a mirror.
 # RASPUTIN_PACKAGES=$PWD/dist tests the packages in that folder instead of building new ones.
+# RASPUTIN_SYSTEMS names a folder, by its absolute path, that keeps the bare systems for later runs.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 
@@ -25,11 +28,11 @@ fi
 cd "$(dirname "$self")/../../.."
 third_party/install.sh build deploy install
 if [[ -z "$programs" ]]; then
-  third_party/bazel.sh build //server:rasputind //client:rasputin
-  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown
   programs="$(mktemp -d)"
   trap 'rm -rf "$programs"' EXIT
-  cp bazel-bin/server/rasputind bazel-bin/client/rasputin "$programs"
+  # shellcheck source=deploy/programs.sh
+  source deploy/programs.sh
+  build_programs "$programs"
 fi
 cd tests/packaging/install
 # Whatever the container tools mount ends with this namespace.
