@@ -1,5 +1,6 @@
 // Tests TLS, tokens and their renewal, for single calls and pipelines, against gRPC's own server.
 
+#include <glog/logging.h>
 #include <gmock/gmock.h>
 #include <grpcpp/security/server_credentials.h>
 #include <grpcpp/server.h>
@@ -53,7 +54,7 @@ grpc::Status Refusal(grpc::StatusCode code, v1::ErrorReason reason) {
   v1::ErrorDetail detail;
   detail.set_reason(reason);
   google::rpc::Status rich;
-  rich.add_details()->PackFrom(detail);
+  CHECK(rich.add_details()->PackFrom(detail));
   return {code, "refused by the test", rich.SerializeAsString()};
 }
 

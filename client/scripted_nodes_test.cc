@@ -1,5 +1,6 @@
 // Tests commits, subscriptions, leases and recipes against nodes that fail at exact moments.
 
+#include <glog/logging.h>
 #include <gmock/gmock.h>
 #include <grpcpp/server.h>
 #include <grpcpp/server_builder.h>
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "client/admin.h"
 #include "client/client.h"
 #include "client/internal/change_cursor.h"
@@ -68,7 +70,7 @@ grpc::Status Silence() { return {grpc::CANCELLED, "silent"}; }
 
 grpc::Status Refusal(grpc::StatusCode code, const std::string& detail) {
   google::rpc::Status rich;
-  rich.add_details()->PackFrom(Parse<v1::ErrorDetail>("reason: ERROR_REASON_" + detail));
+  CHECK(rich.add_details()->PackFrom(Parse<v1::ErrorDetail>("reason: ERROR_REASON_" + detail)));
   return {code, "refused", rich.SerializeAsString()};
 }
 
@@ -94,7 +96,7 @@ class Script {
   template <typename Out>
   grpc::Status Play(const std::string& method, grpc::ServerContext* context,
                     const google::protobuf::Message& request, Out* out) {
-    const Reply reply = Next(method, request.ShortDebugString());
+    const Reply reply = Next(method, api::MessageText(request));
     std::this_thread::sleep_for(reply.delay);
     for (const std::string& text : reply.messages) Send(text, out);
     while (reply.status.error_code() == grpc::CANCELLED && !context->IsCancelled()) {
@@ -274,7 +276,7 @@ TEST_F(Scripted, ACommitGoesToTheLeaderOfItsHomeAndAStaleGetToAFollower) {
   route.mutable_route()->mutable_range()->set_start_key(FullKey(10, "m"));
   route.mutable_route()->mutable_range()->set_end_key(FullKey(10, "n"));
   for (Node* node : {&node_, &leader, &follower}) {
-    node->On("LookupRange", {Say(route.ShortDebugString())});
+    node->On("LookupRange", {Say(api::MessageText(route))});
     node->On("Get", {Say("value: '" + node->address() + "'")});
     node->On("Commit", {Say(node == &leader ? "success: true" : "")});
   }

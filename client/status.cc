@@ -181,7 +181,7 @@ uint64_t OldestVersionOf(const absl::Status& status) {
 }
 
 v1::ErrorReason ReasonOf(const absl::Status& status) {
-  const absl::optional<absl::Cord> payload = status.GetPayload(kReasonUrl);
+  const auto payload = status.GetPayload(kReasonUrl);
   int reason = 0;
   if (!payload.has_value() || !absl::SimpleAtoi(std::string(*payload), &reason)) {
     return v1::ERROR_REASON_UNSPECIFIED;

@@ -188,7 +188,7 @@ class TimeseriesRecorder::Impl {
            left > 0 && cells < api::kRecordCellsMax && bytes < api::kRecordBytesMax / 2;
            ++cells, --left) {
         const std::string cell = backlog_.Pop();
-        request_.add_cells()->ParseFromString(cell);
+        (void)request_.add_cells()->ParseFromString(cell);
         bytes += cell.size();
       }
     }

@@ -1,5 +1,6 @@
 // Early answers in whole stores: when they are given, and how their loss is counted.
 
+#include <glog/logging.h>
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -29,7 +30,7 @@ struct Call final : Completion {
   }
   kv::v1::SetResponse set() const {
     kv::v1::SetResponse set;
-    if (response.has_value()) set.ParseFromString(std::string(response->body));
+    if (response.has_value()) CHECK(set.ParseFromString(std::string(response->body)));
     return set;
   }
   bool early() const { return set().early(); }

@@ -5,7 +5,6 @@
 
 #include <fcntl.h>
 #include <glog/logging.h>
-#include <google/protobuf/stubs/logging.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -32,6 +31,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "api/messages/protobuf_log.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
 #include "client/route/host_port.h"
@@ -239,10 +239,9 @@ void StopInTime(Node* node, const Flags& flags) {
 
 // A request whose text is not UTF-8 is answered with an error; a line of the parser's own for each
 // would let a client fill the log. Why it ends the process, if it does, is worth a line.
-void TakeProtobufLine(google::protobuf::LogLevel level, const char* file, int line,
-                      const std::string& text) {
-  if (level != google::protobuf::LOGLEVEL_FATAL) return;
-  LOG(ERROR) << "Protobuf fails at " << file << ":" << line << ": " << text
+void TakeProtobufLine(const rasputin::api::ProtobufLine& line) {
+  if (!line.is_fatal) return;
+  LOG(ERROR) << "Protobuf fails at " << line.file << ":" << line.line << ": " << line.text
              << " event=library-output";
 }
 
@@ -351,7 +350,7 @@ int main(int argc, char** argv) {
   // The server does not link the gRPC library. If it ever does, this must not make it print tokens.
   unsetenv("GRPC_TRACE");
 
-  google::protobuf::SetLogHandler(TakeProtobufLine);
+  rasputin::api::RedirectProtobufLog(TakeProtobufLine);
 
   FillStandardDescriptors();
   if (const std::string tool = argc > 1 ? argv[1] : ""; tool == "recover" || tool == "verify") {

@@ -13,9 +13,9 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/text/utf8.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/io/zero_copy_stream_impl_lite.h"
-#include "google/protobuf/stubs/common.h"
 
 namespace rasputin::api {
 namespace {
@@ -35,8 +35,7 @@ bool AppendText(absl::string_view text, std::string* key) {
     }
   }
   for (const char byte : kClosing) key->push_back(byte);
-  return is_plain || google::protobuf::internal::IsStructurallyValidUTF8(
-                         text.data(), static_cast<int>(text.size()));
+  return is_plain || IsUtf8(text);
 }
 
 }  // namespace

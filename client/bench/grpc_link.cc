@@ -7,7 +7,6 @@
 #include <grpc/byte_buffer.h>
 #include <grpc/grpc.h>
 #include <grpc/grpc_posix.h>
-#include <grpc/grpc_security.h>
 #include <grpc/support/time.h>
 
 #include <deque>
@@ -20,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/bench/tcp_socket.h"
 #include "client/tls/grpc_channel.h"
+#include "client/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {

@@ -146,7 +146,7 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
 void Load::FollowDirectory(LoopState* state, const std::shared_future<void>& ended) {
   while (ended.wait_for(kProgressInterval) == std::future_status::timeout) {
     if (!state->failed.exchange(false) && LoopClock::now() < routes_expire_) continue;
-    if (Resolve().ok()) std::atomic_store(&state->routes, routes_);
+    if (Resolve().ok()) state->routes = routes_;
   }
 }
 

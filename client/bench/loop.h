@@ -75,10 +75,10 @@ struct LoopState {
   LoopClock::time_point count_from;
   LoopClock::time_point count_until;
   std::atomic<uint64_t> next_new_key{0};
-  std::atomic<uint64_t> progress{0};     // It counts all successes, also those of the warm-up.
-  std::atomic<uint64_t> delivered{0};    // It counts all events, also those of the warm-up.
-  std::atomic<bool> failed{false};       // An operation has failed since the routes were read.
-  std::shared_ptr<const Routes> routes;  // Threads use std::atomic_load and std::atomic_store.
+  std::atomic<uint64_t> progress{0};   // It counts all successes, also those of the warm-up.
+  std::atomic<uint64_t> delivered{0};  // It counts all events, also those of the warm-up.
+  std::atomic<bool> failed{false};     // An operation has failed since the routes were read.
+  std::atomic<std::shared_ptr<const Routes>> routes;
 };
 
 }  // namespace rasputin::client

@@ -57,7 +57,7 @@ absl::string_view CheckSuccess(Action action, uint64_t success) {
 void AddRequestId(uint32_t field, const type::v1::RequestId& id, WireWriter* out) {
   if (id.client_id() == 0) return;
   char* bytes = out->Space(field, id.ByteSizeLong());
-  id.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes));
+  (void)id.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes));
 }
 
 absl::string_view CheckValue(uint64_t key, size_t bytes, absl::string_view value) {

@@ -72,7 +72,7 @@ Worker::Worker(LoopState* state, const Protocol* protocol, Link* link,
 }
 
 absl::Status Worker::FollowRoutes() {
-  std::shared_ptr<const Routes> newest = std::atomic_load(&state_->routes);
+  std::shared_ptr<const Routes> newest = state_->routes;
   absl::Status status;
   if (newest == routes_) return status;
   routes_ = std::move(newest);

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "client/bench/dispatcher.h"
+#include "client/bench/call_dispatcher.h"
 #include "client/bench/link.h"
 #include "client/bench/loop.h"
 #include "client/bench/operation_source.h"
@@ -71,7 +71,7 @@ class Worker {
   std::vector<BenchRequest> requests_;
   std::vector<Slot> slots_;
   OperationSource source_;
-  Dispatcher dispatcher_;
+  CallDispatcher dispatcher_;
   std::shared_ptr<const Routes> routes_;
   std::vector<bool> connected_;  // By address.
   // A slot that is not with the dispatcher is in one of these three lists.

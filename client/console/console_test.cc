@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -102,7 +103,7 @@ TEST_F(ConsoleTest, PassesOnTheParameters) {
   EXPECT_EQ(calls_[0].path, "/rasputin.admin.v1.ClusterService/GetHeatMap");
   admin::v1::GetHeatMapRequest request;
   ASSERT_TRUE(request.ParseFromString(calls_[0].request));
-  EXPECT_EQ(request.ShortDebugString(),
+  EXPECT_EQ(api::MessageText(request),
             "span_seconds: 60 columns: 6 measure: HEAT_MEASURE_WRITES collection_id: 9");
 }
 
@@ -201,7 +202,7 @@ TEST_F(ConsoleTest, AHugeValueIsCutAndThePageGoesOnBehindIt) {
   const Asked asked = Browse("view=keys&name=61ff");
   kv::v1::ScanRequest request;
   ASSERT_TRUE(request.ParseFromString(calls_.at(0).request));
-  EXPECT_EQ(request.ShortDebugString(), R"(start: "a\377" end: "b" limit: 26)");
+  EXPECT_EQ(api::MessageText(request), R"(start: "a\377" end: "b" limit: 26)");
   kv::v1::ScanResponse page;
   page.add_rows()->set_key("a\xff<");
   page.mutable_rows(0)->mutable_value()->assign(1 << 20, '<');

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "client/console/testing/full_message.h"
+#include "google/protobuf/stubs/common.h"
 #include "google/protobuf/util/json_util.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -18,7 +19,11 @@ namespace {
 
 void ExpectAsProtobufPrints(const google::protobuf::Message& message) {
   google::protobuf::util::JsonPrintOptions options;
+#if GOOGLE_PROTOBUF_VERSION < 5026000
   options.always_print_primitive_fields = true;
+#else
+  options.always_print_fields_with_no_presence = true;
+#endif
   options.preserve_proto_field_names = true;
   std::string expected;
   ASSERT_TRUE(google::protobuf::util::MessageToJsonString(message, &expected, options).ok());

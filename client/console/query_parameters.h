@@ -14,10 +14,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "api/text/hex.h"
 
 namespace rasputin::client {
 
@@ -48,10 +48,7 @@ class QueryParameters {
 
   // Returns no bytes for a parameter that is missing. A wrong one is recorded in `status`.
   std::string Bytes(absl::string_view name) {
-    const absl::string_view digits = Text(name);
-    if (digits.size() % 2 == 0 && std::all_of(digits.begin(), digits.end(), absl::ascii_isxdigit)) {
-      return absl::HexStringToBytes(digits);
-    }
+    if (const auto bytes = api::BytesOfHex(Text(name))) return *bytes;
     status_.Update(absl::InvalidArgumentError(
         absl::StrCat("Give ", name, " as two hexadecimal digits for each byte.")));
     return "";

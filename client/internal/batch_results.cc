@@ -2,6 +2,8 @@
 
 #include "client/internal/batch_results.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <string>
@@ -63,7 +65,7 @@ grpc::Status ReasonToRepeat(const BatchResponse& results) {
   if (chosen->detail.has_value()) {
     chosen->detail->mutable_retry_after()->set_seconds(advice.first);
     chosen->detail->mutable_retry_after()->set_nanos(advice.second);
-    rich.add_details()->PackFrom(*chosen->detail);
+    CHECK(rich.add_details()->PackFrom(*chosen->detail));
   }
   return {static_cast<grpc::StatusCode>(chosen->code), chosen->message, rich.SerializeAsString()};
 }

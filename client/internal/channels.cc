@@ -2,17 +2,18 @@
 
 #include "client/internal/channels.h"
 
-#include <grpc/grpc_security.h>
 #include <grpcpp/create_channel.h>
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/client_interceptor.h>
 
+#include <climits>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "client/internal/address_book.h"
 #include "client/tls/grpc_channel.h"
+#include "client/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {
@@ -71,6 +72,8 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMaxMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingIntervalMs);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kStalledSendMs);
+  // Newer versions of gRPC would close a connection after 30 minutes without a call.
+  arguments.SetInt(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, INT_MAX);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);

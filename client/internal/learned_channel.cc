@@ -3,7 +3,6 @@
 #include "client/internal/learned_channel.h"
 
 #include <glog/logging.h>
-#include <grpc/grpc_security.h>
 #include <grpc/support/string_util.h>
 #include <grpcpp/client_context.h>
 #include <grpcpp/completion_queue.h>
@@ -15,6 +14,7 @@
 #include "client/internal/attempt_judge.h"
 #include "client/internal/channels.h"
 #include "client/internal/cluster_header.h"
+#include "client/tls/grpc_credentials.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
 

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/hex.h"
 
 namespace rasputin::client {
 
@@ -36,11 +38,9 @@ std::string ShowShort(const std::string& bytes, bool hex, size_t bytes_max) {
 
 absl::StatusOr<std::string> BytesOf(const std::string& text, bool hex, const std::string& what) {
   if (!hex) return text;
-  if (text.size() % 2 != 0 || !std::all_of(text.begin(), text.end(), absl::ascii_isxdigit)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(what, " must be hexadecimal digits, two for each byte, because of --hex"));
-  }
-  return absl::HexStringToBytes(text);
+  if (auto bytes = api::BytesOfHex(text)) return *std::move(bytes);
+  return absl::InvalidArgumentError(
+      absl::StrCat(what, " must be hexadecimal digits, two for each byte, because of --hex"));
 }
 
 std::string Counted(uint64_t count, const std::string& noun) {

@@ -13,6 +13,7 @@
 
 #include "absl/strings/escaping.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/hex.h"
 #include "client/endpoint_text.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/error_table.h"
@@ -133,7 +134,7 @@ TEST(Vectors, RefusalsNameTheLimitAndTheSize) {
 TEST(Vectors, KeysHaveTheirEndChecksumAndPartition) {
   for (const Json& one : Cases("keys")) {
     SCOPED_TRACE(one.dump());
-    const std::string bytes = absl::HexStringToBytes(one["bytes"].get<std::string>());
+    const std::string bytes = api::BytesOfHex(one["bytes"].get<std::string>()).value();
     EXPECT_EQ(absl::BytesToHexString(EndOfPrefix(bytes)), one["prefix_end"].get<std::string>());
     EXPECT_EQ(api::Crc32c(bytes), one["crc32c"].get<uint32_t>());
     EXPECT_EQ(PartitionOfKey(bytes, 7), one["partition"].get<uint32_t>());

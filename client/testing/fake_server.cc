@@ -65,7 +65,7 @@ grpc::Status ToStatus(const FakeFailure& failure) {
   google::rpc::Status rich;
   rich.set_code(failure.code);
   rich.set_message(failure.message);
-  rich.add_details()->PackFrom(detail);
+  CHECK(rich.add_details()->PackFrom(detail));
   return {code, failure.message, rich.SerializeAsString()};
 }
 

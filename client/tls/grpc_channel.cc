@@ -3,7 +3,6 @@
 #include "client/tls/grpc_channel.h"
 
 #include <glog/logging.h>
-#include <grpc/grpc_security.h>
 #include <openssl/crypto.h>
 
 #include <optional>
@@ -12,6 +11,7 @@
 #include "client/identity/hosts.h"
 #include "client/identity/pem.h"
 #include "client/route/host_port.h"
+#include "client/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {

@@ -7,11 +7,11 @@
 #define RASPUTIN_CLIENT_TLS_GRPC_CHANNEL_H_
 
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 
 #include <string>
 
 #include "client/tls/credentials.h"
+#include "client/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 

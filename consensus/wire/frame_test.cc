@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
+#include "api/messages/message_text.h"
 #include "rasputin/peer/v1/peer.pb.h"
 
 namespace rasputin::consensus::wire {
@@ -356,7 +357,7 @@ TEST(Frame, CarriesTheStampOnBothStreams) {
   ASSERT_TRUE(of_group.ParseFromString(std::string(group)));
   ASSERT_TRUE(of_leases.ParseFromString(std::string(leases)));
   for (const auto& stamp : {of_group.messages(0).stamp(), of_leases.messages(0).stamp()}) {
-    EXPECT_EQ(stamp.ShortDebugString(), "incarnation: 1 sequence: 2 view: 3 lineages: \"four\"");
+    EXPECT_EQ(api::MessageText(stamp), "incarnation: 1 sequence: 2 view: 3 lineages: \"four\"");
   }
 }
 
@@ -374,7 +375,7 @@ TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   EXPECT_EQ(parsed.messages(1).reply().lowest_accepted(), 4u);
   EXPECT_EQ(parsed.messages(1).reply().nonce(), 8u);
   EXPECT_TRUE(parsed.messages(1).reply().supported());
-  EXPECT_EQ(parsed.messages(2).vitals().ShortDebugString(),
+  EXPECT_EQ(api::MessageText(parsed.messages(2).vitals()),
             "fitness: 3 sickness: 2 sync_us: 30 jitter_us: 40 link_jitter_us: 50 "
             "pressure_percent: 60 ping: 70 pong: 80 disk_full: true");
   const absl::StatusOr<LeaseFrame> frame = DecodeLeaseFrame(encoded);

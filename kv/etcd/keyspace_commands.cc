@@ -44,7 +44,7 @@ class ParsedKeyspaceWrite {
     if (!ParseKeyspaceBody(body, write_)) return;
     requests_.reserve(static_cast<size_t>(write_->transactions_size()));
     for (const auto& transaction : write_->transactions()) {
-      auto* request = google::protobuf::Arena::CreateMessage<TxnRequest>(&arena_);
+      auto* request = TxnRequest::default_instance().New(&arena_);
       if (!request->ParseFromString(transaction.request())) {
         requests_.clear();
         return;
@@ -62,7 +62,7 @@ class ParsedKeyspaceWrite {
   alignas(8) char first_block_[4096];
   google::protobuf::Arena arena_{first_block_, sizeof(first_block_)};
   storage::v1::KeyspaceWrite* const write_ =
-      google::protobuf::Arena::CreateMessage<storage::v1::KeyspaceWrite>(&arena_);
+      storage::v1::KeyspaceWrite::default_instance().New(&arena_);
   std::vector<const TxnRequest*> requests_;
 };
 

@@ -62,7 +62,7 @@ bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks)
 
 std::string EncodeLock(const TxnLock& lock) {
   std::string row(1, kFormat);
-  lock.AppendToString(&row);
+  CHECK(lock.AppendToString(&row));
   return row;
 }
 

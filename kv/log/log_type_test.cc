@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "api/text/hex.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
@@ -104,7 +105,7 @@ TEST_F(Partition, IsListedAtOnceWhenItsRemovedRowsWerePassedBefore) {
 
 TEST_F(Partition, HasTheBytesOfTheReadme) {
   Append(1);
-  const std::string key = DataKey(1, absl::HexStringToBytes("73000100000000000000000000"));
+  const std::string key = DataKey(1, api::BytesOfHex("73000100000000000000000000").value());
   EXPECT_EQ(absl::BytesToHexString(edits_.Get(key).value().value()),
             "01000000000000010000"
             "0000000000000000000000000000000100000000000000010000000000000000000000000000000d"

@@ -10,6 +10,7 @@
 
 #include "absl/strings/escaping.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/hex.h"
 #include "google/protobuf/text_format.h"
 #include "gtest/gtest.h"
 #include "kv/engine/testing/memory_engine.h"
@@ -74,7 +75,7 @@ TEST(Crc32c, HasTheStandardCheckValueHoweverTheBytesAreDivided) {
 }
 
 TEST_F(ObjectTypeTest, APieceHasTheDocumentedBytes) {
-  const std::string key = absl::HexStringToBytes("6f00010300000000000000010000000000000000");
+  const std::string key = api::BytesOfHex("6f00010300000000000000010000000000000000").value();
   EXPECT_EQ(absl::BytesToHexString(engine_.Get(DataKey(11, key))->value()),
             "01000000000000000002000000076162");
 }

@@ -12,6 +12,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/hex.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/format/wire.h"
@@ -133,7 +134,7 @@ TEST(SessionClient, ThatAcknowledgesNothingKeepsOnlyItsLatestValues) {
 
 TEST(BriefOutcome, OmitsTheValuesOfACommitsGetsAndDeletions) {
   const std::string whole =
-      absl::HexStringToBytes("08011a070a0508011a01761a07220508011a01761a020a00");
+      api::BytesOfHex("08011a070a0508011a01761a07220508011a01761a020a00").value();
   EXPECT_EQ(absl::BytesToHexString(BriefOutcome(Operation::kCommit, whole)),
             "08011a060a04080138011a062204080128011a020a00");
 }

@@ -181,7 +181,7 @@ void LowerScale(int32_t scale, RunningTotal* total) {
     side->Clear();
     if (!buckets.empty()) side->set_offset(buckets.front().index);
     for (const api::ExponentialBuckets::Bucket& bucket : buckets) {
-      side->mutable_counts()->Resize(bucket.index - side->offset(), 0);
+      while (side->counts_size() < bucket.index - side->offset()) side->add_counts(0);
       side->add_counts(bucket.count);
     }
   }

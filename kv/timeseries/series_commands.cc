@@ -92,7 +92,7 @@ absl::StatusOr<Outcome> FindReceipt(const Command& command, const RecordCommand&
 absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& command,
                                     IndexedBatch* batch) {
   google::protobuf::Arena arena;
-  RecordCommand& record = *google::protobuf::Arena::CreateMessage<RecordCommand>(&arena);
+  RecordCommand& record = *RecordCommand::default_instance().New(&arena);
   absl::Cord body = command.body;
   if (!record.ParseFromArray(body.Flatten().data(), static_cast<int>(body.size())) ||
       !IsValid(scope, record)) {

@@ -46,7 +46,7 @@ class Body {
  private:
   alignas(std::max_align_t) char block_[4096];
   google::protobuf::Arena arena_{block_, sizeof(block_)};
-  Message* const message_ = google::protobuf::Arena::CreateMessage<Message>(&arena_);
+  Message* const message_ = Message::default_instance().New(&arena_);
   bool ok_ = false;
 };
 

@@ -9,6 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "api/messages/message_text.h"
+
 namespace rasputin::kv {
 namespace {
 
@@ -24,7 +26,7 @@ CollectionOptions OptionsFromText(const std::string& text) {
 TEST(KeyspaceOptions, ACreationStoresTheDefaultsButNoSlot) {
   CollectionOptions options;
   ASSERT_TRUE(SettleOptions(COLLECTION_TYPE_ETCD, nullptr, &options).ok());
-  EXPECT_EQ(options.ShortDebugString(),
+  EXPECT_EQ(api::MessageText(options),
             "quota_bytes: 68719476736 keyspace { request_bytes_max: 1572864 operations_max: 128 }");
 }
 
@@ -34,7 +36,7 @@ TEST(KeyspaceOptions, AnUpdateKeepsSlotAndLimitsButMayRemoveQuotaAndUrls) {
       "operations_max: 7 }");
   CollectionOptions options = OptionsFromText("keyspace { operations_max: 8 }");
   ASSERT_TRUE(SettleOptions(COLLECTION_TYPE_ETCD, &before, &options).ok());
-  EXPECT_EQ(options.ShortDebugString(),
+  EXPECT_EQ(api::MessageText(options),
             "keyspace { slot_number: 3 request_bytes_max: 2048 operations_max: 8 }");
 }
 

@@ -2,6 +2,8 @@
 
 #include "range/meta/meta_rows.h"
 
+#include <glog/logging.h>
+
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/io/zero_copy_stream_impl_lite.h"
 
@@ -13,7 +15,7 @@ std::string Serialize(const google::protobuf::Message& message) {
     google::protobuf::io::StringOutputStream stream(&bytes);
     google::protobuf::io::CodedOutputStream coded(&stream);
     coded.SetSerializationDeterministic(true);
-    message.SerializeToCodedStream(&coded);
+    CHECK(message.SerializeToCodedStream(&coded));
   }
   return bytes;
 }

@@ -6,7 +6,6 @@
 #include <grpc/byte_buffer.h>
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 #include <grpc/support/time.h>
 
 #include <cstdint>
@@ -17,6 +16,7 @@
 #include <string>
 
 #include "client/bench/rows.h"
+#include "client/tls/grpc_credentials.h"
 
 namespace rasputin::tests {
 namespace {

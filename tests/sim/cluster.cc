@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/type/v1/comparison.pb.h"
@@ -308,7 +309,7 @@ void Cluster::OnCompared(int node, RangeId range, const type::v1::RangeCompariso
   }
   checkers_.Report("Equal Replicas",
                    absl::StrCat("store ", node + 1, " finds that those of range ", range.value(),
-                                " differ: ", verdict.ShortDebugString()));
+                                " differ: ", api::MessageText(verdict)));
 }
 
 void Cluster::OnDecision(int node, const type::v1::Decision& decision) {

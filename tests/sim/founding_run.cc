@@ -10,6 +10,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
 #include "range/types/merge.h"
@@ -174,7 +175,7 @@ class FoundingRun {
   void CheckReplicas(const FoundedCollection& one) {
     ++stage_.totals["writes"];
     const range::RangeDescriptor& range = RangeAt(one.id);
-    const std::string what = absl::StrCat("a write to ", one.request.ShortDebugString());
+    const std::string what = absl::StrCat("a write to ", api::MessageText(one.request));
     for (const uint64_t store : range::StoresOf(range)) {
       if (one.allowed.count(store) != 0) continue;
       stage_.Violate("Own Replicas", absl::StrCat(what, " goes to store ", store));

@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "client/status.h"
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -63,7 +64,7 @@ void FrontStage::Call(Method method, const google::protobuf::Message& request, R
   std::string name;
   if (cluster.scheduler().trace()) {
     name = absl::StrCat("call at store ", node + 1, " ", request.GetTypeName(), " ",
-                        request.ShortDebugString());
+                        api::MessageText(request));
     cluster.scheduler().Note(name);
   }
   const auto finish = [this, method, name, once = std::make_shared<Replied>(std::move(replied))](

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "client/route/full_key.h"
 #include "range/types/formats.h"
 #include "tests/harness/linearizability/checker.h"
@@ -378,7 +379,7 @@ bool SafetyRun::DirectoryConverges() {
     }
     if (same) return true;
     listed_.clear();
-    for (const RangeDescriptor& range : listed) listed_ += " " + range.ShortDebugString();
+    for (const RangeDescriptor& range : listed) listed_ += " " + api::MessageText(range);
   }
   return false;
 }

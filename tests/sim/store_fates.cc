@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "client/route/full_key.h"
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -286,7 +287,7 @@ void StoreFates::AskPlan(std::function<void(std::string)> done) {
       CHECK(plan.ParseFromString(std::string(result.response.body)));
     }
     plan.clear_done();
-    done(plan.ShortDebugString());
+    done(api::MessageText(plan));
   });
 }
 

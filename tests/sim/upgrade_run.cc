@@ -2,6 +2,8 @@
 
 #include "tests/sim/upgrade_run.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -161,15 +163,16 @@ class UpgradeRun {
     request.set_release(release);
     hold_ended_ = false;
     hold_answer_.reset();
-    cluster_.node(0).Call(server::Method::kHoldUpgrade, absl::Cord(request.SerializeAsString()),
-                          7 * kSecond, [this](const FrontAnswer& answer) {
-                            hold_ended_ = true;
-                            if (!Succeeded(answer)) return;
-                            hold_answer_.emplace().ParseFromString(std::string(answer.result.body));
-                            for (const std::string& failure : hold_answer_->failures()) {
-                              report_.refusals.push_back(failure);
-                            }
-                          });
+    cluster_.node(0).Call(
+        server::Method::kHoldUpgrade, absl::Cord(request.SerializeAsString()), 7 * kSecond,
+        [this](const FrontAnswer& answer) {
+          hold_ended_ = true;
+          if (!Succeeded(answer)) return;
+          CHECK(hold_answer_.emplace().ParseFromString(std::string(answer.result.body)));
+          for (const std::string& failure : hold_answer_->failures()) {
+            report_.refusals.push_back(failure);
+          }
+        });
     for (int steps = 0; steps < 160 && !hold_ended_; ++steps) Run(50 * kMillisecond);
     return hold_answer_;
   }
@@ -285,11 +288,11 @@ class UpgradeRun {
     request.mutable_store()->set_peer_address("joiner:1");
     request.set_join_token(1);
     request.set_known_version(programs_.back().options.known_version);
-    cluster_.node(AnyNode()).Call(server::Method::kJoin, absl::Cord(request.SerializeAsString()),
-                                  3 * kSecond, [this](const FrontAnswer& answer) {
-                                    if (Succeeded(answer))
-                                      joined_.ParseFromString(std::string(answer.result.body));
-                                  });
+    cluster_.node(AnyNode()).Call(
+        server::Method::kJoin, absl::Cord(request.SerializeAsString()), 3 * kSecond,
+        [this](const FrontAnswer& answer) {
+          if (Succeeded(answer)) CHECK(joined_.ParseFromString(std::string(answer.result.body)));
+        });
   }
 
   void Run(RealTime length) {
@@ -314,7 +317,7 @@ class UpgradeRun {
     const auto read =
         range::AnswerMetaQuery(absl::Cord(query.SerializeAsString()), replica.engine());
     storage::v1::MetaQueryResult meta;
-    meta.ParseFromString(std::string(read.value().response));
+    CHECK(meta.ParseFromString(std::string(read.value().response)));
     for (const auto& store : meta.stores()) {
       const int node = static_cast<int>(store.store_id()) - 1;
       uint32_t oldest = programs_[node].options.known_version;

@@ -3,10 +3,10 @@
 #include "client/c/src/arguments.h"
 
 #include "absl/strings/str_cat.h"
+#include "api/text/utf8.h"
 #include "client/limits.h"
 #include "client/route/prefix.h"
 #include "client/status.h"
-#include "google/protobuf/stubs/common.h"
 
 namespace rasputin::client::c {
 namespace {
@@ -75,7 +75,7 @@ std::string Arguments::Bytes(rasputin_bytes bytes, const char* name) {
 
 std::string Arguments::Text(rasputin_bytes text, const char* name) {
   std::string copy = Bytes(text, name);
-  if (!google::protobuf::internal::IsStructurallyValidUTF8(copy)) {
+  if (!api::IsUtf8(copy)) {
     Refuse(absl::StrCat(name, " is not UTF-8"));
   }
   return copy;

@@ -2,6 +2,7 @@
 
 #include "client/cli/monitoring/console_calls.h"
 
+#include <glog/logging.h>
 #include <pthread.h>
 
 #include <chrono>
@@ -43,7 +44,7 @@ template <typename Response>
 absl::StatusOr<std::string> JoinedAnswers(const std::unique_ptr<Reader<Response>>& reader) {
   std::string joined;
   const absl::Status status = reader->ForEach([&joined](const Response& response) {
-    response.AppendToString(&joined);
+    CHECK(response.AppendToString(&joined));
     return joined.size() < kDataStreamBytesMax;
   });
   if (status.ok()) return joined;

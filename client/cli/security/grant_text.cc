@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "api/text/hex.h"
 #include "client/cli/context/scan_range.h"
 #include "client/output/output.h"
 
@@ -59,10 +59,11 @@ absl::Status ParseKey(absl::string_view text, std::string* key) {
       continue;
     }
     const absl::string_view digits = text.substr(i + 1, 2);
-    if (digits.size() != 2 || !std::all_of(digits.begin(), digits.end(), absl::ascii_isxdigit)) {
+    const std::optional<std::string> byte = api::BytesOfHex(digits);
+    if (digits.empty() || !byte.has_value()) {
       return Wrong("two hexadecimal digits must follow a %; write %25 for the sign itself");
     }
-    *key += absl::HexStringToBytes(digits);
+    *key += *byte;
     i += digits.size();
   }
   return absl::OkStatus();
@@ -94,8 +95,8 @@ absl::Status ParseInterval(char form, absl::string_view text, Grant* grant) {
 // `scope` is empty, or begins with the colon.
 absl::StatusOr<Grant> ParseGrant(absl::string_view name, absl::string_view scope) {
   type::v1::Action action = type::v1::ACTION_UNSPECIFIED;
-  type::v1::Action_Parse(absl::StrCat("ACTION_", absl::AsciiStrToUpper(name)), &action);
-  if (action == type::v1::ACTION_UNSPECIFIED) {
+  if (!type::v1::Action_Parse(absl::StrCat("ACTION_", absl::AsciiStrToUpper(name)), &action) ||
+      action == type::v1::ACTION_UNSPECIFIED) {
     return Wrong("a grant begins with read:, write: or manage:, or is inspect, operate or admin");
   }
   Grant grant;

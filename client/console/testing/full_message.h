@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_CONSOLE_TESTING_FULL_MESSAGE_H_
 
 #include <cstdint>
+#include <string>
 
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/message.h"
@@ -48,7 +49,11 @@ inline void FillEveryField(google::protobuf::Message* message) {
         put(&Reflection::SetEnumValue, &Reflection::AddEnumValue, 1);
         break;
       case FieldDescriptor::CPPTYPE_STRING:
-        put(&Reflection::SetString, &Reflection::AddString, field->full_name());
+        if (field->is_repeated()) {
+          into.AddString(message, field, std::string(field->full_name()));
+        } else {
+          into.SetString(message, field, std::string(field->full_name()));
+        }
         break;
       case FieldDescriptor::CPPTYPE_MESSAGE:
         FillEveryField(field->is_repeated() ? into.AddMessage(message, field)

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "api/messages/protobuf_log.h"
 #include "client/route/full_key.h"
-#include "google/protobuf/stubs/logging.h"
 #include "gtest/gtest.h"
 #include "kv/format/wire.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -256,7 +256,7 @@ class RequestCheckProperty : public ::testing::Test {
     }
   }
   void CompareAMillion(const char* kind) {
-    const google::protobuf::LogSilencer quiet;
+    api::RedirectProtobufLog([](const api::ProtobufLine&) {});
     constexpr int kRequests = 1'000'000;
     for (int i = 0; i < kRequests; ++i) {
       if (i % 200 == 0) NewUser();

@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "google/protobuf/text_format.h"
 #include "kv/engine/indexed_batch.h"
 #include "range/meta/meta_state.h"
@@ -140,7 +141,7 @@ TEST_F(AuthCallsTest, ANewTokenIsAtEveryNodeWhenTheCallReturns) {
   EXPECT_LE(cluster_.now.boot - began, std::chrono::milliseconds(5));
   EXPECT_EQ(made.text(), "SECRET");
   EXPECT_EQ(made.token().expires_at_seconds() - made.token().created_at_seconds(), 90u * 86400);
-  EXPECT_EQ(made.change().ShortDebugString(), "revision: 3");
+  EXPECT_EQ(api::MessageText(made.change()), "revision: 3");
   for (const Copy& copy : copies_) EXPECT_EQ(copy.book.tokens_size(), 1);
   EXPECT_FALSE(absl::StrContains(std::string(CALL(ListTokens, "").result->body), "HASH"));
   cluster_.Advance(seconds(30));
@@ -151,7 +152,7 @@ TEST_F(AuthCallsTest, StoresThatAreCutOffOrCannotSaveAreNamed) {
   CutOffStore3();
   copies_[0].saves = false;
   const Instant began = cluster_.now.boot;
-  EXPECT_EQ(BODY(DeleteUser, "name: 'web'").change().ShortDebugString(),
+  EXPECT_EQ(api::MessageText(BODY(DeleteUser, "name: 'web'").change()),
             "revision: 3 unconfirmed_store_ids: 1 unconfirmed_store_ids: 3");
   EXPECT_LE(cluster_.now.boot - began, seconds(1));
   EXPECT_EQ(CODE(DeleteRole, "name: 'shop' wait: true"), Code::kOk);

@@ -81,7 +81,7 @@ google::rpc::Status MakeStatus(absl::StatusCode code, const ErrorDetail& detail,
   google::rpc::Status status;
   status.set_code(static_cast<int>(code));
   status.set_message(message.empty() ? DefaultMessage(detail.reason()) : message);
-  status.add_details()->PackFrom(detail);
+  CHECK(status.add_details()->PackFrom(detail));
   return status;
 }
 

@@ -155,7 +155,7 @@ void ClientLeaseCalls::Start(const ClockReading& now, CallId id, Method method,
   if (!argument.ok()) return calls_->Finish(id, RefuseInvalid(argument.status()));
   const Call call = {id, *argument, deadline};
   version_->Require(now, range::kTransactionsClusterVersion, deadline,
-                    [=](const ClockReading& when, const RangeAnswer& answer) {
+                    [=, this](const ClockReading& when, const RangeAnswer& answer) {
                       if (Fails(call, answer)) return;
                       if (too_late != nullptr) EndAtDeadline(when, call, too_late);
                       (this->*step)(when, call);
@@ -168,18 +168,19 @@ void ClientLeaseCalls::Grant(const ClockReading& now, const Call& call) {
   if (const Caller* caller = calls_->CallerOf(call.id))
     grant.mutable_lease()->set_user(caller->user);
   // Nobody learns the id of a try that has failed, so it does not matter whether that took effect.
-  const auto fails = [=](const ClockReading& when, const RangeAnswer& answer) {
+  const auto fails = [=, this](const ClockReading& when, const RangeAnswer& answer) {
     const Outcome outcome = answer.response.outcome;
     if (outcome == Outcome::kOk || outcome == Outcome::kOverloaded || outcome == Outcome::kDataLoss)
       return Fails(call, answer);
     Repeat(when, call, &ClientLeaseCalls::Grant);
     return true;
   };
-  ids_->Take(now, [=](const ClockReading& when, const RangeAnswer& taken, uint64_t id) mutable {
+  ids_->Take(now, [=, this](const ClockReading& when, const RangeAnswer& taken,
+                            uint64_t id) mutable {
     if (fails(when, taken)) return;
     grant.set_lease_id(id);
     ranges_->Grant(when, grant, std::min(call.deadline, when.boot + kGrantTime),
-                   [=](const ClockReading& later, const RangeAnswer& answer, const Result&) {
+                   [=, this](const ClockReading& later, const RangeAnswer& answer, const Result&) {
                      if (fails(later, answer)) return;
                      ++counters_->client_leases_granted;
                      lease::v1::GrantResponse response;
@@ -193,7 +194,7 @@ void ClientLeaseCalls::KeepAlive(const ClockReading& now, const Call& call) {
   const ClientLeaseRead read = LeaseRanges::ReadFor(
       calls_->CallerOf(call.id), ClientLeaseRead::KIND_KEEP_ALIVE, call.argument);
   ranges_->Ask(now, read, call.deadline,
-               [=](const ClockReading&, const RangeAnswer& answer, const Result& result) {
+               [=, this](const ClockReading&, const RangeAnswer& answer, const Result& result) {
                  if (Fails(call, answer, result)) return;
                  lease::v1::KeepAliveResponse response;
                  response.set_ttl_ms(result.lease().ttl_ms());
@@ -207,30 +208,31 @@ void ClientLeaseCalls::Revoke(const ClockReading& now, const Call& call) {
   ClientLeaseRead read =
       LeaseRanges::ReadFor(calls_->CallerOf(call.id), ClientLeaseRead::KIND_REVOKE, call.argument);
   read.set_period_ms(ttl_min_ms_);
-  const auto on_end = [=](const ClockReading& when, const LeaseSweeper::Ids& ended) {
+  const auto on_end = [=, this](const ClockReading& when, const LeaseSweeper::Ids& ended) {
     if (ended.empty()) return Repeat(when, call, &ClientLeaseCalls::Revoke);
     ++counters_->client_leases_revoked;
     Sweep(when, call);
   };
-  ranges_->Ask(now, read, call.deadline,
-               [=](const ClockReading& when, const RangeAnswer& answer, const Result& result) {
-                 if (answer.response.outcome != Outcome::kOk)
-                   return Repeat(when, call, &ClientLeaseCalls::Revoke);
-                 switch (result.state()) {
-                   case Result::STATE_ABSENT:
-                     return calls_->Finish(call.id, CallResult());
-                   case Result::STATE_RUN_OUT:
-                     return sweeper_->End(when, result.leadership(), {call.argument}, on_end);
-                   case Result::STATE_ENDED:
-                     return Sweep(when, call);
-                   default:
-                     return calls_->Finish(call.id, RefuseForeignLease());
-                 }
-               });
+  ranges_->Ask(
+      now, read, call.deadline,
+      [=, this](const ClockReading& when, const RangeAnswer& answer, const Result& result) {
+        if (answer.response.outcome != Outcome::kOk)
+          return Repeat(when, call, &ClientLeaseCalls::Revoke);
+        switch (result.state()) {
+          case Result::STATE_ABSENT:
+            return calls_->Finish(call.id, CallResult());
+          case Result::STATE_RUN_OUT:
+            return sweeper_->End(when, result.leadership(), {call.argument}, on_end);
+          case Result::STATE_ENDED:
+            return Sweep(when, call);
+          default:
+            return calls_->Finish(call.id, RefuseForeignLease());
+        }
+      });
 }
 
 void ClientLeaseCalls::Sweep(const ClockReading& now, const Call& call) {
-  sweeper_->Sweep(now, {call.argument}, [=](const ClockReading& when, bool complete) {
+  sweeper_->Sweep(now, {call.argument}, [=, this](const ClockReading& when, bool complete) {
     if (!complete) return Repeat(when, call, &ClientLeaseCalls::Sweep);
     calls_->Finish(call.id, CallResult());
   });
@@ -239,16 +241,17 @@ void ClientLeaseCalls::Sweep(const ClockReading& now, const Call& call) {
 void ClientLeaseCalls::Get(const ClockReading& now, const Call& call) {
   const ClientLeaseRead read = LeaseRanges::ReadFor(calls_->CallerOf(call.id),
                                                     ClientLeaseRead::KIND_DESCRIBE, call.argument);
-  ranges_->Ask(now, read, call.deadline,
-               [=](const ClockReading& when, const RangeAnswer& answer, const Result& result) {
-                 if (Fails(call, answer, result)) return;
-                 const auto listing = std::make_shared<Listing>();
-                 listing->call = call;
-                 listing->response.set_ttl_ms(result.lease().ttl_ms());
-                 listing->response.set_remaining_ms(result.remaining_ms());
-                 listing->response.set_user(result.lease().user());
-                 ListPage(when, listing);
-               });
+  ranges_->Ask(
+      now, read, call.deadline,
+      [=, this](const ClockReading& when, const RangeAnswer& answer, const Result& result) {
+        if (Fails(call, answer, result)) return;
+        const auto listing = std::make_shared<Listing>();
+        listing->call = call;
+        listing->response.set_ttl_ms(result.lease().ttl_ms());
+        listing->response.set_remaining_ms(result.remaining_ms());
+        listing->response.set_user(result.lease().user());
+        ListPage(when, listing);
+      });
 }
 
 void ClientLeaseCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
@@ -256,14 +259,14 @@ void ClientLeaseCalls::List(const ClockReading& now, CallId id, const absl::Cord
   const auto list = DecodeRequest<lease::v1::ListRequest>(request);
   if (!list.ok()) return calls_->Finish(id, RefuseInvalid(list.status()));
   const Call call = {id, list->after(), deadline};
-  const auto on_found = [=](const ClockReading& when, const RangeAnswer& answer,
-                            const MetaClient::Collection& leases) {
+  const auto on_found = [=, this](const ClockReading& when, const RangeAnswer& answer,
+                                  const MetaClient::Collection& leases) {
     if (Fails(call, answer)) return;
     if (!leases.ready() || call.argument == ~uint64_t{0}) return calls_->Finish(id, CallResult());
     ScanLeases(when, call);
   };
   version_->Require(now, range::kTransactionsClusterVersion, deadline,
-                    [=](const ClockReading& when, const RangeAnswer& answer) {
+                    [=, this](const ClockReading& when, const RangeAnswer& answer) {
                       if (!Fails(call, answer)) ranges_->FindCollection(when, deadline, on_found);
                     });
 }
@@ -274,7 +277,7 @@ void ClientLeaseCalls::ScanLeases(const ClockReading& now, const Call& call) {
   dispatcher_->Send(now,
                     ItemRead(kv::Operation::kScan, ranges_->collection_id(), scan.start(),
                              absl::Cord(scan.SerializeAsString()), call.deadline),
-                    [=](const ClockReading&, RangeAnswer answer) {
+                    [=, this](const ClockReading&, RangeAnswer answer) {
                       auto page = DecodeRangeAnswer<kv::v1::ScanResponse>(&answer);
                       if (Fails(call, answer)) return;
                       if (const auto next = KeyAfterRange(answer.descriptor, "");
@@ -288,16 +291,16 @@ void ClientLeaseCalls::ScanLeases(const ClockReading& now, const Call& call) {
 
 void ClientLeaseCalls::ListPage(const ClockReading& now, const std::shared_ptr<Listing>& listing) {
   const Call call = listing->call;
-  const auto on_checked = [=](const ClockReading& when, const RangeAnswer& failure,
-                              LeaseRanges::Rows keys) {
+  const auto on_checked = [=, this](const ClockReading& when, const RangeAnswer& failure,
+                                    LeaseRanges::Rows keys) {
     if (Fails(call, failure)) return;
     listing->page = std::move(keys);
     listing->next = 0;
     ListKeys(when, listing);
   };
   sweeper_->ReadPage(now, {call.argument}, listing->resume_key, call.deadline,
-                     [=](const ClockReading& when, const RangeAnswer& answer,
-                         LeaseRanges::Rows keys, const std::string& resume_key) {
+                     [=, this](const ClockReading& when, const RangeAnswer& answer,
+                               LeaseRanges::Rows keys, const std::string& resume_key) {
                        if (Fails(call, answer)) return;
                        listing->resume_key = resume_key;
                        ranges_->CheckKeys(when, std::move(keys), call.deadline, on_checked);
@@ -334,8 +337,8 @@ void ClientLeaseCalls::FindName(const ClockReading& now, const std::shared_ptr<L
   storage::v1::MetaQuery query;
   query.set_collection_id(collection_id);
   meta_->Query(now, query, listing->call.deadline,
-               [=](const ClockReading& when, const RangeAnswer& answer,
-                   const storage::v1::MetaQueryResult& result) {
+               [=, this](const ClockReading& when, const RangeAnswer& answer,
+                         const storage::v1::MetaQueryResult& result) {
                  if (Fails(listing->call, answer)) return;
                  listing->names[collection_id] =
                      result.collections().empty() ? "" : result.collections(0).name();
@@ -344,7 +347,7 @@ void ClientLeaseCalls::FindName(const ClockReading& now, const std::shared_ptr<L
 }
 
 void ClientLeaseCalls::Repeat(const ClockReading& now, const Call& call, Step step) {
-  dispatcher_->After(now, kPause, [=](const ClockReading& when) {
+  dispatcher_->After(now, kPause, [=, this](const ClockReading& when) {
     if (calls_->Contains(call.id)) (this->*step)(when, call);
   });
 }
@@ -357,7 +360,7 @@ void ClientLeaseCalls::EndAtDeadline(const ClockReading& now, const Call& call,
                                               rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN, message));
   }
   dispatcher_->After(now, std::min(kTimerMax, call.deadline - now.boot),
-                     [=](const ClockReading& when) { EndAtDeadline(when, call, message); });
+                     [=, this](const ClockReading& when) { EndAtDeadline(when, call, message); });
 }
 
 // A call that has gone fails too. Its caller would pass for an anonymous one, who may do anything.

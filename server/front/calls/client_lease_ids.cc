@@ -48,7 +48,7 @@ void ClientLeaseIds::Advance(const ClockReading& now) {
 void ClientLeaseIds::CreateRange(const ClockReading& now,
                                  const MetaClient::Collection& collection) {
   founder_->Found(now, collection, deadline_,
-                  [=](const ClockReading& when, const RangeAnswer& answer) {
+                  [=, this](const ClockReading& when, const RangeAnswer& answer) {
                     if (Fails(when, answer)) return;
                     storage::v1::MetaCommand command;
                     command.mutable_collection_ready()->set_collection_id(collection.id());
@@ -69,8 +69,8 @@ void ClientLeaseIds::AdvanceAfter(const ClockReading& now,
 void ClientLeaseIds::Count(const ClockReading& now, const std::string& start, uint64_t so_far) {
   storage::v1::ClientLeaseRead read;
   read.set_kind(storage::v1::ClientLeaseRead::KIND_COUNT);
-  const auto on_answer = [=](const ClockReading& when, const RangeAnswer&,
-                             const LeaseRanges::Result& result) {
+  const auto on_answer = [=, this](const ClockReading& when, const RangeAnswer&,
+                                   const LeaseRanges::Result& result) {
     const uint64_t sum = so_far + result.counted();
     if (!result.resume_key().empty()) return Count(when, result.resume_key(), sum);
     if (sum < kLeasesMax) return Reserve(when);

@@ -2,6 +2,8 @@
 
 #include "server/front/calls/hidden_ranges.h"
 
+#include <glog/logging.h>
+
 #include "google/rpc/status.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/calls/call_status.h"
@@ -22,7 +24,7 @@ void HideInDetail(const Caller* caller, const client::Router& router, std::strin
   // The bounds of a grant may be longer than those of the range.
   range::RangeDescriptor* range = parsed.mutable_range();
   if (!CutRange(caller, router, range) || !FitsDetail(*range)) parsed.clear_range();
-  parsed.SerializeToString(detail);
+  CHECK(parsed.SerializeToString(detail));
 }
 
 void HideInStatus(const Caller* caller, const client::Router& router, std::string* status) {
@@ -31,7 +33,7 @@ void HideInStatus(const Caller* caller, const client::Router& router, std::strin
   if (!parsed.ParseFromString(*status)) return status->clear();
   for (auto& detail : *parsed.mutable_details())
     HideInDetail(caller, router, detail.mutable_value());
-  parsed.SerializeToString(status);
+  CHECK(parsed.SerializeToString(status));
 }
 
 }  // namespace rasputin::server

@@ -43,7 +43,8 @@ TEST(StrictRequest, NamesAnUnknownFieldAtAnyDepth) {
     unknown->AddVarint(77, 1);
     const absl::Status refused = Check(request.SerializeAsString());
     EXPECT_TRUE(absl::IsInvalidArgument(refused));
-    EXPECT_EQ(refused.message().find("field 77 of " + message->GetDescriptor()->name()), 0u)
+    EXPECT_EQ(
+        refused.message().find("field 77 of " + std::string(message->GetDescriptor()->name())), 0u)
         << refused;
     unknown->Clear();
   }

@@ -408,8 +408,7 @@ void TxnRequest::BindCollections() {
 absl::Status ParseTxnRequest(const absl::Cord& encoded, const kv::Limits& limits,
                              TxnRequest* request) {
   const auto storage = std::make_shared<Storage>();
-  request->transaction = {storage,
-                          google::protobuf::Arena::CreateMessage<Transaction>(&storage->arena)};
+  request->transaction = {storage, Transaction::default_instance().New(&storage->arena)};
   return Parser(encoded, limits, request).Parse();
 }
 

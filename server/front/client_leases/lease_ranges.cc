@@ -88,20 +88,21 @@ ClientLeaseRead LeaseRanges::ReadFor(const Caller* caller, ClientLeaseRead::Kind
 void LeaseRanges::Ask(const ClockReading& now, const ClientLeaseRead& read, Instant deadline,
                       Done done) {
   if (!collection_.ready()) {
-    return FindCollection(
-        now, deadline,
-        [=](const ClockReading& when, RangeAnswer answer, const MetaClient::Collection& found) {
-          if (found.ready()) return Ask(when, read, deadline, done);
-          Result absent;
-          absent.set_state(Result::STATE_ABSENT);
-          done(when, std::move(answer), absent);
-        });
+    return FindCollection(now, deadline,
+                          [=, this](const ClockReading& when, RangeAnswer answer,
+                                    const MetaClient::Collection& found) {
+                            if (found.ready()) return Ask(when, read, deadline, done);
+                            Result absent;
+                            absent.set_state(Result::STATE_ABSENT);
+                            done(when, std::move(answer), absent);
+                          });
   }
-  const auto on_answer = [=](const ClockReading& when, RangeAnswer answer, Result result) {
+  const auto on_answer = [=, this](const ClockReading& when, RangeAnswer answer, Result result) {
     if (result.state() == Result::STATE_RUN_OUT && read.kind() != ClientLeaseRead::KIND_REVOKE) {
       if (when.boot + kEndPause < deadline) {
-        return dispatcher_->After(
-            when, kEndPause, [=](const ClockReading& later) { Ask(later, read, deadline, done); });
+        return dispatcher_->After(when, kEndPause, [=, this](const ClockReading& later) {
+          Ask(later, read, deadline, done);
+        });
       }
       answer.response.outcome = Outcome::kDeadlineExceeded;
       answer.response.message =
@@ -198,7 +199,7 @@ void LeaseRanges::SendPart(const ClockReading& now, const std::shared_ptr<RowJob
              reads ? read.SerializeAsString() : command.SerializeAsString(), job->deadline);
   call.last_key = job->rows[part.back()].full_key;
   Send(now, std::move(call),
-       [=](const ClockReading& when, RangeAnswer answer, const Result& result) {
+       [=, this](const ClockReading& when, RangeAnswer answer, const Result& result) {
          if (answer.must_split) return Divide(when, job, part);
          OnPart(when, job, part, std::move(answer), result);
        });
@@ -228,7 +229,7 @@ void LeaseRanges::OnPart(const ClockReading& now, const std::shared_ptr<RowJob>&
     for (const size_t place : again) SendPart(now, job, {place});
   } else if (now.boot + kLockPause < job->patience_ends) {
     dispatcher_->After(now, kLockPause,
-                       [=](const ClockReading& when) { Divide(when, job, again); });
+                       [=, this](const ClockReading& when) { Divide(when, job, again); });
   } else {
     job->open -= again.size();
   }

@@ -69,16 +69,16 @@ bool LeaseReaper::Run(const ClockReading& now) {
 // for all collections that were seen before it.
 void LeaseReaper::FindCollection(const ClockReading& now, uint64_t highest_seen) {
   finding_ = true;
-  ranges_->FindCollection(
-      now, now.boot + kRequestTime,
-      [=](const ClockReading& when, const RangeAnswer& answer, const MetaClient::Collection&) {
-        if (answer.response.outcome != range::Outcome::kOk) {
-          return dispatcher_->After(when, period_,
-                                    [this](const ClockReading&) { finding_ = false; });
-        }
-        searched_to_ = highest_seen;
-        finding_ = false;
-      });
+  ranges_->FindCollection(now, now.boot + kRequestTime,
+                          [=, this](const ClockReading& when, const RangeAnswer& answer,
+                                    const MetaClient::Collection&) {
+                            if (answer.response.outcome != range::Outcome::kOk) {
+                              return dispatcher_->After(
+                                  when, period_, [this](const ClockReading&) { finding_ = false; });
+                            }
+                            searched_to_ = highest_seen;
+                            finding_ = false;
+                          });
 }
 
 void LeaseReaper::Poll(const ClockReading& now, RangeId range) {
@@ -87,7 +87,7 @@ void LeaseReaper::Poll(const ClockReading& now, RangeId range) {
     counters_->client_leases_counted -= polled_.extract(range).mapped();
     return;
   }
-  const auto poll = [=](const ClockReading& when) { Poll(when, range); };
+  const auto poll = [=, this](const ClockReading& when) { Poll(when, range); };
   if (replica->leader_store != dispatcher_->self()) {
     counters_->client_leases_counted -= std::exchange(polled_.at(range), 0);
     // The child of a split knows no leader until it has started.
@@ -98,8 +98,8 @@ void LeaseReaper::Poll(const ClockReading& now, RangeId range) {
   storage::v1::ClientLeaseRead read;
   read.set_kind(storage::v1::ClientLeaseRead::KIND_LIST_DUE);
   read.set_period_ms(static_cast<uint64_t>(period_ / milliseconds(1)));
-  const auto on_answer = [=](const ClockReading& when, const RangeAnswer& answer,
-                             const LeaseRanges::Result& due) {
+  const auto on_answer = [=, this](const ClockReading& when, const RangeAnswer& answer,
+                                   const LeaseRanges::Result& due) {
     if (answer.response.outcome != range::Outcome::kOk)
       return dispatcher_->After(when, period_ / 10, poll);
     counters_->client_leases_counted +=
@@ -120,7 +120,7 @@ void LeaseReaper::OnDue(const ClockReading& now, RangeId range, const LeaseRange
   const auto poll_later =
       [this, range, next = now.boot + milliseconds(due.remaining_ms())](const ClockReading& when) {
         dispatcher_->After(when, std::max(next - when.boot, Duration::zero()),
-                           [=](const ClockReading& later) { Poll(later, range); });
+                           [=, this](const ClockReading& later) { Poll(later, range); });
       };
   // [T-61] Ends skip admission, and a lease is listed again while its end is under way. A slow log
   // would thus get ever more of them. A few that wait for locks hold up no others.
@@ -129,7 +129,7 @@ void LeaseReaper::OnDue(const ClockReading& now, RangeId range, const LeaseRange
   const bool awaits_end = ending_ >= kEndingMax;
   if (!awaits_end) poll_later(now);
   sweeper_->End(now, due.leadership(), {due.run_out().begin(), due.run_out().end()},
-                [=](const ClockReading& when, const LeaseSweeper::Ids& ended) {
+                [=, this](const ClockReading& when, const LeaseSweeper::Ids& ended) {
                   ending_ -= count;
                   if (awaits_end) poll_later(when);
                   counters_->client_leases_expired += ended.size();
@@ -163,7 +163,7 @@ void LeaseReaper::StartJobs(const ClockReading& now, bool has_time) {
     sweeper_->Sweep(now, leases, release(leases, &to_sweep_));
   }
   if (!to_sweep_.waiting.empty() && !std::exchange(pausing_, true)) {
-    dispatcher_->After(now, kSweepPause, [=](const ClockReading& when) {
+    dispatcher_->After(now, kSweepPause, [=, this](const ClockReading& when) {
       pausing_ = false;
       StartJobs(when, when.boot < now.boot + 2 * kSweepPause);
     });

@@ -124,8 +124,8 @@ void LeaseSweeper::NextPage(const ClockReading& now, const std::shared_ptr<Walk>
   const Walk::Stretch stretch = std::move(walk->stretches.front());
   walk->stretches.pop_front();
   ReadPage(now, stretch.leases, stretch.start, now.boot + kStepTime,
-           [=](const ClockReading& when, const RangeAnswer& answer, Rows keys,
-               const std::string& resume_key) {
+           [=, this](const ClockReading& when, const RangeAnswer& answer, Rows keys,
+                     const std::string& resume_key) {
              if (answer.response.outcome != range::Outcome::kOk) {
                walk->unfinished.insert(stretch.leases.begin(), stretch.leases.end());
              }
@@ -136,7 +136,7 @@ void LeaseSweeper::NextPage(const ClockReading& now, const std::shared_ptr<Walk>
 
 void LeaseSweeper::VisitKeys(const ClockReading& now, const std::shared_ptr<Walk>& walk,
                              Rows keys) {
-  const auto next = [=](const ClockReading& when, const RangeAnswer&, const Rows& judged) {
+  const auto next = [=, this](const ClockReading& when, const RangeAnswer&, const Rows& judged) {
     RemoveAttachments(when, walk, judged);
   };
   if (walk->prunes) return ranges_->CheckKeys(now, std::move(keys), now.boot + kStepTime, next);
@@ -161,7 +161,7 @@ void LeaseSweeper::RemoveAttachments(const ClockReading& now, const std::shared_
   }
   ranges_->Change(now, CommandOf(ClientLeaseEnd::STEP_REMOVE_ROWS), std::move(attachments),
                   now.boot + kStepTime,
-                  [=](const ClockReading& when, const RangeAnswer&, const Rows& judged) {
+                  [=, this](const ClockReading& when, const RangeAnswer&, const Rows& judged) {
                     walk->NoteFailures(judged);
                     NextPage(when, walk);
                   });

@@ -444,7 +444,7 @@ TEST_F(HistoryTest, CombinedSetsKeepTheirOwnTimesToLive) {
   Snapshot();
   kv::v1::BatchRequest batch;
   cluster_.intercept = [&](StoreId, const range::Request& request) {
-    batch.ParseFromString(std::string(request.body));
+    (void)batch.ParseFromString(std::string(request.body));
     return range::Response();
   };
   kv::v1::PipelineRequest pipeline;

@@ -190,7 +190,7 @@ void Holds::OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_
     RangeCloser::Request request;
     request.at = floor;
     request.hold = [this](const ClockReading& when, uint64_t of) { return JointHold(when, of); };
-    auto closed = [=](const ClockReading& when, RangeAnswer answer, RangeCloser::Result) {
+    auto closed = [=, this](const ClockReading& when, RangeAnswer answer, RangeCloser::Result) {
       if (Find(id) == nullptr) return;
       if (answer.response.outcome != Outcome::kOk) return Fail(when, id, std::move(answer));
       OnClosed(when, id, floor, horizon, /*floors_differ=*/false);

@@ -7,6 +7,8 @@
 #ifndef RASPUTIN_SERVER_FRONT_TESTING_FAKE_CLUSTER_H_
 #define RASPUTIN_SERVER_FRONT_TESTING_FAKE_CLUSTER_H_
 
+#include <glog/logging.h>
+
 #include <deque>
 #include <functional>
 #include <map>
@@ -38,7 +40,7 @@ struct FakeCall final : CallCompletion {
   template <typename Message>
   Message Body() const {
     Message message;
-    message.ParseFromString(std::string(result.value().body));
+    CHECK(message.ParseFromString(std::string(result.value().body)));
     return message;
   }
   // Removes the pages that have come so far, and returns them decoded.
@@ -46,7 +48,7 @@ struct FakeCall final : CallCompletion {
   std::vector<Message> TakePages() {
     std::vector<Message> messages;
     for (const std::string& page : std::exchange(encoded_pages, {})) {
-      messages.emplace_back().ParseFromString(page);
+      CHECK(messages.emplace_back().ParseFromString(page));
     }
     return messages;
   }

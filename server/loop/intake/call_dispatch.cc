@@ -172,7 +172,7 @@ CallResult Refuse(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::
   google::rpc::Status status;
   status.set_code(static_cast<int>(result.code));
   status.set_message(ToUtf8(result.message));  // A path in it may be invalid UTF-8.
-  status.add_details()->PackFrom(detail);
+  CHECK(status.add_details()->PackFrom(detail));
   result.details = status.SerializeAsString();
   return result;
 }

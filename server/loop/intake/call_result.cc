@@ -2,6 +2,8 @@
 
 #include "server/loop/intake/call_result.h"
 
+#include <glog/logging.h>
+
 #include "google/rpc/status.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/os/flags/text.h"
@@ -28,7 +30,7 @@ CallResult ToResult(const absl::Status& status) {
   google::rpc::Status rpc;
   rpc.set_code(static_cast<int>(status.code()));
   rpc.set_message(ToUtf8(result.message));  // A path in it may be invalid UTF-8.
-  rpc.add_details()->PackFrom(detail);
+  CHECK(rpc.add_details()->PackFrom(detail));
   result.details = rpc.SerializeAsString();
   return result;
 }

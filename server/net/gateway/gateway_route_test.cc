@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "etcd/rpc.pb.h"
 #include "gtest/gtest.h"
 #include "server/net/transport/grpc_headers.h"
@@ -39,7 +40,7 @@ std::string NextRequest(MessageReader* reader, google::protobuf::Message&& reque
   const std::optional<absl::Cord> message = reader->Take(Encoding::kIdentity);
   if (!message.has_value()) return absl::StrCat("code ", reader->status().raw_code());
   EXPECT_TRUE(request.ParseFromString(std::string(*message)));
-  return request.ShortDebugString();
+  return api::MessageText(request);
 }
 
 TEST(GatewayRoute, AnswersWhatIsNoCallAsEtcdDoes) {

@@ -8,7 +8,6 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "google/protobuf/stubs/logging.h"
 #include "google/protobuf/util/json_util.h"
 #include "google/protobuf/util/type_resolver.h"
 #include "google/protobuf/util/type_resolver_util.h"
@@ -89,8 +88,7 @@ absl::StatusOr<absl::Cord> JsonDecoder::Convert(absl::Cord text) const {
   options.ignore_unknown_fields = true;
   const std::string url = absl::StrCat(kTypeUrlPrefix, "/", type_->full_name());
   std::string message;
-  // Protobuf's own complaints quote keys and values, so they are neither logged nor returned.
-  const google::protobuf::LogSilencer quiet;
+  // Protobuf's own complaints quote keys and values, so they are not returned.
   if (util::JsonToBinaryString(kResolver, url, {json.data(), json.size()}, &message, options)
           .ok()) {
     return absl::Cord(std::move(message));

@@ -21,8 +21,8 @@ namespace rasputin::server {
 
 class JsonDecoder final : public BodyDecoder {
  public:
-  // Protobuf reads 100 levels of messages, and each may stand in an array.
-  static constexpr int kDepthMax = 200;
+  // Newer versions of protobuf read no deeper. A level of a transaction takes three.
+  static constexpr int kDepthMax = 100;
   // This bounds the time of Convert. A transaction needs about 8 values for each operation.
   static constexpr int kValuesMax = 1 << 16;
 

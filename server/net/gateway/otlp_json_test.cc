@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "gtest/gtest.h"
 #include "otlp/otlp.pb.h"
 
@@ -22,7 +23,7 @@ std::string MetricOfJson(const std::string& metric) {
   if (!message.ok()) return std::string(message.status().message());
   opentelemetry::proto::collector::metrics::v1::ExportMetricsServiceRequest request;
   EXPECT_TRUE(request.ParseFromString(*message));
-  return request.resource_metrics(0).scope_metrics(0).metrics(0).ShortDebugString();
+  return api::MessageText(request.resource_metrics(0).scope_metrics(0).metrics(0));
 }
 
 std::string GaugeOfJson(const std::string& point) {

@@ -268,6 +268,17 @@ TEST_F(ClientPortTest, ThousandsOfCancelledCallsDoNotEndTheConnection) {
   Sync(&client);
 }
 
+TEST_F(ClientPortTest, ThousandsOfFramesForClosedStreamsDoNotEndTheConnection) {
+  RawClient client(port());
+  for (int i = 0; i < 3000; ++i) {
+    const uint32_t id = client.Open("/get");
+    client.Frame(NGHTTP2_RST_STREAM, 0, id, RawClient::Number(NGHTTP2_CANCEL));
+    client.Data(id, RawClient::Message("late"));
+  }
+  Sync(&client);
+  EXPECT_TRUE(client.goaways.empty());
+}
+
 TEST_F(ClientPortTest, EveryShapeEndsAtItsDeadline) {
   RawClient client(port());
   for (const char* path : {"/admin", "/scan", "/pipe"}) {

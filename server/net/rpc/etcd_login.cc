@@ -10,7 +10,6 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
-#include "google/protobuf/stubs/logging.h"
 #include "server/front/access/request_check.h"
 #include "server/front/etcd/link/etcd_errors.h"
 #include "server/front/ports/ports.h"
@@ -56,11 +55,7 @@ class LoginHandler final : public StreamHandler {
   CallResult Authenticate(const absl::Cord& bytes) const {
     if (guard_ == nullptr) return EtcdRefusal(EtcdError::kAuthNotEnabled);
     etcdserverpb::AuthenticateRequest request;
-    {
-      // Otherwise a stranger could fill the log with complaints about invalid UTF-8.
-      const google::protobuf::LogSilencer quiet;
-      if (!request.ParseFromString(std::string(bytes))) return EtcdMalformed("it does not parse");
-    }
+    if (!request.ParseFromString(std::string(bytes))) return EtcdMalformed("it does not parse");
     const absl::Status status =
         guard_->LogIn(stream_->remote(), request.name(), request.password());
     if (absl::IsUnauthenticated(status) && stream_->remote().encrypted) {

@@ -137,9 +137,17 @@ TEST_F(ServerPortTest, AStrangerGetsEveryRefusalBeforeItIsEnded) {
 
 TEST_F(ServerPortTest, ResetsThatTheClientProvokesCountAsItsOwn) {
   Run(&home_);
+  int ended = 0;
   for (const bool by_deadline : {false, true}) {
     RawClient client(port());
-    const std::string counted = std::string("wasted_calls\"} ") + (by_deadline ? "2" : "1");
+    // Since 1.67, nghttp2 itself ends the connection at the first overflow of a stream's window.
+    if (!by_deadline && nghttp2_version(0x014300) != nullptr) {
+      client.Frame(NGHTTP2_WINDOW_UPDATE, 0, client.Open("/echo"), RawClient::Number(INT32_MAX));
+      client.AwaitClose();
+      EXPECT_EQ(client.goaways.at(0).code, NGHTTP2_FLOW_CONTROL_ERROR);
+      continue;
+    }
+    const std::string counted = "wasted_calls\"} " + std::to_string(++ended);
     for (int round = 0; registry_.Render().find(counted) == std::string::npos; ++round) {
       ASSERT_LT(round, 100);
       uint32_t id = 0;

@@ -79,7 +79,7 @@ CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
 }
 
 bool CarriesValues(const google::protobuf::MethodDescriptor& method) {
-  const std::string& name = method.full_name();
+  const absl::string_view name = method.full_name();
   return method.service()->full_name() == "rasputin.kv.v1.KvService" ||
          name == "etcdserverpb.KV.Put" || name == "etcdserverpb.KV.DeleteRange" ||
          name == "etcdserverpb.KV.Txn" || name == "rasputin.txn.v1.TxnService.Commit" ||
@@ -126,14 +126,14 @@ Catalog::Catalog() {
   AddFile(grpc::reflection::v1::ServerReflectionRequest::descriptor()->file());
   AddFile(grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()->file());
   // Declares no service, but clients need it to read the details of errors.
-  rasputin::v1::ErrorDetail::descriptor();
+  (void)rasputin::v1::ErrorDetail::descriptor();
   std::sort(services_.begin(), services_.end());
 }
 
 void Catalog::AddFile(const FileDescriptor* file) {
   for (int s = 0; s < file->service_count(); ++s) {
     const google::protobuf::ServiceDescriptor* service = file->service(s);
-    if (!IsOfEtcd(*file)) services_.push_back(service->full_name());
+    if (!IsOfEtcd(*file)) services_.emplace_back(service->full_name());
     for (int m = 0; m < service->method_count(); ++m) {
       const google::protobuf::MethodDescriptor* method = service->method(m);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());

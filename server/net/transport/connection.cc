@@ -223,6 +223,10 @@ struct Connection::Callbacks {
     // By default a connection ends after 1,000 resets, which one stall causes in a busy client.
     // conduct.h has our own rule.
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+    // The same holds for frames that were under way when this side reset their stream.
+    nghttp2_option_set_glitch_rate_limit(option, UINT32_MAX, UINT32_MAX);
+#endif
     nghttp2_session* session = nullptr;
     const auto make =
         self->options_.is_server ? nghttp2_session_server_new3 : nghttp2_session_client_new3;

@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "api/text/hex.h"
 
 namespace rasputin::server {
 namespace {
@@ -205,7 +206,7 @@ std::string PercentDecode(absl::string_view value) {
   for (size_t i = 0; i < value.size(); ++i) {
     if (value[i] == '%' && i + 2 < value.size() && absl::ascii_isxdigit(value[i + 1]) &&
         absl::ascii_isxdigit(value[i + 2])) {
-      text += absl::HexStringToBytes(value.substr(i + 1, 2));
+      text += api::BytesOfHex(value.substr(i + 1, 2)).value();
       i += 2;
     } else {
       text.push_back(value[i]);

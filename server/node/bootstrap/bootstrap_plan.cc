@@ -2,6 +2,8 @@
 
 #include "server/node/bootstrap/bootstrap_plan.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <set>
 
@@ -131,7 +133,7 @@ std::string EncodeBook(const storage::v1::StoreBook& book) {
   google::protobuf::io::StringOutputStream bytes(&encoded);
   google::protobuf::io::CodedOutputStream out(&bytes);
   out.SetSerializationDeterministic(true);
-  book.SerializeToCodedStream(&out);
+  CHECK(book.SerializeToCodedStream(&out));
   out.Trim();
   return encoded;
 }

@@ -3,6 +3,7 @@
 #include "server/node/recovery/recover_command.h"
 
 #include <fcntl.h>
+#include <glog/logging.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -254,7 +255,7 @@ SurvivorReport SurveyStore(const Options& options, const Opened& opened, std::os
   if (!report.ok()) {
     *out << "lost ranges cannot be looked for: " << report.status().message() << "\n";
     SurvivorReport plain;
-    plain.ParseFromString(opened.report.SerializeAsString());
+    CHECK(plain.ParseFromString(opened.report.SerializeAsString()));
     return plain;
   }
   report->set_taken_at_ms(static_cast<uint64_t>(ReadClocks().wall_us / 1000));

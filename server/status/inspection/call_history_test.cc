@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 
+#include "api/messages/message_text.h"
 #include "gtest/gtest.h"
 #include "server/status/inspection/call_figures.h"
 #include "server/status/inspection/heat_memory.h"
@@ -63,12 +64,12 @@ TEST(CallHistory, FiguresAreOfAllStoresEvenIfAClockIsWrong) {
   slow.Join(&survey);
   const admin::v1::GetHeatMapResponse map = MapOfCalls(survey);
   EXPECT_FALSE(map.columns(0).has_calls());
-  EXPECT_EQ(map.columns(1).calls().ShortDebugString(),
+  EXPECT_EQ(api::MessageText(map.columns(1).calls()),
             "per_second: 100 errors_per_second: 2 p50_us: 97 p99_us: 49152");
   EXPECT_TRUE(map.columns(2).has_calls());
-  EXPECT_EQ(map.columns(2).calls().ShortDebugString(), "");
+  EXPECT_EQ(api::MessageText(map.columns(2).calls()), "");
   ASSERT_EQ(map.slowest_calls_size(), 2);
-  EXPECT_EQ(map.slowest_calls(0).ShortDebugString(),
+  EXPECT_EQ(api::MessageText(map.slowest_calls(0)),
             R"(at_ms: 1800000000000 store_id: 2 method: "TxnService/Commit" duration_us: 50000 )"
             R"(code: "UNAVAILABLE")");
 }
@@ -81,7 +82,7 @@ TEST(CallHistory, CallsThatWaitOnPurposeOrInspectDoNotCount) {
   }
   Survey survey;
   node.Join(&survey);
-  EXPECT_EQ(MapOfCalls(survey).columns(1).calls().ShortDebugString(), "");
+  EXPECT_EQ(api::MessageText(MapOfCalls(survey).columns(1).calls()), "");
   EXPECT_EQ(MapOfCalls(survey).slowest_calls_size(), 0);
 }
 

@@ -62,12 +62,13 @@ void AddText(const FieldDescriptor& field, absl::string_view text, AccessLine* l
 
 void AddNumber(const FieldDescriptor& field, uint64_t number, AccessLine* line) {
   if (field.type() == FieldDescriptor::TYPE_BOOL) {
-    line->target[field.name()] = number != 0 ? "true" : "false";
+    line->target[std::string(field.name())] = number != 0 ? "true" : "false";
   } else if (field.type() == FieldDescriptor::TYPE_ENUM) {
     const auto* value = field.enum_type()->FindValueByNumber(static_cast<int>(number));
-    if (value != nullptr) line->target[field.name()] = absl::StrCat("\"", value->name(), "\"");
+    if (value != nullptr)
+      line->target[std::string(field.name())] = absl::StrCat("\"", value->name(), "\"");
   } else if (absl::EndsWith(field.name(), "_id")) {
-    line->target[field.name()] = absl::StrCat(number);
+    line->target[std::string(field.name())] = absl::StrCat(number);
   }
 }
 

@@ -33,7 +33,7 @@ void SilenceGlog() {
   FLAGS_stderrthreshold = google::NUM_SEVERITIES;
   FLAGS_log_prefix = false;
   for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
-    google::SetLogDestination(severity, "");
+    google::SetLogDestination(static_cast<google::LogSeverity>(severity), "");
   }
 }
 

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/messages/message_text.h"
+
 namespace rasputin::server {
 namespace {
 
@@ -32,7 +34,7 @@ TEST(KeyspaceUses, TheSumHasTheLeadersStateAndAllWatches) {
   AddKeyspaceUse(UsesAtNode(false, 1, 9).at(7), &sum);
   AddKeyspaceUse(UsesAtNode(true, 2, 0).at(7), &sum);
   AddKeyspaceUse(UsesAtNode(false, 4, 3).at(7), &sum);
-  EXPECT_EQ(sum.ShortDebugString(),
+  EXPECT_EQ(api::MessageText(sum),
             "revision: 40 live_bytes: 300 old_bytes: 700 watches: 7 watch_lag: 9");
 }
 

@@ -24,7 +24,7 @@ using google::protobuf::Message;
 std::string NameOf(const FieldDescriptor* field) {
   if (field->name() == "lease_id") return "lease";
   if (field->name() == "staleness_max_ms") return "staleness_ms";
-  return field->name() == "page_rows_max" ? "page_size" : field->name();
+  return field->name() == "page_rows_max" ? "page_size" : std::string(field->name());
 }
 
 uint64_t NumberOf(const Json& value) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "kv/format/key.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
@@ -259,7 +260,7 @@ void AsyncSets::Judge(const std::vector<Feed>& feeds) {
     const uint64_t reached = committed_.count(after) != 0 ? read.version() : read.read_version();
     if (!dirty && reached >= after.second) continue;
     stage_->Violate("Early Read", absl::StrCat("a get of at least version ", after.second, " gave ",
-                                               read.ShortDebugString()));
+                                               api::MessageText(read)));
   }
   stage_->Hit(kLost, lost);
   JudgeCounters(lost);

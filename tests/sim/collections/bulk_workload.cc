@@ -150,7 +150,7 @@ void LargeValues::Cas(const std::string& key, const Then& done) {
   request.set_key(key);
   request.set_value(write->value);
   request.set_expected_value(expected);
-  const auto answered = [=](const absl::Cord& bytes) {
+  const auto answered = [=, this](const absl::Cord& bytes) {
     const auto response = Parse<kv::v1::CasResponse>(bytes);
     if (response.success()) {
       stage_->Hit(kSwapped);
@@ -168,7 +168,7 @@ void LargeValues::Delete(const std::string& key, const Then& done) {
   Write* const write = AddWrite(key, /*deletes=*/true);
   kv::v1::DeleteRequest request;
   request.set_key(key);
-  const auto answered = [=](const absl::Cord& bytes) {
+  const auto answered = [=, this](const absl::Cord& bytes) {
     const auto response = Parse<kv::v1::DeleteResponse>(bytes);
     if (!response.found()) return;
     write->version = response.version();
@@ -182,7 +182,7 @@ void LargeValues::Get(const std::string& key, const Then& done) {
   request.set_collection(kCollection);
   request.set_key(key);
   const uint64_t known = KnownAt(key).version;
-  stage_->Call(Method::kGet, request, [=](const Reply& reply) {
+  stage_->Call(Method::kGet, request, [=, this](const Reply& reply) {
     if (reply.ok()) {
       const auto response = Parse<kv::v1::GetResponse>(reply.body);
       sights_.push_back(
@@ -196,7 +196,7 @@ void LargeValues::Scan(uint64_t at, const Then& done) {
   kv::v1::ScanRequest request;
   request.set_collection(kCollection);
   request.set_at(at);
-  stage_->Call(Method::kScan, request, [=](const Reply& reply) {
+  stage_->Call(Method::kScan, request, [=, this](const Reply& reply) {
     NoteScan(reply, at);
     done();
   });

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 
 namespace rasputin::sim::collections::keyspace {
 
@@ -21,7 +22,7 @@ constexpr RealTime kLeaderWait = 500 * kMillisecond;
 std::string TimeText(RealTime time) { return absl::StrCat(time / kMicrosecond, " us"); }
 
 std::string CallText(const KeyCall& call) {
-  return absl::StrCat("{", call.request.ShortDebugString(), "} at store ", call.node + 1, " from ",
+  return absl::StrCat("{", api::MessageText(call.request), "} at store ", call.node + 1, " from ",
                       TimeText(call.began.time), " to ", TimeText(call.ended));
 }
 
@@ -126,8 +127,8 @@ void Judge::JudgeSuccess(const KeyCall& call) {
   }
   if (expected.response.SerializeAsString() != response.SerializeAsString()) {
     return Violate("Answers", CallText(call), " began at revision ", began, " and got {",
-                   response.ShortDebugString(), "} instead of {",
-                   expected.response.ShortDebugString(), "}");
+                   api::MessageText(response), "} instead of {",
+                   api::MessageText(expected.response), "}");
   }
   Count(changed ? "writes judged" : "reads judged");
   if (!changed) return;
@@ -260,7 +261,7 @@ void Judge::JudgeDump(const KeyDump& dump) {
 Judge::Watch Judge::JudgeCreation(const WatchStream& stream, const pb::WatchResponse& response) {
   const WatchStream::Creation& creation = stream.creations.at(response.watch_id());
   Watch watch{&creation, creation.request.start_revision(),
-              absl::StrCat("the watch {", creation.request.ShortDebugString(), "} of ",
+              absl::StrCat("the watch {", api::MessageText(creation.request), "} of ",
                            TimeText(creation.sent.time), " at store ", stream.node + 1)};
   if (watch.next != 0) return watch;
   watch.next = response.header().revision() + 1;
@@ -297,8 +298,8 @@ void Judge::JudgeDelivery(RealTime time, const pb::WatchResponse& response, Watc
   *got.mutable_events() = response.events();
   if (got.SerializeAsString() != expected.SerializeAsString()) {
     Violate(response.events().empty() ? "Progress" : "Watches", watch->name, " got {",
-            got.ShortDebugString(), "} for the revisions ", from, " to ",
-            response.header().revision(), " instead of {", expected.ShortDebugString(), "}");
+            api::MessageText(got), "} for the revisions ", from, " to ",
+            response.header().revision(), " instead of {", api::MessageText(expected), "}");
   }
   Count("events judged", response.events_size());
 }
@@ -324,7 +325,7 @@ void Judge::JudgeStream(const WatchStream& stream) {
     if (response.created() && stream.creations.count(id) != 0 && watches.count(id) == 0)
       watches[id] = JudgeCreation(stream, response);
     if (watches.count(id) == 0)
-      return Violate("Watches", "no open watch expects {", response.ShortDebugString(), "}");
+      return Violate("Watches", "no open watch expects {", api::MessageText(response), "}");
     Watch& watch = watches.at(id);
     const int64_t compacted = response.compact_revision();
     if (compacted != 0 && (compacted <= watch.next || compacted > journal_.CompactedAtMost(time))) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 
 namespace rasputin::sim::collections::keyspace {
 
@@ -184,7 +185,7 @@ bool HasOverlappingWrites(const pb::TxnRequest& request) {
 
 std::string TextOf(const Changes& changes) {
   std::string text;
-  for (const KeyValue& kv : changes) absl::StrAppend(&text, "{", kv.ShortDebugString(), "}");
+  for (const KeyValue& kv : changes) absl::StrAppend(&text, "{", api::MessageText(kv), "}");
   return text.empty() ? "nothing" : text;
 }
 

@@ -3,6 +3,7 @@
 #include "tests/sim/collections/keyspace_watcher.h"
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 
 namespace rasputin::sim::collections::keyspace {
 
@@ -68,7 +69,7 @@ void Watcher::AskForProgress() {
 
 void Watcher::OnResponse(const pb::WatchResponse& response) {
   if (stage_->cluster.scheduler().trace())
-    stage_->cluster.scheduler().Note("a watcher got " + response.ShortDebugString());
+    stage_->cluster.scheduler().Note("a watcher got " + api::MessageText(response));
   const uint64_t snapshots = stream_->node->store_counters().snapshots_installed;
   if (snapshots > snapshots_ && !record_->responses.empty()) stage_->Hit(kWatchedSnapshot);
   snapshots_ = snapshots;

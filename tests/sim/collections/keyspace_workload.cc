@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "tests/sim/collections/bulk_workload.h"
@@ -213,7 +214,7 @@ void KeyspaceClients::End(KeyCall* call, Method method, const Process& process,
       reply.unknown || reply.message == kTimedOut || reply.code == absl::StatusCode::kCancelled;
   if (reply.code == absl::StatusCode::kInvalidArgument && reply.message != kNoKey &&
       reply.message != kDuplicate)
-    stage_->Violate("Errors", call->request.ShortDebugString() + " got " + reply.message);
+    stage_->Violate("Errors", api::MessageText(call->request) + " got " + reply.message);
 }
 
 void KeyspaceClients::Call(Method method, const pb::TxnRequest& request, int node, Ended ended) {
@@ -470,14 +471,14 @@ void KeyspaceClients::Finish() {
   const std::string loaded = TextOf(KeysOf(copied_->keys()));
   if (!stage_->Failed() &&
       (TextOf(KeysOf(dump.keys())) != loaded || dump.revision() < copied_->revision()))
-    stage_->Violate("Loads", "a load of " + loaded + " gave " + dump.ShortDebugString());
+    stage_->Violate("Loads", "a load of " + loaded + " gave " + api::MessageText(dump));
 }
 
 void KeyspaceClients::Judge(const std::vector<Feed>&) {
   const Verdict verdict = JudgeKeyspace(journal_);
   if (!verdict.guarantee.empty()) return stage_->Violate(verdict.guarantee, verdict.details);
   for (const auto& [key, kv] : journal_.model.At(journal_.model.revision())) {
-    if (kv.lease() != 0) stage_->Violate("Leases", kv.ShortDebugString() + " outlives its lease");
+    if (kv.lease() != 0) stage_->Violate("Leases", api::MessageText(kv) + " outlives its lease");
   }
   for (const auto& [name, count] : verdict.totals) stage_->totals[name] += count;
   stage_->Hit(kUnanswered, verdict.unknown_writes_executed);

@@ -253,14 +253,14 @@ class LogClients final : public Workload {
 
   // The ledger needs every outcome, so an append is repeated for as long as that can help.
   void Append(LogLedger* ledger, LogLedger::Append* append, const Then& done) {
-    stage_->Write(Method::kLogAppend, append->request, [=](const Reply& reply) {
+    stage_->Write(Method::kLogAppend, append->request, [=, this](const Reply& reply) {
       ledger->Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
       if (reply.ok()) ledger->OnAnswer(append, Parse<log::v1::AppendResponse>(reply.body));
       append->unknown |= reply.unknown;
       if (append->response.has_value() || !append->unknown ||
           reply.reason == v1::ERROR_REASON_SESSION_EXPIRED)
         return done();
-      stage_->After(100 * kMillisecond, [=] { Append(ledger, append, done); });
+      stage_->After(100 * kMillisecond, [=, this] { Append(ledger, append, done); });
     });
   }
 
@@ -277,7 +277,7 @@ class LogClients final : public Workload {
                   ledger->OnAnswer(append, Parse<log::v1::AppendResponse>(answer.result.body));
                 });
     }
-    Append(ledger, first, [=] { Append(ledger, second, done); });
+    Append(ledger, first, [=, this] { Append(ledger, second, done); });
   }
 
   // A read right after the answer comes before the resolve, and must see the event all the same.
@@ -287,7 +287,7 @@ class LogClients final : public Workload {
     if (LogLedger* other = SomePartition(); other != ledger)
       events.emplace_back(other, DrawAppend(other));
     if (random_.Chance(0.7)) return book_.Place(events, done);
-    book_.Place(events, [=] { Read(ledger, DrawRead(*ledger), done); });
+    book_.Place(events, [=, this] { Read(ledger, DrawRead(*ledger), done); });
   }
 
   log::v1::ReadRequest DrawRead(const LogLedger& ledger) {
@@ -344,20 +344,20 @@ class LogClients final : public Workload {
   void BeMember(LogLedger* ledger, const Then& done) {
     lease::v1::GrantRequest grant;
     grant.set_ttl_ms(random_.Between(100, 250));
-    stage_->Call(Method::kGrantClientLease, grant, [=](const Reply& granted) {
+    stage_->Call(Method::kGrantClientLease, grant, [=, this](const Reply& granted) {
       if (!granted.ok()) return done();
       auto request = RequestFor<log::v1::ClaimRequest>(*ledger);
       *request.mutable_request_id() = stage_->NewRequestId();
       request.set_group(kLogGroup);
       request.set_lease_id(Parse<lease::v1::GrantResponse>(granted.body).lease_id());
-      stage_->Write(Method::kLogClaim, request, [=](const Reply& reply) {
+      stage_->Write(Method::kLogClaim, request, [=, this](const Reply& reply) {
         const auto claim = Parse<log::v1::ClaimResponse>(reply.body);
         if (!claim.success()) return done();
         ledger->group_steps[claim.claim()] = {claim.claim(), claim.next_offset(),
                                               claim.next_offset()};
         if (random_.Chance(0.3)) Release(*ledger, claim.claim());
         stage_->After(random_.ExponentialNs(100 * kMillisecond),
-                      [=] { Consume(ledger, claim, done); });
+                      [=, this] { Consume(ledger, claim, done); });
       });
     });
   }
@@ -384,7 +384,7 @@ class LogClients final : public Workload {
     if (random_.Chance(0.5)) position.set_expected_offset(step.from);
     const std::string receipt = absl::StrCat(kReceiptPrefix, commit.request_id().client_id());
     commit.add_operations()->mutable_set()->set_key(receipt);
-    stage_->Write(Method::kCommit, commit, [=](const Reply& reply) {
+    stage_->Write(Method::kCommit, commit, [=, this](const Reply& reply) {
       const auto response = Parse<txn::v1::CommitResponse>(reply.body);
       ledger->group_unknown |= reply.unknown;
       if (!reply.unknown) receipts_[receipt] = response.success() ? response.version() : 0;

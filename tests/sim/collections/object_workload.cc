@@ -17,6 +17,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
+#include "api/messages/message_text.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/object/object_rows.h"
@@ -180,7 +181,7 @@ class Objects final : public Workload {
   const Write* PutOf(const pb::ObjectInfo& info) {
     if (info.version() == 0) return nullptr;
     const Write* put = journal_.PutOf(info);
-    Demand(put != nullptr, "no put has written " + info.ShortDebugString());
+    Demand(put != nullptr, "no put has written " + api::MessageText(info));
     return put;
   }
 

@@ -2,6 +2,8 @@
 
 #include "tests/sim/collections/order_book.h"
 
+#include <glog/logging.h>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -55,7 +57,7 @@ void OrderBook::Place(const Events& events, const Then& done) {
     append->set_stream(ledger->stream);
     append->set_partition(ledger->partition);
     for (const auto& record : event->request.records())
-      append->add_records()->ParseFromString(record.SerializeAsString());
+      CHECK(append->add_records()->ParseFromString(record.SerializeAsString()));
   }
   if (events.empty() || random.Chance(0.8)) {
     commit.add_operations()->mutable_set()->set_key(

@@ -41,7 +41,7 @@ class LeaseTender {
   void Grant(const std::function<void(uint64_t lease)>& then) {
     lease::v1::GrantRequest grant;
     grant.set_ttl_ms(stage_->ending ? 2000 : stage_->random.Between(200, 600));
-    stage_->Call(Method::kGrantClientLease, grant, [=](const Reply& reply) {
+    stage_->Call(Method::kGrantClientLease, grant, [=, this](const Reply& reply) {
       const uint64_t lease = Parse<lease::v1::GrantResponse>(reply.body).lease_id();
       if (lease != 0) Tend(*kept_.insert(lease).first);
       then(lease);
@@ -61,7 +61,7 @@ class LeaseTender {
   void RequireEnded(uint64_t lease, const std::string& seen) {
     lease::v1::GetRequest get;
     get.set_lease_id(lease);
-    stage_->Call(Method::kGetClientLease, get, [=](const Reply& reply) {
+    stage_->Call(Method::kGetClientLease, get, [=, this](const Reply& reply) {
       if (reply.ok())
         stage_->Violate("Client Leases", absl::StrCat(seen, ", but ", lease, " lives"));
     });
@@ -71,7 +71,7 @@ class LeaseTender {
   void FindListed(uint64_t lease, uint64_t after = 0) {
     lease::v1::ListRequest list;
     list.set_after(after);
-    stage_->Call(Method::kListClientLeases, list, [=](const Reply& reply) {
+    stage_->Call(Method::kListClientLeases, list, [=, this](const Reply& reply) {
       if (!reply.ok()) return;
       const auto page = Parse<lease::v1::ListResponse>(reply.body);
       uint64_t last = after;
@@ -87,7 +87,7 @@ class LeaseTender {
 
  private:
   void Tend(uint64_t lease) {
-    stage_->After(70 * kMillisecond, [=] {
+    stage_->After(70 * kMillisecond, [=, this] {
       if (kept_.count(lease) == 0) return;
       lease::v1::KeepAliveRequest keep;
       keep.set_lease_id(lease);
@@ -118,7 +118,7 @@ class DoorClients {
     scan.set_end(kJobReceipts + std::string("\0queue0", 7));
     stage_->Insist(
         "waiting for the keys of the lock to end with their leases",
-        [=](const Stage::Tried& tried) {
+        [=, this](const Stage::Tried& tried) {
           stage_->Call(Method::kScan, scan, [tried](const Reply& reply) {
             const auto has_rows = [](const absl::Cord& page) {
               return !Parse<kv::v1::ScanResponse>(page).rows().empty();
@@ -172,7 +172,7 @@ class DoorClients {
     *cas.mutable_request_id() = stage_->NewRequestId();
     cas.set_expected_absent(true);
     cas.set_value("by cas");
-    stage_->Write(Method::kCas, cas, [=](const Reply& reply) {
+    stage_->Write(Method::kCas, cas, [=, this](const Reply& reply) {
       const auto response = Parse<kv::v1::CasResponse>(reply.body);
       Require(!reply.ok() || (response.found() && response.version() != 0), "a cas has no version");
       if (!response.success()) return Leave(own);
@@ -185,7 +185,7 @@ class DoorClients {
   void Acquire(Contender* own, int tries) {
     auto acquire = RequestOf<lock::v1::AcquireRequest>(*own);
     acquire.set_no_wait(tries == 0);
-    const auto then = [=](const Reply& reply) {
+    const auto then = [=, this](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
       const auto response = Parse<lock::v1::AcquireResponse>(reply.body);
       if (response.acquired()) return Hold(own, response.token());
@@ -211,21 +211,21 @@ class DoorClients {
     guard->set_version(token);
     work.add_operations()->set_collection(kDoors);
     work.mutable_operations(0)->mutable_set()->set_key("work");
-    const auto then = [=](const Reply& reply) {
+    const auto then = [=, this](const Reply& reply) {
       const auto response = Parse<txn::v1::CommitResponse>(reply.body);
       if (response.success()) own->worked_at = response.version();
       if (!reply.ok() || response.success()) return AskAgain(own);
       leases_->RequireEnded(own->lease, "a holder has lost the lock");
-      stage_->After(100 * kMillisecond, [=] { Leave(own); });
+      stage_->After(100 * kMillisecond, [=, this] { Leave(own); });
     };
     stage_->After(stage_->random.ExponentialNs(20 * kMillisecond),
-                  [=] { stage_->Call(Method::kCommit, work, then); });
+                  [=, this] { stage_->Call(Method::kCommit, work, then); });
   }
 
   void AskAgain(Contender* own) {
     if (stage_->random.Chance(0.7)) return Leave(own);
     stage_->Call(Method::kLockAcquire, RequestOf<lock::v1::AcquireRequest>(*own),
-                 [=](const Reply& reply) {
+                 [=, this](const Reply& reply) {
                    // The lease may end during the call, and take the lock with it.
                    const auto again = Parse<lock::v1::AcquireResponse>(reply.body);
                    Require(!again.acquired() || again.token() == own->token,
@@ -237,7 +237,7 @@ class DoorClients {
   }
 
   void Leave(Contender* own) {
-    const auto drop = [=] {
+    const auto drop = [=, this] {
       leases_->Drop(own->lease);
       own->done();
     };
@@ -269,7 +269,7 @@ class JobClients {
       if (stage_->random.Chance(0.4)) record->set_key(absl::StrCat("k", stage_->random.Below(3)));
       jobs_[record->value()].is_poison = stage_->random.Chance(poison_share_);
     }
-    stage_->Write(Method::kLogProduce, produce, [=](const Reply& reply) {
+    stage_->Write(Method::kLogProduce, produce, [=, this](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
       for (const log::v1::Record& record : produce.records()) {
         jobs_[record.value()].copies_min = reply.ok() ? 1 : 0;
@@ -284,7 +284,7 @@ class JobClients {
     poll.set_group(kJobGroup);
     poll.set_lease_id(lease);
     poll.set_limit(static_cast<uint32_t>(stage_->ending ? 0 : stage_->random.Below(3)));
-    Poll(poll, polls, [=] {
+    Poll(poll, polls, [=, this] {
       leases_->Drop(lease);
       done();
     });
@@ -365,7 +365,7 @@ class JobClients {
     poll.set_leaving(left == 0 || (is_draining_ ? !HasOpenJobs() : stage_->ending));
     // Pages may have one row here, and a poll may read each row of the group more than once.
     stage_->explained_turns += 10 * partitions;
-    stage_->Call(Method::kLogPoll, poll, [=](const Reply& reply) {
+    stage_->Call(Method::kLogPoll, poll, [=, this](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument &&
                   reply.code != absl::StatusCode::kOutOfRange,
               reply.message);
@@ -380,7 +380,7 @@ class JobClients {
       for (const log::v1::Delivery& delivery : response.deliveries()) Take(poll, delivery, &next);
       // The commits race with the next poll, as those with an unknown outcome would.
       stage_->After(stage_->random.ExponentialNs(10 * kMillisecond),
-                    [=] { Poll(next, left - 1, done); });
+                    [=, this] { Poll(next, left - 1, done); });
     });
   }
 

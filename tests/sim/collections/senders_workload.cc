@@ -74,7 +74,7 @@ void AddExplicitPoint(const SentPoint& sent, otlp::Histogram* histogram) {
   constexpr std::array<double, 4> kBounds = {0, 8, 1000, 1e6};
   otlp::HistogramDataPoint* const point = AddHistogramPoint(sent, histogram);
   point->mutable_explicit_bounds()->Add(kBounds.begin(), kBounds.end());
-  point->mutable_bucket_counts()->Resize(kBounds.size() + 1, 0);
+  for (size_t i = 0; i <= kBounds.size(); ++i) point->add_bucket_counts(0);
   for (const double value : SentValues::ValuesOf(sent.values)) {
     const auto bucket = std::lower_bound(kBounds.begin(), kBounds.end(), value) - kBounds.begin();
     ++point->mutable_bucket_counts()->at(static_cast<int>(bucket));
@@ -93,7 +93,7 @@ void AddExponentialPoint(const SentPoint& sent, otlp::ExponentialHistogram* hist
   const int offset = index_of(point->min());
   point->mutable_positive()->set_offset(offset);
   auto* const counts = point->mutable_positive()->mutable_bucket_counts();
-  counts->Resize(index_of(point->max()) - offset + 1, 0);
+  for (int i = index_of(point->max()); i >= offset; --i) counts->Add(0);
   for (const double value : SentValues::ValuesOf(sent.values))
     ++counts->at(index_of(value) - offset);
 }

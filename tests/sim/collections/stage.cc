@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "kv/format/key.h"
 #include "kv/range_state/range_snapshot.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -108,7 +109,7 @@ void Stage::OnAttempt(const std::shared_ptr<OpenWrite>& write, Reply reply) {
   if (write->again != nullptr) return write->again(reply);
   if (reply.body != *write->answer)
     Violate("Exactly Once", absl::StrCat("two answers differ for ", write->request->GetTypeName(),
-                                         " ", write->request->ShortDebugString()));
+                                         " ", api::MessageText(*write->request)));
 }
 
 std::shared_ptr<Stage::OpenStream> Stage::Stream(Method method, const Message& request,
@@ -141,7 +142,7 @@ std::shared_ptr<Stage::OpenStream> Stage::Stream(Method method, const Message& r
   };
   if (cluster.scheduler().trace()) {
     cluster.scheduler().Note(absl::StrCat("stream at store ", stream->node->number() + 1, " ",
-                                          request.GetTypeName(), " ", request.ShortDebugString()));
+                                          request.GetTypeName(), " ", api::MessageText(request)));
   }
   const auto answered = [this, stream](FrontAnswer answer) {
     After(0, [this, stream, reply = ReplyOf(std::move(answer))] { End(stream.get(), reply); });
@@ -156,7 +157,7 @@ void Stage::Send(OpenStream* stream, const Message& message) {
   CHECK(!stream->input.ended);
   if (cluster.scheduler().trace()) {
     cluster.scheduler().Note(absl::StrCat("a stream at store ", stream->node->number() + 1,
-                                          " sends ", message.ShortDebugString()));
+                                          " sends ", api::MessageText(message)));
   }
   stream->input.messages.emplace_back(message.SerializeAsString());
   stream->resumed = true;

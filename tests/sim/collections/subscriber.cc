@@ -4,6 +4,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 
 namespace rasputin::sim::collections {
 
@@ -41,7 +42,7 @@ void Subscriber::OnPage(const change::v1::SubscribeResponse& page) {
         (!unmarked_.empty() && change.version() < unmarked_.back().version())) {
       stage_->Violate("Marks",
                       absl::StrCat("a change of ", collection_, " comes out of order at the mark ",
-                                   mark_, ": ", change.ShortDebugString()));
+                                   mark_, ": ", api::MessageText(change)));
     }
     unmarked_.push_back(change);
   }

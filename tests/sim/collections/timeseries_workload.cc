@@ -18,6 +18,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/messages/message_text.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/series_rows.h"
@@ -374,7 +375,7 @@ class Timeseries final : public Workload {
     for (const auto& [key, cell] : stored) {
       if (row_versions_[key] <= feed.after || row_versions_[key] > feed.mark) continue;
       if (copy[key].SerializeAsString() != cell.SerializeAsString())
-        stage_->Violate("Changes", "a subscriber lacks the cell " + cell.ShortDebugString());
+        stage_->Violate("Changes", "a subscriber lacks the cell " + api::MessageText(cell));
     }
   }
 

@@ -79,9 +79,9 @@ Condition Actions::Unchanged(Fact fact) {
 
 void Actions::Update(const char* kind, const std::string& first, const std::string& second,
                      const Decide& decide, const Then& then) {
-  reader_->Get(first, {}, [=](const Facts& a, uint64_t) {
+  reader_->Get(first, {}, [=, this](const Facts& a, uint64_t) {
     if (a.empty()) return then();
-    reader_->Get(second, {}, [=](const Facts& b, uint64_t) {
+    reader_->Get(second, {}, [=, this](const Facts& b, uint64_t) {
       if (b.empty()) return then();
       Plan plan;
       plan.conditions = {Unchanged(a[0]), Unchanged(b[0])};

@@ -11,6 +11,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/messages/message_text.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -26,17 +27,17 @@ namespace {
 std::string BodyText(const kv::Command& command) {
   switch (command.operation) {
     case Operation::kCommit:
-      return "commit " + Parse<storage::v1::Transaction>(command.body).ShortDebugString();
+      return "commit " + api::MessageText(Parse<storage::v1::Transaction>(command.body));
     case Operation::kPrepare:
-      return "prepare " + Parse<storage::v1::TxnPart>(command.body).ShortDebugString();
+      return "prepare " + api::MessageText(Parse<storage::v1::TxnPart>(command.body));
     case Operation::kCheck:
-      return "check " + Parse<storage::v1::TxnCheck>(command.body).ShortDebugString();
+      return "check " + api::MessageText(Parse<storage::v1::TxnCheck>(command.body));
     case Operation::kResolve:
-      return "resolve " + Parse<storage::v1::TxnResolve>(command.body).ShortDebugString();
+      return "resolve " + api::MessageText(Parse<storage::v1::TxnResolve>(command.body));
     case Operation::kEnd:
-      return "end " + Parse<storage::v1::TxnEnd>(command.body).ShortDebugString();
+      return "end " + api::MessageText(Parse<storage::v1::TxnEnd>(command.body));
     case Operation::kClose:
-      return "close " + Parse<storage::v1::CloseCommand>(command.body).ShortDebugString();
+      return "close " + api::MessageText(Parse<storage::v1::CloseCommand>(command.body));
     default:
       return absl::StrCat("operation ", static_cast<int>(command.operation));
   }

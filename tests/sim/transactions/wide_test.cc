@@ -104,10 +104,10 @@ class Wide : public testing::Test {
   // Makes one call after the other, with a pause in between.
   template <typename Make>
   void Repeat(int node, Method method, Make make, RealTime pause, Tally* tally) {
-    const auto replied = [=, began = stage_.now()](const Reply& reply) {
+    const auto replied = [=, this, began = stage_.now()](const Reply& reply) {
       ++(reply.ok() ? tally->succeeded : tally->failed);
       tally->longest = std::max(tally->longest, stage_.now() - began);
-      stage_.After(pause, [=] { Repeat(node, method, make, pause, tally); });
+      stage_.After(pause, [=, this] { Repeat(node, method, make, pause, tally); });
     };
     stage_.Call(method, make(), replied, kPatience, node);
   }

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "api/messages/message_text.h"
 #include "client/admin.h"
 #include "client/bulk_writer.h"
 #include "client/client.h"
@@ -266,7 +267,7 @@ TEST_F(Recipes, SubscribersACacheAndALockOutliveTheirNode) {
     own.set_by_key(by_key);
     std::vector<std::string> seen;
     const auto take = [&](const change::v1::SubscribeResponse& response) {
-      for (const auto& change : response.changes()) seen.push_back(change.ShortDebugString());
+      for (const auto& change : response.changes()) seen.push_back(api::MessageText(change));
       return seen.size() < kChanges;
     };
     EXPECT_EQ(client_.Subscribe(own, take), absl::OkStatus());

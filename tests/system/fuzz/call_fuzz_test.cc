@@ -128,7 +128,8 @@ template <typename Request, typename Response>
 void Fuzz(Method method, void (*prepare)(server::FakeCluster*) = nullptr) {
   std::unique_ptr<server::FakeCluster> cluster;
   Request scratch;
-  const TrialOptions options{scratch.GetTypeName(), static_cast<uint64_t>(method), kUsualCalls, 0};
+  const TrialOptions options{std::string(scratch.GetTypeName()), static_cast<uint64_t>(method),
+                             kUsualCalls, 0};
   TryInputs(options, [&](Random* random, uint64_t run, bool* accepted) {
     if (run % kClusterCalls == 0) {
       if (cluster != nullptr) ExpectCanary(cluster.get());
@@ -229,7 +230,7 @@ TEST(FuzzCalls, FollowRanges) {
   front.directory_period = std::chrono::seconds(1);
   server::FakeCluster cluster(3, front);
   admin::v1::FollowRangesRequest scratch;
-  const TrialOptions options{scratch.GetTypeName(), 26, kUsualCalls, 0};
+  const TrialOptions options{std::string(scratch.GetTypeName()), 26, kUsualCalls, 0};
   TryInputs(options, [&](Random* random, uint64_t, bool* accepted) {
     const std::string bytes = AnyInput(random, &scratch);
     server::FakeCall call;

@@ -72,8 +72,8 @@ void FuzzEtcd(server::Method method, bool may_wait = false) {
   Request scratch;
   // No election is held here, so nobody finds a leader.
   const bool fails = method == server::Method::kEtcdLeader;
-  const TrialOptions options{scratch.GetTypeName(), static_cast<uint64_t>(method), kUsualEtcdCalls,
-                             fails ? -1.0 : 0.0};
+  const TrialOptions options{std::string(scratch.GetTypeName()), static_cast<uint64_t>(method),
+                             kUsualEtcdCalls, fails ? -1.0 : 0.0};
   TryInputs(options, [&](Random* random, uint64_t run, bool* accepted) {
     if (run % kKeyspaceCalls == 0) cluster = NewKeyspace();
     KeepLeases(cluster.get(), &keeper);

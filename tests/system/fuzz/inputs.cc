@@ -4,13 +4,13 @@
 
 #include <glog/logging.h>
 #include <google/protobuf/descriptor.h>
-#include <google/protobuf/stubs/logging.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cstdlib>
 
 #include "absl/strings/match.h"
+#include "api/messages/protobuf_log.h"
 
 namespace rasputin::fuzz {
 namespace {
@@ -145,14 +145,14 @@ void FillAtDepth(Random* random, Message* message, int depth) {
 // Of the generated parser, about texts that are not UTF-8: it has nothing else to say.
 std::atomic<uint64_t> g_complaints{0};
 
-void CountComplaint(google::protobuf::LogLevel, const char*, int, const std::string& message) {
-  if (absl::StrContains(message, "UTF-8")) ++g_complaints;
+void CountComplaint(const api::ProtobufLine& line) {
+  if (absl::StrContains(line.text, "UTF-8")) ++g_complaints;
 }
 
 }  // namespace
 
 uint64_t Runs(uint64_t usual) {
-  google::protobuf::SetLogHandler(CountComplaint);
+  api::RedirectProtobufLog(CountComplaint);
   const char* wanted = std::getenv("FUZZ_RUNS");
   if (wanted == nullptr) return usual;
   char* end = nullptr;

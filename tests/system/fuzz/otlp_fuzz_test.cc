@@ -47,41 +47,42 @@ TEST(FuzzOtlp, AnExportIsRefusedOrReadToItsEndAndItsAnswerCountsWhatWasLeftOut) 
   otlp::ExportMetricsServiceRequest request;
   size_t kept = 0;
   storage::v1::RunningTotal before;
-  TryInputs({request.GetTypeName(), 1, 3'000}, [&](Random* random, uint64_t, bool* accepted) {
-    Fill(random, &request);
-    MakeLikely(random, &request);
-    std::string bytes = request.SerializeAsString();
-    const bool damaged = (*random)() % 3 != 0;
-    if (damaged) bytes = Mutated(random, std::move(bytes));
-    server::OtlpReader reader;
-    const absl::Status opened =
-        reader.Open(Fragmented(random, bytes), {{}, /*new_format=*/(*random)() % 8 != 0});
-    *accepted = opened.ok();
-    if (!opened.ok()) {
-      ASSERT_TRUE(damaged && absl::IsInvalidArgument(opened)) << opened;
-      return;
-    }
-    server::IngestResult result;
-    for (size_t portions = 0; !reader.AtEnd();) {
-      ASSERT_LT(portions++, bytes.size());
-      const server::CellPortion portion = reader.Next();
-      ASSERT_LE(portion.cells.size(), api::kRecordCellsMax);
-      for (const storage::v1::RecordedCell& cell : portion.cells)
-        ASSERT_TRUE(CanBeCounted(cell, &before));
-      result.recorded += portion.cells.size();
-      result.refused += portion.refused.size();
-    }
-    kept += result.recorded;
-    const server::CallResult answer = reader.Answer(result);
-    if (answer.code != absl::StatusCode::kOk) {
-      ASSERT_EQ(result.recorded, 0u);
-      return;
-    }
-    otlp::ExportMetricsServiceResponse response;
-    ASSERT_TRUE(response.ParseFromString(std::string(answer.body)));
-    ASSERT_EQ(response.partial_success().rejected_data_points(),
-              static_cast<int64_t>(result.refused));
-  });
+  TryInputs({std::string(request.GetTypeName()), 1, 3'000},
+            [&](Random* random, uint64_t, bool* accepted) {
+              Fill(random, &request);
+              MakeLikely(random, &request);
+              std::string bytes = request.SerializeAsString();
+              const bool damaged = (*random)() % 3 != 0;
+              if (damaged) bytes = Mutated(random, std::move(bytes));
+              server::OtlpReader reader;
+              const absl::Status opened =
+                  reader.Open(Fragmented(random, bytes), {{}, /*new_format=*/(*random)() % 8 != 0});
+              *accepted = opened.ok();
+              if (!opened.ok()) {
+                ASSERT_TRUE(damaged && absl::IsInvalidArgument(opened)) << opened;
+                return;
+              }
+              server::IngestResult result;
+              for (size_t portions = 0; !reader.AtEnd();) {
+                ASSERT_LT(portions++, bytes.size());
+                const server::CellPortion portion = reader.Next();
+                ASSERT_LE(portion.cells.size(), api::kRecordCellsMax);
+                for (const storage::v1::RecordedCell& cell : portion.cells)
+                  ASSERT_TRUE(CanBeCounted(cell, &before));
+                result.recorded += portion.cells.size();
+                result.refused += portion.refused.size();
+              }
+              kept += result.recorded;
+              const server::CallResult answer = reader.Answer(result);
+              if (answer.code != absl::StatusCode::kOk) {
+                ASSERT_EQ(result.recorded, 0u);
+                return;
+              }
+              otlp::ExportMetricsServiceResponse response;
+              ASSERT_TRUE(response.ParseFromString(std::string(answer.body)));
+              ASSERT_EQ(response.partial_success().rejected_data_points(),
+                        static_cast<int64_t>(result.refused));
+            });
   EXPECT_GT(kept, 0u);
 }
 

@@ -33,7 +33,8 @@ void NameMostSeries(Random* random, prometheus::WriteRequest* request) {
 TEST(FuzzPrometheus, AWriteIsRefusedOrEachOfItsSamplesIsInACellOrInARefusal) {
   prometheus::WriteRequest request;
   size_t kept = 0;
-  TryInputs({request.GetTypeName(), 1, 3'000}, [&](Random* random, uint64_t, bool* accepted) {
+  TryInputs({std::string(request.GetTypeName()), 1, 3'000}, [&](Random* random, uint64_t,
+                                                                bool* accepted) {
     Fill(random, &request);
     NameMostSeries(random, &request);
     std::string bytes = request.SerializeAsString();
@@ -98,30 +99,31 @@ TEST(FuzzPrometheus, AQueryIsRefusedOrItsSamplesAscendWithinItsSpan) {
   constexpr uint64_t kBytesMax = 256 << 10;
   prometheus::Query query;
   size_t samples = 0;
-  TryInputs({query.GetTypeName(), 1, 2'000}, [&](Random* random, uint64_t, bool* accepted) {
-    if (!query.ParseFromString(AnyInput(random, &query))) return;
-    if ((*random)() % 2 == 0) query.clear_matchers();
-    absl::StatusOr<server::Selector> selector = server::Selector::Make(query);
-    *accepted = selector.ok();
-    ASSERT_TRUE(selector.ok() || absl::IsInvalidArgument(selector.status()));
-    if (!selector.ok()) return;
-    const server::SampleWindow window = selector->window();
-    server::QueryResult result(*std::move(selector), 7'200'000, kBytesMax);
-    ASSERT_TRUE(result.Add(AnySeriesRow(random, levels), levels));
-    while (!result.Continue()) {
-      if (result.Bytes() > kBytesMax) return;
-    }
-    prometheus::QueryResult decoded;
-    ASSERT_TRUE(decoded.ParseFromString(std::string(result.encoded())));
-    for (const prometheus::TimeSeries& series : decoded.timeseries()) {
-      int64_t before = -1;
-      for (const prometheus::Sample& sample : series.samples()) {
-        ASSERT_TRUE(window.Contains(sample.timestamp()));
-        ASSERT_LT(std::exchange(before, sample.timestamp()), sample.timestamp());
-        ++samples;
-      }
-    }
-  });
+  TryInputs({std::string(query.GetTypeName()), 1, 2'000},
+            [&](Random* random, uint64_t, bool* accepted) {
+              if (!query.ParseFromString(AnyInput(random, &query))) return;
+              if ((*random)() % 2 == 0) query.clear_matchers();
+              absl::StatusOr<server::Selector> selector = server::Selector::Make(query);
+              *accepted = selector.ok();
+              ASSERT_TRUE(selector.ok() || absl::IsInvalidArgument(selector.status()));
+              if (!selector.ok()) return;
+              const server::SampleWindow window = selector->window();
+              server::QueryResult result(*std::move(selector), 7'200'000, kBytesMax);
+              ASSERT_TRUE(result.Add(AnySeriesRow(random, levels), levels));
+              while (!result.Continue()) {
+                if (result.Bytes() > kBytesMax) return;
+              }
+              prometheus::QueryResult decoded;
+              ASSERT_TRUE(decoded.ParseFromString(std::string(result.encoded())));
+              for (const prometheus::TimeSeries& series : decoded.timeseries()) {
+                int64_t before = -1;
+                for (const prometheus::Sample& sample : series.samples()) {
+                  ASSERT_TRUE(window.Contains(sample.timestamp()));
+                  ASSERT_LT(std::exchange(before, sample.timestamp()), sample.timestamp());
+                  ++samples;
+                }
+              }
+            });
   EXPECT_GT(samples, 0u);
 }
 

@@ -123,7 +123,7 @@ template <typename Request, typename Response>
 void Fuzz(Operation operation) {
   auto replicas = std::make_unique<Replicas>();
   Request scratch;
-  const TrialOptions options{scratch.GetTypeName(), static_cast<uint64_t>(operation)};
+  const TrialOptions options{std::string(scratch.GetTypeName()), static_cast<uint64_t>(operation)};
   TryInputs(options, [&](Random* random, uint64_t run, bool* accepted) {
     Fill(random, &scratch);
     SetTime(random, &scratch);

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "client/client.h"
 #include "client/internal/endpoints.h"
 #include "google/rpc/status.pb.h"
@@ -140,7 +141,7 @@ class RpcFuzz {
     if (!response.ParseFromString(last_response_) || response.results_size() != 1) return {};
     const kv::v1::OperationError& error = response.results(0).error();
     google::rpc::Status details;
-    details.add_details()->PackFrom(error.detail());
+    CHECK(details.add_details()->PackFrom(error.detail()));
     return {static_cast<grpc::StatusCode>(error.code()), error.message(),
             details.SerializeAsString()};
   }
@@ -252,7 +253,7 @@ class FuzzRpcs : public ::testing::Test {
     const uint64_t runs = Runs(kUsualRuns);
     for (int i = 0; i < service->method_count(); ++i) {
       const MethodDescriptor* method = service->method(i);
-      const std::string path = "/" + service->full_name() + "/" + method->name();
+      const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       const std::unique_ptr<google::protobuf::Message> scratch(
           google::protobuf::MessageFactory::generated_factory()
               ->GetPrototype(method->input_type())
@@ -274,7 +275,7 @@ class FuzzRpcs : public ::testing::Test {
     RpcFuzz calls(servers_->ClientAddress(0), 1, true);
     for (int i = 0; i < service->method_count(); ++i) {
       const MethodDescriptor* method = service->method(i);
-      const std::string path = "/" + service->full_name() + "/" + method->name();
+      const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       for (const std::string& request : WithUnknownField(*method->input_type())) {
         const grpc::Status status = calls.Send(path, request);
         EXPECT_EQ(status.error_code(), grpc::StatusCode::INVALID_ARGUMENT) << path;

@@ -179,7 +179,7 @@ void GroupMonitor::DateWait(const ClockReading& now, uint64_t range_id, const Fi
                             uint32_t partition, uint64_t lease_id) {
   const Findings& found = by_range_.at(range_id);
   const Findings::Wait asked = found.groups_.at(name).waits.at(partition);
-  const auto done = [=](const ClockReading& when, const LogAnswer& answer) {
+  const auto done = [=, this](const ClockReading& when, const LogAnswer& answer) {
     --checks_;
     Findings::Group* const group = FindGroup(range_id, name);
     if (!answer.ok() || group == nullptr || group->waits.count(partition) == 0) return;

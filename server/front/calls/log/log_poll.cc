@@ -426,7 +426,7 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
           std::next(backlogs_.begin(), kDeliveriesMax - 1)->first < TurnOf(span->first);
       if (is_full) break;
       return Describe(now, span->first, span->end,
-                      [=](const ClockReading& when, const Group& group) {
+                      [=, this](const ClockReading& when, const Group& group) {
                         if (!AddBacklogs(group)) span->idle_at = std::max<uint64_t>(group.floor, 1);
                         CollectFrom(when, index + 1, left - 1);
                       });

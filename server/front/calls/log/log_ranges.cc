@@ -2,6 +2,8 @@
 
 #include "server/front/calls/log/log_ranges.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -88,7 +90,7 @@ CallResult RefuseOffset(uint64_t offset, const LogHead& head) {
                          ": read from there, or let the read skip trimmed records")
           : absl::StrCat("offset ", offset, " lies beyond the end, which is ", detail.end_offset(),
                          ": check the stream and the partition"));
-  status.add_details()->PackFrom(detail);
+  CHECK(status.add_details()->PackFrom(detail));
   return {absl::StatusCode::kOutOfRange, status.message(), {}, status.SerializeAsString()};
 }
 
@@ -156,7 +158,7 @@ void LogRanges::ReadGroup(const ClockReading& now, const LogPartition& first, ui
 void LogRanges::ReadGroupPages(const ClockReading& now, uint64_t collection, LogRead read,
                                Instant deadline, const std::shared_ptr<LogGroupRows>& rows,
                                const GroupDone& done) {
-  Done on_page = [=](const ClockReading& when, LogAnswer page) mutable {
+  Done on_page = [=, this](const ClockReading& when, LogAnswer page) mutable {
     AddGroupPage(&page, rows.get());
     if (!page.ok() || page.result.resume_key().empty()) return done(when, page, *rows);
     read.set_key(page.result.resume_key());

@@ -14,7 +14,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "google/protobuf/stubs/common.h"
+#include "api/text/utf8.h"
 #include "kv/timeseries/levels.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/prometheus/metric_names.h"
@@ -29,10 +29,6 @@ constexpr int kMatchersMax = 64;
 // Prometheus asks for the extremes of 64 bits if its user names no time.
 uint64_t CellTime(int64_t time_ms) {
   return std::min<uint64_t>(std::max<int64_t>(time_ms, 0), kv::kCellTimeMaxMs);
-}
-
-bool IsMatcherText(const std::string& text) {
-  return google::protobuf::internal::IsStructurallyValidUTF8(text);
 }
 
 timeseries::v1::Condition ConditionOf(const LabelMatcher& matcher) {
@@ -69,7 +65,7 @@ absl::StatusOr<Selector> Selector::Make(const prometheus::Query& query) {
   kv::SeriesFilter::Conditions of_names;
   for (const LabelMatcher& matcher : query.matchers()) {
     if (!LabelMatcher::Type_IsValid(matcher.type()) || matcher.name().empty() ||
-        !IsMatcherText(matcher.name()) || !IsMatcherText(matcher.value())) {
+        !api::IsUtf8(matcher.name()) || !api::IsUtf8(matcher.value())) {
       return absl::InvalidArgumentError(
           "give each matcher one of the four types and a name, and write it in UTF-8");
     }

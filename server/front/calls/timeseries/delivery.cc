@@ -107,7 +107,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
       kv::AppendBytesHeader(RecordCommand::kCellsFieldNumber, sorted_[i]->GetCachedSize(), &body);
       const size_t offset = body.size();
       body.resize(offset + sorted_[i]->GetCachedSize());
-      sorted_[i]->SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(&body[offset]));
+      (void)sorted_[i]->SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(&body[offset]));
     }
     RangeCall call = ItemWrite(kv::Operation::kRecord, collection_, sorted_[begin]->series(),
                                absl::Cord(std::move(body)), id_, deadline_);

@@ -142,7 +142,7 @@ void SettleHistogram(RunningTotal* total) {
   }
   if (total->shape() != RunningTotal::SHAPE_EXPLICIT) return;
   if (total->counts().empty() && (total->bounds().empty() || total->count() == 0)) {
-    total->mutable_counts()->Resize(total->bounds_size(), 0);
+    while (total->counts_size() < total->bounds_size()) total->add_counts(0);
     total->add_counts(total->count());
   }
   const int bounds = total->bounds_size();

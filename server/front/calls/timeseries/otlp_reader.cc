@@ -2,6 +2,8 @@
 
 #include "server/front/calls/timeseries/otlp_reader.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
@@ -221,7 +223,7 @@ std::string OtlpReader::EncodeGauge(double value, absl::string_view unit) {
 
 absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell) {
   CoarsenExponential(&point_.total);
-  point_.total.SerializeToString(cell->mutable_total());
+  CHECK(point_.total.SerializeToString(cell->mutable_total()));
   if (cell->total().size() > api::kMarkStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");

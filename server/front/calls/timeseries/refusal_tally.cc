@@ -13,7 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "google/protobuf/stubs/common.h"
+#include "api/text/utf8.h"
 
 namespace rasputin::server {
 namespace {
@@ -24,10 +24,11 @@ constexpr size_t kTalliedReasonBytes = 500;
 // Cuts the text, and replaces the bytes that are not UTF-8.
 std::string TalliedText(absl::string_view bytes, size_t bytes_max) {
   std::string text(bytes.substr(0, bytes_max));
-  for (size_t at = 0;; text[at] = '?') {
-    at +=
-        google::protobuf::internal::UTF8SpnStructurallyValid({text.data() + at, text.size() - at});
-    if (at == text.size()) break;
+  char32_t character = 0;
+  for (size_t at = 0; at < text.size();) {
+    const size_t length = api::FirstCharacter(absl::string_view(text).substr(at), &character);
+    if (length == 0) text[at++] = '?';
+    at += length;
   }
   if (bytes.size() > bytes_max) text += "...";
   return text;

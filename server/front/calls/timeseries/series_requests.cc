@@ -74,7 +74,7 @@ absl::Status Count(const timeseries::v1::Cell& cell, bool replace, api::Histogra
 absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
   if (absl::Status status = CheckSize(request); !status.ok()) return status;
   google::protobuf::Arena arena;
-  RecordRequest& given = *google::protobuf::Arena::CreateMessage<RecordRequest>(&arena);
+  RecordRequest& given = *RecordRequest::default_instance().New(&arena);
   if (absl::Status status = ParseRequest(request.Flatten(), &given); !status.ok()) return status;
   if (!type::v1::Durability_IsValid(given.durability())) {
     return absl::InvalidArgumentError(

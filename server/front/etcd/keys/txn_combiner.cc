@@ -20,7 +20,7 @@ void AppendMeasured(uint32_t field, const google::protobuf::MessageLite& message
   const auto bytes = static_cast<size_t>(message.GetCachedSize());
   kv::AppendBytesHeader(field, bytes, out);
   out->resize(out->size() + bytes);
-  message.SerializeWithCachedSizesToArray(
+  (void)message.SerializeWithCachedSizesToArray(
       reinterpret_cast<uint8_t*>(out->data() + out->size() - bytes));
 }
 

@@ -19,7 +19,7 @@ std::string AsHeaderField(const etcdserverpb::ResponseHeader& header) {
   std::string field;
   kv::AppendBytesHeader(etcdserverpb::TxnResponse::kHeaderFieldNumber, header.ByteSizeLong(),
                         &field);
-  header.AppendToString(&field);
+  CHECK(header.AppendToString(&field));
   return field;
 }
 

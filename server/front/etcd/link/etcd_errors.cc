@@ -101,7 +101,7 @@ CallResult WithCause(CallResult result, absl::string_view cause) {
   if (status.ParseFromString(result.details) && !status.details().empty() &&
       status.details(0).UnpackTo(&detail) && api::IsUtf8(cause)) {
     detail.set_cause(std::string(cause));
-    status.mutable_details(0)->PackFrom(detail);
+    CHECK(status.mutable_details(0)->PackFrom(detail));
     result.details = status.SerializeAsString();
   }
   return result;

@@ -3,8 +3,8 @@
 // Batching needs no timer: a stream has one write under way, and whatever comes meanwhile goes into
 // its next message. Each request gets exactly one verdict. The class is not thread-safe.
 
-#ifndef RASPUTIN_CLIENT_BENCH_DISPATCHER_H_
-#define RASPUTIN_CLIENT_BENCH_DISPATCHER_H_
+#ifndef RASPUTIN_CLIENT_BENCH_CALL_DISPATCHER_H_
+#define RASPUTIN_CLIENT_BENCH_CALL_DISPATCHER_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -22,15 +22,15 @@
 
 namespace rasputin::client {
 
-class Dispatcher final : public Link::Listener {
+class CallDispatcher final : public Link::Listener {
  public:
   // Takes the place of a request, the time of its answer, and its error or nothing. It must neither
   // call the dispatcher nor change an operation of the table.
   using Done = std::function<void(uint32_t, LoopClock::time_point, absl::string_view)>;
 
   // The pointers and the table must outlive the object.
-  Dispatcher(const LoopState& state, const Protocol* protocol, Link* link,
-             absl::Span<const BenchRequest> table, Done done);
+  CallDispatcher(const LoopState& state, const Protocol* protocol, Link* link,
+                 absl::Span<const BenchRequest> table, Done done);
 
   // Queues the request at this place of the table for the next Flush.
   void Add(uint32_t place, uint32_t connection, LoopClock::time_point now);
@@ -94,4 +94,4 @@ class Dispatcher final : public Link::Listener {
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_BENCH_DISPATCHER_H_
+#endif  // RASPUTIN_CLIENT_BENCH_CALL_DISPATCHER_H_

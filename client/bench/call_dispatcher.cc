@@ -1,6 +1,6 @@
-// See dispatcher.h.
+// See call_dispatcher.h.
 
-#include "client/bench/dispatcher.h"
+#include "client/bench/call_dispatcher.h"
 
 #include <algorithm>
 #include <utility>
@@ -12,8 +12,8 @@ constexpr size_t kBatchBytesMax = 256 << 10;
 
 }  // namespace
 
-Dispatcher::Dispatcher(const LoopState& state, const Protocol* protocol, Link* link,
-                       absl::Span<const BenchRequest> table, Done done)
+CallDispatcher::CallDispatcher(const LoopState& state, const Protocol* protocol, Link* link,
+                               absl::Span<const BenchRequest> table, Done done)
     : protocol_(protocol),
       link_(link),
       table_(table),
@@ -25,7 +25,7 @@ Dispatcher::Dispatcher(const LoopState& state, const Protocol* protocol, Link* l
   batching_.operations_max = std::clamp<size_t>(fitting, 1, batching_.operations_max);
 }
 
-void Dispatcher::Add(uint32_t place, uint32_t connection, LoopClock::time_point now) {
+void CallDispatcher::Add(uint32_t place, uint32_t connection, LoopClock::time_point now) {
   if (connection >= lanes_.size()) lanes_.resize(size_t{connection} + 1);
   Lane& lane = lanes_[connection];
   const Action action = table_[place].operation.action;
@@ -35,11 +35,11 @@ void Dispatcher::Add(uint32_t place, uint32_t connection, LoopClock::time_point 
   Wake(connection);
 }
 
-void Dispatcher::Wake(uint32_t connection) {
+void CallDispatcher::Wake(uint32_t connection) {
   if (!std::exchange(lanes_[connection].woken, true)) woken_.push_back(connection);
 }
 
-void Dispatcher::Flush() {
+void CallDispatcher::Flush() {
   for (const uint32_t connection : woken_) {
     lanes_[connection].woken = false;
     SendSingles(connection);
@@ -48,7 +48,7 @@ void Dispatcher::Flush() {
   woken_.clear();
 }
 
-uint32_t Dispatcher::NewCall(Kind kind, uint32_t connection) {
+uint32_t CallDispatcher::NewCall(Kind kind, uint32_t connection) {
   if (free_calls_.empty()) {
     free_calls_.push_back(static_cast<uint32_t>(calls_.size()));
     calls_.emplace_back();
@@ -61,7 +61,7 @@ uint32_t Dispatcher::NewCall(Kind kind, uint32_t connection) {
   return call;
 }
 
-void Dispatcher::SendSingles(uint32_t connection) {
+void CallDispatcher::SendSingles(uint32_t connection) {
   std::vector<uint32_t>& places = lanes_[connection].singles;
   if (places.size() > 1) link_->Gather(connection, true);
   for (const uint32_t place : places) {
@@ -78,7 +78,7 @@ void Dispatcher::SendSingles(uint32_t connection) {
   places.clear();
 }
 
-void Dispatcher::SendBatches(uint32_t connection) {
+void CallDispatcher::SendBatches(uint32_t connection) {
   Lane& lane = lanes_[connection];
   while (!lane.batched.empty() && !lane.writing) {
     const auto places = absl::MakeConstSpan(lane.batched).subspan(0, batching_.operations_max);
@@ -102,19 +102,19 @@ void Dispatcher::SendBatches(uint32_t connection) {
   }
 }
 
-void Dispatcher::CancelOlderThan(LoopClock::time_point time) {
+void CallDispatcher::CancelOlderThan(LoopClock::time_point time) {
   for (const Pending& pending : pending_) {
     if (pending.call != kNone && pending.added < time) link_->Cancel(pending.call);
   }
 }
 
-void Dispatcher::CancelStreams() {
+void CallDispatcher::CancelStreams() {
   for (const Lane& lane : lanes_) {
     if (lane.stream != kNone) link_->Cancel(lane.stream);
   }
 }
 
-void Dispatcher::OnResponse(uint32_t call, absl::string_view response) {
+void CallDispatcher::OnResponse(uint32_t call, absl::string_view response) {
   if (calls_[call].kind != Kind::kStream) {
     calls_[call].response.append(response.data(), response.size());
     return;
@@ -125,12 +125,12 @@ void Dispatcher::OnResponse(uint32_t call, absl::string_view response) {
   });
 }
 
-void Dispatcher::OnWritten(uint32_t call) {
+void CallDispatcher::OnWritten(uint32_t call) {
   lanes_[calls_[call].connection].writing = false;
   Wake(calls_[call].connection);
 }
 
-void Dispatcher::OnEnd(uint32_t call, absl::string_view error) {
+void CallDispatcher::OnEnd(uint32_t call, absl::string_view error) {
   const LoopClock::time_point now = LoopClock::now();
   const Call& ended = calls_[call];
   const auto judge = [&](uint32_t place, absl::string_view text) { Judge(call, place, now, text); };
@@ -148,7 +148,7 @@ void Dispatcher::OnEnd(uint32_t call, absl::string_view error) {
 }
 
 // Requests that still wait for the stream fail with it, because their route may be wrong by now.
-void Dispatcher::EndStream(uint32_t call, LoopClock::time_point now, absl::string_view error) {
+void CallDispatcher::EndStream(uint32_t call, LoopClock::time_point now, absl::string_view error) {
   Lane& lane = lanes_[calls_[call].connection];
   for (const uint32_t place : lane.batched) pending_[place].call = call;
   lane.batched.clear();
@@ -159,8 +159,8 @@ void Dispatcher::EndStream(uint32_t call, LoopClock::time_point now, absl::strin
   }
 }
 
-void Dispatcher::Judge(uint32_t call, uint32_t place, LoopClock::time_point now,
-                       absl::string_view error) {
+void CallDispatcher::Judge(uint32_t call, uint32_t place, LoopClock::time_point now,
+                           absl::string_view error) {
   if (pending_[place].call != call) return;
   pending_[place].call = kNone;
   done_(place, now, error);
