@@ -16,10 +16,11 @@
 #include <memory>
 
 #include "kv/engine/rocks_row_cache.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 
-class RocksCaches final : public rocksdb::TableFactory {
+class RocksCaches final : public TableFactoryWrapper {
  public:
   // `table` has all options but the block cache and the pinning of partitions.
   RocksCaches(uint64_t budget_bytes, rocksdb::BlockBasedTableOptions table);

@@ -215,6 +215,22 @@ TEST_F(RocksDamageTest, ATableThatIsCutShortOrGoneWhileTheEngineIsOpenIsDamage) 
   EXPECT_FALSE(ScanIsWhole(*engine));
 }
 
+// RocksDB opens only a few tables at its start.
+TEST_F(RocksDamageTest, AStartFindsEachTableThatIsCutShortOrGone) {
+  Fill();
+  BackUp();
+  const std::vector<std::string> tables = Tables();
+  for (size_t i = 0; i < tables.size(); i += 3) {
+    if (i % 2 == 0) {
+      fs::remove(tables[i]);
+    } else {
+      fs::resize_file(tables[i], 100);
+    }
+    EXPECT_TRUE(absl::IsDataLoss(OpenRocksEngine(options_).status())) << tables[i];
+    Restore();
+  }
+}
+
 TEST_F(RocksDamageTest, WithoutDescriptorsReadsFailAndNothingCountsAsDamaged) {
   Fill();
   const std::unique_ptr<Engine> engine = Open();

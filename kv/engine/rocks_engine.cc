@@ -44,6 +44,7 @@
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_throttle.h"
 #include "kv/engine/rocks_verify.h"
+#include "kv/engine/rocks_version.h"
 #include "kv/engine/rocks_write_back.h"
 
 namespace rasputin::kv {
@@ -483,13 +484,15 @@ rocksdb::BlockBasedTableOptions TableOptions() {
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
-  table.format_version = 5;
+  table.format_version = 5;  // [C-36]
+  table.checksum = rocksdb::kXXH3;
   return table;
 }
 
 rocksdb::Options RocksDbOptions(const RocksOptions& options) {
   rocksdb::Options db;
   db.create_if_missing = !options.read_only;
+  db.compression = rocksdb::kSnappyCompression;  // [C-36]
   db.max_background_flushes = 1;
   db.max_background_compactions = options.compaction_threads;
   db.max_subcompactions = options.subcompactions;
@@ -520,7 +523,7 @@ absl::Status Unusable(const RocksOptions& options, const rocksdb::Status& status
   const std::string text =
       absl::StrCat("the engine directory ", options.path, " cannot be used (", status.ToString(),
                    "): check that it is a writable directory with free space");
-  if (status.IsNoSpace()) return absl::ResourceExhaustedError(text);
+  if (status.IsNoSpace() || IsCausedBy(status, ENOSPC)) return absl::ResourceExhaustedError(text);
   if (status.IsPathNotFound() || status.IsNotFound()) return absl::NotFoundError(text);
   if (IsCausedBy(status, EACCES) || IsCausedBy(status, EPERM)) {
     return absl::PermissionDeniedError(text);
@@ -656,10 +659,9 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
   if (!options.read_only) db_options.info_log = NewInfoLog(options.path + "/LOG");
   const auto throttle = std::make_shared<RocksThrottle>(db_options);
   db_options.listeners = {NewCompactionWatcher(), throttle};
-  rocksdb::DB* db = nullptr;
-  const rocksdb::Status status = options.read_only
-                                     ? rocksdb::DB::OpenForReadOnly(db_options, options.path, &db)
-                                     : rocksdb::DB::Open(db_options, options.path, &db);
+  std::unique_ptr<rocksdb::DB> opened;
+  rocksdb::Status status = OpenDatabase(db_options, options.path, &opened, options.read_only);
+  if (!kRocksDbChecksTableSizes && status.ok()) status = CheckTableSizes(opened.get());
   if (!status.ok()) {
     if (IsLocked(status)) {
       return absl::UnavailableError(
@@ -672,9 +674,8 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
     }
     return Unusable(options, status);
   }
-  std::unique_ptr<rocksdb::DB> opened(db);
   if (!options.read_only) {
-    if (absl::Status ready = PrepareWrites(options, files, db); !ready.ok()) return ready;
+    if (absl::Status ready = PrepareWrites(options, files, opened.get()); !ready.ok()) return ready;
   }
   OpenTables(opened.get());
   throttle->Measure(opened.get());
@@ -690,10 +691,12 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
   if (!ReadWatch::Works()) {
     return absl::FailedPreconditionError(
         "this program would not notice damaged tables, and opens none: build it with "
-        "librocksdb-dev 7.8.3 of Debian 12");
+        "librocksdb-dev 7.8.3 of Debian 12, or with RASPUTIN_TOOLCHAIN=locked");
   }
   absl::StatusOr<std::unique_ptr<Engine>> engine = OpenOnce(options);
   const absl::Status first = engine.status();
+  // RocksDB reads its new file OPTIONS back. From 8.8 on, a wrong read of it fails the opening.
+  if (absl::StrContains(first.message(), "Unable to persist options")) return OpenOnce(options);
   if (!absl::IsDataLoss(first) && !absl::StrContains(first.message(), kGlitchText)) return engine;
   Uncache(options.path);  // [C-31]
   engine = OpenOnce(options);

@@ -23,6 +23,7 @@
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_table_file.h"
 #include "kv/engine/rocks_verify.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 namespace {
@@ -160,6 +161,7 @@ class WaitingFile : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Keep(const IOStatus& status) {
     if (!failure_.ok() || status.ok()) return failure_;
     failure_ = WithQuota(status);
+    if (failure_.IsNoSpace()) ReadWatch::Report(failure_);  // A copy then ends early.
     if (failure_.IsNoSpace() && Compacts()) {
       failure_ = IOStatus::IOError(kNoRoomToCompact);
       failure_.SetRetryable(true);
@@ -276,6 +278,7 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
     if (is_manifest) {
       *file = std::make_unique<ManifestFile>(std::move(*file), std::move(seal), waits_,
                                              &manifest_in_doubt_);
+      if constexpr (!kIsRocksDb7) *file = NewPortableManifest(std::move(*file));
     }
     return status;
   }
@@ -313,7 +316,9 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
       return IOStatus::IOError(path, "the table is kept, because the manifest may list it");
     }
     if (IsManifestPath(path)) {
-      if (IOStatus status = CheckIsReplaced(name); !status.ok()) return status;
+      if constexpr (kIsRocksDb7) {
+        if (IOStatus status = CheckIsReplaced(name); !status.ok()) return status;
+      }
       target()->DeleteFile(SealPathOf(path), options, debug).PermitUncheckedError();
     }
     return target()->DeleteFile(path, options, debug);
@@ -326,7 +331,7 @@ class WaitingFileSystem : public rocksdb::FileSystemWrapper {
   }
 
  private:
-  // If RocksDB fails to begin a new manifest, it may take the one in use for obsolete.
+  // If RocksDB 7 fails to begin a new manifest, it may take the one in use for obsolete.
   IOStatus CheckIsReplaced(const std::filesystem::path& manifest) {
     std::string current;
     IOStatus status =

@@ -16,6 +16,7 @@
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
 #include "kv/engine/rocks_verify.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 namespace {
@@ -26,13 +27,15 @@ constexpr uint64_t kSpaceCheckBytes = 1 << 20;
 // Later ones are larger, because the ingest opens all at once, even those of a keyspace [E-17].
 constexpr size_t kSmallStagedFilesMax = 64;
 constexpr uint64_t kTablesPerStagedFile = 8;
+// The search for a row under a new table gives up after so many deleted ones.
+constexpr uint64_t kOverlapPassesMax = 100'000;
 
 bool LacksSpace(const rocksdb::Status& status) {
   return status.IsNoSpace() || IsCausedBy(status, EDQUOT);
 }
 
-// Keeps the last block of a table in the block cache. RocksDB aborts the process if it cannot read
-// that block while it ingests the table.
+// Keeps the last block of a table in the block cache. RocksDB 7 aborts the process if it cannot
+// read that block while it ingests the table.
 class LastBlock {
  public:
   LastBlock(const rocksdb::Options& options, const rocksdb::ExternalSstFileInfo& table)
@@ -50,29 +53,46 @@ class LastBlock {
   std::unique_ptr<rocksdb::Iterator> rows_;
 };
 
+// Returns true only if `db` shows a row within the bounds of `table`.
+bool LiesOverARow(const rocksdb::ExternalSstFileInfo& table, rocksdb::DB* db) {
+  const auto has_row = [db](const std::string& begin, const std::string& end) {
+    RocksIterator rows(db, begin, end, kOverlapPassesMax);
+    rows.Seek(begin);
+    return rows.Valid();
+  };
+  return (table.num_entries > 0 && has_row(table.smallest_key, table.largest_key + '\0')) ||
+         (table.num_range_del_entries > 0 &&
+          has_row(table.smallest_range_del_key, table.largest_range_del_key));
+}
+
 rocksdb::Status MoveIntoDatabase(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
                                  rocksdb::DB* db) {
+  // A table that overlaps no other gets a sequence number only while a snapshot exists. Other
+  // ingests hold none, since it would keep the next compaction from dropping replaced rows.
+  const uint64_t sequence = db->GetLatestSequenceNumber();
+  const bool needs_snapshot =
+      sequence == 0 || (!kIsRocksDb7 && tables.size() == 1 && !LiesOverARow(tables[0], db));
   const ReadWatch watch;
   std::list<LastBlock> last_blocks;
   std::vector<std::string> paths;
   for (const rocksdb::ExternalSstFileInfo& table : tables) {
     paths.push_back(table.file_path);
-    if (table.num_entries == 0) continue;
+    if (!kIsRocksDb7 || table.num_entries == 0) continue;
     const LastBlock& block = last_blocks.emplace_back(db->GetOptions(), table);
     if (!block.status().ok()) return block.status();
   }
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
-  // A table that overlaps no other gets a sequence number only while a snapshot exists. Later
-  // ingests hold none, since it would keep the next compaction from dropping replaced rows.
   std::optional<rocksdb::ManagedSnapshot> snapshot;
-  if (db->GetLatestSequenceNumber() == 0) snapshot.emplace(db);
+  if (needs_snapshot) snapshot.emplace(db);
   const rocksdb::Status status = db->IngestExternalFile(paths, options);
   CHECK(!status.ok() || db->GetLatestSequenceNumber() > 0) << "[C-30]";
+  CHECK(!status.ok() || kIsRocksDb7 || db->GetLatestSequenceNumber() >= sequence + tables.size())
+      << "[C-36]";
   // RocksDB forgets a link that it could not sync. Allowing deletions makes it look for such files.
   if ((LacksSpace(status) || LacksDescriptors(status)) && db->DisableFileDeletions().ok()) {
-    db->EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+    EnableFileDeletions(db).PermitUncheckedError();
   }
   return status;
 }
@@ -182,6 +202,19 @@ absl::Status RocksIngest::CloseFile(absl::string_view end) {
   return NoteLoss(status, "completing a staged file");
 }
 
+// RocksDB gives each file of an ingest a sequence number if any two overlap [C-36]. So a last file
+// repeats what the first one says about one key.
+absl::Status RocksIngest::AddOverlap() {
+  has_overlap_ = true;
+  const std::string& key = spans_.front().begin;
+  if (absl::Status opened = OpenFile(key); !opened.ok()) return opened;
+  rocksdb::Status status =
+      value_at_begin_.has_value() ? writer_->Put(key, *value_at_begin_) : writer_->Delete(key);
+  if (status.ok()) status = writer_->Finish(&tables_.emplace_back());
+  writer_.reset();
+  return NoteLoss(status, "completing a staged file");
+}
+
 absl::Status RocksIngest::NoteLoss(const rocksdb::Status& status, absl::string_view what) {
   if (status.ok()) return absl::OkStatus();
   absl::Status converted = ToIngestStatus(status, what);
@@ -208,6 +241,7 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
     if (!status.ok()) return status;
   }
   if (absl::Status status = CheckSpace(key.size() + value.size()); !status.ok()) return status;
+  if (key == spans_.front().begin) value_at_begin_.emplace(value);
   // The writer would tell of a full disk only at the end of the span.
   const ReadWatch watch;
   const rocksdb::Status status = writer_->Put(ToSlice(key), ToSlice(value));
@@ -221,6 +255,7 @@ absl::Status RocksIngest::Finish() {
     status = OpenSpan();
     if (status.ok()) status = CloseSpan();
   }
+  if (!kIsRocksDb7 && status.ok() && tables_.size() > 1 && !has_overlap_) return AddOverlap();
   return status;
 }
 

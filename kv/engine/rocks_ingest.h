@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,7 +25,8 @@ rocksdb::Status PrepareStaging(const std::string& directory, rocksdb::Env* env);
 
 // Moves finished files into `db`, atomically and durably. It fails if any read of them fails. After
 // a lack of space or descriptors nothing has changed, and the call may be repeated. After a
-// glitch nothing has changed either, but the files must be written anew.
+// glitch nothing has changed either, but the files must be written anew. Several files must be
+// those of one RocksIngest.
 rocksdb::Status IngestTables(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
                              rocksdb::DB* db);
 
@@ -59,6 +61,7 @@ class RocksIngest : public EngineIngest {
   absl::Status CloseFile(absl::string_view end);
   absl::Status OpenSpan();
   absl::Status CloseSpan();
+  absl::Status AddOverlap();
   absl::Status NoteLoss(const rocksdb::Status& status, absl::string_view what);
 
   const rocksdb::Options options_;
@@ -68,6 +71,8 @@ class RocksIngest : public EngineIngest {
   size_t spans_begun_ = 0;
   std::string file_begin_;  // The last file replaces the rows from this key on.
   std::string last_key_;
+  std::optional<std::string> value_at_begin_;  // Its key is the begin of the first span.
+  bool has_overlap_ = false;
   std::unique_ptr<rocksdb::SstFileWriter> writer_;  // Writes the last file; null once it is closed.
   std::vector<std::string> files_;                  // The files that were begun.
   std::vector<rocksdb::ExternalSstFileInfo> tables_;  // One for each file that is complete.

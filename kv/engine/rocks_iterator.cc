@@ -11,6 +11,7 @@
 #include "kv/engine/one_pass.h"
 #include "kv/engine/rocks_read_watch.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 namespace {
@@ -42,13 +43,16 @@ RocksIterator::RocksIterator(rocksdb::DB* db, absl::string_view begin, absl::str
   if (!begin_.empty()) options.iterate_lower_bound = &begin_slice_;
   if (!end_.empty()) options.iterate_upper_bound = &end_slice_;
   if (OnePass::active()) options.fill_cache = false;
-  // RocksDB frees memory twice if it cannot open a level-0 table while an earlier table holds range
-  // deletions. An iterator that ignores range deletions is safe. Such an iterator therefore opens
-  // the tables first, and keeps them open until the real iterator has them.
+  // RocksDB 7 frees memory twice if it cannot open a level-0 table while an earlier table holds
+  // range deletions. An iterator that ignores range deletions is safe. Such an iterator therefore
+  // opens the tables first, and keeps them open until the real iterator has them.
   const ReadWatch watch;
-  options.ignore_range_deletions = true;
-  const std::unique_ptr<rocksdb::Iterator> opener(db->NewIterator(options));
-  options.ignore_range_deletions = false;
+  std::unique_ptr<rocksdb::Iterator> opener;
+  if constexpr (kIsRocksDb7) {
+    options.ignore_range_deletions = true;
+    opener.reset(db->NewIterator(options));
+    options.ignore_range_deletions = false;
+  }
   if (watch.failure().ok()) rows_.reset(db->NewIterator(options));
   failure_ = ReadWatch::Judge(watch.failure());
 }
@@ -59,6 +63,7 @@ void RocksIterator::Seek(absl::string_view key) {
   const uint64_t before = PassedSoFar();
   const ReadWatch watch;
   rows_->Seek(ToSlice(key));
+  if (!kIsRocksDb7 && !rows_->Valid()) ReadWatch::Report(rows_->status());
   if (!watch.failure().ok()) failure_ = ReadWatch::Judge(watch.failure());
   passed_ += PassedSoFar() - before;
 }
@@ -67,6 +72,7 @@ void RocksIterator::Next() {
   const uint64_t before = PassedSoFar() + 1;  // RocksDB also counts the row that it leaves.
   const ReadWatch watch;
   rows_->Next();
+  if (!kIsRocksDb7 && !rows_->Valid()) ReadWatch::Report(rows_->status());
   if (!watch.failure().ok()) failure_ = ReadWatch::Judge(watch.failure());
   passed_ += PassedSoFar() - before;
 }

@@ -64,6 +64,7 @@ RowCache::Result RocksLookup::Get(absl::string_view key, const rocksdb::Snapshot
   for (int attempt = 0; attempt < kGlitchAttempts; ++attempt) {
     const ReadWatch watch;
     status = db_->Get(options, {key.data(), key.size()}, &value);
+    ReadWatch::Report(status);
     if (NoWait::active()) NoteSearch(/*was_refused=*/!watch.failure().ok());
     if (watch.failure().ok()) break;
     status = ReadWatch::Judge(watch.failure());
@@ -91,6 +92,7 @@ std::vector<RowCache::Result> RocksLookup::GetMany(
   const ReadWatch watch;
   db_->MultiGet(Options(), db_->DefaultColumnFamily(), keys.size(), slices.data(), values.data(),
                 statuses.data());
+  for (const rocksdb::Status& status : statuses) ReadWatch::Report(status);
   // The watch cannot tell which keys a failure has touched, so each is then looked up alone.
   const bool is_sound = watch.failure().ok();
   if (NoWait::active() && is_sound) NoteSearch(/*was_refused=*/false);

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 #include <rocksdb/utilities/stackable_db.h>
+#include <rocksdb/version.h>
 
 #include <string>
 
@@ -18,18 +19,25 @@ namespace {
 // Every key has the value "row". Like RocksDB at times, it hides a refusal behind "not found".
 class SearchCountingDb final : public rocksdb::StackableDB {
  public:
-  SearchCountingDb() : StackableDB(nullptr) {}
+  SearchCountingDb() : StackableDB(static_cast<rocksdb::DB*>(nullptr)) {}
 
+  rocksdb::ColumnFamilyHandle* DefaultColumnFamily() const override { return nullptr; }
   using StackableDB::Get;
-  rocksdb::Status Get(const rocksdb::ReadOptions& /*options*/, const rocksdb::Slice& /*key*/,
-                      std::string* value) override {
+  rocksdb::Status Get(const rocksdb::ReadOptions& /*options*/,
+                      rocksdb::ColumnFamilyHandle* /*family*/, const rocksdb::Slice& /*key*/,
+                      rocksdb::PinnableSlice* value
+#if ROCKSDB_MAJOR > 7
+                      ,
+                      std::string* /*timestamp*/
+#endif
+                      ) override {
     ++searches;
     if (is_cold && NoWait::active()) {
       NoWait::Refuse();
       ReadWatch::ReportUnreadable(rocksdb::Status::IOError(kNotInMemory));
       return rocksdb::Status::NotFound();
     }
-    *value = "row";
+    value->PinSelf("row");
     return rocksdb::Status::OK();
   }
 

@@ -6,14 +6,17 @@
 #include <algorithm>
 #include <filesystem>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "api/checksum/crc32c.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_version_edit.h"
 
 namespace rasputin::kv {
 namespace {
@@ -21,6 +24,9 @@ namespace {
 constexpr absl::string_view kManifestPrefix = "MANIFEST-";
 constexpr size_t kManifestBlockBytes = 32 << 10;
 constexpr size_t kRecordHeaderBytes = 7;
+// An edit that crosses blocks takes several records. These types of records end an edit.
+constexpr char kWholeRecord = 1;
+constexpr char kLastRecord = 4;
 constexpr size_t kSealDigits = 16;
 
 uint32_t LittleEndianOf(absl::string_view bytes) {
@@ -30,14 +36,20 @@ uint32_t LittleEndianOf(absl::string_view bytes) {
   return number;
 }
 
+// Returns the checksum that belongs into the first bytes of a record.
+uint32_t ChecksumOfRecord(absl::string_view record) {
+  const uint32_t crc = api::Crc32c(record.substr(kRecordHeaderBytes - 1));
+  return (crc >> 15 | crc << 17) + 0xa282ead8;
+}
+
 // Returns how many bytes at the beginning of the block are valid records or its padding.
 size_t ValidBytesOf(absl::string_view block) {
   size_t at = 0;
   while (block.size() - at >= kRecordHeaderBytes) {
     const size_t length = LittleEndianOf(block.substr(at + 4, 2));
     if (length > block.size() - at - kRecordHeaderBytes) return at;
-    const uint32_t crc = api::Crc32c(block.substr(at + kRecordHeaderBytes - 1, length + 1));
-    if (LittleEndianOf(block.substr(at, 4)) != (crc >> 15 | crc << 17) + 0xa282ead8) return at;
+    const uint32_t checksum = ChecksumOfRecord(block.substr(at, kRecordHeaderBytes + length));
+    if (LittleEndianOf(block.substr(at, 4)) != checksum) return at;
     at += kRecordHeaderBytes + length;
   }
   return block.size() == kManifestBlockBytes ? block.size() : at;
@@ -78,7 +90,83 @@ class ShortenedFile : public rocksdb::FSSequentialFileOwnerWrapper {
   uint64_t left_;
 };
 
+// Applies MakeEditPortable to the edit that these records hold, and renews their checksums.
+bool MakeRecordsPortable(const std::vector<absl::Span<char>>& records) {
+  std::string edit;
+  for (const absl::Span<char> record : records) {
+    edit.append(record.begin() + kRecordHeaderBytes, record.end());
+  }
+  if (!MakeEditPortable(&edit)) return false;
+  size_t at = 0;
+  for (const absl::Span<char> record : records) {
+    at += edit.copy(record.data() + kRecordHeaderBytes, record.size() - kRecordHeaderBytes, at);
+    const uint32_t checksum = ChecksumOfRecord({record.data(), record.size()});
+    for (size_t i = 0; i < 4; ++i) record[i] = static_cast<char>(checksum >> (8 * i));
+  }
+  return true;
+}
+
+// RocksDB syncs only between edits, and relies on none that it has not synced.
+class PortableManifest : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions&,
+                           rocksdb::IODebugContext*) override {
+    held_.append(data.data(), data.size());
+    return rocksdb::IOStatus::OK();
+  }
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           const rocksdb::DataVerificationInfo&,
+                           rocksdb::IODebugContext* debug) override {
+    return Append(data, options, debug);
+  }
+
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
+                         rocksdb::IODebugContext* debug) override {
+    if (!MakeHeldPortable()) {
+      return rocksdb::IOStatus::NotSupported(
+          "this program's RocksDB would write a manifest that other builds cannot read",
+          "nothing is damaged; run a packaged program instead, and report this");
+    }
+    passed_bytes_ += held_.size();
+    const rocksdb::IOStatus status = target()->Append(std::exchange(held_, {}), options, debug);
+    return status.ok() ? target()->Sync(options, debug) : status;
+  }
+  rocksdb::IOStatus Fsync(const rocksdb::IOOptions& options,
+                          rocksdb::IODebugContext* debug) override {
+    return Sync(options, debug);
+  }
+
+ private:
+  bool MakeHeldPortable() {
+    std::vector<absl::Span<char>> records;
+    for (size_t at = 0; at < held_.size();) {
+      const size_t rest_of_block = kManifestBlockBytes - (passed_bytes_ + at) % kManifestBlockBytes;
+      if (rest_of_block < kRecordHeaderBytes) at += rest_of_block;
+      if (at + kRecordHeaderBytes > held_.size()) return false;
+      const absl::string_view rest = absl::string_view(held_).substr(at);
+      const size_t bytes = kRecordHeaderBytes + LittleEndianOf(rest.substr(4, 2));
+      if (ValidBytesOf(rest.substr(0, bytes)) != bytes) return false;
+      records.emplace_back(&held_[at], bytes);
+      at += bytes;
+      const char type = rest[kRecordHeaderBytes - 1];
+      if (type != kWholeRecord && type != kLastRecord) continue;
+      if (!MakeRecordsPortable(std::exchange(records, {}))) return false;
+    }
+    return records.empty();
+  }
+
+  uint64_t passed_bytes_ = 0;
+  std::string held_;
+};
+
 }  // namespace
+
+std::unique_ptr<rocksdb::FSWritableFile> NewPortableManifest(
+    std::unique_ptr<rocksdb::FSWritableFile> file) {
+  return std::make_unique<PortableManifest>(std::move(file));
+}
 
 bool IsManifestPath(const std::string& path) {
   return absl::StartsWith(std::filesystem::path(path).filename().string(), kManifestPrefix);

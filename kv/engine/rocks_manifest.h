@@ -30,6 +30,11 @@ rocksdb::IOStatus OpenManifest(rocksdb::FileSystem* files, const std::string& pa
                                const rocksdb::FileOptions& options,
                                std::unique_ptr<rocksdb::FSSequentialFile>* file);
 
+// Wraps an empty manifest so that RocksDB 7.8.3 can read all that ever reaches it [C-36]. Appends
+// are held back until the next sync, which fails with NotSupported if they cannot be made so.
+std::unique_ptr<rocksdb::FSWritableFile> NewPortableManifest(
+    std::unique_ptr<rocksdb::FSWritableFile> file);
+
 }  // namespace rasputin::kv
 
 #endif  // RASPUTIN_KV_ENGINE_ROCKS_MANIFEST_H_

@@ -33,8 +33,9 @@ class RocksManifestTest : public ::testing::Test {
  protected:
   RocksManifestTest() {
     EXPECT_NE(mkdtemp(parent_.data()), nullptr);
-    options_.path = parent_ + "/whole";
+    options_.path = parent_ + "/open";
     const std::unique_ptr<Engine> engine = OpenRocksEngine(options_).value();
+    const std::shared_ptr<const Engine> view = engine->NewView();  // So no table is rewritten.
     name_ = Read(options_.path + "/CURRENT");
     name_.pop_back();
     for (int i = 0; i < kTables; ++i) {
@@ -48,6 +49,7 @@ class RocksManifestTest : public ::testing::Test {
     }
     manifest_ = Read(options_.path + "/" + name_);
     seal_ = Read(SealPathOf(options_.path + "/" + name_));
+    fs::copy(options_.path, parent_ + "/whole", fs::copy_options::recursive);
     options_.path = parent_ + "/copy";
   }
   ~RocksManifestTest() override { fs::remove_all(parent_); }

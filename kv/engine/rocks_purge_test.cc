@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "kv/engine/rocks_ingest.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 namespace {
@@ -33,10 +34,8 @@ class RocksPurgeTest : public ::testing::Test {
     options_.max_bytes_for_level_base = 100'000;
     options_.compression = rocksdb::kNoCompression;
     RocksPurge::Configure(&options_);
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options_, path_, &db).ok());
-    db_.reset(db);
-    const rocksdb::ManagedSnapshot counting(db);  // [C-30]
+    ASSERT_TRUE(OpenDatabase(options_, path_, &db_).ok());
+    const rocksdb::ManagedSnapshot counting(db_.get());  // [C-30]
     Ingest(0, 0, 1, /*deletes=*/false);
   }
 

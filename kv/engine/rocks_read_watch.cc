@@ -11,15 +11,18 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "api/checksum/crc32c.h"
 #include "kv/engine/reread.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/rocks_version.h"
 
+// Later versions make and drop corruption errors even while they read a healthy table.
+#if ROCKSDB_MAJOR == 7
 namespace rocksdb {
 
 // This replaces the library's constructor, and differs from it only in the last line.
@@ -44,6 +47,7 @@ Status::Status(Code code, SubCode subcode, const Slice& message, const Slice& de
 }
 
 }  // namespace rocksdb
+#endif
 
 namespace rasputin::kv {
 namespace {
@@ -90,7 +94,11 @@ class RecentReads {
     uint32_t checksum = 0;
   };
 
-  void Add(Read read) { reads_[count_++ % reads_.size()] = std::move(read); }
+  void Add(Read read) {
+    const size_t place = count_++ % kReadsMax;
+    if (place == reads_.size()) reads_.emplace_back();
+    reads_[place] = std::move(read);
+  }
   void Clear() {
     count_ = 0;
     misread_ = nullptr;
@@ -118,8 +126,11 @@ class RecentReads {
   }
 
   // RocksDB checks a block right after its read. But a footer has no checksum, and a wrong one
-  // shows a few reads later.
-  std::array<Read, 8> reads_;
+  // shows a few reads later. Without the constructor above, a failure shows only after a seek has
+  // opened and read a table of each level, and all those of level 0.
+  static constexpr size_t kReadsMax = kIsRocksDb7 ? 8 : 1024;
+
+  std::vector<Read> reads_;
   size_t count_ = 0;
   std::shared_ptr<const std::string> misread_;
 };
@@ -177,7 +188,7 @@ rocksdb::Status ReadWatch::Judge(const rocksdb::Status& status) {
 }
 
 bool ReadWatch::Works() {
-  static const bool works = NoticesADamagedTable();
+  static const bool works = !kIsRocksDb7 || NoticesADamagedTable();
   return works;
 }
 

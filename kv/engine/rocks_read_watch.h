@@ -5,10 +5,10 @@
 // correct). A reader therefore keeps a ReadWatch during each read and trusts it over RocksDB.
 // Ingests and compactions keep one too, and rocks_files.h fails them if it has seen a failed read.
 //
-// RocksDB builds every corruption error with one constructor of rocksdb::Status. This program
-// defines that constructor itself so that it reports to the watch, and the linker prefers it to the
-// library's. rocks_table_file.h reports the errors of the operating system. A watch only sees the
-// thread that created it.
+// rocks_table_file.h reports the errors of the operating system, and readers report what RocksDB
+// returns. RocksDB 7 also swallows corruption errors, but builds them all with one constructor of
+// rocksdb::Status. For that version, this program defines the constructor itself so that it
+// reports, and the linker prefers it to the library's. A watch only sees its own thread.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_READ_WATCH_H_
@@ -55,7 +55,7 @@ class ReadWatch {
   // Turns a corruption into a glitch if the disk now contradicts one of the last reads under this
   // thread's latest watch, which may have ended [C-31]. Any other status stays as it is.
   static rocksdb::Status Judge(const rocksdb::Status& status);
-  // Returns whether this build detects damage. The first call reads a damaged table in memory.
+  // Returns whether this build detects damage. With RocksDB 7, it tries a damaged table once.
   static bool Works();
 
  private:

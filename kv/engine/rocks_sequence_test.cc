@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "kv/engine/rocks_engine.h"
+#include "kv/engine/rocks_version.h"
 
 namespace rasputin::kv {
 namespace {
@@ -129,11 +130,11 @@ TEST_F(RocksSequenceTest, AViewOfTheOnlyTableOfAnOlderProgramLosesNoRow) {
   rocksdb::SstFileWriter writer{rocksdb::EnvOptions(), rocksdb::Options()};
   ASSERT_TRUE(writer.Open(path).ok());
   for (int n = 0; n < 2000; ++n) ASSERT_TRUE(writer.Put(KeyOf(n), model_[KeyOf(n)] = "old").ok());
-  rocksdb::DB* db = nullptr;
-  ASSERT_TRUE(writer.Finish().ok() && rocksdb::DB::Open({}, options_.path, &db).ok());
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(writer.Finish().ok() && OpenDatabase({}, options_.path, &db).ok());
   EXPECT_TRUE(db->IngestExternalFile({path}, {}).ok());
   EXPECT_EQ(db->GetLatestSequenceNumber(), 0u);
-  delete db;
+  db.reset();
   Reopen();
   ExpectRowsAfterACompactionUnderAView();
 }

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "api/checksum/crc32c.h"
 #include "kv/engine/reread.h"
@@ -49,6 +50,24 @@ rocksdb::Status VerifyTable(const std::string& path) {
   status = CheckBlocks(path, direct_reads);
   if (status.ok()) ReportGlitch(path);
   return status;
+}
+
+rocksdb::Status CheckTableSizes(rocksdb::DB* db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db->GetLiveFilesMetaData(&tables);
+  for (const rocksdb::LiveFileMetaData& table : tables) {
+    const std::string path = table.db_path + table.name;
+    uint64_t bytes = 0;
+    rocksdb::Status status = db->GetEnv()->GetFileSize(path, &bytes);
+    if (status.ok() && bytes == table.size) continue;
+    if (status.ok()) return rocksdb::Status::Corruption(path, "the manifest names another size");
+    // A compaction may have removed the table in the meantime.
+    std::vector<rocksdb::LiveFileMetaData> now;
+    db->GetLiveFilesMetaData(&now);
+    const auto is_same = [&table](const auto& other) { return other.name == table.name; };
+    if (std::any_of(now.begin(), now.end(), is_same)) return status;
+  }
+  return rocksdb::Status::OK();
 }
 
 bool IsSpoilt(const std::string& path) {

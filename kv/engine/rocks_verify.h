@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_VERIFY_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_VERIFY_H_
 
+#include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/status.h>
 
@@ -17,6 +18,9 @@ namespace rasputin::kv {
 // Checks all blocks of a table, past the page cache. A corruption counts only if a second pass
 // finds one too [C-31].
 rocksdb::Status VerifyTable(const std::string& path);
+
+// Returns PathNotFound or Corruption if a table in use is missing or has the wrong size.
+rocksdb::Status CheckTableSizes(rocksdb::DB* db);
 
 // Returns whether a table that no manifest lists yet is corrupt or gone, and reports that glitch.
 bool IsSpoilt(const std::string& path);

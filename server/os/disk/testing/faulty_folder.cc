@@ -217,13 +217,24 @@ RASPUTIN_INTERPOSE_PLAIN(ssize_t, readahead, (int file, off_t offset, size_t siz
                          (file, offset, size), Kind::kOther, file)
 RASPUTIN_INTERPOSE_PLAIN(int, access, (const char* path, int mode), (path, mode),
                          Kind::kOther, path)
-RASPUTIN_INTERPOSE_PLAIN(int, stat, (const char* path, void* about), (path, about),
-                         Kind::kOther, path)
 RASPUTIN_INTERPOSE_PLAIN(int, statvfs, (const char* path, void* about), (path, about),
+                         Kind::kOther, path)
+#if __GLIBC_PREREQ(2, 33)
+RASPUTIN_INTERPOSE_PLAIN(int, stat, (const char* path, void* about), (path, about),
                          Kind::kOther, path)
 RASPUTIN_INTERPOSE_PLAIN(int, fstat, (int file, void* about), (file, about), Kind::kOther, file)
 RASPUTIN_INTERPOSE_PLAIN(int, fstatat, (int at, const char* path, void* about, int flags),
                          (at, path, about, flags), Kind::kOther, std::make_pair(at, path))
+#else
+// Code that was built for an older glibc calls these instead, with whichever glibc it runs.
+RASPUTIN_INTERPOSE_PLAIN(int, __xstat, (int layout, const char* path, void* about),
+                         (layout, path, about), Kind::kOther, path)
+RASPUTIN_INTERPOSE_PLAIN(int, __fxstat, (int layout, int file, void* about),
+                         (layout, file, about), Kind::kOther, file)
+RASPUTIN_INTERPOSE_PLAIN(int, __fxstatat,
+                         (int layout, int at, const char* path, void* about, int flags),
+                         (layout, at, path, about, flags), Kind::kOther, std::make_pair(at, path))
+#endif
 RASPUTIN_INTERPOSE_PLAIN(int, fallocate, (int file, int mode, off_t offset, off_t size),
                          (file, mode, offset, size), Kind::kAllocates, file)
 RASPUTIN_INTERPOSE_PLAIN(int, ftruncate, (int file, off_t size), (file, size), Kind::kRemoves, file)
