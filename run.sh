@@ -2,6 +2,7 @@
 # Builds Rasputin and runs a cluster on 127.0.0.1 until Ctrl-C. Its data stays for the next start.
 #
 #   ./run.sh [N] [--etcd] [--fresh] [--base-port PORT] [--dir FOLDER] [--programs FOLDER] [--check]
+#            [--toolchain system|locked]
 #
 #   N            1 to 9 nodes (default: 3, or as many as before); a kept cluster can only grow
 #   --etcd       also serves etcd's API for the keyspace "etcd", at 2379.. (or at PORT+30..)
@@ -11,6 +12,8 @@
 #   --dir        keeps data and logs there (default: _rasputin_test/); one folder is one cluster
 #   --programs   takes rasputind and rasputin from there instead of installing tools and building
 #   --check      stops after setting, getting and deleting a key of its own; exits with the result
+#   --toolchain  builds with the packages of Debian 12 or 13 (system), or with those of conda-forge,
+#                which need micromamba but no root (locked); the default is system where possible
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 root="$(dirname "$self")"
@@ -26,7 +29,10 @@ programs=""
 first_ports=(7770 8880 9090 2379)
 while [[ $# -gt 0 ]]; do
   case "$1" in
-    --base-port=* | --dir=* | --programs=*) set -- "${1%%=*}" "${1#*=}" "${@:2}"; continue ;;
+    --base-port=* | --dir=* | --programs=* | --toolchain=*)
+      set -- "${1%%=*}" "${1#*=}" "${@:2}"
+      continue
+      ;;
     --base-port)
       if [[ ! "${2:-}" =~ ^[1-9][0-9]{3,4}$ ]] || (($2 < 1024 || $2 > 65507)); then
         usage_error "give a port from 1024 to 65507 after --base-port, not '${2:-}'"
@@ -38,6 +44,12 @@ while [[ $# -gt 0 ]]; do
       [[ "${2:--}" != -* ]] || usage_error "give a folder after $1"
       path="$(realpath -m "$2")"
       if [[ "$1" == --dir ]]; then folder="$path"; else programs="$path"; fi
+      shift
+      ;;
+    --toolchain)
+      [[ "${2:-}" =~ ^(system|locked)$ ]] ||
+        usage_error "give system or locked after --toolchain, not '${2:-}'"
+      export RASPUTIN_TOOLCHAIN="$2"
       shift
       ;;
     --check) check=true ;;
@@ -104,11 +116,14 @@ build() {
       fail "$programs does not hold rasputind and rasputin; correct or leave out --programs"
     return
   fi
-  third_party/install.sh build
+  RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)"
+  export RASPUTIN_TOOLCHAIN
+  third_party/toolchain.sh install
   local status=0 progress=(--show_progress)
   # Without a terminal each report is a line of its own, so there are fewer of them.
   [[ -t 2 ]] || progress+=(--show_progress_rate_limit=5 --progress_report_interval=5)
-  echo "Building rasputind and rasputin. The first build takes several minutes."
+  echo "Building rasputind and rasputin with the $RASPUTIN_TOOLCHAIN toolchain." \
+    "The first build takes several minutes."
   third_party/bazel.sh build "${progress[@]}" //server:rasputind //client:rasputin || status=$?
   # The build server would only take memory from the nodes; RASPUTIN_KEEP_BAZEL=1 keeps it.
   [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true

@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import pwd
 import re
 import shutil
 import subprocess
@@ -37,10 +38,15 @@ class BuildProgressTest(unittest.TestCase):
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             (root / path).write_text(text)
             (root / path).chmod(0o755)
-        for path in (".bazelrc", "run.sh", "third_party/bazel.sh"):
+        for path in (".bazelrc", "run.sh", "third_party/bazel.sh", "third_party/conda.sh",
+                     "third_party/toolchain.sh"):
             shutil.copy(path, root / path)
+        shutil.copytree("third_party/locks", root / "third_party/locks")
         environment = {"PATH": os.environ["PATH"], "HOME": str(folder),
                        "RASPUTIN_OUTPUT_BASE": str(folder / "base")}
+        if not shutil.which("bazel"):
+            cache = os.environ.get("XDG_CACHE_HOME", pwd.getpwuid(os.getuid()).pw_dir + "/.cache")
+            environment.update(RASPUTIN_TOOLCHAIN="locked", XDG_CACHE_HOME=cache)
         output = ""
         with subprocess.Popen([root / "run.sh"], env=environment, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as script:
