@@ -27,6 +27,8 @@ suite="${suites[$1]}"
 account="$2"
 until_compiler="${3:-}"
 home="/home/$account"
+clone="$home/clone"
+[[ "$account" == root ]] || clone="$home/my clone"  # Only the locked Bazel takes a space.
 
 unshare --mount --pid --fork true 2>/dev/null || skip "this test makes namespaces; run it as root"
 [[ "$account" == root ]] || command -v micromamba >/dev/null || skip "put micromamba on the PATH"
@@ -62,7 +64,7 @@ make_system() {
     [[ ! -e "$root/usr/bin/$tool" && ! -L "$root/usr/bin/$tool" ]] ||
       fail "$bare is not bare, since it has $tool; delete it"
   done
-  git clone --quiet --depth=1 "file://$project" "$root$home/my clone"
+  git clone --quiet --depth=1 "file://$project" "$root$clone"
 }
 
 add_user() {
@@ -90,7 +92,7 @@ start_machine() {
       mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"
       mount -t sysfs -o ro sysfs "$0/sys"; "$@"; exit' "$root" \
     chroot "--userspec=$account:$account" "$root" \
-    env -i -C "$home/my clone" "HOME=$home" "PATH=$home/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
+    env -i -C "$clone" "HOME=$home" "PATH=$home/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
     "RASPUTIN_JOBS=${RASPUTIN_JOBS:-}" ./run.sh --check --base-port "$(free_base_port)" </dev/null &
   machine=$!
 }

@@ -42,7 +42,7 @@ _MACHINE = {"RELEASE": "debian 12", "KERNEL": "Linux", "PROCESSOR": "x86_64", "A
 class ToolchainTest(unittest.TestCase):
     def setUp(self):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.clone, self.bin = self.home / "a clone", self.home / "bin"
+        self.clone, self.bin = self.home / "clone", self.home / "bin"
         self.locks = self.clone / "third_party/locks"
         shutil.copytree("third_party/locks", self.locks)
         for name in ("bazel", "conda", "install", "toolchain"):
@@ -92,10 +92,17 @@ class ToolchainTest(unittest.TestCase):
                 ("musl", 1, {"LIBC": ""}),
                 ("has glibc 2.27", 1, {"LIBC": "glibc 2.27"}),
                 ("set XDG_CACHE_HOME", 1, {"HOME": self.home / "a home"}),
+                ("set XDG_CACHE_HOME", 1, {"HOME": self.home / "a home", "ACCOUNT": "0"}),
                 ("not 'conda'", 2, {"RASPUTIN_TOOLCHAIN": "conda"})):
             with self.subTest(machine):
                 [line] = self.call("run.sh", code=code, **machine)
                 self.assertIn(words, line)
+
+    def test_a_clone_with_a_space_needs_the_locks(self):
+        self.clone = self.clone.rename(self.home / "a clone")
+        [line] = self.call("run.sh", code=1, ACCOUNT="0")
+        self.assertIn("move the clone", line)
+        self.assertEqual(self.call("third_party/bazel.sh", "build")[0], "locked")
 
     def test_the_option_of_run_sh_overrules_the_variable(self):
         (self.bin / "micromamba").unlink()
