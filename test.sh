@@ -1,7 +1,8 @@
 #!/bin/bash
 # Installs what is missing, builds and runs one of three tiers of tests.
 #
-#   ./test.sh [--quick | --long [--ledger FILE]] [--asan | --tsan | --clang] [TARGET...]
+#   ./test.sh [--quick | --long [--ledger FILE]] [--asan | --tsan | --clang]
+#             [--toolchain system|locked] [TARGET...]
 #
 #   --quick  the tests of size "small", tidy, and the linters on changed files
 #   default  what CI runs: all tests without the tag "long_tier", the linters, the client libraries,
@@ -15,6 +16,10 @@
 #   --clang  builds each file alone with clang, which refuses missing and undeclared includes
 #   TARGET   runs only these tests of Bazel, even those with the tag "long_tier"
 #
+#   --toolchain      builds with the system's packages, or with the locked environments of
+#                    conda-forge; tests/README.md says where the tools of the tests come from
+#   --locked-engine  runs only the step that tests the engine on the locked RocksDB
+#
 # At the end it prints the time of each phase and what it left out. The last line is "N passed,
 # N failed", counting test cases; a target that does not build, dies or has no case counts as one
 # failed. ", N skipped" follows if cases could not run here, for want of rights for example; each is
@@ -22,6 +27,7 @@
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
+export HOME="${HOME:-$(getent passwd "$(id -u)" | cut -d: -f6)}"
 cd "$(dirname "$self")"
 
 # These feed bytes from the network to the code that --config=parsers instruments (.bazelrc). The
@@ -32,7 +38,11 @@ parser_tests=(
 )
 # Only these need the tools that are slow to install.
 users_of_long_tools="//tests/system/stubs/... //tests/system/connections:h2spec_test"
-public_client='attr(visibility, "//visibility:public", kind(cc_library, //client/...))'
+public='attr(visibility, "//visibility:public", //client/...)'
+public_client="kind(cc_library, $public + deps(kind(alias, $public), 1))"
+# A run on the system's toolchain repeats these on the locked RocksDB, from this tier on.
+engine_tests=(//kv/engine:all)
+engine_tier=long
 
 usage_error() { echo "test.sh: $1 (see --help)" >&2; exit 2; }
 
@@ -40,6 +50,7 @@ tier=default
 configs=()
 long_options=()
 targets=()
+only_engine=false
 while [[ $# -gt 0 ]]; do
   case "$1" in
     --asan | --tsan | --clang) configs+=("--config=${1#--}") ;;
@@ -52,6 +63,13 @@ while [[ $# -gt 0 ]]; do
       long_options+=(--ledger "$(cd "$here" && realpath -m "$2")")
       shift
       ;;
+    --toolchain=*) set -- --toolchain "${1#*=}" "${@:2}"; continue ;;
+    --toolchain)
+      [[ "${2:-}" =~ ^(system|locked)$ ]] || usage_error "--toolchain needs system or locked"
+      export RASPUTIN_TOOLCHAIN="$2"
+      shift
+      ;;
+    --locked-engine) only_engine=true ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
     -*) usage_error "unknown option $1" ;;
     *) targets+=("$1") ;;
@@ -62,14 +80,15 @@ whole=false  # No TARGET was given.
 [[ ${#targets[@]} -gt 0 ]] || { targets=(//...); whole=true; }
 full=false  # The client libraries, etcd's API, the parsers and the includes are checked too.
 if $whole && [[ "$tier" != quick && ${#configs[@]} -eq 0 ]]; then full=true; fi
+! $only_engine || $full || usage_error "--locked-engine takes no TARGET, --quick or sanitizer"
 
 events="$(mktemp -d)"  # Holds what tests/tools/summary reads, and the outputs of background jobs.
-second_base=""         # The output base of a second Bazel, which builds while the first one tests.
+base=""                # The output base of the first Bazel, once others may run beside it.
 cleanup() {
   local job
   for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done
   rm -rf "$events"
-  [[ -z "$second_base" ]] || second_bazel shutdown >/dev/null 2>&1 || true
+  stop_other_bazels
   # The build server is of no use to anyone else; RASPUTIN_KEEP_BAZEL=1 keeps it for the next run.
   [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || first_bazel shutdown >/dev/null 2>&1 || true
 }
@@ -77,7 +96,18 @@ trap cleanup EXIT
 trap 'exit 130' INT  # Otherwise bash would go on with the next phase.
 
 first_bazel() { third_party/bazel.sh "$@"; }
-second_bazel() { RASPUTIN_OUTPUT_BASE="$second_base" third_party/bazel.sh "$@"; }
+other_bazel() {  # TOOLCHAIN COMMAND ARGUMENT...
+  RASPUTIN_TOOLCHAIN="$1" RASPUTIN_OUTPUT_BASE="$base/beside-$1" third_party/bazel.sh "${@:2}"
+}
+second_bazel() { other_bazel "$RASPUTIN_TOOLCHAIN" "$@"; }
+locked_bazel() { other_bazel locked "$@"; }
+stop_other_bazels() {
+  local toolchain
+  for toolchain in system locked; do
+    [[ ! -d "$base/beside-$toolchain" ]] || other_bazel "$toolchain" shutdown >/dev/null 2>&1 || true
+  done
+}
+skip() { echo "skipped ${*:2}" >>"$events/$1.steps"; }  # NAME REASON...
 query() { first_bazel query --noshow_progress "$1" | sort; }
 leave_out() { echo "LEFT OUT: $*" | fold -sw 100 | sed '2,$s/^/  /; s/ $//' >>"$events/left_out"; }
 note_time() { printf 'TIME: %3d:%02d  %s\n' $(($1 / 60)) $(($1 % 60)) "$2" >>"$events/times"; }
@@ -137,19 +167,23 @@ one_step() {  # NAME COMMAND...
 }
 
 install_tools() {
-  local groups=(test go)
+  local groups=(test go lint)
   [[ "$tier" == quick ]] || groups+=(watch deploy proof)
-  ! $whole || groups+=(lint)
   ! $full || groups+=(clients)
   if $full || [[ "${configs[*]}" == *clang* ]]; then groups+=(clang); fi
   ! $with_long_tools || groups+=(stubs)
-  third_party/install.sh "${groups[@]}" || return
+  install_test_tools "${groups[@]}" || return
+  local linters
+  linters="$(third_party/linters.sh)" || return
   # Without one of these, the test that needs it fails by itself and says so; the others still run.
-  printf -- '--test_env=%s\n' "RASPUTIN_BUF=$(third_party/buf.sh)" \
+  printf -- '--test_env=%s\n' "PATH=$RASPUTIN_TEST_PATH" "RASPUTIN_LINTERS=$linters" \
+    "RASPUTIN_TEST_TOOLS=$RASPUTIN_TEST_TOOLS" "RASPUTIN_TEST_PYTHON=$RASPUTIN_TEST_PYTHON" \
+    "RASPUTIN_BUF=$(third_party/buf.sh)" \
     "RASPUTIN_AXE=$(third_party/axe.sh)" "RASPUTIN_KUSTOMIZE=$(third_party/kustomize.sh)" \
     "RASPUTIN_KUBERNETES_TYPES=$(third_party/kubernetes_types.sh)" >"$events/tools"
   if $with_long_tools; then
     printf -- '--test_env=%s\n' "RASPUTIN_H2SPEC=$(third_party/h2spec.sh)" \
+      "XDG_CACHE_HOME=${XDG_CACHE_HOME:-$HOME/.cache}" \
       "RASPUTIN_STUB_TOOLS=$(tests/system/stubs/fetch.sh)"
   fi >"$events/long_tools"
 }
@@ -158,29 +192,72 @@ installation() { phase "installing the tools of the tests" install_tools; }
 
 linters() {
   if [[ "$tier" == quick ]]; then
-    phase "tidy (in the background)" one_step tidy tests/tools/tidy/tidy.py
-    phase "linters (in the background)" steps linters tests/tools/lint/lint.py --changed
+    phase "tidy (in the background)" one_step tidy "$python" tests/tools/tidy/tidy.py
+    phase "linters (in the background)" steps linters "$python" tests/tools/lint/lint.py --changed
   else
-    phase "linters (in the background)" steps linters tests/tools/lint/lint.py
+    phase "linters (in the background)" steps linters "$python" tests/tools/lint/lint.py
   fi
 }
 
+# Debian's clang needs Debian's libraries, whichever toolchain builds the rest.
 check_includes() {
   local libraries
-  libraries="$(second_bazel query --noshow_progress "$public_client")" || return
+  libraries="$(other_bazel system query --noshow_progress "$public_client")" || return
   mapfile -t libraries <<<"$libraries"
-  second_bazel build --keep_going --config=includes "${beside[@]}" -- "${libraries[@]}"
+  other_bazel system build --keep_going --config=includes "${beside[@]}" -- "${libraries[@]}"
 }
 
 # Bazel starts each action in a session of its own, and between sessions Linux may ignore niceness.
 # So only one action runs at a time.
 other_checks() {
-  RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
-    one_step includes check_includes
+  phase "compiling etcd (in the background)" tests/etcd/run.sh --build || true
+  if [[ "$RASPUTIN_TEST_TOOLS" == system ]]; then
+    RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
+      one_step includes check_includes
+  else
+    skip includes "clang on the public client: it needs the packages of Debian 12 or 13"
+  fi
   # The run of these tests reports what does not build.
   RASPUTIN_JOBS=1 phase "compiling with the sanitizer (in the background)" \
     second_bazel build --keep_going --build_tests_only "${sanitized[@]}" || true
-  phase "compiling etcd (in the background)" tests/etcd/run.sh --build || true
+  linters
+}
+
+# For so few files, optimising and precompiling would take longer than they save.
+locked_engine() {
+  local status=0
+  RASPUTIN_TOOLCHAIN=locked third_party/toolchain.sh install || status=$?
+  if [[ $status -eq 0 ]]; then
+    record locked-engine locked_bazel test "${beside[@]}" --build_tests_only \
+      --copt=-O0 --copt=-U_FORTIFY_SOURCE --define=precompiled=false -- "${engine_tests[@]}"
+  elif [[ "$(uname -m)" == x86_64 ]] && command -v micromamba >/dev/null; then
+    echo "failed the locked toolchain could not be installed" >"$events/locked-engine.steps"
+  else
+    skip locked-engine "the engine on the locked RocksDB: it needs micromamba on x86-64"
+  fi
+}
+
+last_tests() {
+  phase "running the parsers under the sanitizer (in the background)" \
+    record sanitizer second_bazel test "${sanitized[@]}"
+  ! $with_engine || phase "the engine on the locked RocksDB (in the background)" locked_engine
+}
+
+# Without Coq the checker of traces cannot even be built, so its tests cannot skip themselves.
+exclude_users_of_coq() {
+  local all="set(${targets[*]})" users label
+  users="$(query "$all intersect rdeps($all, //consensus/proof:spec)")" || return
+  for label in $users; do excluded+=("-$label"); done
+  for label in $(query "tests(set($(xargs <<<"$users")))"); do
+    skip proof "$label: it needs Coq 8.16 or later, which the locked tools lack; install that" \
+      "from your system's packages"
+  done
+}
+
+summarize() {
+  note_time "$SECONDS" "in all"
+  cat "$events/left_out" "$events/times" 2>/dev/null || true
+  "$python" tests/tools/summary/summarize.py "$events"
 }
 
 finish_background() {
@@ -208,20 +285,46 @@ name_what_is_left_out() {
   fi
   $full || leave_out "(./test.sh runs them) the client libraries, the light judges of etcd's" \
     "API, the address sanitizer on the parsers, clang on the public client"
+  $with_engine || [[ "$RASPUTIN_TOOLCHAIN" == locked ]] ||
+    leave_out "(./test.sh --locked-engine runs them) the engine's tests on the locked RocksDB"
   [[ "$tier" == long ]] || leave_out "(./test.sh --long runs them) the long tier of the client" \
     "libraries, tests/long with the other judges of etcd's API, and the build of programs that" \
     "no test needs"
 }
 
-phase "installing the compiler" third_party/install.sh build ||
-  fail_early "the packages could not be installed"
+RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)" || fail_early "there is no toolchain"
+export RASPUTIN_TOOLCHAIN
+[[ "${configs[*]}" != *clang* || "$RASPUTIN_TOOLCHAIN" == system ]] ||
+  usage_error "--clang needs --toolchain system, on Debian 12 or 13"
+phase "installing the $RASPUTIN_TOOLCHAIN toolchain" third_party/toolchain.sh install ||
+  fail_early "the toolchain could not be installed"
+source third_party/test_tools.sh || fail_early "the tools of the tests could not be installed"
+python="$RASPUTIN_TEST_PYTHON"
+echo "test.sh: the tests use the $RASPUTIN_TEST_TOOLS tools"
+
+beside=(--workspace_status_command=/bin/true --experimental_convenience_symlinks=ignore)
+if $full; then base="$(first_bazel info output_base)" || fail_early "Bazel does not start"; fi
+if $only_engine; then
+  phase "the engine on the locked RocksDB" locked_engine
+  summarize
+  exit
+fi
+with_engine=false
+if $full && [[ "$RASPUTIN_TOOLCHAIN" == system && "$tier" =~ ^(long|$engine_tier)$ ]]; then
+  with_engine=true
+fi
+excluded=()
+if [[ "$RASPUTIN_TEST_TOOLS" == locked && "$tier" != quick ]] &&
+  ! PATH="$RASPUTIN_TEST_PATH" command -v coqc >/dev/null; then
+  exclude_users_of_coq || fail_early "Bazel could not list the tests"
+fi
 with_long_tools=false
 if $whole; then
   [[ "$tier" != long ]] || with_long_tools=true
 elif [[ -n "$(query "tests(set(${targets[*]})) intersect set($users_of_long_tools)")" ]]; then
   with_long_tools=true
 fi
-if [[ $EUID -eq 0 ]]; then
+if [[ $EUID -eq 0 || "$RASPUTIN_TEST_TOOLS" == locked ]]; then
   in_background 0 installation
 else
   installation || fail_early "the packages could not be installed"  # sudo may ask for a password.
@@ -251,42 +354,36 @@ mapfile -t long_tools <"$events/long_tools"
 $whole || tools+=("${long_tools[@]}")
 if $whole && ! $full; then in_background 19 linters; fi
 phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
-  "${choice[@]}" -- "${targets[@]}" || true
+  "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
 
 # The system tests, the clients and the judges often wait, which leaves time for other work.
 if $full; then
-  second_base="$(first_bazel info output_base)/second"
-  beside=(--workspace_status_command=/bin/true --experimental_convenience_symlinks=ignore)
-  sanitized=(--config=parsers "${beside[@]}" --test_tag_filters=-long_tier -- "${parser_tests[@]}")
+  sanitized=(--config=parsers "${beside[@]}" "${tools[@]}" --test_tag_filters=-long_tier --
+    "${parser_tests[@]}")
   in_background 19 other_checks
 fi
 
 phase "running the tests" record tests first_bazel test "${configs[@]}" "${tools[@]}" \
-  "${choice[@]}" -- "${targets[@]}"
+  "${choice[@]}" -- "${targets[@]}" "${excluded[@]}"
 
 clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
 if $whole && [[ "$tier" == long ]]; then
   phase "compiling all other programs" record programs first_bazel build "${building[@]}" \
-    "${progress[@]}" //...
+    "${progress[@]}" -- //... "${excluded[@]}"
   phase "running the long tests" record long-tests first_bazel test "${configs[@]}" "${tools[@]}" \
-    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long_tier${tags:+,}$tags" //...
+    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long_tier${tags:+,}$tags" \
+    -- //... "${excluded[@]}"
   clients+=(--long)
 fi
 if $full; then
-  finish_background
-  in_background 19 linters
   phase "client libraries" steps clients "${clients[@]}"
+  in_background 0 last_tests
   phase "judges of etcd's API" steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
-  phase "running the parsers under the sanitizer" record sanitizer second_bazel test \
-    "${sanitized[@]}"
-  second_bazel shutdown >/dev/null 2>&1 || true
 fi
 finish_background
+stop_other_bazels
 name_what_is_left_out || leave_out "Bazel could not list the tests"
 if [[ "$tier" == long ]]; then
   phase "tests/long" steps long-suite tests/long/run.sh "${long_options[@]}"
 fi
-
-note_time "$SECONDS" "in all"
-cat "$events/left_out" "$events/times" 2>/dev/null || true
-python3 tests/tools/summary/summarize.py "$events"
+summarize

@@ -8,6 +8,9 @@
 # it changes nothing, and fails if a descriptor file is out of date.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+# Another version of protoc would write other bytes.
+# shellcheck source=third_party/test_tools.sh
+source "../third_party/test_tools.sh"
 
 copies=(python/src/rasputin/api.binpb ruby/lib/rasputin/api.binpb node/api.binpb)
 fresh="$(mktemp)"

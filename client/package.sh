@@ -3,7 +3,7 @@
 #
 #   client/package.sh [python] [go] [java] [node] [ruby] [c]       # default: all
 #
-# Runs on Debian 12 and installs the tools that are missing.
+# It installs the tools that are missing. The package for C needs Debian 12 or 13.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 cd "$(dirname "$self")/.."
@@ -14,7 +14,8 @@ for language; do
   [[ -x "client/$language/package.sh" ]] ||
     { echo "package.sh: there is no package for '$language'; see --help" >&2; exit 2; }
 done
-third_party/install.sh test deploy stubs go clients clients-long
+source third_party/test_tools.sh
+install_test_tools test deploy stubs go clients clients-long
 for language; do
   mkdir -p "dist/clients/$language"
   "client/$language/package.sh" "$PWD/dist/clients/$language"

@@ -7,6 +7,7 @@ set -euo pipefail
 [[ -z "${RASPUTIN_BIN:-}" ]] || RASPUTIN_BIN="$(realpath "$RASPUTIN_BIN")"
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/.."
 
+source third_party/test_tools.sh
 groups=(test go clients)
 targets=(//server:rasputind //client:rasputin)
 if [[ " $* " =~ \ --long\ |--steps[=\ ][a-z,]*(kills|bench) ]]; then
@@ -14,7 +15,8 @@ if [[ " $* " =~ \ --long\ |--steps[=\ ][a-z,]*(kills|bench) ]]; then
   targets+=(//tests/harness/linearizability:judge_history)
 fi
 if [[ " $* " != *" --help "* ]]; then
-  third_party/install.sh "${groups[@]}"
+  third_party/toolchain.sh install
+  install_test_tools "${groups[@]}"
   if [[ -z "${RASPUTIN_BIN:-}" ]]; then
     third_party/bazel.sh build "${targets[@]}"
     RASPUTIN_BIN="$PWD/bazel-bin"
@@ -22,4 +24,4 @@ if [[ " $* " != *" --help "* ]]; then
   fi
 fi
 export RASPUTIN_BIN
-PYTHONPATH=tests/bench /usr/bin/python3 -B -m tests.clients.suite "$@"
+PYTHONPATH=tests/bench "$RASPUTIN_TEST_PYTHON" -B -m tests.clients.suite "$@"

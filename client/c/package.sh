@@ -8,6 +8,10 @@ if [[ $# -ne 1 || "$1" == -* ]]; then
   echo "usage: $0 FOLDER" >&2
   exit 2
 fi
+if [[ "${RASPUTIN_TEST_TOOLS:-}" == locked ]]; then
+  echo "package.sh: the debs of librasputin need Debian's packages; run this there as root" >&2
+  exit 77
+fi
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 root="$(realpath "$here/../..")"
 version="$(cat "$root/VERSION")"

@@ -9,6 +9,8 @@
 # The repository's address appears only in plain import paths, so replacing it there is enough.
 set -euo pipefail
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
+# shellcheck source=third_party/test_tools.sh
+source "../../third_party/test_tools.sh"
 # shellcheck source=client/go/toolchain.sh
 source toolchain.sh
 use_go

@@ -5,4 +5,4 @@
 set -euo pipefail
 here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 tools="$("$here/../../tests/clients/python/run.sh" tools)"
-exec /usr/bin/python3 -B "$here/make_blocking.py" "$tools/ruff" "$@"
+exec "$tools/python" -B "$here/make_blocking.py" "$tools/ruff" "$@"

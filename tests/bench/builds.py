@@ -39,7 +39,8 @@ def _build(folder: pathlib.Path, *command: str) -> None:
 
 def rasputin() -> pathlib.Path:
     """Returns the folder of the programs."""
-    if not all(map(shutil.which, ("db_bench", "strace", "go"))):
+    if (os.environ.get("RASPUTIN_TEST_TOOLS") != "locked"
+            and not all(map(shutil.which, ("db_bench", "strace", "go")))):
         _build(ROOT, "third_party/install.sh", "test", "bench", "go")
     _build(ROOT, "third_party/bazel.sh", "build", "//server:rasputind", "//client:rasputin",
            "//tests/bench/generator", "//tests/bench/turn:turn_benchmark")

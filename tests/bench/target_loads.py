@@ -5,6 +5,7 @@ import functools
 import json
 import math
 import statistics
+import sys
 import time
 
 import builds
@@ -34,9 +35,9 @@ def _python(runner: Runner, cluster: Cluster, mode: str, operation: str) -> Json
     leader = cluster.cli("range", "ls", "--collection", "default")[-1]["leader_store_id"]
     addresses = {store["store_id"]: store["client_address"] for store in cluster.cli("store", "ls")}
     return dict(json.loads(clusters.run(
-        builds.ROOT / "tests/bench/stub_pipeline.py", "--endpoint", addresses[leader], "--mode",
-        mode, "--operation", operation, "--seconds", runner.options.seconds,
-        timeout=runner.options.seconds + 30)))
+        sys.executable, builds.ROOT / "tests/bench/stub_pipeline.py", "--endpoint",
+        addresses[leader], "--mode", mode, "--operation", operation, "--seconds",
+        runner.options.seconds, timeout=runner.options.seconds + 30)))
 
 
 def _side_by_side(runner: Runner, wanted: set[str]) -> None:

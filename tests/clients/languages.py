@@ -43,6 +43,7 @@ def run(*command, environment=None, seconds=1800, **options):
 # - `prepare`: It fetches and builds what `lint`, `unit` and the drivers need. A second run is
 #   quick. It prints a line `driver NAME` for each driver, `input FILE` for each program that is
 #   built from more than the library's folder, and `long TEXT` for what it leaves to the long tier.
+#   A line `skip TEXT` names a part that this machine cannot run, with the reason.
 # - `driver NAME`: It replaces itself with that driver.
 # - `lint`, `unit`: They exit with 0 if all is well.
 # - `variants`: Only Python has it. It prints `NAME SCENARIO` for each wrong variant, whose driver
@@ -67,8 +68,9 @@ class Language:
         cache.mkdir(parents=True, exist_ok=True)
         self.environment = {"RASPUTIN_CLIENT_CACHE": str(cache)}
         # `prepare` fills these in: the drivers' names, the programs that it has built from more
-        # than the library's folder, and texts that say what only the long tier has.
-        self.drivers, self.built, self.left_out = [], [], []
+        # than the library's folder, and texts that say what only the long tier has and what
+        # cannot run here.
+        self.drivers, self.built, self.left_out, self.skipped = [], [], [], []
 
     def run(self, *words, environment=None, **options):
         return run(self.script, *words, environment={**self.environment, **(environment or {})},
@@ -76,8 +78,8 @@ class Language:
 
     def prepare(self):
         lines = [line.partition(" ") for line in self.run("prepare").splitlines()]
-        self.drivers, self.built, self.left_out = (
+        self.drivers, self.built, self.left_out, self.skipped = (
             [text for word, _, text in lines if word == kind]
-            for kind in ("driver", "input", "long"))
+            for kind in ("driver", "input", "long", "skip"))
         if not self.drivers:
             raise StepFailed(f"{self.script} prepare names no driver")

@@ -13,10 +13,10 @@ from tests.clients.languages import CACHE, ROOT, run
 # Debian's packages have the compilers and libraries. The other tools may come from elsewhere.
 _VERSIONS = ("dpkg-query --show; for tool in node npm java ruby python3 g++ protoc; do "
              "$tool --version; done; go version; readlink -f $(command -v mvn)")
-_VARIABLES = ("RASPUTIN_CLIENT_LONG", "RASPUTIN_GO_RACE", "JAVA_HOME")
+_VARIABLES = ("RASPUTIN_CLIENT_LONG", "RASPUTIN_GO_RACE", "JAVA_HOME", "RASPUTIN_TEST_PATH")
 # These are patterns of git. Every library is built from or checked against these files.
 _SHARED = ("ADDRESS", "VERSION", ".clang-format", "*.proto", "client/spec",
-           "tests/clients/excused.txt")
+           "tests/clients/excused.txt", "third_party/linters.txt")
 
 
 @functools.cache

@@ -149,6 +149,7 @@ class Suite:
         if not prepared.result():
             return False
         self.left_out += language.left_out
+        self.lines += [f"skipped clients: {language.name}: {text}" for text in language.skipped]
         names = matrix.names(self._options.only)
         with concurrent.futures.ThreadPoolExecutor(len(language.drivers)) as players:
             begun = [players.submit(self._add_or_recall, f"{driver} scenarios",

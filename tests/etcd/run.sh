@@ -17,6 +17,9 @@ here="$(dirname "$self")"
 root="$(realpath "$here/../..")"
 RASPUTIN_BIN="$(realpath -m "${RASPUTIN_BIN:-$root/bazel-bin}")"
 export RASPUTIN_BIN PYTHONDONTWRITEBYTECODE=1
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
+python="$RASPUTIN_TEST_PYTHON"
 
 readonly skipped=77
 light=(requests etcdctl aetcd etcd3 etcd3gw reports)
@@ -45,7 +48,7 @@ choose_go() {
 
 build() {  # Sets `etcd`.
   (cd "$here" && go build -buildvcs=false -o bin/ ./...) &&
-    etcd="$(cd "$root/tests/bench" && /usr/bin/python3 -c 'import builds; print(builds.etcd())')"
+    etcd="$(cd "$root/tests/bench" && "$python" -c 'import builds; print(builds.etcd())')"
 }
 
 judge() {  # NAME ARGUMENT...
@@ -56,9 +59,9 @@ judge() {  # NAME ARGUMENT...
         --rasputind="$RASPUTIN_BIN/server/rasputind" \
         --error-table="$root/server/front/etcd/link/etcd_errors.cc" "${@:2}"
       ;;
-    aetcd | etcd3 | etcd3gw) "$here/programs/run.py" --only "$@" ;;
+    aetcd | etcd3 | etcd3gw) "$python" "$here/programs/run.py" --only "$@" ;;
     robustness) "$here/robustness/run.sh" "${@:2}" ;;
-    *) "$here/$1/run.py" "${@:2}" ;;
+    *) "$python" "$here/$1/run.py" "${@:2}" ;;
   esac
 }
 

@@ -34,7 +34,7 @@ def _read_protos():
     sources += glob.glob("third_party/grpc/**/*.proto", recursive=True)
     sources += ["third_party/otlp/otlp.proto", "third_party/prometheus/remote.proto"]
     with tempfile.NamedTemporaryFile(dir=os.environ.get("TEST_TMPDIR")) as out:
-        subprocess.run(["/usr/bin/protoc", "-Iapi", "-Ithird_party", "--include_imports",
+        subprocess.run(["protoc", "-Iapi", "-Ithird_party", "--include_imports",
                         "-o" + out.name, *sources], check=True)
         rpcs = {}
         for file in descriptor_pb2.FileDescriptorSet.FromString(out.read()).file:

@@ -7,6 +7,7 @@ $RASPUTIN_SERVER replaces the server alone, for example by one with a sanitizer.
 import functools
 import os
 import subprocess
+import unittest
 from typing import NamedTuple, Union
 
 Path = Union[str, "os.PathLike[str]"]
@@ -37,7 +38,11 @@ def bin_folder() -> str:
 def released(commit: str = "055c51e") -> Programs:
     """Returns those of a release, by default of the last one. The first use builds them."""
     script = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../released/programs.sh")
-    return Programs.of(subprocess.check_output([script, commit], text=True).strip())
+    done = subprocess.run([script, commit], stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode == 77:
+        raise unittest.SkipTest(f"release {commit} builds only with Debian 12's packages")
+    done.check_returncode()
+    return Programs.of(done.stdout.strip())
 
 
 TODAY = Programs.of(bin_folder())

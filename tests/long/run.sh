@@ -6,9 +6,11 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-third_party/install.sh build test go clients soak
-mapfile -t targets < <(tests/long/suite.py --targets "$@")
+third_party/toolchain.sh install
+source third_party/test_tools.sh
+install_test_tools test go clients soak
+mapfile -t targets < <("$RASPUTIN_TEST_PYTHON" tests/long/suite.py --targets "$@")
 third_party/bazel.sh build "${targets[@]}"
 # The build server would take processor time and memory from what is measured.
 [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
-exec tests/long/suite.py "$@" </dev/null
+exec "$RASPUTIN_TEST_PYTHON" tests/long/suite.py "$@" </dev/null

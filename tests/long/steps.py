@@ -6,6 +6,7 @@ behind.
 """
 
 import re
+import sys
 
 
 class Step:
@@ -17,24 +18,28 @@ class Step:
     of all matches) are added up; no pattern: the amount asked for, and one violation if the exit
     code says so. also: (measure, pattern) of other things that the same run counts. seconds_max:
     it is broken if it takes longer. skip_code: exit code that says it cannot run here. weak_code:
-    exit code that says it came to its end, but met too little of what it is for.
+    exit code that says it came to its end, but met too little of what it is for. release: a
+    commit whose programs it needs; it is skipped where they cannot be built.
     """
 
     def __init__(self, name, measure, amount, targets, command, shards=1, alone=False,
                  amounts=None, violations=None, also=(), seconds_max=1800, skip_code=None,
-                 weak_code=None, environment=()):
+                 weak_code=None, environment=(), release=None):
         self.name = name
         self.measure = measure
         self.amount = amount
         self.targets = targets
-        self.command = command
+        self.command = [sys.executable, *command] if command[0].endswith(".py") else command
+        if release:
+            self.command = ["sh", "-c", 'tests/released/programs.sh "$0" && exec "$@"', release,
+                            *self.command]
         self.shards = shards
         self.alone = alone
         self.amounts = amounts and re.compile(amounts, re.M)
         self.violations = violations and re.compile(violations, re.M)
         self.also = tuple((measure, re.compile(pattern, re.M)) for measure, pattern in also)
         self.seconds_max = seconds_max
-        self.skip_code = skip_code
+        self.skip_code = _SKIPPED if release else skip_code
         self.weak_code = weak_code
         self.environment = dict(environment)
 
@@ -78,7 +83,7 @@ def _etcd(name, judge, measure, amount, *arguments, seconds_max=2 * 3600, **more
 def _full_size(name, module, measure, amount, *arguments):
     """A trial of tests/system that fails by an assertion. Its nodes' data goes into the folder."""
     return Step(name, measure, amount, _PROGRAMS,
-                ["/usr/bin/python3", "-B", "-m", "tests.system." + module, *arguments], alone=True,
+                [sys.executable, "-B", "-m", "tests.system." + module, *arguments], alone=True,
                 seconds_max=3600,
                 environment={"RASPUTIN_BIN": "{bin}", "TMPDIR": "{folder}"}.items())
 
@@ -90,10 +95,11 @@ def _from_release(commit, suffix):
                  ["tests/released/upgrade.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
                   "{amount}", "--commit", commit], alone=True, amounts=r"^(\d+) replacements, ",
                  violations=r"^\d+ replacements, (\d+) wrong",
-                 also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600),
+                 also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600,
+                 release=commit),
             Step("finish" + suffix, "finishes", 1, _PROGRAMS,
                  ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", commit],
-                 alone=True, amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600))
+                 alone=True, amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release=commit))
 
 
 def _released_drivers(commit, libraries, suffix):
@@ -101,7 +107,8 @@ def _released_drivers(commit, libraries, suffix):
     return Step(f"{libraries}-libraries{suffix}", "released-scenarios", 1, _PROGRAMS,
                 ["tests/released/libraries.sh", commit, libraries], alone=True,
                 amounts=r"^clients: (\d+) passed", violations=r"^clients: \d+ passed, (\d+) failed",
-                seconds_max=2 * 3600, environment={"RASPUTIN_BIN": "{bin}"}.items())
+                seconds_max=2 * 3600, skip_code=_SKIPPED,
+                environment={"RASPUTIN_BIN": "{bin}"}.items())
 
 
 STEPS = (
@@ -156,7 +163,7 @@ STEPS = (
          violations=r"lost increments (\d+), with doubled ones (\d+)", weak_code=3,
          also=(("operations", r"^  history of (\d+) operations"),)),
     Step("kills-with-transactions", "kills", 300, ("//server:rasputind", "//client:rasputin"),
-         ["/usr/bin/python3", "-m", "tests.system.transactions.kills", "--bin={bin}",
+         [sys.executable, "-m", "tests.system.transactions.kills", "--bin={bin}",
           "--folder={folder}", "--kills={amount}", "--elle={folder}/history.edn"], alone=True,
          amounts=r"^(\d+) kills, ", violations=r"^  (\d+) [a-z]"),
     _full_size("laggards", "transactions.laggards", "trials", 1, "--bin={bin}"),
@@ -171,17 +178,26 @@ STEPS = (
          also=(("operations", r"^  history of (\d+) operations"),)),
     *_from_release("fef9d64", ""), *_from_release("8a8308a", "-from-0.2.0"),
     *_from_release("055c51e", "-from-0.3.0"),
+    Step("rollback", "replacements", 2, (*_PROGRAMS, "//tests/released:upgrade_load"),
+         ["tests/released/rollback.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
+          "{amount}"], alone=True, amounts=r"^(\d+) replacements, ",
+         violations=r"^\d+ replacements, (\d+) wrong", seconds_max=3600, release="055c51e"),
     *(_released_drivers(commit, libraries, suffix)
       for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"))
       for libraries in ("released", "today")),
     Step("released-examples", "released-scenarios", 1, _PROGRAMS,
          ["tests/released/manual_tools.py"], alone=True, amounts=r"^Ran (\d+) tests",
-         seconds_max=3600, environment={"RASPUTIN_BIN": "{bin}"}.items()),
+         seconds_max=3600, skip_code=_SKIPPED, environment={"RASPUTIN_BIN": "{bin}"}.items()),
     Step("caught-nodes", "replacements", 1, _PROGRAMS,
-         ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True),
+         ["tests/system/sessions/caught_nodes.py", "--bin", "{bin}"], alone=True,
+         release="055c51e"),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED),
+    *(Step(f"first-run-{debian}-{user}", "installations", 1, (),
+           ["tests/packaging/install/first_run.sh", debian, user], alone=True, seconds_max=3600,
+           skip_code=_SKIPPED)
+      for debian, user in (("12", "root"), ("13", "root"), ("13", "user"))),
     Step("porcupine", "operations", 200_000, ("//server:rasputind",),
          ["tests/system/porcupine/run.sh", "--rasputind={bin}/server/rasputind",
           "--folder={folder}", "--operations={amount}", "--seed={first}"], alone=True,

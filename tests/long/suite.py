@@ -41,6 +41,7 @@ class Outcome:
         self.seconds = 0.0
         self.broken = ""   # Why it says nothing; empty: it came to its end.
         self.skipped = ""  # Why it cannot run here.
+        self.skipped_parts = []  # Lines that name what it left out, although it ran.
         self.weak = False  # It met too little of what it is for.
         self.outputs = []
 
@@ -53,6 +54,7 @@ class Outcome:
         self.seconds += other.seconds
         self.broken = self.broken or other.broken
         self.skipped = self.skipped or other.skipped
+        self.skipped_parts += other.skipped_parts
         self.weak = self.weak or other.weak
         self.outputs += other.outputs
 
@@ -69,6 +71,7 @@ def read_output(step, amount, code, text):
     if step.skip_code is not None and code == step.skip_code:
         outcome.skipped = next((line for line in text.splitlines() if "SKIPPED" in line), "skipped")
         return outcome
+    outcome.skipped_parts = [line for line in text.splitlines() if line.startswith("SKIPPED: ")]
     if step.weak_code is not None and code == step.weak_code:
         outcome.weak = True
         code = 0
@@ -193,6 +196,9 @@ class Suite:
             print("step=%s skipped: %s" % (step.name, outcome.skipped), flush=True)
             self._events.append("skipped long suite, %s: %s" % (step.name, outcome.skipped))
             return
+        for part in outcome.skipped_parts:
+            print("step=%s %s" % (step.name, part), flush=True)
+            self._events.append("skipped long suite, %s: %s" % (step.name, part))
         bad = outcome.broken or outcome.violations
         self.failed += bool(bad)
         if bad:

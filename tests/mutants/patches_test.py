@@ -4,6 +4,7 @@
 import pathlib
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -34,8 +35,8 @@ class PatchesTest(unittest.TestCase):
 
     def run_tool(self, command, fails_with=None):
         tool, *arguments = command.split()
-        result = subprocess.run([self.tools / tool, *arguments], cwd=self.root, text=True,
-                                capture_output=True, check=False)
+        result = subprocess.run([sys.executable, "-B", self.tools / tool, *arguments],
+                                cwd=self.root, text=True, capture_output=True, check=False)
         self.assertEqual(result.returncode, 1 if fails_with else 0, result.stderr)
         self.assertIn(fails_with or "", result.stderr)
         self.assertNotIn("Traceback", result.stderr)

@@ -20,6 +20,7 @@ shift 2
 root="$(realpath "$(dirname "$self")/../..")"
 RASPUTIN_BIN="$(realpath "${RASPUTIN_BIN:-$root/bazel-bin}")"
 cd "$root"
+tests/released/buildable.sh
 third_party/install.sh test go clients clients-long
 
 # The tree keeps its path and the dates of its files, so that a second run compiles nothing again.

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-from tests.harness import programs
+from tests.harness import installed, programs
 from tests.released.manual_examples import Example
 
 MACHINES = {f"node{number}": f"127.0.0.{10 + number}" for number in range(1, 7)}
@@ -82,7 +82,7 @@ class Desk(contextlib.ExitStack):
             ["timeout", "--signal=KILL", str(_SECONDS_MAX), "unshare", "--pid", "--kill-child",
              *command], cwd=self.home, encoding="utf-8", stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env={"HOME": str(self.home), "PATH": f"{self.home}/bin:/usr/bin:/bin"}))
+            env={"HOME": str(self.home), "PATH": f"{self.home}/bin:{installed.PATH}"}))
 
     def _type(self, text: str, is_python: bool = False) -> tuple[int, str]:
         """Returns how many commands have failed, and all that was printed."""

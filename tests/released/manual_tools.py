@@ -181,4 +181,7 @@ class ToolsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    if os.environ.get("RASPUTIN_TEST_TOOLS") == "locked":
+        print("SKIPPED: the examples of the released manuals use Debian's packages")
+        sys.exit(77)
     unittest.main(verbosity=2)

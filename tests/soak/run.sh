@@ -4,4 +4,6 @@ set -euo pipefail
 root="$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")"
 export PYTHONPATH="$root:$root/client/python/src:$root/tests/system/examples/stand_ins"
 export GRPC_ENABLE_FORK_SUPPORT=0
-exec /usr/bin/python3 -B -m tests.soak.soak "$@"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
+exec "$RASPUTIN_TEST_PYTHON" -B -m tests.soak.soak "$@"

@@ -2,8 +2,10 @@
 # Runs swarm.py, whose --help says what it does. Without $RASPUTIN_BIN, it builds the programs.
 set -euo pipefail
 root="$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
 if [[ -z "${RASPUTIN_BIN:-}" ]]; then
   (cd "$root" && third_party/bazel.sh build //tests/swarm:programs)
   export RASPUTIN_BIN="$root/bazel-bin"
 fi
-PYTHONPATH="$root" exec /usr/bin/python3 -B -m tests.swarm.swarm "$@"
+PYTHONPATH="$root" exec "$RASPUTIN_TEST_PYTHON" -B -m tests.swarm.swarm "$@"

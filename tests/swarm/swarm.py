@@ -11,9 +11,10 @@ import pathlib
 import shutil
 import sys
 import tempfile
-from typing import NamedTuple
+import unittest
+from typing import Callable, NamedTuple
 
-from tests.clients.languages import Language
+from tests.clients.languages import Language, ToolMissing
 from tests.harness.programs import released
 from tests.swarm import trial
 from tests.swarm.draw import draw
@@ -78,6 +79,12 @@ def _parse() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def _without(plans: list[Plan], reason: Exception, is_hit: Callable[[Plan], bool]) -> list[Plan]:
+    for plan in filter(is_hit, plans):
+        print(f"SKIPPED: seed {plan.seed}: {reason}")
+    return [plan for plan in plans if not is_hit(plan)]
+
+
 def main() -> int:
     options = _parse()
     plans = [Plan.from_json(options.plan.read_text()) if options.plan else draw(seed, options.short)
@@ -88,9 +95,18 @@ def main() -> int:
         return 0
     if not options.prepared:
         for library in sorted({work.library for plan in plans for work in plan.loads} - {"cpp"}):
-            Language(library).prepare()
+            try:
+                Language(library).prepare()
+            except ToolMissing as error:
+                plans = _without(plans, error,
+                                 lambda plan: any(work.library == library for work in plan.loads))
     if any(plan.shape.mixed for plan in plans):
-        released()
+        try:
+            released()
+        except unittest.SkipTest as error:
+            plans = _without(plans, error, lambda plan: plan.shape.mixed)
+    if not plans:
+        return _SKIPPED
     options.folder.mkdir(parents=True, exist_ok=True)
     results = []
     with multiprocessing.get_context("spawn").Pool(options.jobs, maxtasksperchild=1) as pool:

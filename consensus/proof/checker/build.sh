@@ -10,6 +10,8 @@ for tool in coqc ocamlfind; do
     exit 1
   fi
 done
+# OCaml needs the assembler and linker of its own system, not those of the locked toolchain.
+PATH="$(dirname "$(command -v ocamlfind)"):$PATH"
 
 output=$(realpath "$1")
 shift

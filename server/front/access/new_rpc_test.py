@@ -25,7 +25,7 @@ def compile_rules(rpcs):
             [sys.executable, "server/front/access/list_rpcs.py", *DESCRIPTOR_SETS,
              folder / "queue.set"]))
         return subprocess.run(
-            ["g++", "-std=c++17", "-fsyntax-only", f"-I{folder}", "-I.",
+            ["g++", "-std=c++20", "-fsyntax-only", f"-I{folder}", "-I.",
              "server/front/access/rules.cc"],
             capture_output=True, text=True)
 

@@ -15,6 +15,13 @@ warnings=(-Wall -Wextra -Wpedantic -Werror)
 # own_protos_test is not among these, since only the shared library hides its messages.
 unit_tests=({arguments,cpp_header,lifetime,vectors}_test)
 long="${RASPUTIN_CLIENT_LONG:-false}"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
+# Bazel's objects need the compiler that made them. CMake takes Debian's libraries if it can.
+if [[ "${1:-}" != driver ]] && { ! $long || [[ "$RASPUTIN_TEST_TOOLS" == locked ]]; }; then
+  CMAKE_PREFIX_PATH="$("$root/third_party/toolchain.sh" prefix)"
+  export CMAKE_PREFIX_PATH PATH="$CMAKE_PREFIX_PATH/bin:$PATH"
+fi
 if $long; then
   driver="$cache/programs/driver" shared="$cache/library/librasputin.so"
 else
@@ -23,7 +30,7 @@ fi
 
 # Copies stay usable while Bazel builds something else.
 prepare_with_bazel() {
-  local programs=(driver "${unit_tests[@]}") built="bazel-bin/tests/clients/c"
+  local programs=(driver sample_host "${unit_tests[@]}") built="bazel-bin/tests/clients/c"
   cd "$root"
   third_party/bazel.sh build //tests/clients/c:interface "${programs[@]/#///tests/clients/c:}"
   install -D -t "$cache/linked" "${programs[@]/#/$built/}"
@@ -58,12 +65,13 @@ lint() {
   g++ -std=c++20 "${strict[@]}" -xc++ "$library/include/rasputin.hpp"
   # tests/tools/tidy looks only at .h and .cc.
   find "$library" "$here" \( -name '*.c' -o -name '*.hpp' \) \
-    -exec clang-format --dry-run --Werror {} +
+    -exec "$("$root/third_party/linters.sh")/clang-format" --dry-run --Werror {} +
   # The library exports what the headers declare, and nothing else.
   diff <(nm -D --defined-only "$shared" |
     sed '/ A /d; s/.* //; s/@.*//' | sort) \
     <(grep -hv -e '^ *//' -e '^static' -e '^  return' "$library"/include/rasputin/*.h |
       grep -oP '\brasputin_\w+(?=\()' | sort)
+  require_tool "abidw (only for the check of the binary interface)" command -v abidw
   describe_interface >"$cache/librasputin.abi"
   if ! abidiff "$library/librasputin.abi" "$cache/librasputin.abi"; then
     echo "The interface has changed. If older programs keep working, run: $0 baseline" >&2
@@ -132,15 +140,12 @@ sample() {  # PROJECT FILE
   LD_LIBRARY_PATH="$folder" exec "$1/sample"
 }
 
-# The program is linked as Bazel has linked the driver, but without the driver's commands.
 try() {  # FILE
-  local compiler=(g++ -std=c++17) linked
+  local compiler=(g++ -std=c++17)
   [[ "$1" != *.c ]] || compiler=(gcc -std=c99)
-  cd "$root"
-  mapfile -t linked < <(sed '1,2d; /commands_unit/d' bazel-bin/tests/clients/c/driver-2.params)
-  [[ -x "$1.program" ]] ||
-    "${compiler[@]}" "${warnings[@]}" "-I$library/include" "$1" "${linked[@]}" -o "$1.program"
-  exec "$1.program"
+  [[ -e "$1.so" ]] ||
+    "${compiler[@]}" "${warnings[@]}" "-I$library/include" -shared -fPIC "$1" -o "$1.so"
+  exec "$cache/linked/sample_host" "$(realpath "$1.so")"
 }
 
 # C has no client of etcd, so the stubs of the C++ benchmark stand in.

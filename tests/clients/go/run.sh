@@ -12,6 +12,8 @@ root="$(realpath "$here/../../..")"
 library="$root/client/go"
 module="$(<"$root/ADDRESS")/client/go"
 long="${RASPUTIN_CLIENT_LONG:-false}"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
 # shellcheck source=client/go/toolchain.sh
 source "$library/toolchain.sh"
 
@@ -56,7 +58,7 @@ lint() {
 }
 
 unit() {
-  RASPUTIND="$(PYTHONPATH="$root" /usr/bin/python3 -B -c \
+  RASPUTIND="$(PYTHONPATH="$root" "$RASPUTIN_TEST_PYTHON" -B -c \
     'from tests.harness.programs import RASPUTIND; print(RASPUTIND)')"
   RASPUTIND="$(realpath "$RASPUTIND")"
   export RASPUTIND

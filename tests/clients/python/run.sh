@@ -9,25 +9,30 @@ here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 root="$(realpath "$here/../../..")"
 library="$root/client/python"
 cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/python}"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 export PYTHONPYCACHEPREFIX="$cache/bytecode"
 unset PYTHONDONTWRITEBYTECODE
 long="${RASPUTIN_CLIENT_LONG:-false}"
 runtimes=(newest)
-if $long; then runtimes+=(oldest); fi
+# The oldest gRPC has no wheel for a later Python than 3.11.
+if $long && [[ "$(realpath "$RASPUTIN_TEST_PYTHON")" == *3.11 ]]; then runtimes+=(oldest); fi
 
-# Runs pip for an environment that has none. Debian's python3-venv brings it as a wheel.
+# Runs pip for an environment that has none. Python brings it as a wheel, which Debian moves.
 pip_in() {
   local wheels=(/usr/share/python-wheels/pip-*.whl)
+  [[ "$RASPUTIN_TEST_TOOLS" == system ]] ||
+    wheels=("${RASPUTIN_TEST_PYTHON%/bin/*}"/lib/python*/ensurepip/_bundled/pip-*.whl)
   "$1/bin/python" "${wheels[0]}/pip" "${@:2}" >&2
 }
 
 # Makes the environment of this name from these files of pins/, unless it is up to date.
 environment() {
   local folder="$cache/$1" pins
-  pins="$(cd "$here/pins" && cat "${@:2}")"
+  pins="$(echo "# $(realpath "$RASPUTIN_TEST_PYTHON")" && cd "$here/pins" && cat "${@:2}")"
   if [[ ! -e "$folder/pins.txt" || "$pins" != "$(cat "$folder/pins.txt")" ]]; then
-    /usr/bin/python3 -m venv --clear --without-pip "$folder"
+    "$RASPUTIN_TEST_PYTHON" -m venv --clear --without-pip "$folder"
     echo "$pins" >"$folder/wanted.txt"
     pip_in "$folder" install --quiet --no-compile --no-deps --only-binary :all: \
       -r "$folder/wanted.txt"
@@ -72,7 +77,7 @@ unit() {
 install() {
   local source
   if [[ "$1" == line ]]; then
-    /usr/bin/python3 -m venv "$2/.venv"
+    "$RASPUTIN_TEST_PYTHON" -m venv "$2/.venv"
     cd "$2"
     PATH="$PWD/.venv/bin:$PATH" PIP_CONSTRAINT="$here/pins/newest.txt" exec bash -ec "$3"
   elif [[ "$1" == file ]]; then
@@ -80,7 +85,7 @@ install() {
   else
     source="git+https://$(cat "$root/ADDRESS")@v$(cat "$root/VERSION")#subdirectory=client/python"
   fi
-  /usr/bin/python3 -m venv --without-pip "$2/.venv"
+  "$RASPUTIN_TEST_PYTHON" -m venv --without-pip "$2/.venv"
   pip_in "$2/.venv" install --quiet --no-compile -c "$here/pins/newest.txt" "$source"
 }
 
@@ -88,9 +93,12 @@ case "${1:-}" in
   prepare)
     newest
     echo "driver python-newest"
-    if $long; then
+    if [[ "${runtimes[*]}" == *oldest ]]; then
       oldest
       printf 'driver python-%s\n' oldest aio-{oldest,newest}
+    elif $long; then
+      echo "driver python-aio-newest"
+      echo "skip the oldest runtime: it needs Python 3.11, which RASPUTIN_TEST_TOOLS=locked brings"
     else
       echo "long both drivers of asyncio, and the driver and unit tests of Python's oldest runtime"
     fi

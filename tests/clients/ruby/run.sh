@@ -7,8 +7,11 @@ here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 root="$(realpath "$here/../../..")"
 library="$root/client/ruby"
 cache="${RASPUTIN_CLIENT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients/ruby}"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
 
 lint() {
+  require_tool RuboCop command -v rubocop
   cd "$library"
   rubocop --config .rubocop.yml --cache-root "$cache" --format simple . "$here"
   rake signatures
@@ -37,6 +40,7 @@ sample() {
 
 case "${1:-} ${2:-}" in
   "prepare ")
+    require_tool "Ruby with the gem grpc" ruby -e 'gem "grpc"'
     ruby -I "$library/lib" -e 'require "rasputin"'
     echo "driver ruby"
     ;;

@@ -5,6 +5,8 @@
 set -euo pipefail
 here="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
 root="$(cd "$here/../../.." && pwd)"
+# shellcheck source=third_party/test_tools.sh
+source "$root/third_party/test_tools.sh"
 
 skip() {
   echo "SKIPPED: $*"
@@ -26,4 +28,4 @@ fi
 go build -buildvcs=false -o bin/ .
 popd >/dev/null
 export RASPUTIN_BIN="${RASPUTIN_BIN:-$root/bazel-bin}"
-exec /usr/bin/python3 -B "$here/rounds.py" "$@"
+exec "$RASPUTIN_TEST_PYTHON" -B "$here/rounds.py" "$@"

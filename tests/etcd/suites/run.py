@@ -134,9 +134,13 @@ def main() -> int:
     parser.add_argument("--logs", type=pathlib.Path, default=builds._cache("etcd-suite-logs"),
                         help="folder for the output of failed tests")
     options = parser.parse_args()
-    if not shutil.which("curl") or subprocess.run([*_ISOLATED, "true"]).returncode != 0:
-        print("FAILED: the suites need curl, iproute2 and the right to make namespaces")
-        return 1
+    probe = 'PATH="$PATH:/usr/sbin"; ip -V && "$0" --version'
+    if not shutil.which("curl") or subprocess.run([*_ISOLATED, "sh", "-c", probe, HERE / "etcd"],
+                                                  stdout=subprocess.DEVNULL).returncode != 0:
+        excused = os.geteuid() != 0 or os.environ.get("RASPUTIN_TEST_TOOLS") == "locked"
+        print("SKIPPED:" if excused else "FAILED:", "the suites need curl, iproute2,",
+              "/usr/bin/python3 and the right to make namespaces")
+        return 77 if excused else 1
     try:
         with tempfile.TemporaryDirectory(prefix="etcd-suites-") as folder:
             homes = [_prepare(pathlib.Path(folder, "etcd"), builds.etcd()),

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -49,7 +50,7 @@ class ManualTest(unittest.TestCase):
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        subprocess.run([ROOT / "deploy/copy_manual.py", self.folder], check=True)
+        subprocess.run([sys.executable, ROOT / "deploy/copy_manual.py", self.folder], check=True)
 
     def test_no_link_is_dead(self):
         self.assertEqual(dead_links(self.folder), [])
@@ -79,8 +80,8 @@ class ManualTest(unittest.TestCase):
             for call in re.findall(r"(?m)^  rpc (\w+)", protos)])
 
     def test_flags_and_metrics_are_those_of_the_code(self):
-        subprocess.run([ROOT / "deploy/reference_pages.py", os.path.abspath("server/rasputind"),
-                        self.folder], check=True)
+        subprocess.run([sys.executable, ROOT / "deploy/reference_pages.py",
+                        os.path.abspath("server/rasputind"), self.folder], check=True)
         for name, sample in (("flags.md", "`--storage-dir=DIR`"), ("metrics.md", "`disk_full`")):
             fresh = (self.folder / name).read_text("utf-8")
             self.assertIn(sample, fresh)

@@ -10,6 +10,7 @@ import tempfile
 import time
 import unittest
 
+from tests.harness import installed
 from tests.harness.programs import bin_folder
 from tests.system.transactions import cluster as transactions
 
@@ -33,7 +34,7 @@ class Cluster(transactions.Cluster):
         programs = os.path.abspath(os.path.dirname(self.programs.rasputin))
         printed = subprocess.run(
             ["bash", "-ec", "\n".join(line[2:] for line in lines if line.startswith("$ "))],
-            env=dict(PATH=programs + ":/usr/bin:/bin", RASPUTIN_ENDPOINTS=self.endpoints()),
+            env=dict(PATH=programs + ":" + installed.PATH, RASPUTIN_ENDPOINTS=self.endpoints()),
             stdout=subprocess.PIPE, text=True, check=True).stdout
         shown = "\n".join(line for line in lines if not line.startswith("$ "))
         return [re.sub(r"\d{9,}", "N", text).split() for text in (printed, shown)]

@@ -15,7 +15,7 @@ import types
 
 import grpc
 
-from tests.harness import network
+from tests.harness import installed, network
 from tests.harness.callers import PROTOS, read_stream, request_of
 from tests.harness.waiting import until
 from tests.system.collections import long_upload
@@ -276,7 +276,7 @@ class ObjectTest(ObjectCase):
         programs = os.path.dirname(os.path.abspath(self.cluster.programs.rasputin))
         output = subprocess.check_output(
             ["bash", "-c", "\n".join(line[2:] for line in lines if line.startswith("$ "))],
-            env={"PATH": programs + ":/usr/bin:/bin",
+            env={"PATH": programs + ":" + installed.PATH,
                  "RASPUTIN_ENDPOINTS": self.cluster.endpoints()},
             cwd=self.folder, stderr=subprocess.STDOUT, text=True)
         shown = "\n".join(line for line in lines if not line.startswith("$ "))

@@ -5,7 +5,7 @@ import os
 import signal
 import subprocess
 
-from tests.harness import network
+from tests.harness import installed, network
 from tests.harness.callers import UNKNOWN_CALLER, request_of
 from tests.harness.programs import TODAY
 from tests.harness.waiting import until
@@ -20,8 +20,8 @@ IN_GROUP = ("setpriv", f"--regid={GROUP}", "--keep-groups", "--pdeathsig", "KILL
 
 
 def nft(rules):
-    """Bazel's PATH lacks the folders of system programs."""
-    done = subprocess.run(["/usr/sbin/nft", "-f", "-"], input=rules, text=True, check=False)
+    done = subprocess.run([installed.require("nft"), "-f", "-"], input=rules, text=True,
+                          check=False)
     return done.returncode == 0
 
 

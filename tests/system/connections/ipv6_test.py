@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
-from tests.harness import network, nodes
+from tests.harness import installed, network, nodes
 
 # With brackets or without, listening where it is advertised, everywhere, or at a name.
 FLAGS = [["--advertise-host=::1"], ["--advertise-host=[::1]", "--listen-host=0.0.0.0"],
@@ -20,7 +20,8 @@ class Cluster(nodes.Nodes):
 class Ipv6Test(unittest.TestCase):
     def test_nodes_probes_and_clients_reach_it(self):
         network.require_own_names()
-        subprocess.run(["ip", "address", "delete", "127.0.0.1/8", "dev", "lo"], check=True)
+        subprocess.run([installed.require("ip"), "address", "delete", "127.0.0.1/8", "dev", "lo"],
+                       check=True)
         cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory())))
         cluster.hosts = ["[::1]"] * 3
         cluster.start_cluster()

@@ -12,6 +12,7 @@ from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 
+from tests.harness import installed
 from tests.harness.waiting import until
 
 PATIENCE_SECONDS = 90
@@ -23,28 +24,22 @@ _FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--
           "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*")
 
 
-def _program(name):
-    path = shutil.which(name)
-    assert path, f"{name} is not on the PATH; run third_party/install.sh test"
-    return path
-
-
 class Browser:
     """One browser with one tab. It can look up no name, so it reaches only the loopback."""
 
     def __init__(self):
+        browser, driver = installed.require("chromium"), installed.require("chromedriver")
         # Chromium puts a socket into its temporary folder, whose path must therefore be short.
         self._home = tempfile.mkdtemp(prefix="chromium-", dir="/tmp")
         options = webdriver.ChromeOptions()
-        options.binary_location = _program("chromium")
+        options.binary_location = browser
         for flag in (*_FLAGS, f"--user-data-dir={self._home}/profile"):
             options.add_argument(flag)
         if os.geteuid() == 0:
             options.add_argument("--no-sandbox")
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         environment = {**os.environ, "HOME": self._home, "TMPDIR": self._home}
-        self.driver = webdriver.Chrome(
-            service=Service(_program("chromedriver"), env=environment), options=options)
+        self.driver = webdriver.Chrome(service=Service(driver, env=environment), options=options)
         self.driver.set_script_timeout(PATIENCE_SECONDS)
         self.look(WIDE)
 

@@ -9,7 +9,7 @@ import subprocess
 import grpc
 from selenium.webdriver.common.action_chains import ActionChains
 
-from tests.harness import network
+from tests.harness import installed, network
 from tests.harness.programs import TODAY
 from tests.system.console.stage import Load, PageCase
 
@@ -76,7 +76,7 @@ class Keys(PageCase):
 
     def run_in_shell(self, line):
         """Runs a command of the page as its reader would, and returns the output."""
-        environment = {"PATH": f"{os.path.dirname(TODAY.rasputin)}:/usr/bin:/bin",
+        environment = {"PATH": f"{os.path.dirname(TODAY.rasputin)}:{installed.PATH}",
                        "RASPUTIN_ENDPOINTS": self.cluster.endpoint(0)}
         run = subprocess.run(["bash", "-c", line], cwd=self.cluster.home, env=environment,
                              capture_output=True, check=False)

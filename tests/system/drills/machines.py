@@ -11,7 +11,7 @@ import shutil
 import struct
 import time
 
-from tests.harness import network, nodes
+from tests.harness import installed, network, nodes
 from tests.harness.programs import bin_folder
 from tests.harness.waiting import until
 
@@ -57,7 +57,7 @@ class Site:
 
     def __init__(self, folder):
         self.folder = folder
-        self.environment = {"PATH": f"{_BIN}/client:{_BIN}/server:/usr/bin:/bin"}
+        self.environment = {"PATH": f"{_BIN}/client:{_BIN}/server:{installed.PATH}"}
         self._processes = []
         self._nodes = {}
         names = ",".join(f"node{number}" for number in range(1, MACHINES_MAX)) + ",new1"

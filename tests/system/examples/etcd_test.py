@@ -18,7 +18,7 @@ import textwrap
 import unittest
 import urllib.request
 
-from tests.harness import network, nodes
+from tests.harness import installed, network, nodes
 from tests.harness.programs import TODAY
 from tests.harness.waiting import PATIENCE_SECONDS, until
 
@@ -57,7 +57,7 @@ class EtcdTest(unittest.TestCase):
         """Returns what the commands print. All must succeed."""
         done = subprocess.run(
             ["bash", "-ec", f"{KUBE_APISERVER}\n{commands}"], cwd=self.folder, text=True,
-            env={"PATH": os.path.dirname(TODAY.rasputin) + ":/usr/bin:/bin",
+            env={"PATH": os.path.dirname(TODAY.rasputin) + ":" + installed.PATH,
                  "RASPUTIN_ENDPOINTS": self.cluster.endpoints(),
                  "RASPUTIN_CERTS_DIR": "certs/root"},
             stdin=subprocess.DEVNULL, capture_output=True, check=False)

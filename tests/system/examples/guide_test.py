@@ -14,7 +14,7 @@ import sys
 import tempfile
 import unittest
 
-from tests.harness import network, servers
+from tests.harness import installed, network, servers
 
 HERE = pathlib.Path("tests/system/examples").absolute()
 LIBRARY = pathlib.Path("client/python/src").absolute()
@@ -59,7 +59,7 @@ class GuideTest(unittest.TestCase):
 
     def output(self, *command):
         """Runs a command in an empty folder, and returns all that it prints."""
-        environment = {"PATH": os.path.dirname(servers.RASPUTIN) + ":/usr/bin:/bin",
+        environment = {"PATH": os.path.dirname(servers.RASPUTIN) + ":" + installed.PATH,
                        "RASPUTIN_ENDPOINTS": self.server.endpoint,
                        "PYTHONPATH": f"{LIBRARY}:{HERE}/stand_ins"}
         with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as folder:

@@ -9,9 +9,11 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
-third_party/install.sh build test bench
+third_party/toolchain.sh install
+source third_party/test_tools.sh
+install_test_tools test bench
 third_party/bazel.sh build //server:rasputind //client:rasputin \
   //tests/system/partition:partition_load //tests/system/partition:clock_shim.so
 # The build server would take processor time and memory from what is measured.
 [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
-exec tests/system/partition/partition.py "$@" </dev/null
+exec "$RASPUTIN_TEST_PYTHON" tests/system/partition/partition.py "$@" </dev/null

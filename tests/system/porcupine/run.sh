@@ -14,6 +14,8 @@ set -euo pipefail
 here="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
 caller="$PWD"
 cd "$here"
+# shellcheck source=third_party/test_tools.sh
+source "../../../third_party/test_tools.sh"
 
 skip() {
   echo "SKIPPED: $*"

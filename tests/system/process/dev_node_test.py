@@ -12,7 +12,7 @@ import unittest
 
 import grpc
 
-from tests.harness import network
+from tests.harness import installed, network
 from tests.harness.programs import TODAY, bin_folder
 from tests.harness.waiting import until
 
@@ -25,7 +25,7 @@ class DevNodeTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         self.environment = {"TMPDIR": str(self.folder),
-                            "PATH": ":".join([*map(os.path.dirname, TODAY), "/usr/bin", "/bin"])}
+                            "PATH": ":".join([*map(os.path.dirname, TODAY), installed.PATH])}
 
     def start(self, *command):
         process = self.enterContext(subprocess.Popen(

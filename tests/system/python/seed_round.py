@@ -14,6 +14,7 @@ Also says whether the node asked led the key's range, and with --expect-follower
 import argparse
 import importlib
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,8 +22,8 @@ import tempfile
 # Debian's packages; another Python of the user need not have them.
 import grpc
 
-PROTOC = "/usr/bin/protoc"
-GRPC_PLUGIN = "/usr/bin/grpc_python_plugin"
+PROTOC = "protoc"
+GRPC_PLUGIN = shutil.which("grpc_python_plugin") or "grpc_python_plugin"
 DEADLINE_SECONDS = 30
 
 

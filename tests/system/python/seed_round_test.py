@@ -6,6 +6,7 @@ Two of the three cannot be the leader, and the round through those is told to in
 
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -28,8 +29,9 @@ class SeedRoundTest(unittest.TestCase):
 
     def seed_round(self, endpoint, *flags):
         """Runs the round as a program of its own; returns exit code and output."""
-        run = subprocess.run([SEED_ROUND, API, endpoint] + list(flags), stdin=subprocess.DEVNULL,
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        run = subprocess.run([sys.executable, SEED_ROUND, API, endpoint, *flags],
+                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                             stderr=subprocess.STDOUT, check=False)
         return run.returncode, run.stdout.decode()
 
     def test_every_node_answers_stubs_alone(self):

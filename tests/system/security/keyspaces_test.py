@@ -55,7 +55,7 @@ class KeyspacesTest(SecurityCase):
     def begin(self, tls):
         self.cluster = self.new_cluster(1)
         descriptors = self.cluster.home / "etcd.set"
-        subprocess.run(["/usr/bin/protoc", "-Ithird_party", "--include_imports", f"-o{descriptors}",
+        subprocess.run(["protoc", "-Ithird_party", "--include_imports", f"-o{descriptors}",
                         "third_party/etcd/rpc.proto"], check=True)
         self.protos = Protos(descriptors)
         [self.port] = network.free_ports(1)

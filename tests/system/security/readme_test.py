@@ -14,11 +14,11 @@ import subprocess
 import time
 import unittest
 
-from tests.harness import network
+from tests.harness import installed, network
 
 HOME = pathlib.Path(os.environ["TEST_TMPDIR"])
 MACHINES = {f"node{number}": f"127.0.0.{10 + number}" for number in (1, 2, 3)}
-ENVIRONMENT = {"PATH": f"{os.path.abspath('client')}:{os.path.abspath('server')}:/usr/bin:/bin"}
+ENVIRONMENT = {"PATH": f"{os.path.abspath('client')}:{os.path.abspath('server')}:{installed.PATH}"}
 SCP = 'scp() { cp "$1" "$2" "../${3/:/}"; }'
 RASPUTIND = 'rasputind() { exec rasputind --listen-host="$(hostname)" "$@"; }'
 END = "exit code "

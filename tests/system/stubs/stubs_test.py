@@ -111,6 +111,8 @@ class StreamLosingProxy(AnswerLosingProxy):
         return grpc.stream_stream_rpc_method_handler(handle)
 
 
+@unittest.skipIf(os.environ.get("RASPUTIN_TEST_TOOLS") == "locked",
+                 "the commands of docs/reference/grpc.md use Debian's packages")
 class StubsTest(unittest.TestCase):
 
     @classmethod

@@ -22,6 +22,7 @@ import time
 from typing import Iterable
 
 import cpp_sources
+import pinned
 
 # The folders that imports of protos are relative to, and the protos below each.
 _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
@@ -31,6 +32,11 @@ _PEER_PACKAGES = ("peer", "inspection")
 _RPC_LISTER = "server/front/access/list_rpcs.py"
 _PRECOMPILED = re.compile(
     r"\w+|(absl|boost|glog|gmock|google|grpcpp|gtest|nlohmann|rocksdb)/.*|.*\.pb\.h")
+# Abseil then takes its portable code, since clang cannot read GCC's intrinsics.
+_ABSEIL_CONFIG = """#include_next <absl/base/config.h>
+#undef ABSL_INTERNAL_HAVE_SSE
+#undef ABSL_INTERNAL_HAVE_SSE2
+"""
 _BATCH_FILES_MAX = 64
 _SUFFIX = "_RenamedIn"
 _DIAGNOSTIC_START = re.compile(r"^(?=(?:\S+:\d+:\d+: )?error: )", re.MULTILINE)
@@ -42,34 +48,39 @@ def _hash(texts: Iterable[str]) -> str:
     return hashlib.sha256("\0".join(texts).encode()).hexdigest()
 
 
+def _protoc(*arguments: str | pathlib.Path) -> None:
+    programs = pinned.libraries() / "bin"
+    subprocess.run([programs / "protoc", f"--plugin=protoc-gen-grpc={programs}/grpc_cpp_plugin",
+                    *arguments], check=True)
+
+
 def _list_rpcs(root: pathlib.Path, folder: pathlib.Path) -> None:
     """Writes server/front/access/rpc.h, which names the RPCs of the client port."""
     protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto"),
               *root.glob("third_party/otlp/*.proto"), *root.glob("third_party/etcd/*.proto"),
               *root.glob("third_party/prometheus/*.proto")]
     descriptors = folder / "descriptors"
-    subprocess.run(["protoc", f"-I{root / 'api'}", f"-I{root / 'third_party'}", f"-o{descriptors}",
-                    *(proto for proto in protos if proto.parts[-3] not in _PEER_PACKAGES)],
-                   check=True)
+    _protoc(f"-I{root / 'api'}", f"-I{root / 'third_party'}", f"-o{descriptors}",
+            *(proto for proto in protos if proto.parts[-3] not in _PEER_PACKAGES))
     header = (folder / _RPC_LISTER).with_name("rpc.h")
     header.parent.mkdir(parents=True)
     header.write_bytes(subprocess.check_output([sys.executable, root / _RPC_LISTER, descriptors]))
 
 
 def _generate_headers(root: pathlib.Path, folder: pathlib.Path) -> None:
+    (folder / "absl/base").mkdir(parents=True)
+    (folder / "absl/base/config.h").write_text(_ABSEIL_CONFIG)
     if (root / _RPC_LISTER).exists():
         _list_rpcs(root, folder)
     for import_root, pattern in _PROTOS:
         protos = [str(proto) for proto in (root / import_root).glob(pattern)]
         if protos:
-            subprocess.run(["protoc", f"-I{root / import_root}", f"--cpp_out={folder}",
-                            "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin",
-                            f"--grpc_out={folder}", *protos], check=True)
+            _protoc(f"-I{root / import_root}", f"--cpp_out={folder}", f"--grpc_out={folder}",
+                    *protos)
 
 
 def _flags(generated: pathlib.Path) -> list[str]:
-    return ["-std=c++17", "-DNDEBUG", "-w", "-isystem", str(generated),
-            "-isystem", "/usr/share/include/llhttp"]
+    return ["-std=c++20", "-DNDEBUG", "-w", "-isystem", str(generated), *pinned.header_flags()]
 
 
 def _batches(units: list[str]) -> list[list[str]]:
@@ -90,8 +101,7 @@ class _Run:
         base = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
         self._cache = base / "rasputin-lint"
         self._cache.mkdir(parents=True, exist_ok=True)
-        self._tools = _hash([subprocess.check_output(["dpkg-query", "--show"], text=True),
-                             self._sources.text(".clang-tidy"),
+        self._tools = _hash([pinned.versions(), self._sources.text(".clang-tidy"),
                              *((_HERE / name).read_text("utf-8") for name in
                                ("clang_tidy.py", "cpp_sources.py", "precompile.py"))])
         inputs = [path for folder, pattern in (*_PROTOS, (".", _RPC_LISTER))
@@ -164,10 +174,12 @@ class _Run:
             main = self._root / units[0]
             if as_batch:
                 main = self._write_batch(units, pathlib.Path(scratch))
-                flags += ["-include-pch", str(self._headers / "all.pch")]
+                # The wheels of libclang and clang-tidy are two builds of one release.
+                flags += ["-include-pch", f"{self._headers}/all.pch", "-Xclang",
+                          "-fno-validate-pch"]
                 flags += sorted({f"-iquote{(self._root / unit).parent}" for unit in units})
             run = subprocess.run(
-                ["clang-tidy", "--quiet", f"--config-file={self._root}/.clang-tidy",
+                [pinned.path("clang-tidy"), "--quiet", f"--config-file={self._root}/.clang-tidy",
                  f"--header-filter=/({pattern})$", main, "--", "-xc++", "-ferror-limit=0", *flags],
                 capture_output=True, text=True, check=False)
         text = re.sub(rf"{_SUFFIX}\d+", "", run.stdout).replace(f"{scratch}/copies/", "")

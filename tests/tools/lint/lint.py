@@ -15,6 +15,7 @@ from typing import Callable, NamedTuple
 
 import clang_tidy
 import new_files
+import pinned
 
 _FIRST_RELEASE = "fef9d64"
 # The files of released versions are never edited.
@@ -45,13 +46,17 @@ def _command(*words: str) -> Check:
     return check
 
 
+def _pinned(name: str, *words: str) -> Check:
+    return lambda root, paths: _command(pinned.path(name), *words)(root, paths)
+
+
 def _mypy(root: str, paths: list[str]) -> str:
-    words = (sys.executable, "-m", "mypy", "--strict", "--no-error-summary",
+    words = ("mypy", "--strict", "--python-version=3.11", "--no-error-summary",
              "--follow-imports=silent", "--ignore-missing-imports", "--allow-untyped-calls",
              "--cache-dir=/dev/null")
     groups = (([path for path in paths if not path.startswith(_SWARM)], ()),
               ([path for path in paths if path.startswith(_SWARM)], ("--explicit-package-bases",)))
-    return "".join(_command(*words, *flags)(root, some) for some, flags in groups if some)
+    return "".join(_pinned(*words, *flags)(root, some) for some, flags in groups if some)
 
 
 def _go_vet(root: str, modules: list[str]) -> str:
@@ -73,10 +78,9 @@ def _biome(root: str, paths: list[str]) -> str:
 
 
 LINTERS = (
-    Linter("shellcheck", (".sh", ".bash"), _command("shellcheck", "--format=gcc", "-x")),
+    Linter("shellcheck", (".sh", ".bash"), _pinned("shellcheck", "--format=gcc", "-x")),
     # E402 is off because tests extend sys.path before they import from other folders.
-    Linter("flake8", (".py",), _command(sys.executable, "-m", "flake8", "--max-line-length=100",
-                                        "--extend-ignore=E402")),
+    Linter("flake8", (".py",), _pinned("flake8", "--max-line-length=100", "--extend-ignore=E402")),
     Linter("mypy", (".py",), _mypy, checks_tests=False, exempt=_LIBRARIES),
     Linter("gofmt", (".go",), _command("gofmt", "-d")),
     # The modules of third_party only pin versions, and have no code to vet.
@@ -109,7 +113,7 @@ def lint(root: str, paths: list[str]) -> list[str]:
         try:
             findings = linter.check(root, own)
         except FileNotFoundError as error:
-            findings = f"{error.filename} is missing: run third_party/install.sh build lint go\n"
+            findings = f"{error.filename} is missing: run third_party/install.sh test go\n"
         print(findings, end="", flush=True)
         results.append(f"{'failed' if findings else 'passed'} {linter.name} on {len(own)} files")
     return results

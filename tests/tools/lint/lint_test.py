@@ -13,6 +13,7 @@ import clang_tidy
 import cpp_sources
 import lint
 import new_files
+import pinned
 
 FAULTY_FUNCTION = "inline double Half(int n) { return 1.0 + n / 2; }\n"
 # This file has one fault for each check. Most are seen only through the libraries' declarations.
@@ -48,6 +49,11 @@ long Faults(std::vector<std::string>& texts, const std::vector<double>& parts, i
 }
 }  // namespace
 """
+
+
+def setUpModule():
+    # Each case has an empty cache, which need not get linters of its own.
+    os.environ["RASPUTIN_LINTERS"] = pinned.path("")
 
 
 class LintTest(unittest.TestCase):
@@ -133,6 +139,12 @@ class LintTest(unittest.TestCase):
         self.write("b.h", "int defined_here = 0;\n")
         findings = clang_tidy.check(self.root, ["a.cc", "b.cc", "b.h"])
         self.assertRegex(findings, r"(?s)a.cc:1:.*missing.h.*b.h:1:.*definitions-in-headers")
+
+    def test_cpp20_and_abseils_tables_compile_in_a_file_that_is_read_alone(self):
+        self.write("a.cc", '#include <span>\n#include "absl/container/flat_hash_set.h"\n'
+                   "std::span<int> numbers;\nint wrong = missing;\n")
+        findings = clang_tidy.check(self.root, ["a.cc"])
+        self.assertEqual(set(re.findall(r"(\S+):\d+: error", findings)), {"a.cc:4"})
 
     def test_only_local_names_are_renamed(self):
         text = ("namespace pb@ = kv::pb;\nnamespace {\nusing std::vector;\nstruct Row@ {};\n"

@@ -8,12 +8,14 @@ import ctypes
 import os
 import sys
 
+import pinned
+
 # These are CXTranslationUnit_Incomplete, _ForSerialization and _SkipFunctionBodies.
 _OPTIONS = 0x02 | 0x10 | 0x40
 
 
 def main(output: str, header: str, *flags: str) -> int:
-    clang = ctypes.CDLL("libclang-14.so.13")
+    clang = ctypes.CDLL(pinned.path("libclang.so"))
     clang.clang_createIndex.restype = clang.clang_parseTranslationUnit.restype = ctypes.c_void_p
     words = (ctypes.c_char_p * len(flags))(*map(os.fsencode, flags))
     index = ctypes.c_void_p(clang.clang_createIndex(0, 1))

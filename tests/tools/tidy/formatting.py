@@ -1,11 +1,10 @@
 """C++ as clang-format writes it, with the committed .clang-format.
 
-Runs the system's clang-format. Needs it installed: a missing formatter is a finding, not a pass.
+Runs the pinned clang-format, which third_party/linters.sh installs at first use.
 """
 
 import os
 import re
-import shutil
 import subprocess
 
 from source_file import Finding
@@ -13,11 +12,17 @@ from source_file import Finding
 _WARNING = re.compile(r"^(.*?):(\d+):\d+: (?:error|warning): (.*)$")
 
 
+def _formatter():
+    here = os.path.dirname(os.path.realpath(__file__))
+    folder = subprocess.check_output([here + "/../../../third_party/linters.sh"], text=True)
+    return os.path.join(folder.strip(), "clang-format")
+
+
 def fix_formatting(root, sources):
     """Rewrites the C++ among `sources` as clang-format wants it."""
     paths = [source.path for source in sources if source.language == "c++"]
     if paths:
-        subprocess.run(["clang-format", "-i"] + paths, cwd=root, check=True)
+        subprocess.run([_formatter(), "-i"] + paths, cwd=root, check=True)
 
 
 def check_formatting(root, sources):
@@ -27,10 +32,7 @@ def check_formatting(root, sources):
         return []
     if not os.path.exists(os.path.join(root, ".clang-format")):
         return [Finding(".clang-format", 0, "format", "missing")]
-    if shutil.which("clang-format") is None:
-        return [Finding(".clang-format", 0, "format", "clang-format is not installed: run "
-                        "third_party/install.sh test")]
-    run = subprocess.run(["clang-format", "--dry-run", "--Werror", "--ferror-limit=1"] + paths,
+    run = subprocess.run([_formatter(), "--dry-run", "--Werror", "--ferror-limit=1"] + paths,
                          cwd=root, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     first = {}
     for line in run.stdout.decode().splitlines():
@@ -39,5 +41,5 @@ def check_formatting(root, sources):
             first.setdefault(match.group(1), int(match.group(2)))
     if run.returncode != 0 and not first:
         return [Finding(".clang-format", 0, "format", run.stdout.decode().strip())]
-    return [Finding(path, line, "format", "run: clang-format -i %s" % path)
+    return [Finding(path, line, "format", "run: tests/tools/tidy/tidy.py --fix %s" % path)
             for path, line in sorted(first.items())]
