@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env python3
 """The two build actions of defs.bzl. Bazel runs them in the root of the workspace."""
 
 import argparse
@@ -6,7 +6,8 @@ import pathlib
 import re
 import sys
 
-import unified_diff
+sys.dont_write_bytecode = True
+import unified_diff  # noqa: E402
 
 _INCLUDE = re.compile(r'^#include "([^"]+)"', re.MULTILINE)
 

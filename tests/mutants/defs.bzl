@@ -46,6 +46,7 @@ def _copy_and_patch(ctx, originals, patches):
         tools = ctx.files._build_step_modules,
         outputs = copies,
         mnemonic = "ApplyMutantPatches",
+        use_default_shell_env = True,
     )
     return dict(zip(originals, copies))
 
@@ -190,6 +191,7 @@ def _check_includes(ctx, info):
         tools = ctx.files._build_step_modules,
         outputs = [stamp],
         mnemonic = "CheckMutantIncludes",
+        use_default_shell_env = True,
     )
     return stamp
 
