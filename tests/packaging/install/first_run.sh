@@ -43,7 +43,7 @@ machine=""
 clean_up() {
   local first
   if [[ -n "$machine" ]] && first="$(pgrep --parent "$machine")"; then
-    kill -KILL "$first" || true
+    kill -TERM "$first" || true
     wait "$machine" 2>/dev/null || true
   fi
   rm -rf --one-file-system "$work"
@@ -90,7 +90,7 @@ start_machine() {
   # shellcheck disable=SC2016  # The inner shell expands these.
   unshare --mount --pid --fork --kill-child sh -ec '
       mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"
-      mount -t sysfs -o ro sysfs "$0/sys"; "$@"; exit' "$root" \
+      mount -t sysfs -o ro sysfs "$0/sys"; trap exit TERM; "$@" & wait $!' "$root" \
     chroot "--userspec=$account:$account" "$root" \
     env -i -C "$clone" "HOME=$home" "PATH=$home/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
     "RASPUTIN_JOBS=${RASPUTIN_JOBS:-}" ./run.sh --check --base-port "$(free_base_port)" </dev/null &

@@ -57,8 +57,8 @@ class Workspace(harness.TestCase):
         return run("../rasputin/third_party/bazel.sh", *arguments, cwd=self.shop,
                    env=self.environment)
 
-    def build(self, *targets):
-        self.bazel("build", "--disk_cache=", *targets)
+    def build(self, *arguments):
+        self.bazel("build", "--disk_cache=", *arguments)
 
 
 class QuickTest(Workspace):
@@ -77,7 +77,6 @@ class QuickTest(Workspace):
     def check(self, toolchain):
         self.use(toolchain)
         with open(self.shop / "BUILD.bazel", "a", encoding="utf-8") as build:
-            # An output group that no target has makes Bazel analyse the targets and build nothing.
             public = ["@rasputin//client:" + name
                       for name in ("admin", "bulk_writer", "cancellation", "client_options",
                                    "lease_keeper", "limits", "log_member", "pipeline", "prefix",
@@ -88,9 +87,9 @@ class QuickTest(Workspace):
                        for name in ("change", "lease", "lock", "txn")]
             public += ["@absl//:statusor", "@glog", "@grpc//:grpc++", "@isal", "@nghttp2",
                        "@nlohmann_json//:json", "@openssl//:ssl", "@protobuf", "@re2", "@tcmalloc"]
-            build.write(f"filegroup(name='analysed', srcs={public + [':hello']}, output_group='x')")
-        self.build(":analysed", "@rasputin//client/route:full_key",
-                   "@rasputin//api/rasputin/v1:error", "@rasputin//api/version:commit")
+            build.write(f"filegroup(name='analysed', srcs={public + [':hello']})")
+        self.build("--nobuild", ":analysed", "@rasputin//client/route:full_key")
+        self.build("@rasputin//api/rasputin/v1:error", "@rasputin//api/version:commit")
         generated = self.shop / "bazel-bin/external/rasputin/api/version/commit.cc"
         self.assertIn('"unrecorded"', generated.read_text())
         self.assertEqual(self.standards("deps(//:analysed)"), {"17"})
