@@ -39,6 +39,9 @@ using Rows = std::map<std::string, std::string>;
 
 constexpr int kKeys = 200;
 constexpr int kFirstKey = -60;  // Only a copy brings the keys below 0.
+constexpr uint64_t kTableBytes = 16 << 10;
+// With such tables, level 0 takes all those of a copy, and no compaction begins meanwhile.
+constexpr uint64_t kRoomyTableBytes = 128 << 20;
 constexpr size_t kSmallBytes = 120;
 constexpr size_t kLargeBytes = 33'000;  // Such a value goes to a bulk file.
 
@@ -78,10 +81,10 @@ class Subject {
   DiskEngine* disk() const { return disk_.get(); }
   void Close() { disk_.reset(); }
 
-  absl::Status Open() {
+  absl::Status Open(uint64_t table_bytes = kTableBytes) {
     kv::RocksOptions rocks;
     rocks.path = path_;
-    rocks.table_bytes = 16 << 10;
+    rocks.table_bytes = table_bytes;
     rocks.flush_on_close = false;
     rocks.staging_leaves_free_bytes = 0;
     kv::BulkOptions bulk;
@@ -119,7 +122,7 @@ class Subject {
   }
 
   // Replaces two spans, and reacts to errors as a store does that receives a snapshot. The first
-  // span overlaps no table and stays out of level 0, so no compaction begins meanwhile.
+  // span overlaps no table.
   absl::Status Copy() {
     const std::vector<kv::KeySpan> spans = {{Key(kFirstKey), Key(-10)}, {Key(20), Key(90)}};
     Rows copied;
@@ -232,7 +235,8 @@ class DiskFaultsTest : public testing::TestWithParam<Work> {
     if (GetParam() == Work::kCompaction) {
       CHECK(OpenWithTwoFreshTables(&subject).ok());
     } else if (!Starts()) {
-      CHECK(subject.Open().ok() && subject.Change(2, GetParam() == Work::kMixedFlush).ok());
+      CHECK(subject.Open(GetParam() == Work::kCopy ? kRoomyTableBytes : kTableBytes).ok());
+      CHECK(subject.Change(2, GetParam() == Work::kMixedFlush).ok());
     }
     return subject;
   }
