@@ -16,12 +16,12 @@ import time
 import unittest
 
 from tests.harness import nodes
+from tests.harness.programs import TODAY, bin_folder
 from tests.harness.waiting import until
 
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
-TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))
-SHIM = os.path.abspath("tests/system/problems/fault_shim.so")
-EDIT_ROWS = os.path.abspath("tests/system/problems/edit_rows")
+SHIM = os.path.join(bin_folder(), "tests/system/problems/fault_shim.so")
+EDIT_ROWS = os.path.join(bin_folder(), "tests/system/problems/edit_rows")
 BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400}  # The directories name their addresses.
 FIRST = "8a8308a"  # This release has no keyspaces, and no relative buckets.
 

@@ -18,12 +18,12 @@ import unittest
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 from tests.harness import nodes
+from tests.harness.programs import TODAY
 OWN_NETWORK = nodes.enter_own_network()  # Before anything starts a thread.
 import session
 import stubs
 
 HERE = os.path.abspath("tests/released")
-TODAY = nodes.Programs(os.path.abspath("server/rasputind"), os.path.abspath("client/rasputin"))
 VERSIONS = sorted(os.path.dirname(one) for one in glob.glob(os.path.join(HERE, "*/session.json")))
 # Recorded directories, and where the ports of their nodes begin.
 STORED = {"content": ("node", 26000), "killed": ("killed", 26100)}

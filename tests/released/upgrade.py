@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Takes a cluster under load from a released version to today's and back, node by node.
 
-Usage: upgrade.py [--rounds N] [--commit COMMIT] [--released DIR] [--bin DIR] [--folder DIR]
+Usage: upgrade.py [--rounds N] [--commit COMMIT] [--released DIR] [--bin DIR] [--programs DIR]
+                  [--folder DIR]
 
 A round replaces the program of each of three nodes by today's, then by the released one again: in
 an orderly way in the first round, by a kill in the next, and so on. After each replacement, with
@@ -26,7 +27,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
-from typing import Any, Callable, Dict, List, Sequence
+from typing import Any, Callable, Dict, List, Optional, Sequence, Type
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
@@ -38,7 +39,7 @@ _HERE = os.path.dirname(os.path.abspath(__file__))
 _ROOT = os.path.join(_HERE, "../..")
 _COMMIT = "fef9d64"  # This release has only plain keys, and no TLS.
 _BASE = 26400
-_ROWS = 3000  # Three pages of a scan.
+ROWS = {"row%04d" % number: "value %d" % number for number in range(3000)}  # Three pages of a scan.
 _BATCH = 1000
 # A queue: behind so many deleted jobs are the few that wait.
 _DONE, _WAITING = 6000, 3
@@ -83,8 +84,8 @@ class Upgrade:
         self._first_version = self._ask(0, "cluster", "upgrade")["cluster_version"]
         self._do("collection", "create", "rows")
         self._do("collection", "create", "queue")
-        self._batch("rows", [{"set": {"key": b"row%04d" % number, "value": b"value %d" % number}}
-                             for number in range(_ROWS)])
+        self._batch("rows", [{"set": {"key": key.encode(), "value": value.encode()}}
+                             for key, value in ROWS.items()])
         self._do("range", "split", "row1500", "--collection", "rows")
         listed = {one["client_address"]: str(one["store_id"]) for one in self._json("store", "ls")}
         self._stores = [listed[self._cluster.endpoint(node)]
@@ -100,6 +101,24 @@ class Upgrade:
                                       operations=operations[first:first + _BATCH]), timeout=60)
                 if any(one.HasField("error") for one in answer.results):
                     self._fail("a batch has errors")
+
+    def play(self, rounds: int) -> None:
+        """Does all that happens under load."""
+        for number in range(rounds):
+            self.round(kill=number % 2 == 1)
+        self.finish()
+
+    def check_stores(self) -> None:
+        """A node that takes its store for damaged builds a new one, which no client would see."""
+        for node in range(self._cluster.count):
+            said = re.search(r".*(event=\S*damaged|DATA_LOSS|Corruption).*",
+                             self._cluster.said(node))
+            if said:
+                raise RuntimeError("node %d speaks of damage: %s" % (node, said[0]))
+        self._cluster.expect_alive()
+        stores = [str(one["store_id"]) for one in self._json("store", "ls")]
+        if sorted(stores) != sorted(self._stores):
+            raise RuntimeError("the stores were %s, and are %s" % (self._stores, stores))
 
     def round(self, kill: bool) -> None:
         """To today's version and back."""
@@ -191,6 +210,7 @@ class Upgrade:
         self._runs[node] = programs
         self._cluster.start(node, programs, _SOON if programs is self._today else [])
         self._await_ready(node)
+        self.check_stores()
         self.replacements += 1
         print("node %d runs %s after %s, ready in %.1f s" % (
             node, "today's program" if programs is self._today else "the released one",
@@ -236,8 +256,7 @@ class Upgrade:
         for node in range(self._cluster.count):
             rows = self._json("kv", "scan", "--collection", "rows",
                               endpoints=self._cluster.endpoint(node))
-            right = [("row%04d" % number, "value %d" % number) for number in range(_ROWS)]
-            if [(row["key"], row["value"]) for row in rows] != right:
+            if [(row["key"], row["value"]) for row in rows] != list(ROWS.items()):
                 self._fail("a scan through node %d gives %d rows, or others" % (node, len(rows)))
             waiting = [row["key"] for row in self._json("kv", "scan", "--collection", "queue",
                                                         endpoints=self._cluster.endpoint(node))]
@@ -283,12 +302,11 @@ def _released_python(commit: str, folder: str) -> List[str]:
     return ["env", "PYTHONPATH=" + folder, os.path.join(tools, "python"), "-B"]
 
 
-def run(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace, kind: Type[Upgrade]) -> int:
     """All rounds; the number of what was wrong."""
     released = nodes.Programs.of(arguments.released or subprocess.check_output(
         [os.path.join(_HERE, "programs.sh"), arguments.commit], text=True).strip())
-    today = nodes.Programs(os.path.join(arguments.bin, "server/rasputind"),
-                           os.path.join(arguments.bin, "client/rasputin"))
+    today = nodes.Programs.of(arguments.programs or arguments.bin)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir=arguments.folder))
         has_types = _version_of(released) != "0.1.0"
@@ -306,28 +324,29 @@ def run(arguments: argparse.Namespace) -> int:
             commands[0].append(certs)
             commands.append([*python, os.path.join(_HERE, "types_load.py"), cluster.endpoints(),
                              certs, folder, released.rasputin, today.rasputin])
-        upgrade = Upgrade(cluster, released, today, certs)
+        upgrade = kind(cluster, released, today, certs)
         upgrade.begin()
         with contextlib.ExitStack() as running:  # It closes the input of each load, and waits.
             loads = [running.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE))
                      for command in commands]
-            for number in range(arguments.rounds):
-                upgrade.round(kill=number % 2 == 1)
-            upgrade.finish()
+            upgrade.play(arguments.rounds)
+        upgrade.check_stores()
         upgrade.wrong += sum(load.returncode != 0 for load in loads)
         print("%d replacements, %d wrong" % (upgrade.replacements, upgrade.wrong))
         return upgrade.wrong
 
 
-def main() -> None:
+def main(kind: Type[Upgrade] = Upgrade, commit: str = _COMMIT,
+         about: Optional[str] = __doc__) -> None:
     """Reads the command line."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser = argparse.ArgumentParser(description=(about or "").splitlines()[0])
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--commit", default=_COMMIT, help="the released version")
+    parser.add_argument("--commit", default=commit, help="the released version")
     parser.add_argument("--released", help="folder with its programs, instead of building them")
     parser.add_argument("--bin", default="bazel-bin", help="where bazel puts today's programs")
+    parser.add_argument("--programs", help="folder with packaged programs to use instead of those")
     parser.add_argument("--folder", help="for data; it is emptied again")
-    sys.exit(1 if run(parser.parse_args()) else 0)
+    sys.exit(1 if run(parser.parse_args(), kind) else 0)
 
 
 if __name__ == "__main__":
