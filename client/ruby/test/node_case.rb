@@ -11,6 +11,8 @@ module Rasputin
   class NodeCase < Minitest::Test
     RUBY = [RbConfig.ruby, "-I", File.expand_path("../lib", __dir__)].freeze
     PATIENCE = 30
+    # Debian 13's Ruby says this about the classes of its gRPC.
+    GRPC_WARNING = /^.*: warning: undefining the allocator of T_DATA class .*\n/
 
     def self.start_node(*arguments)
       node = IO.popen([*RUBY, File.join(__dir__, "fake_node.rb"), *arguments], "r+")
@@ -54,7 +56,9 @@ module Rasputin
       program = "require 'rasputin'; client = Rasputin::Client.new('#{endpoint}')\n#{text}"
       Open3.popen2e(*RUBY, *options, "-e", program, pgroup: true) do |_, output, child|
         Process.kill(:KILL, -child.pid) unless child.join(PATIENCE)
-        output.read.tap { |printed| assert_predicate child.value, :success?, printed }
+        printed = output.read.gsub(GRPC_WARNING, "")
+        assert_predicate child.value, :success?, printed
+        printed
       end
     end
   end

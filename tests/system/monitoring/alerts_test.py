@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 import yaml
 
+from tests.harness import installed
 from tests.system.monitoring.prometheus import MONITORING, PROBLEM_IDS, read_rules
 
 RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
@@ -236,7 +237,7 @@ def promtool_test(case):
 
 
 def promtool(*words):
-    return subprocess.run(["promtool", *map(str, words)], stdout=subprocess.PIPE,
+    return subprocess.run([installed.require("promtool"), *map(str, words)], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, check=False)
 
 

@@ -3,6 +3,8 @@
 import re
 import subprocess
 
+from tests.harness import installed
+
 
 def families_of(page):
     return set(re.findall(r"^# TYPE (\S+)", page, re.MULTILINE))
@@ -15,6 +17,6 @@ def values_of(page):
 
 
 def complaints_about(page):
-    run = subprocess.run(["promtool", "check", "metrics"], input=page, stdout=subprocess.PIPE,
-                         stderr=subprocess.STDOUT, text=True, check=False)
+    run = subprocess.run([installed.require("promtool"), "check", "metrics"], input=page,
+                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     return run.stdout or run.returncode or ""

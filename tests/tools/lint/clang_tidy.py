@@ -32,10 +32,12 @@ _PEER_PACKAGES = ("peer", "inspection")
 _RPC_LISTER = "server/front/access/list_rpcs.py"
 _PRECOMPILED = re.compile(
     r"\w+|(absl|boost|glog|gmock|google|grpcpp|gtest|nlohmann|rocksdb)/.*|.*\.pb\.h")
-# Abseil then takes its portable code, since clang cannot read GCC's intrinsics.
+# Abseil then takes its portable code, since this clang lacks GCC's intrinsics and source_location.
 _ABSEIL_CONFIG = """#include_next <absl/base/config.h>
 #undef ABSL_INTERNAL_HAVE_SSE
 #undef ABSL_INTERNAL_HAVE_SSE2
+#undef ABSL_HAVE_STD_SOURCE_LOCATION
+#undef ABSL_USES_STD_SOURCE_LOCATION
 """
 _BATCH_FILES_MAX = 64
 _SUFFIX = "_RenamedIn"
