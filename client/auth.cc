@@ -17,9 +17,9 @@
 namespace rasputin::client {
 namespace {
 
-using Stub = auth::v1::AuthService::Stub;
+using AuthStub = auth::v1::AuthService::Stub;
 template <typename Request, typename Response>
-using Method = grpc::Status (Stub::*)(grpc::ClientContext*, const Request&, Response*);
+using Method = grpc::Status (AuthStub::*)(grpc::ClientContext*, const Request&, Response*);
 
 constexpr int kRightsAttemptsMax = 20;
 
@@ -43,7 +43,7 @@ class Auth::Impl {
     Response response;
     const absl::Status status =
         Run(mutation, [&](const auto& channel, grpc::ClientContext* context) {
-          return (Stub(channel).*method)(context, request, &response);
+          return (AuthStub(channel).*method)(context, request, &response);
         });
     if (!status.ok()) return status;
     return response;
@@ -90,66 +90,66 @@ Auth::Auth(const ClientOptions& options) : impl_(std::make_unique<Impl>(options)
 Auth::~Auth() = default;
 
 absl::StatusOr<auth::v1::WhoAmIResponse> Auth::WhoAmI() {
-  return impl_->Call(/*mutation=*/false, &Stub::WhoAmI, auth::v1::WhoAmIRequest());
+  return impl_->Call(/*mutation=*/false, &AuthStub::WhoAmI, auth::v1::WhoAmIRequest());
 }
 
 absl::StatusOr<auth::v1::PutRoleResponse> Auth::PutRole(const auth::v1::PutRoleRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::PutRole, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::PutRole, request);
 }
 
 absl::StatusOr<auth::v1::DeleteRoleResponse> Auth::DeleteRole(
     const auth::v1::DeleteRoleRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::DeleteRole, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::DeleteRole, request);
 }
 
 absl::StatusOr<auth::v1::PutUserResponse> Auth::PutUser(const auth::v1::PutUserRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::PutUser, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::PutUser, request);
 }
 
 absl::StatusOr<auth::v1::DeleteUserResponse> Auth::DeleteUser(
     const auth::v1::DeleteUserRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::DeleteUser, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::DeleteUser, request);
 }
 
 absl::StatusOr<auth::v1::CreateTokenResponse> Auth::CreateToken(
     const auth::v1::CreateTokenRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::CreateToken, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::CreateToken, request);
 }
 
 absl::StatusOr<auth::v1::DeleteTokenResponse> Auth::DeleteToken(
     const auth::v1::DeleteTokenRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::DeleteToken, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::DeleteToken, request);
 }
 
 absl::StatusOr<auth::v1::RefuseCertificateResponse> Auth::RefuseCertificate(
     const auth::v1::RefuseCertificateRequest& request) {
-  return impl_->Call(/*mutation=*/true, &Stub::RefuseCertificate, request);
+  return impl_->Call(/*mutation=*/true, &AuthStub::RefuseCertificate, request);
 }
 
 absl::StatusOr<std::vector<type::v1::Role>> Auth::ListRoles(const std::string& name) {
   auth::v1::ListRolesRequest request;
   request.set_name(name);
-  return impl_->List(&Stub::ListRoles, request, &auth::v1::ListRolesResponse::roles,
+  return impl_->List(&AuthStub::ListRoles, request, &auth::v1::ListRolesResponse::roles,
                      &type::v1::Role::name);
 }
 
 absl::StatusOr<std::vector<type::v1::User>> Auth::ListUsers(const std::string& name) {
   auth::v1::ListUsersRequest request;
   request.set_name(name);
-  return impl_->List(&Stub::ListUsers, request, &auth::v1::ListUsersResponse::users,
+  return impl_->List(&AuthStub::ListUsers, request, &auth::v1::ListUsersResponse::users,
                      &type::v1::User::name);
 }
 
 absl::StatusOr<std::vector<type::v1::Token>> Auth::ListTokens(const std::string& user) {
   auth::v1::ListTokensRequest request;
   request.set_user(user);
-  return impl_->List(&Stub::ListTokens, request, &auth::v1::ListTokensResponse::tokens,
+  return impl_->List(&AuthStub::ListTokens, request, &auth::v1::ListTokensResponse::tokens,
                      &type::v1::Token::id);
 }
 
 absl::StatusOr<std::vector<type::v1::RefusedCertificate>> Auth::ListRefusedCertificates() {
   auth::v1::ListRefusedCertificatesRequest request;
-  return impl_->List(&Stub::ListRefusedCertificates, request,
+  return impl_->List(&AuthStub::ListRefusedCertificates, request,
                      &auth::v1::ListRefusedCertificatesResponse::certificates,
                      &type::v1::RefusedCertificate::key_id);
 }
@@ -158,7 +158,7 @@ absl::StatusOr<auth::v1::RightsState> Auth::ReadRightsState() {
   auth::v1::ListTokensRequest request;
   request.set_for_backup(true);
   request.set_after("g");  // This lies behind all ids.
-  const auto page = impl_->Call(/*mutation=*/false, &Stub::ListTokens, request);
+  const auto page = impl_->Call(/*mutation=*/false, &AuthStub::ListTokens, request);
   if (!page.ok()) return page.status();
   return page->state();
 }
@@ -175,7 +175,7 @@ absl::StatusOr<auth::v1::SavedRights> Auth::ReadRights() {
     auth::v1::ListTokensRequest request;
     request.set_for_backup(true);
     for (bool more = true; more;) {
-      const auto page = impl_->Call(/*mutation=*/false, &Stub::ListTokens, request);
+      const auto page = impl_->Call(/*mutation=*/false, &AuthStub::ListTokens, request);
       if (!page.ok()) return page.status();
       rights.mutable_tokens()->MergeFrom(page->saved());
       *rights.mutable_state() = page->state();

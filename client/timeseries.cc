@@ -30,7 +30,7 @@ bool RefusesExact(const absl::Status& status) {
 
 }  // namespace
 
-using Stub = timeseries::v1::TimeseriesService::Stub;
+using TimeseriesStub = timeseries::v1::TimeseriesService::Stub;
 
 class Timeseries::Impl {
  public:
@@ -49,14 +49,14 @@ class Timeseries::Impl {
 
   template <typename Request, typename Response>
   absl::StatusOr<Response> Call(CallPlan plan,
-                                grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&,
-                                                             Response*),
+                                grpc::Status (TimeseriesStub::*method)(grpc::ClientContext*,
+                                                                       const Request&, Response*),
                                 const Request& request) {
     plan.recent_method = true;
     Response response;
     const absl::Status status =
         caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-          return (Stub(channel).*method)(context, request, &response);
+          return (TimeseriesStub(channel).*method)(context, request, &response);
         });
     if (!status.ok()) return status;
     return response;
@@ -102,13 +102,13 @@ absl::StatusOr<timeseries::v1::RecordResponse> Timeseries::Record(
   if (!repeats) *id = impl_->session->Begin(1, NowMs());
   *request.mutable_request_id() = *id;
   absl::StatusOr<timeseries::v1::RecordResponse> response =
-      impl_->Call(plan, &Stub::Record, request);
+      impl_->Call(plan, &TimeseriesStub::Record, request);
   // The cells keep their places, so under the same id each still counts once.
   if (!request.replace() && RefusesExact(response.status())) {
     for (timeseries::v1::Cell& cell : *request.mutable_cells()) {
       if (cell.has_histogram()) cell.mutable_histogram()->clear_exact();
     }
-    response = impl_->Call(plan, &Stub::Record, request);
+    response = impl_->Call(plan, &TimeseriesStub::Record, request);
   }
   if (repeats && !response.ok()) response = StatusOfRepeat(response.status());
   if (!OutcomeIsUnknown(response.status()) ||
@@ -124,7 +124,7 @@ absl::StatusOr<timeseries::v1::QueryResponse> Timeseries::Query(
   timeseries::v1::QueryResponse all;
   const auto attempt = [&](const Caller::Channel& channel, grpc::ClientContext* context) {
     all.Clear();
-    Stub stub(channel);
+    TimeseriesStub stub(channel);
     const auto reader = stub.Query(context, request);
     for (timeseries::v1::QueryResponse page; reader->Read(&page);) all.MergeFrom(page);
     return reader->Finish();
@@ -136,12 +136,12 @@ absl::StatusOr<timeseries::v1::QueryResponse> Timeseries::Query(
 
 absl::StatusOr<timeseries::v1::ScanResponse> Timeseries::Scan(
     const timeseries::v1::ScanRequest& request) {
-  return impl_->Call({}, &Stub::Scan, request);
+  return impl_->Call({}, &TimeseriesStub::Scan, request);
 }
 
 absl::StatusOr<timeseries::v1::ListMetricsResponse> Timeseries::ListMetrics(
     const timeseries::v1::ListMetricsRequest& request) {
-  return impl_->Call(Impl::PlanOfLongRead(), &Stub::ListMetrics, request);
+  return impl_->Call(Impl::PlanOfLongRead(), &TimeseriesStub::ListMetrics, request);
 }
 
 absl::StatusOr<timeseries::v1::DeleteSeriesResponse> Timeseries::DeleteSeries(
@@ -151,7 +151,7 @@ absl::StatusOr<timeseries::v1::DeleteSeriesResponse> Timeseries::DeleteSeries(
   plan.mutation = !request.dry_run();
   timeseries::v1::DeleteSeriesResponse all;
   do {
-    const auto portion = impl_->Call(plan, &Stub::DeleteSeries, request);
+    const auto portion = impl_->Call(plan, &TimeseriesStub::DeleteSeries, request);
     if (!portion.ok()) return portion.status();
     all.set_series(all.series() + portion->series());
     all.set_cells(all.cells() + portion->cells());

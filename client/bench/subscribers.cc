@@ -33,11 +33,11 @@ absl::Status Subscribers::Open() {
   const uint32_t count = state_->loop.subscribers;
   const uint32_t connections =
       std::clamp(state_->load.connections, (count - 1) / kStreamsPerConnection + 1, count);
-  const Routes& routes = *state_->routes;
-  link_->Bind(routes.cluster_id);
+  const std::shared_ptr<const Routes> routes = state_->routes;
+  link_->Bind(routes->cluster_id);
   for (uint32_t i = 0; i < connections; ++i) {
-    const uint32_t address = routes.Find(i * state_->keys / connections, i);
-    if (absl::Status status = link_->Connect(i, routes.addresses[address]); !status.ok()) {
+    const uint32_t address = routes->Find(i * state_->keys / connections, i);
+    if (absl::Status status = link_->Connect(i, routes->addresses[address]); !status.ok()) {
       return status;
     }
   }

@@ -35,6 +35,8 @@ target_include_directories(rasputin
 # Debian's protobuf is built with NDEBUG. The second definition removes all of glog's messages except
 # those of a failed CHECK, because the library speaks through the logger of each client.
 target_compile_definitions(rasputin PRIVATE NDEBUG GOOGLE_STRIP_LOG=3)
+# The headers of glog 0.7 refuse to compile without this.
+target_compile_definitions(rasputin PRIVATE GLOG_USE_GLOG_EXPORT)
 target_compile_options(rasputin PRIVATE
   -ffunction-sections -fdata-sections -fno-semantic-interposition -Wno-subobject-linkage
   "-ffile-prefix-map=${root}/=" "-ffile-prefix-map=${PROJECT_BINARY_DIR}/=")

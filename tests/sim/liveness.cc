@@ -16,7 +16,7 @@ namespace {
 using range::RangeId;
 
 constexpr RealTime kStep = 10 * kMillisecond;
-constexpr RealTime kWarmUp = 4 * kSecond;
+constexpr RealTime kLivenessWarmUp = 4 * kSecond;
 // Beyond three lease lengths, for what is not the protocol's: a client that waits for an answer
 // which will not come tries again within 1.5 s.
 constexpr RealTime kSlack = 1500 * kMillisecond;
@@ -132,7 +132,7 @@ Report RunLiveness(const SimulationOptions& options) {
   const RangeId data(client::kMetaRangeId + 1);
   cluster.Start();
   workload.Start();
-  cluster.RunFor(kWarmUp);
+  cluster.RunFor(kLivenessWarmUp);
   // Logs that differ: another topology first, for a while, in half of the runs.
   if (random.Chance(0.5)) {
     CutRandomTopology(&cluster, &random);

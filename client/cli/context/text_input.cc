@@ -13,6 +13,19 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
+// The locked toolchain has GNU libiconv, whose header hides that of the C library. Only the C
+// library knows all the names that the user's `iconv --list` shows.
+#ifdef _LIBICONV_VERSION
+#undef iconv_open
+#undef iconv
+#undef iconv_close
+extern "C" {
+iconv_t iconv_open(const char* to, const char* from);
+size_t iconv(iconv_t converter, char** in, size_t* in_left, char** out, size_t* out_left);
+int iconv_close(iconv_t converter);
+}
+#endif
+
 namespace rasputin::client {
 namespace {
 

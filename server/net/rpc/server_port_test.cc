@@ -144,7 +144,7 @@ TEST_F(ServerPortTest, ResetsThatTheClientProvokesCountAsItsOwn) {
     if (!by_deadline && nghttp2_version(0x014300) != nullptr) {
       client.Frame(NGHTTP2_WINDOW_UPDATE, 0, client.Open("/echo"), RawClient::Number(INT32_MAX));
       client.AwaitClose();
-      EXPECT_EQ(client.goaways.at(0).code, NGHTTP2_FLOW_CONTROL_ERROR);
+      EXPECT_EQ(client.goaways.at(0).error, NGHTTP2_FLOW_CONTROL_ERROR);
       continue;
     }
     const std::string counted = "wasted_calls\"} " + std::to_string(++ended);

@@ -34,7 +34,7 @@ constexpr char kReplacesTitle[] = "rasputin replaces 1";
 constexpr char kNoStore[] = "unknown";
 // These move with the store. STORES stays, because it says where the other nodes are.
 constexpr const char* kStoreFiles[] = {"/log", "/state", "/INITIALIZED"};
-constexpr mode_t kFolderMode = 0700;
+constexpr mode_t kQuarantineMode = 0700;
 
 absl::Status Failed(const std::string& what, int error) {
   const std::string text = absl::StrCat(what, ": ", strerror(error));
@@ -243,7 +243,7 @@ absl::Status Quarantine::FinishSetAside() const {
 
 absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   const std::string partial = path_ + kPartial;
-  if (mkdir(partial.c_str(), kFolderMode) != 0 && errno != EEXIST) {
+  if (mkdir(partial.c_str(), kQuarantineMode) != 0 && errno != EEXIST) {
     return Failed(absl::StrCat("make ", partial), errno);
   }
   std::vector<std::string> names(std::begin(kStoreFiles), std::end(kStoreFiles));

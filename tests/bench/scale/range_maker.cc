@@ -28,12 +28,12 @@ namespace {
 using admin::v1::ClusterService;
 using std::chrono::system_clock;
 
-constexpr auto kPatience = std::chrono::minutes(1);
+constexpr auto kSplitPatience = std::chrono::minutes(1);
 
 // Repeats a call until it succeeds.
 template <typename Call>
 void Insist(const char* what, const Call& call) {
-  const auto deadline = system_clock::now() + kPatience;
+  const auto deadline = system_clock::now() + kSplitPatience;
   grpc::Status status;
   do {
     grpc::ClientContext context;
