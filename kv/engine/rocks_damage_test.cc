@@ -206,6 +206,7 @@ TEST_F(RocksDamageTest, AfterAnyFlippedBitReadsAreRightOrSayDataLoss) {
 
 TEST_F(RocksDamageTest, ATableThatIsCutShortOrGoneWhileTheEngineIsOpenIsDamage) {
   Fill();
+  options_.read_only = true;  // So no compaction replaces the table.
   const std::unique_ptr<Engine> engine = Open();
   ASSERT_TRUE(ScanIsWhole(*engine));
   const std::vector<std::string> tables = Tables();

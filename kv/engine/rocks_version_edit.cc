@@ -1,5 +1,5 @@
 // See rocks_version_edit.h. An edit is a series of tagged fields. The numbers below are those of
-// RocksDB's db/version_edit.h and db/dbformat.h.
+// RocksDB's enums Tag, NewFileCustomTag and ValueType.
 
 #include "kv/engine/rocks_version_edit.h"
 
