@@ -21,8 +21,8 @@ SETTINGS = "/etc/rasputin/rasputind.conf"
 SERVICE = "rasputin-server"
 GET = "rasputin --timeout=60s kv get greeting"
 SET = "rasputin --timeout=60s kv set greeting hello"
-SHELL = ("env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
-         "sh", "-ec")
+SHELL = ("env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+         "DEBIAN_FRONTEND=noninteractive", "sh", "-ec")
 AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups env HOME=/tmp"
 AS_SERVICE = "setpriv --reuid=rasputin --regid=rasputin --clear-groups"
 

@@ -110,12 +110,13 @@ class PackagesTest(harness.TestCase):
 
     def test_each_package_lists_its_libraries_with_their_licences(self):
         compiled_in = {"boost": "Boost Software License", "nlohmann": "Niels Lohmann"}
-        client = {**compiled_in, "grpc": "Apache License", "libstdc": "GNU GENERAL PUBLIC LICENSE"}
-        server = {**client, "rocksdb": "Apache License"}
+        shared = {**compiled_in, "protobuf": "Google", "libstdc": "GNU GENERAL PUBLIC LICENSE"}
+        client = {**shared, "grpc": "Apache License"}
+        server = {**shared, "rocksdb": "Apache License"}
         documents = self.root / "usr/share/doc"
         for folder, expected in (
-                (self.unpacked / "share/doc/rasputin", server),
-                (self.wheel_data / "share/doc/rasputin", server),
+                (self.unpacked / "share/doc/rasputin", client | server),
+                (self.wheel_data / "share/doc/rasputin", client | server),
                 (documents / "rasputin", client if self.environment else compiled_in),
                 (documents / "rasputin-server", server if self.environment else compiled_in)):
             listed = harness.libraries(folder)
