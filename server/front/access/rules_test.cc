@@ -22,7 +22,7 @@ namespace {
 using Fields = std::map<std::string, std::string>;
 
 void Collect(const google::protobuf::Descriptor& message, Fields* fields) {
-  std::string name = message.name();
+  std::string name(message.name());
   // These packages have messages with the same names as others.
   for (const char* package : {"keyspace.", "lease.", "lock.", "log.", "object.", "timeseries."}) {
     if (message.file()->package() == absl::StrCat("rasputin.", package, "v1"))

@@ -196,7 +196,7 @@ TEST(HeatMap, AHotRangeAmongTenThousandHasItsOwnRowAtEveryResolution) {
   for (const uint32_t span : {900u, kDay, kWeek}) {
     const Map map = bench.Map(Over(span));
     ExpectWellFormed(map);
-    const HeatRow& row = RowOf(map, HeatBench::Key(4321));
+    const HeatRow row = RowOf(map, HeatBench::Key(4321));
     EXPECT_EQ(row.range_id(), ranges[4321]) << span;
     EXPECT_EQ(row.ranges(), 1u) << span;
     EXPECT_THAT(row.per_second(), Each(AllOf(Ge(19u), Le(22u)))) << span;

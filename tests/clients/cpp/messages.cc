@@ -41,6 +41,8 @@ std::string BytesOf(const Json& value) {
 void Put(const Json& value, const FieldDescriptor* field, Message* message) {
   using Reflection = google::protobuf::Reflection;
   const Reflection* const access = message->GetReflection();
+  // The type chooses among the overloads of newer versions.
+  const decltype(&Reflection::AddString) set_string = &Reflection::SetString;
   const auto put = [&](auto set, auto add, auto converted) {
     (access->*(field->is_repeated() ? add : set))(message, field, converted);
   };
@@ -61,9 +63,9 @@ void Put(const Json& value, const FieldDescriptor* field, Message* message) {
     case FieldDescriptor::TYPE_DOUBLE:
       return put(&Reflection::SetDouble, &Reflection::AddDouble, value.get<double>());
     case FieldDescriptor::TYPE_STRING:
-      return put(&Reflection::SetString, &Reflection::AddString, value.get<std::string>());
+      return put(set_string, &Reflection::AddString, value.get<std::string>());
     case FieldDescriptor::TYPE_BYTES:
-      return put(&Reflection::SetString, &Reflection::AddString, BytesOf(value));
+      return put(set_string, &Reflection::AddString, BytesOf(value));
     default:
       if (!field->is_repeated()) return Fill(value, access->MutableMessage(message, field));
       // A header is a pair.
@@ -127,7 +129,7 @@ std::string BytesIn(const Json& command, const std::string& name) {
   return Has(command, name) ? BytesOf(command[name]) : "";
 }
 
-const Json& ListIn(const Json& command, const std::string& name) {
+const Json& ListIn(const Json& command, const char* name) {
   static const Json* const none = new Json(Json::value_t::array);
   return Has(command, name) ? command[name] : *none;
 }

@@ -25,7 +25,7 @@ using FieldNames = std::initializer_list<const char*>;
 bool Has(const Json& command, const std::string& name);
 uint64_t NumberIn(const Json& command, const std::string& name);
 std::string BytesIn(const Json& command, const std::string& name);
-const Json& ListIn(const Json& command, const std::string& name);
+const Json& ListIn(const Json& command, const char* name);
 
 // Sets those fields of `message` that the command has.
 void Fill(const Json& command, google::protobuf::Message* message);

@@ -30,6 +30,8 @@ FAILING = {
 }
 # These pass if h2spec's second frame arrives before the answer has closed the stream.
 RACING = dict.fromkeys(("http2/5.1/5", "http2/5.1/6", "http2/6.1/2"), _CLOSED)
+# Since 1.67, nghttp2 ends the connection instead of the stream, which RFC 9113, 5.4.1, allows.
+WINDOW_OVERFLOW = "http2/6.9.1/3"
 
 
 class H2specTest(SecurityCase):
@@ -72,7 +74,9 @@ class H2specTest(SecurityCase):
             outcome, said = self.outcome(case, 1 if known else PATIENCE_SECONDS // 4)
             if outcome != "passed":
                 self.show(f"{case} {outcome}", {**FAILING, **RACING}.get(case, said))
-            if case not in RACING:
+            if case == WINDOW_OVERFLOW and outcome == "failed":
+                self.assertIn("Actual: Connection closed", said)
+            elif case not in RACING:
                 with self.subTest(case):
                     self.assertEqual(outcome, "failed" if known else "passed")
         self.assertIsNone(self.cluster.ended(0))

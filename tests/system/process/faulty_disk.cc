@@ -5,7 +5,6 @@
 
 #include <fcntl.h>
 #include <glog/logging.h>
-#include <linux/fs.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <unistd.h>
@@ -14,6 +13,9 @@
 
 #include "tests/harness/cluster/run_program.h"
 #include "tests/system/process/small_disk.h"
+
+// Before glibc 2.36, this header must follow <sys/mount.h>.
+#include <linux/fs.h>
 
 namespace rasputin::process {
 namespace {

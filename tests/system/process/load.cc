@@ -249,12 +249,12 @@ CounterVerdict Load::JudgeCounters() {
 uint64_t Load::ReadCounter(int counter) {
   kv::v1::GetRequest request;
   request.set_key(Key(counter));
-  for (int attempt = 0; attempt < 6; ++attempt) {
+  for (int attempt = 1;; ++attempt) {
     const auto response = client_.Get(request);
     if (response.ok()) return response->found() ? std::stoull(response->value()) : 0;
     LOG(WARNING) << "final read of " << request.key() << ": " << response.status();
+    CHECK_LT(attempt, 6) << "the counter could not be read within 60 s";
   }
-  LOG(FATAL) << "the counter could not be read within 60 s";
 }
 
 }  // namespace rasputin::process
