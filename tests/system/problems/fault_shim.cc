@@ -5,10 +5,8 @@
 // Missing numbers are 0. A hanging call goes on when its number is 0 again. The functions are
 // thread-safe.
 
-#include <dlfcn.h>
 #include <fcntl.h>
 #include <netinet/in.h>
-#include <pthread.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -110,20 +108,6 @@ int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const auto result = static_cast<int>(syscall(SYS_clock_gettime, clock, time));
   if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += faults().clock_ahead_seconds.load();
   return result;
-}
-
-// Programs for glibc 2.28 give the deadlines of their waits by the wall clock, whose true time the
-// kernel keeps. Deadlines by the monotonic clock are far smaller.
-int pthread_cond_timedwait(pthread_cond_t* condition, pthread_mutex_t* mutex,
-                           const timespec* deadline) {
-  constexpr time_t kUptimeSecondsMax = 500'000'000;
-  // On x86-64, the plain name may stand for an older function.
-  static void* const versioned = dlvsym(RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
-  static void* const next =
-      versioned != nullptr ? versioned : dlsym(RTLD_NEXT, "pthread_cond_timedwait");
-  timespec real = *deadline;
-  if (real.tv_sec > kUptimeSecondsMax) real.tv_sec -= faults().clock_ahead_seconds.load();
-  return reinterpret_cast<decltype(&pthread_cond_timedwait)>(next)(condition, mutex, &real);
 }
 
 int fdatasync(int file) {
