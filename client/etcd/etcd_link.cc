@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "client/identity/secret_file.h"
 #include "client/route/host_port.h"
+#include "client/route/hosts/shared_aliases.h"
 #include "etcd/rpc.pb.h"
 
 namespace rasputin::client::etcd {
@@ -140,8 +141,11 @@ absl::StatusOr<std::unique_ptr<EtcdLink>> NewEtcdLink(const EtcdAccess& access) 
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(kEtcdResponseBytesMax);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  return std::make_unique<GrpcEtcdLink>(
-      access, grpc::CreateCustomChannel(absl::StrCat("dns:///", address), *credentials, arguments));
+  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, std::string(address));
+  const std::string target =
+      TargetDespiteSharedAlias(address).value_or(absl::StrCat("dns:///", address));
+  return std::make_unique<GrpcEtcdLink>(access,
+                                        grpc::CreateCustomChannel(target, *credentials, arguments));
 }
 
 }  // namespace rasputin::client::etcd

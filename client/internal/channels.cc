@@ -11,7 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/strip.h"
 #include "client/internal/address_book.h"
+#include "client/route/hosts/shared_aliases.h"
 #include "client/tls/grpc_channel.h"
 #include "client/tls/grpc_credentials.h"
 
@@ -46,6 +48,13 @@ class SharedFactory : public InterceptorFactory {
   const std::shared_ptr<InterceptorFactory> shared_;
 };
 
+// Returns no value if gRPC can resolve the address itself.
+std::optional<NamedAddress> NameAndTarget(const std::string& address) {
+  const std::string name(absl::StripPrefix(address, "dns:///"));
+  if (const auto target = TargetDespiteSharedAlias(name)) return NamedAddress{name, *target};
+  return SplitNamedAddress(address);
+}
+
 }  // namespace
 
 std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
@@ -79,7 +88,7 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kReconnectMaxMs);
-  const std::optional<NamedAddress> named = SplitNamedAddress(address);
+  const std::optional<NamedAddress> named = NameAndTarget(address);
   // gRPC checks the node's certificate against the authority.
   if (named.has_value()) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, named->name);
   const std::string& target = named.has_value() ? named->target : address;

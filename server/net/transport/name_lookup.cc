@@ -14,6 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "client/route/host_port.h"
+#include "client/route/hosts/shared_aliases.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -68,7 +69,11 @@ void NameLookup::Start() {
   const std::optional<client::HostPort> parts = client::SplitHostPort(target);
   if (!parts.has_value()) return OnAnswer(this, ARES_EBADNAME, 0, nullptr);
   const std::string port = absl::StrCat(parts->port);
-  if (std::vector<SocketAddress> numeric = ParseNumeric(parts->host, port); !numeric.empty()) {
+  std::vector<SocketAddress> numeric = ParseNumeric(parts->host, port);
+  for (const std::string& ip : client::IpsWithSharedAlias(parts->host)) {
+    for (const SocketAddress& address : ParseNumeric(ip, port)) numeric.push_back(address);
+  }
+  if (!numeric.empty()) {
     result_.emplace(std::move(numeric));
     return;
   }

@@ -22,7 +22,9 @@ _SHIM = _BIN / "tests/system/problems/fault_shim.so"
 
 def name_machines():
     hosts = {f"node{number}": f"127.0.0.{10 + number}" for number in range(1, MACHINES_MAX + 1)}
-    network.require_own_names([*hosts.items(), ("new1", f"127.0.0.{10 + MACHINES_MAX}")])
+    # A name for all machines must not make one of them stand for another.
+    shared = [("nodes", address) for address in hosts.values()]
+    network.require_own_names([*hosts.items(), ("new1", f"127.0.0.{10 + MACHINES_MAX}"), *shared])
     network.NameServer()
 
 

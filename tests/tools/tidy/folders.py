@@ -32,6 +32,7 @@ ORDER = {
     "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair",
     "client": "route|identity|output tls internal streams . compat|recipes|console "
               "c|examples|bench|backup|kubernetes etcd cli",
+    "client/route": ". hosts",
     "client/c": "include src",
     "client/c/include": "rasputin",
     "client/console": "http",
