@@ -116,7 +116,7 @@ stage() {
   mkdir -p "$staged"/{bin,share/{bash-completion/completions,doc/rasputin,man/man1}}
   for name in rasputin rasputind; do
     install "$programs/$name" "$staged/bin"
-    strip --remove-section=.comment "$staged/bin/$name"
+    strip_program "$staged/bin/$name"
     "$python" "$here/manual_page.py" "$staged/bin/$name" "$(build_date +%F)" \
       >"$staged/share/man/man1/$name.1"
   done
@@ -139,7 +139,7 @@ add_libraries_to_deb() {  # TREE PACKAGE PROGRAM
   if [[ "$toolchain" == locked ]]; then
     copy=(--copy-to "$1/lib/$2" --installed-at "/usr/lib/$2")
     echo "lib/$2 usr/lib" >>"$1/debian/$2.install"
-    cp "$here/debian/libraries.lintian-overrides" "$1/debian/$2.lintian-overrides"
+    cat "$here/debian/libraries.lintian-overrides" >>"$1/debian/$2.lintian-overrides"
   fi
   add_libraries "${copy[@]}" --notices "$1/notices/$2" "$1/bin/$3"
 }

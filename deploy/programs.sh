@@ -28,3 +28,10 @@ build_programs() (  # FOLDER: an absolute path, which receives both programs.
   [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown
   install -D -t "$1" bazel-bin/server/rasputind bazel-bin/client/rasputin
 )
+
+# The server keeps the names of its functions, because it logs its stack when it crashes.
+strip_program() {  # FILE
+  local what=all
+  [[ "$1" != */rasputind ]] || what=debug
+  strip "--strip-$what" --remove-section=.comment "$1"
+}

@@ -23,9 +23,9 @@ programs=("$@")
 fail() { echo "rootfs.sh: $*" >&2; exit 1; }
 
 install_programs() {
-  local copy=()
+  local copy=() program
   install -t "$destination/usr/bin" "${programs[@]}"
-  strip --strip-all "$destination"/usr/bin/*
+  for program in "$destination"/usr/bin/*; do strip_program "$program"; done
   [[ "$(toolchain_of "${programs[0]}")" == system ]] ||
     copy=(--copy-to "$destination/usr/lib/rasputin" --installed-at /usr/lib/rasputin)
   "$deploy/libraries.py" "${copy[@]}" --notices "$destination/usr/share/doc/rasputin" \

@@ -54,6 +54,10 @@ class PackagesTest(harness.TestCase):
     def test_lintian_has_no_error_and_no_warning(self):
         run("lintian", "--fail-on=error,warning", *self.debs)
 
+    def test_the_server_keeps_the_names_for_the_stack_of_a_crash(self):
+        for folder in (self.root / "usr", self.unpacked):
+            self.assertTrue(" main\n" in run("nm", folder / "bin/rasputind"), folder)
+
     def test_programs_and_packages_have_the_one_version(self):
         self.assertEqual([run("dpkg-deb", "--field", deb, "Version") for deb in self.debs],
                          [harness.VERSION] * 2)
