@@ -104,7 +104,8 @@ locked_bazel() { other_bazel locked "$@"; }
 stop_other_bazels() {
   local toolchain
   for toolchain in system locked; do
-    [[ ! -d "$base/beside-$toolchain" ]] || other_bazel "$toolchain" shutdown >/dev/null 2>&1 || true
+    [[ ! -d "$base/beside-$toolchain" ]] ||
+      other_bazel "$toolchain" shutdown >/dev/null 2>&1 || true
   done
 }
 skip() { echo "skipped ${*:2}" >>"$events/$1.steps"; }  # NAME REASON...

@@ -59,12 +59,14 @@ def _units(ctx):
     }
 
 def _compile(target, ctx, copies):
-    srcs = [copies[file] for file in ctx.rule.files.srcs if file in copies and file.extension == "cc"]
+    headers = [copy for copy in copies.values() if copy.extension == "h"]
+    own = [copy for file, copy in copies.items() if file in ctx.rule.files.srcs]
+    srcs = [copy for copy in own if copy not in headers]
     for unit, sources in _units(ctx).items():
         if any([file in copies for file in sources]):
             srcs.append(ctx.actions.declare_file("_mutated/" + unit.basename))
             join_sources(ctx, [copies.get(file, file) for file in sources], srcs[-1])
-    included = depset([file for file in copies.values() if file.extension == "h"] + [ctx.file._switch])
+    included = depset(headers + [ctx.file._switch])
     _, outputs = cc_common.compile(
         name = ctx.label.name + ".mutated",
         srcs = srcs,

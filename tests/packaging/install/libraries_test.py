@@ -9,7 +9,7 @@ import unittest
 import harness
 from harness import run
 
-PLACEHOLDER = "/home/builder/placeholder_placeholder"
+PLACEHOLDER = "/srv/building/placeholder_placeholder"
 
 
 class LibrariesTest(unittest.TestCase):
