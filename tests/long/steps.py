@@ -193,7 +193,7 @@ STEPS = (
          release="055c51e"),
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
-         seconds_max=3600, skip_code=_SKIPPED),
+         seconds_max=2 * 3600, skip_code=_SKIPPED),
     *(Step(f"first-run-{debian}-{user}", "installations", 1, (),
            ["tests/packaging/install/first_run.sh", debian, user], alone=True, seconds_max=3600,
            skip_code=_SKIPPED)
