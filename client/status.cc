@@ -32,7 +32,7 @@ constexpr char kTooLarge[] = "Received message larger than max";
 
 bool RefusedForItsSize(const CallError& error) {
   return error.code == absl::StatusCode::kResourceExhausted &&
-         absl::StartsWith(error.message, kTooLarge);
+         absl::StrContains(error.message, kTooLarge);
 }
 
 // A reason of a later version is judged by its code [L-5].

@@ -37,7 +37,7 @@ class LayersTest(unittest.TestCase):
     def visible(self, layer):
         """The layers and system libraries that targets of `layer` may depend on."""
         lines = read_lines("visible_" + layer.replace("/", "_"))
-        return set(self.layer_of[line] for line in lines) - {layer}
+        return set(self.layer_of[line.replace("@@", "@")] for line in lines) - {layer}
 
     def test_every_layer_of_the_table_is_represented(self):
         folders = set(layer.folder for layer in layers.LAYERS) - {"third_party"}
