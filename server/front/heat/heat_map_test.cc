@@ -205,7 +205,7 @@ TEST(HeatMap, AHotRangeAmongTenThousandHasItsOwnRowAtEveryResolution) {
     for (const HeatRow& other : map.rows()) {
       covered += other.ranges();
       // No other row may look hot.
-      EXPECT_TRUE(&other == &row || other.per_second(0) <= 3 * other.ranges())
+      EXPECT_TRUE(other.range_id() == row.range_id() || other.per_second(0) <= 3 * other.ranges())
           << span << " " << other.ranges();
     }
     EXPECT_EQ(covered, 10'000u);
