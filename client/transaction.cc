@@ -126,7 +126,7 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     if (own->second.has_set()) {
       rows[own->first.second] = own->second.set().value();
     } else if (own->second.has_add()) {
-      rows[own->first.second] = "0";
+      rows[own->first.second] = std::string("0");
     } else {
       ++deletions;
     }
