@@ -13,12 +13,14 @@ _UNSHARE = ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else [])
 # With the second file, no question reaches a name server. The variable allows several addresses.
 _MOUNT = ('mount --bind "$0/hosts" /etc/hosts && '
           'mount --bind "$0/nsswitch.conf" /etc/nsswitch.conf && RESOLV_MULTI=on exec "$@"')
-# Go reads the file again only after 5 s, so all names are there from the start. They share no
-# address, because c-ares would merge them.
+# Go reads the file again only after 5 s, so all names are there from the start. Current versions
+# of c-ares merge the names that share an address, and give the first of all their addresses.
 _NAMES = {
     "nodes.test": ["127.0.0.2", "127.0.0.3", "127.0.0.4"],
     "moving.test": ["127.0.0.5"],
     "stranger.test": ["127.0.0.7", "127.0.0.8"],
+    "shared.test": ["127.0.0.9", "127.0.0.10"],
+    "own.test": ["127.0.0.10"],
 }
 
 

@@ -68,6 +68,14 @@ def a_name_is_resolved_again(s):
 
 
 @scenario
+def a_name_does_not_lead_to_a_host_with_the_same_alias(s):
+    other, own = s.nodes[:2]
+    endpoint, _ = behind_name(s, "shared.test", [other.address, own.address])
+    s.connect(endpoints=[endpoint.replace("shared", "own")])
+    same(s.node_in_use(), own)
+
+
+@scenario
 def the_addresses_of_a_name_need_a_certificate_for_the_name(s):
     def write_at(endpoint):
         s.connect(endpoints=[endpoint], certs_dir=str(s.servers.certs / "root"))

@@ -53,7 +53,7 @@ def parse(endpoints: str | Iterable[str]) -> tuple[str, ...]:
 
 
 class Address(NamedTuple):
-    """An endpoint, or one IP address of it if its name has several."""
+    """An endpoint, or one IP address of it once its name has been looked up."""
 
     endpoint: str
     ip: str = ""
@@ -75,14 +75,17 @@ def _has_name(endpoint: str) -> bool:
 
 
 def _look_up(endpoint: str) -> list[Address]:
-    """Returns the addresses in a random order, or none if the lookup fails."""
+    """Returns the addresses in a random order, or none if the lookup fails.
+
+    gRPC's own resolver would confuse hosts that share an alias in /etc/hosts.
+    """
     try:
         found = socket.getaddrinfo(endpoint.rpartition(":")[0], None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return []
     addresses = list({Address(endpoint, str(one[4][0])) for one in found})
     secrets.SystemRandom().shuffle(addresses)
-    return [Address(endpoint)] if len(addresses) == 1 else addresses
+    return addresses
 
 
 class Rotation:

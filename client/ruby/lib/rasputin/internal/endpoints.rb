@@ -15,7 +15,7 @@ module Rasputin
       NUMERIC = /\A(\[.*\]|[\d.]+):\d+\z/
       FORM = /\A(?<host>\[[\h:.]+(?:%[\w.-]+)?\]|[\w.-]+)(?::(?<port>\d{1,5}))?\z/
 
-      # An endpoint, or one IP address of it if its name has several.
+      # An endpoint, or one IP address of it once its name has been looked up.
       Address = Struct.new(:endpoint, :ip) do
         def target
           return endpoint unless ip
@@ -82,10 +82,10 @@ module Rasputin
         @looked_up_at = Clock.now
       end
 
-      # Returns them in a random order, or none if the lookup fails.
+      # Returns them in a random order, or none if the lookup fails. gRPC's own resolver would
+      # confuse hosts that share an alias in /etc/hosts.
       def addresses_of(name)
         ips = Addrinfo.getaddrinfo(name.rpartition(":").first, nil, nil, :STREAM).map(&:ip_address)
-        ips = [nil] if ips.uniq.size == 1
         ips.uniq.shuffle(random: SecureRandom).map { |ip| Address.new(name, ip) }
       rescue SocketError, SystemCallError
         []
