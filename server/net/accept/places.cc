@@ -168,7 +168,7 @@ std::string Places::Greatest() const {
   const auto greatest = std::max_element(
       networks_.begin(), networks_.end(),
       [](const auto& a, const auto& b) { return a.second.count < b.second.count; });
-  if (greatest == networks_.end()) return "";
+  if (greatest == networks_.end()) return "none is taken now";
   Origin origin;
   origin.address = greatest->first;
   return absl::StrCat(ToString(origin), " has ", greatest->second.count);

@@ -82,7 +82,7 @@ class Places {
   size_t open() const { return connections_.size(); }
   size_t strangers() const { return strangers_.size(); }
   size_t ending() const { return ending_.size(); }
-  // Who has the most connections, like "10.0.0.7 has 812"; empty: there are none.
+  // Who has the most connections, like "10.0.0.7 has 812", or that there are none.
   std::string Greatest() const;
 
  private:
