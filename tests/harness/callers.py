@@ -90,15 +90,21 @@ class Caller:
     """One connection. It uses TLS if it has a folder, and a certificate if that holds one."""
 
     def __init__(self, endpoint, folder=None, token=None):
+        self._endpoint, self._credentials = endpoint, None
+        if folder is not None:
+            files = [folder / name for name in ("ca.crt", "tls.key", "tls.crt")]
+            self._credentials = grpc.ssl_channel_credentials(
+                *(file.read_bytes() for file in files if file.exists()))
+        self.headers = [] if token is None else [("authorization", "Bearer " + token)]
+        self._open()
+
+    def _open(self):
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0),
                    ("grpc.http2.bdp_probe", 0)]  # An unread stream then stalls soon.
-        if folder is None:
-            self._channel = grpc.insecure_channel(endpoint, options)
+        if self._credentials is None:
+            self._channel = grpc.insecure_channel(self._endpoint, options)
         else:
-            files = [folder / name for name in ("ca.crt", "tls.key", "tls.crt")]
-            self._channel = grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(
-                *(file.read_bytes() for file in files if file.exists())), options)
-        self.headers = [] if token is None else [("authorization", "Bearer " + token)]
+            self._channel = grpc.secure_channel(self._endpoint, self._credentials, options)
         self._methods = functools.cache(functools.partial(PROTOS.methods, channel=self._channel))
 
     def close(self):
@@ -116,6 +122,12 @@ class Caller:
 
     def call(self, rpc, seconds=PATIENCE_SECONDS, headers=(), **fields):
         """Sends one request. An endless stream is read until it has shown the present state."""
+        answer = self._call(rpc, seconds, headers, fields)
+        if answer.code == "UNAVAILABLE" and "failed to connect to all addresses" in str(answer):
+            self._open()  # Python's gRPC 1.51 can take a minute to notice that the node is back.
+        return answer
+
+    def _call(self, rpc, seconds, headers, fields):
         request, method = request_of(rpc, **fields), RPCS[rpc].method
         try:
             result = self.start(rpc, iter([request]) if method.client_streaming else request,
