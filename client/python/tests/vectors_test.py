@@ -93,3 +93,8 @@ def test_endpoints_are_completed_or_refused(case):
             rasputin.Client([case["typed"]])
     else:
         assert _endpoints.parse([case["typed"]]) == (case["address"],)
+
+
+def test_an_ipv6_address_is_spelled_as_in_a_certificate():
+    assert _endpoints.Address("[FD00:0::056A]:1").target == "[fd00::56a]:1"
+    assert _endpoints.Address("n1:1", "fe80::1%Eth0").target == "[fe80::1%Eth0]:1"

@@ -79,6 +79,10 @@ module Rasputin
       end
     end
 
+    def test_an_ipv6_address_is_spelled_as_in_a_certificate
+      assert_equal "[fd00::56a]:1", Internal::Endpoints::Address.new("[FD00:0::056A]:1").target
+    end
+
     private
 
     def cases(name)

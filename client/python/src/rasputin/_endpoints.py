@@ -61,10 +61,14 @@ class Address(NamedTuple):
     @property
     def target(self) -> str:
         """The host and the port to connect to."""
-        if not self.ip:
-            return self.endpoint
-        host = f"[{self.ip}]" if ":" in self.ip else self.ip
-        return f"{host}:{self.endpoint.rpartition(':')[2]}"
+        host, _, port = self.endpoint.rpartition(":")
+        host = self.ip or host.strip("[]")
+        if ":" not in host:
+            return f"{host}:{port}"
+        # gRPC compares this text with the addresses of a certificate, as inet_ntop writes them.
+        ip, percent, zone = host.partition("%")
+        ip = socket.inet_ntop(socket.AF_INET6, ipaddress.IPv6Address(ip).packed)
+        return f"[{ip}{percent}{zone}]:{port}"
 
     def __str__(self) -> str:
         return f"{self.endpoint} ({self.ip})" if self.ip else self.endpoint

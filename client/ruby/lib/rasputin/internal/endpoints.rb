@@ -18,12 +18,19 @@ module Rasputin
       # An endpoint, or one IP address of it once its name has been looked up.
       Address = Struct.new(:endpoint, :ip) do
         def target
-          return endpoint unless ip
-
-          "#{ip.include?(":") ? "[#{ip}]" : ip}:#{endpoint.rpartition(":").last}"
+          host, _, port = endpoint.rpartition(":")
+          host = ip || host.delete("[]")
+          host.include?(":") ? "[#{Endpoints.canonical(host)}]:#{port}" : "#{host}:#{port}"
         end
 
         def to_s = ip ? "#{endpoint} (#{ip})" : endpoint
+      end
+
+      # gRPC compares the text with the addresses of a certificate, as the system writes them.
+      def self.canonical(ipv6)
+        Addrinfo.getaddrinfo(ipv6, nil, :INET6, :STREAM, 0, Socket::AI_NUMERICHOST).first.ip_address
+      rescue SocketError
+        ipv6
       end
 
       def self.parse(typed)
