@@ -567,7 +567,7 @@ std::vector<Flag> AllFlags() {
                          "there is a store in --storage-dir."));
   flags.push_back(Switch("replace-lost-store", &Flags::replace_lost_store,
                          "Implies --join-as-new-store. The new store then replaces those that were "
-                         "listed at its address."));
+                         "listed at its address. Keep the flag until they are replaced."));
   flags.push_back(Path("init-permit", "FILE", &Flags::init_permit,
                        "The first seed creates the cluster by itself if this file exists, and "
                        "deletes it. Without the file it refuses `cluster init`."));
