@@ -173,10 +173,18 @@ static void the_child_of_a_fork_fails_at_once_and_can_free(void) {
   rasputin_pipeline_free(pipeline);
 }
 
+static size_t allocated_bytes(void) {
+#if __GLIBC_PREREQ(2, 33)
+  return mallinfo2().uordblks;
+#else
+  return (size_t)mallinfo().uordblks;
+#endif
+}
+
 static void handles_and_errors_leave_no_memory(void) {
   size_t before = 0;
   for (int i = 0; i < 600; ++i) {
-    if (i == 100) before = mallinfo2().uordblks;
+    if (i == 100) before = allocated_bytes();
     rasputin_client* client = new_client(0);
     rasputin_cancellation* cancellation = rasputin_cancellation_new();
     const rasputin_scan_options options = {.call.cancellation = cancellation};
@@ -187,7 +195,7 @@ static void handles_and_errors_leave_no_memory(void) {
     check_cancelled(rasputin_scan_next(scan, &(const rasputin_entry*){NULL}));
     rasputin_scan_free(scan);
   }
-  CHECK(mallinfo2().uordblks < before + 8000);
+  CHECK(allocated_bytes() < before + 8000);
 }
 
 int main(void) {
