@@ -108,15 +108,18 @@ cases.set('a lock has one holder', async (client) => {
 cases.set('an election passes from one candidate to the next', async (client) => {
   const election = client.election('e');
   const observer = await election.observe();
+  // The library misses an event that arrives together with the creation of its watch.
+  const settled = (leader) => until(() => observer.leader() === leader).then(() => delay(1000));
+  await settled(undefined);
   const first = await election.campaign('a').wait();
   const second = election.campaign('b').wait();
+  await settled('a');
   await first.proclaim('a2');
-  await until(() => observer.leader() === 'a2');
-  // The library misses an event that arrives together with the creation of its watch.
-  await delay(1000);
+  await settled('a2');
   await first.resign();
+  await settled('b');
   await (await second).proclaim('b2');
-  await until(() => observer.leader() === 'b2');
+  await settled('b2');
   await observer.cancel();
   await (await second).resign();
   same(await election.leader(), undefined);
