@@ -1,11 +1,12 @@
 #!/bin/bash
 # Runs `./run.sh --check` from a fresh clone of HEAD on a bare Debian, and prints the minutes.
 #
-#   tests/packaging/install/first_run.sh 12|13 root|user [--until-compiler]
+#   tests/packaging/install/first_run.sh 12|13 root|user [--until-compiler | --with-suite]
 #
 #   root              lets run.sh install Debian's packages
 #   user              has only micromamba: no sudo, compiler, Java, Python or git
 #   --until-compiler  ends as soon as the expected toolchain compiles its first file
+#   --with-suite      then runs ./test.sh there too
 #
 # Needs root, and for `user` micromamba (exit code 77 without). DEBIAN_MIRROR names a mirror, and
 # RASPUTIN_SYSTEMS a folder that keeps the bare systems for later runs. RASPUTIN_JOBS is passed on.
@@ -17,7 +18,7 @@ PATH+=:/usr/sbin:/sbin
 fail() { echo "first_run.sh: $*" >&2; exit 1; }
 skip() { echo "SKIPPED: $*"; exit 77; }
 
-if [[ ! "$*" =~ ^1[23]\ (root|user)(\ --until-compiler)?$ ]]; then
+if [[ ! "$*" =~ ^1[23]\ (root|user)(\ --until-compiler|\ --with-suite)?$ ]]; then
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"
   [[ "$*" =~ ^(-h|--help)$ ]] && exit 0
   exit 2
@@ -25,7 +26,7 @@ fi
 suites=([12]=bookworm [13]=trixie)
 suite="${suites[$1]}"
 account="$2"
-until_compiler="${3:-}"
+option="${3:-}"
 home="/home/$account"
 clone="$home/clone"
 [[ "$account" == root ]] || clone="$home/my clone"  # Only the locked Bazel takes a space.
@@ -60,11 +61,14 @@ make_system() {
   fi
   cp -a "$bare" "$root"
   cp --remove-destination /etc/hosts /etc/resolv.conf "$root/etc/"
+  # A proxy of this machine's network may need its own authorities.
+  [[ ! -d /usr/local/share/ca-certificates ]] ||
+    cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"
   for tool in sudo cc java python3 git; do
     [[ ! -e "$root/usr/bin/$tool" && ! -L "$root/usr/bin/$tool" ]] ||
       fail "$bare is not bare, since it has $tool; delete it"
   done
-  git clone --quiet --depth=1 "file://$project" "$root$clone"
+  git clone --quiet "file://$project" "$root$clone"
 }
 
 add_user() {
@@ -86,15 +90,26 @@ free_base_port() {
   echo "$port"
 }
 
-start_machine() {
+# The namespace gets a new root, since Linux allows no user namespaces after a mere chroot.
+start_machine() {  # COMMAND...
+  local certificates=/etc/ssl/certs/ca-certificates.crt
   # shellcheck disable=SC2016  # The inner shell expands these.
   unshare --mount --pid --fork --kill-child sh -ec '
       mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"
-      mount -t sysfs -o ro sysfs "$0/sys"; trap exit TERM; "$@" & wait $!' "$root" \
-    chroot "--userspec=$account:$account" "$root" \
-    env -i -C "$clone" "HOME=$home" "PATH=$home/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
-    "RASPUTIN_JOBS=${RASPUTIN_JOBS:-}" ./run.sh --check --base-port "$(free_base_port)" </dev/null &
+      mount -t sysfs -o ro sysfs "$0/sys"; cd "$0"; mount --move . /
+      trap exit TERM; "$@" & wait $!' "$root" \
+    chroot "--userspec=$account:$account" . env --default-signal -i -C "$clone" "HOME=$home" \
+    "PATH=$home/bin:/usr/sbin:/usr/bin:/sbin:/bin" "NODE_EXTRA_CA_CERTS=$certificates" \
+    "PIP_CERT=$certificates" "RASPUTIN_JOBS=${RASPUTIN_JOBS:-}" "$@" </dev/null &
   machine=$!
+}
+
+await_machine() {  # SCRIPT
+  local status=0
+  wait "$machine" || status=$?
+  machine=""
+  ((status == 0)) || fail "$1 ended with the exit code $status after $(minutes); see above"
+  echo "first_run.sh: $1 passed on $suite as $account after $(minutes), with $(nproc) cores"
 }
 
 # Prints the path of a compiler that works on an output of Bazel in the bare system, if one does.
@@ -115,16 +130,15 @@ if [[ "$account" == user ]]; then
   expected="$home/.cache/"
 fi
 SECONDS=0
-start_machine
+start_machine ./run.sh --check --base-port "$(free_base_port)"
 until compiler="$(find_compiler)"; do
   kill -0 "$machine" 2>/dev/null || fail "run.sh ended before it compiled anything; see above"
   sleep 1
 done
 [[ "${compiler#"$root"}" == "$expected"* ]] || fail "$compiler does not lie under $expected"
 echo "first_run.sh: ${compiler#"$root"} started after $(minutes)"
-[[ -z "$until_compiler" ]] || exit 0
-status=0
-wait "$machine" || status=$?
-machine=""
-((status == 0)) || fail "run.sh ended with the exit code $status after $(minutes); see above"
-echo "first_run.sh: passed on Debian $1 as $account in $(minutes), with $(nproc) cores"
+[[ "$option" != --until-compiler ]] || exit 0
+await_machine run.sh
+[[ "$option" == --with-suite ]] || exit 0
+start_machine ./test.sh
+await_machine test.sh
