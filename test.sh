@@ -211,7 +211,6 @@ check_includes() {
 # Bazel starts each action in a session of its own, and between sessions Linux may ignore niceness.
 # So only one action runs at a time.
 other_checks() {
-  phase "compiling etcd (in the background)" tests/etcd/run.sh --build || true
   if [[ "$RASPUTIN_TEST_TOOLS" == system ]]; then
     RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
       one_step includes check_includes
@@ -221,7 +220,10 @@ other_checks() {
   # The run of these tests reports what does not build.
   RASPUTIN_JOBS=1 phase "compiling with the sanitizer (in the background)" \
     second_bazel build --keep_going --build_tests_only "${sanitized[@]}" || true
+  RASPUTIN_JOBS=1 phase "running the parsers under the sanitizer (in the background)" \
+    record sanitizer second_bazel test "${sanitized[@]}"
   linters
+  ! $with_engine || phase "the engine on the locked RocksDB (in the background)" locked_engine
 }
 
 # For so few files, optimising and precompiling would take longer than they save.
@@ -238,10 +240,9 @@ locked_engine() {
   fi
 }
 
-last_tests() {
-  phase "running the parsers under the sanitizer (in the background)" \
-    record sanitizer second_bazel test "${sanitized[@]}"
-  ! $with_engine || phase "the engine on the locked RocksDB (in the background)" locked_engine
+judges_of_etcd() {
+  phase "judges of etcd's API (in the background)" \
+    steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
 }
 
 # Without Coq the checker of traces cannot even be built, so its tests cannot skip themselves.
@@ -354,18 +355,23 @@ mapfile -t tools <"$events/tools"
 mapfile -t long_tools <"$events/long_tools"
 $whole || tools+=("${long_tools[@]}")
 if $whole && ! $full; then in_background 19 linters; fi
+# The judges mostly wait, and need only the product.
+if $full; then in_background 0 judges_of_etcd; fi
 phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
   "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
 
-# The system tests, the clients and the judges often wait, which leaves time for other work.
+# The system tests and the clients often wait, which leaves time for other work.
 if $full; then
   sanitized=(--config=parsers "${beside[@]}" "${tools[@]}" --test_tag_filters=-long_tier --
     "${parser_tests[@]}")
   in_background 19 other_checks
 fi
 
-phase "running the tests" record tests first_bazel test "${configs[@]}" "${tools[@]}" \
-  "${choice[@]}" -- "${targets[@]}" "${excluded[@]}"
+# For the same reason, a whole run has one test more than it has cores.
+test_jobs="${RASPUTIN_JOBS:-}"
+if $full; then test_jobs=$((${test_jobs:-$(nproc)} + 1)); fi
+RASPUTIN_JOBS="$test_jobs" phase "running the tests" record tests first_bazel test "${configs[@]}" \
+  "${tools[@]}" "${choice[@]}" -- "${targets[@]}" "${excluded[@]}"
 
 clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
 if $whole && [[ "$tier" == long ]]; then
@@ -376,11 +382,7 @@ if $whole && [[ "$tier" == long ]]; then
     -- //... "${excluded[@]}"
   clients+=(--long)
 fi
-if $full; then
-  phase "client libraries" steps clients "${clients[@]}"
-  in_background 0 last_tests
-  phase "judges of etcd's API" steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
-fi
+if $full; then phase "client libraries" steps clients "${clients[@]}"; fi
 finish_background
 stop_other_bazels
 name_what_is_left_out || leave_out "Bazel could not list the tests"
