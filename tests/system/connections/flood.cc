@@ -63,8 +63,9 @@ std::unique_ptr<kv::v1::KvService::Stub> NewClient(const std::string& address) {
       grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments));
 }
 
-grpc::Status Set(kv::v1::KvService::Stub* stub, const std::string& key) {
+grpc::Status Set(kv::v1::KvService::Stub* stub, const std::string& key, bool waits = false) {
   grpc::ClientContext context;
+  context.set_wait_for_ready(waits);
   context.set_deadline(std::chrono::system_clock::now() + kCallTime);
   kv::v1::SetRequest request;
   request.set_key(key);
@@ -173,7 +174,9 @@ double Come(const std::string& address, GoOn go_on, Newcomers* newcomers) {
     const auto began = Clock::now();
     const auto client = NewClient(address);
     // Its connection may be ended for the next one before the server has read its first call.
-    const bool served = Set(client.get(), "newcomer").ok() || Set(client.get(), "newcomer").ok();
+    // The channel then pauses before it connects again.
+    const bool served =
+        Set(client.get(), "newcomer").ok() || Set(client.get(), "newcomer", /*waits=*/true).ok();
     ++(served ? newcomers->served : newcomers->refused);
     newcomers->slowest_seconds = std::max(newcomers->slowest_seconds, SecondsSince(began));
     if (served && first < 0) first = SecondsSince(all_began);

@@ -49,6 +49,11 @@ class ReplicasTest(unittest.TestCase):
             return self.run_command("doctor", code=None).stdout.decode()
         until(lambda: text in said(), lambda: f"'{text}' in:\n{said()}")
 
+    def problems(self):
+        """Leaves out the one that depends on the machine."""
+        found = self.ask("doctor", code=None)["problems"]
+        return {one["id"] for one in found} - {"disk-nearly-full"}
+
     def stores_with_secret(self):
         for node in self.cluster.running():
             self.cluster.kill(node)
@@ -111,7 +116,7 @@ class ReplicasTest(unittest.TestCase):
         self.run_command("kv set --collection far k", SECRET, code=4)
         self.await_doctor("far requires region=mars, which no store has")
         self.ask("collection drop far --yes")
-        self.await_doctor("No problems")
+        until(lambda: not self.problems(), self.problems)
         self.assertIn(self.stores_with_secret(), ({3, 4}, {3, 5}, {4, 5}, {3, 4, 5}))
 
     def test_a_restore_moves_a_collection_that_exists_before_it_fills_it(self):
