@@ -6,8 +6,8 @@
 #
 #   --quick  the tests of size "small", tidy, and the linters on changed files
 #   default  what CI runs: all tests without the tag "long_tier", the linters, the client libraries,
-#            the light judges of etcd's API, the address sanitizer on the parsers, and clang's check
-#            of the public client's includes
+#            the light judges of etcd's API, the address sanitizer on the parsers, clang's check of
+#            the public client's includes, and the engine's tests on the locked RocksDB
 #   --long   everything, for hours: also the tests with the tag "long_tier", the long tier of the
 #            client libraries, and tests/long, which appends its steps to FILE (default:
 #            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
@@ -40,9 +40,8 @@ parser_tests=(
 users_of_long_tools="//tests/system/stubs/... //tests/system/connections:h2spec_test"
 public='attr(visibility, "//visibility:public", //client/...)'
 public_client="kind(cc_library, $public + deps(kind(alias, $public), 1))"
-# A run on the system's toolchain repeats these on the locked RocksDB, from this tier on.
+# A run on the system's toolchain repeats these on the locked RocksDB.
 engine_tests=(//kv/engine:all)
-engine_tier=long
 
 usage_error() { echo "test.sh: $1 (see --help)" >&2; exit 2; }
 
@@ -312,9 +311,7 @@ if $only_engine; then
   exit
 fi
 with_engine=false
-if $full && [[ "$RASPUTIN_TOOLCHAIN" == system && "$tier" =~ ^(long|$engine_tier)$ ]]; then
-  with_engine=true
-fi
+if $full && [[ "$RASPUTIN_TOOLCHAIN" == system ]]; then with_engine=true; fi
 excluded=()
 if [[ "$RASPUTIN_TEST_TOOLS" == locked && "$tier" != quick ]] &&
   ! PATH="$RASPUTIN_TEST_PATH" command -v coqc >/dev/null; then

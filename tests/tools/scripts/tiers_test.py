@@ -70,7 +70,8 @@ class TiersTest(unittest.TestCase):
         output, calls = self.run_script()
         self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "client/test.sh --events",
                                   "lint.py --events", "sh test .*config=parsers",
-                                  "config=includes", "etcd/run.sh --light --events"],
+                                  "config=includes", "etcd/run.sh --light --events",
+                                  "locked-engine.json"],
                           ["fetch.sh", "h2spec", "tests/long", "size_filters"])
         self.assertIn("(./test.sh --long runs them) tests tagged long_tier: //some:test", output)
         self.assertNotIn("(./test.sh runs them)", output)
