@@ -20,8 +20,9 @@ ORDER = {
     "range": "types|client_leases placement|load|meta|changes|async replica state health "
              "review|leases lifecycle startup|snapshot repair|turn garbage|integrity . offline",
     "server": "front|os telemetry net loop status node",
-    "server/front": "ports admission|heat routing directory history|transactions|client_leases "
-                    "changes|range_changes calls etcd access|autopilot",
+    "server/front": "ports|tasks admission|heat routing directory "
+                    "history|transactions|client_leases changes|range_changes calls etcd "
+                    "access|autopilot",
     "server/front/calls": ". log|object|timeseries prometheus",
     "server/front/etcd": "link keys|watch|leases|cluster locks|transfer",
     "server/os": "clock disk|processor|flags|background|memory",

@@ -14,6 +14,7 @@ import sys
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
+import awaits
 import determinism
 import documents
 import folders
@@ -31,6 +32,7 @@ _RULES = (
     shape.check_include_guard,
     shape.check_words,
     shape.check_names,
+    awaits.check_awaits,
     layers.check_includes,
     layers.check_build_file,
     layers.check_package_groups,

@@ -11,6 +11,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
+import awaits
 import cpp_text
 import determinism
 import formatting
@@ -324,6 +325,23 @@ class TidyTest(unittest.TestCase):
         rules = {finding.rule for finding in tidy.check([bad])}
         self.assertEqual(rules, {"head", "layer", "exception", "determinism", "later", "name",
                                  "blanks"})
+
+
+class AwaitsTest(unittest.TestCase):
+    def lines(self, statement):
+        source = SourceFile("server/a.cc", "Task<> F() {\n" + statement + "\n}\n")
+        return [finding.line for finding in awaits.check_awaits(source)]
+
+    def test_what_gcc_12_miscompiles_is_flagged(self):
+        for text in ("co_await F({1, x});", "co_await G([x] { f(); });", "co_await H(a ? x : y);",
+                     "y = a ? x : co_await H();", "A a{1, co_await H()};",
+                     "Use(A{x}, co_await H());", "if (Ok(co_await H(), A{x})) f();"):
+            self.assertEqual(self.lines(text), [2], text)
+
+    def test_plain_statements_pass(self):
+        for text in ('A a{}; auto [i, x] = co_await P(a[0], "{?");',
+                     "while (!co_await F()) {}", "if (Ok(co_await F())) co_return a ? x : A{};"):
+            self.assertEqual(self.lines(text), [], text)
 
 
 if __name__ == "__main__":

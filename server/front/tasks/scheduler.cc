@@ -1,0 +1,62 @@
+// See scheduler.h.
+
+#include "server/front/tasks/scheduler.h"
+
+#include <glog/logging.h>
+
+namespace rasputin::server {
+
+void Scheduler::Timer::Set(Instant at) {
+  Clear();
+  if (at == Instant::max()) return;
+  entry_ = scheduler_->queue_.insert({{at, ++scheduler_->sequence_}, this}).first;
+}
+
+void Scheduler::Timer::SetBeforeAllOthers() {
+  Clear();
+  entry_ = scheduler_->queue_.insert({{Instant::min(), -++scheduler_->sequence_}, this}).first;
+}
+
+void Scheduler::Timer::Clear() {
+  if (entry_.has_value()) scheduler_->queue_.erase(*entry_);
+  entry_.reset();
+}
+
+void Scheduler::Pause::await_suspend(std::coroutine_handle<> task) {
+  CHECK(scheduler_->running_ != nullptr) << "the task belongs to another scheduler";
+  task_ = task;
+  group_ = scheduler_->running_;
+  Set(until_);
+}
+
+Scheduler::~Scheduler() { CHECK(queue_.empty()) << "the scheduler outlives its tasks"; }
+
+bool Scheduler::Run(const ClockReading& now) {
+  CHECK(running_ == nullptr) << "a task does not run other tasks";
+  now_ = now;
+  bool worked = false;
+  while (!queue_.empty() && NextDeadline() <= now.boot) {
+    Timer* timer = queue_.begin()->second;
+    timer->Clear();
+    timer->Fire();
+    worked = true;
+  }
+  return worked;
+}
+
+Instant Scheduler::NextDeadline() const {
+  return queue_.empty() ? Instant::max() : queue_.begin()->first.first;
+}
+
+const ClockReading& Scheduler::now() const {
+  CHECK(running_ != nullptr) << "outside of a task, the time comes as an argument";
+  return now_;
+}
+
+void Scheduler::Resume(std::coroutine_handle<> task, const TaskGroup* group) {
+  running_ = group;
+  task.resume();
+  running_ = nullptr;
+}
+
+}  // namespace rasputin::server

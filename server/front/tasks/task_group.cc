@@ -1,0 +1,55 @@
+// See task_group.h.
+
+#include "server/front/tasks/task_group.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+namespace rasputin::server {
+
+TaskGroup::~TaskGroup() {
+  CHECK(scheduler_->running_ != this) << "a task destroys its own group: cancel it instead";
+  Cancel();
+  Fire();
+  CHECK(members_.empty()) << "a destructor has spawned a task in a group that ends";
+}
+
+void TaskGroup::Spawn(Task<> task) {
+  const auto member = members_.emplace(members_.end(), this);
+  member->task.emplace(Supervise(std::move(task), member));
+  member->SetReady();
+}
+
+void TaskGroup::Cancel() {
+  while (!members_.empty()) End(members_.begin());
+  if (scheduler_->running_ == nullptr) Fire();
+}
+
+Task<bool> TaskGroup::AwaitAtMost(size_t size, Instant deadline) {
+  while (members_.size() > size) {
+    const bool in_time = co_await shrunk_.Wait(deadline);
+    if (!in_time) co_return false;
+  }
+  co_return true;
+}
+
+Task<> TaskGroup::Supervise(Task<> task, Members::iterator member) {
+  co_await task;
+  if (!member->ended) End(member);
+}
+
+void TaskGroup::End(Members::iterator member) {
+  member->ended = true;
+  ended_.splice(ended_.end(), members_, member);
+  SetBeforeAllOthers();
+  shrunk_.NotifyAll();
+}
+
+void TaskGroup::Fire() {
+  Clear();
+  Members ended;  // Their destructors may use the group.
+  ended.swap(ended_);
+}
+
+}  // namespace rasputin::server
