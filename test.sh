@@ -9,7 +9,7 @@
 #            the light judges of etcd's API, the address sanitizer on the parsers, clang's check of
 #            the public client's includes, and the engine's tests on the locked RocksDB
 #   --long   everything, for hours: also the tests with the tag "long_tier", the long tier of the
-#            client libraries, and tests/long, which appends its steps to FILE (default:
+#            client libraries, and tests/long, which adds its runs to the totals in FILE (default:
 #            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
 #   --asan   builds everything with the address and undefined behaviour sanitizers
 #   --tsan   builds the targets without gRPC with the thread sanitizer

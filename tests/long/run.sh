@@ -2,7 +2,7 @@
 # Builds what the long suite needs and runs it: tests/long/run.sh [--step NAME[=AMOUNT]]... [...]
 #
 # All flags: tests/long/suite.py --help. Installs what is missing; leaves outputs under
-# _rasputin_long/ and appends to tests/long/ledger/ledger.jsonl (--ledger FILE: elsewhere).
+# _rasputin_long/ and updates tests/long/ledger/ledger.jsonl (--ledger FILE: elsewhere).
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -152,9 +152,8 @@ class Runner:
 class Suite:
     """Runs steps and reports them."""
 
-    def __init__(self, arguments, commit):
+    def __init__(self, arguments):
         self._arguments = arguments
-        self._commit = commit
         self._runner = Runner(arguments)
         self._done = ledger.read(arguments.ledger) if os.path.exists(arguments.ledger) else []
         self._events = []
@@ -223,27 +222,11 @@ class Suite:
     def _note(self, step, measure, amount, violations, seconds):
         print("step=%s measure=%s amount=%d violations=%d seconds=%.1f" % (
             step.name, measure, amount, violations, seconds), flush=True)
-        line = ledger.entry(self._commit, step.name, measure, amount, violations, seconds)
+        line = ledger.entry(step.name, measure, amount, violations, seconds)
         try:
-            ledger.append(self._arguments.ledger, line)
-        except OSError as error:
+            ledger.add(self._arguments.ledger, line)
+        except (OSError, ValueError) as error:
             print("  (not in the ledger: %s)" % error, flush=True)
-
-
-def commit_of(folder):
-    """The commit of the tree, with `+` if files differ from it; `unknown` without git."""
-    def git(*words):
-        done = subprocess.run(("git", "-C", folder) + words, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False,
-                              universal_newlines=True)
-        return done.stdout.strip() if done.returncode == 0 else None
-
-    commit = git("rev-parse", "--short=12", "HEAD")
-    if commit is None:
-        return "unknown"
-    changed = git("status", "--porcelain", "--untracked-files=no", "--", ".",
-                  ":!tests/long/ledger/ledger.jsonl")
-    return commit + ("+" if changed else "")
 
 
 def choose(words, scale, parser):
@@ -266,7 +249,7 @@ def main(argv):
     parser.add_argument("--step", action="append", default=[], metavar="NAME[=AMOUNT]",
                         help="only these (default: all)")
     parser.add_argument("--scale", type=float, default=1, help="times every amount not given")
-    parser.add_argument("--ledger", default=ledger.DEFAULT, help="file to append to")
+    parser.add_argument("--ledger", default=ledger.DEFAULT, help="file that keeps the totals")
     parser.add_argument("--bin", default="bazel-bin", help="where bazel puts programs")
     parser.add_argument("--folder", default="_rasputin_long", help="for outputs")
     parser.add_argument("--first-seed", type=int, help="instead of where the ledger ends")
@@ -286,7 +269,7 @@ def main(argv):
         signal.signal(number, lambda *_: sys.exit(143))
     os.makedirs(arguments.folder, exist_ok=True)
     begin = time.monotonic()
-    suite = Suite(arguments, commit_of(_HERE))
+    suite = Suite(arguments)
     suite.run(chosen)
     print("long suite: %d steps, %d failed, %.0f s" % (len(chosen), suite.failed,
                                                       time.monotonic() - begin))

@@ -98,7 +98,7 @@ class SuiteTest(unittest.TestCase):
         """Runs; returns how many failed and the lines for test.sh."""
         arguments = argparse.Namespace(folder=self.folder.name, bin="bin", ledger=self.ledger,
                                        first_seed=None, events=self.events)
-        running = suite.Suite(arguments, "abc")
+        running = suite.Suite(arguments)
         with mock.patch("builtins.print"):
             running.run([(step, step.amount) for step in chosen])
         with open(self.events, encoding="utf-8") as lines:

@@ -3,17 +3,21 @@
 
 Usage: ledger.py [FILE]        (default: ledger.jsonl beside this program)
 
-One JSON object per line and run of a step: date (UTC), commit (with + for uncommitted changes),
-step, measure (what `amount` counts), amount, violations, seconds (of all its processes). Lines are
-only ever appended, by tests/long, and only for steps that came to their end. Exit code: 0; 1 a line
-is malformed, which is named.
+The file has one JSON object a line, with the totals of one step and measure: runs, amount, best
+(the largest amount of one run), violations and seconds (of all processes). A line may also describe
+a single run, with a date and a commit instead of `runs` and `best`. Such lines are added up.
+The exit code is 1 if a line is malformed, and the message names that line.
 """
 
 import collections
-import datetime
+import fcntl
 import json
 import os
 import sys
+from collections.abc import Iterable
+from typing import Any
+
+Entry = dict[str, Any]
 
 DEFAULT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "ledger.jsonl")
 
@@ -44,40 +48,63 @@ GOALS = (
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),
     ("installations", "tests of packages on a bare system", None, False),
 )
-_FIELDS = {"date": str, "commit": str, "step": str, "measure": str, "amount": int,
-           "violations": int, "seconds": (int, float)}
+_FIELDS = {"step": (str,), "measure": (str,), "runs": (int,), "amount": (int,), "best": (int,),
+           "violations": (int,), "seconds": (int, float)}
 
 
-def entry(commit, step, measure, amount, violations, seconds, now=None):
-    """A line of the ledger as a dictionary."""
-    now = now or datetime.datetime.now(datetime.timezone.utc)
-    return {"date": now.strftime("%Y-%m-%dT%H:%M:%SZ"), "commit": commit, "step": step,
-            "measure": measure, "amount": amount, "violations": violations,
-            "seconds": round(seconds, 1)}
+def entry(step: str, measure: str, amount: int, violations: int, seconds: float) -> Entry:
+    """Returns the totals of a single run."""
+    return {"step": step, "measure": measure, "runs": 1, "amount": amount, "best": amount,
+            "violations": violations, "seconds": round(seconds, 1)}
 
 
-def append(path, line):
-    """Appends one entry."""
-    with open(path, "a", encoding="utf-8") as out:
-        out.write(json.dumps(line) + "\n")
+def add(path: str, *runs: Entry) -> None:
+    """Adds runs to the totals in the file, which is created if it is missing."""
+    with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o666), "r+", encoding="utf-8") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # Several suites may share a ledger.
+        totals = _add_up([*_parse(path, file), *runs])
+        file.seek(0)
+        file.write("".join(json.dumps(one) + "\n" for one in totals))
+        file.truncate()
 
 
-def read(path):
-    """All entries. ValueError: a line is not one; the text names it."""
+def read(path: str) -> list[Entry]:
+    """Returns the totals of each step and measure. A ValueError names a malformed line."""
+    with open(path, encoding="utf-8") as file:
+        fcntl.flock(file, fcntl.LOCK_SH)
+        return _add_up(_parse(path, file))
+
+
+def _parse(path: str, lines: Iterable[str]) -> list[Entry]:
     entries = []
-    with open(path, encoding="utf-8") as lines:
-        for number, line in enumerate(lines, 1):
-            try:
-                one = json.loads(line)
-                good = set(one) == set(_FIELDS) and all(
-                    isinstance(one[name], kind) for name, kind in _FIELDS.items())
-                good = good and one["amount"] >= 0 and one["violations"] >= 0
-            except (ValueError, TypeError):
-                good = False
-            if not good or one["measure"] not in {goal[0] for goal in GOALS}:
-                raise ValueError("%s:%d is no entry of the ledger" % (path, number))
-            entries.append(one)
+    for number, line in enumerate(lines, 1):
+        try:
+            one = json.loads(line)
+            if "date" in one:
+                del one["date"], one["commit"]
+                one = entry(**one)
+            good = set(one) == set(_FIELDS) and all(
+                type(one[name]) in kinds for name, kinds in _FIELDS.items())
+            good = good and min(one["runs"], one["amount"], one["best"], one["violations"]) >= 0
+        except (KeyError, ValueError, TypeError):
+            good = False
+        if not good or one["measure"] not in {goal[0] for goal in GOALS}:
+            raise ValueError("%s:%d is no entry of the ledger" % (path, number))
+        entries.append(one)
     return entries
+
+
+def _add_up(entries: list[Entry]) -> list[Entry]:
+    totals: dict[tuple[str, str], Entry] = {}
+    for one in entries:
+        key = (one["step"], one["measure"])
+        if key not in totals:
+            totals[key] = dict(one)
+            continue
+        for name in ("runs", "amount", "violations", "seconds"):
+            totals[key][name] = round(totals[key][name] + one[name], 1)
+        totals[key]["best"] = max(totals[key]["best"], one["best"])
+    return [totals[key] for key in sorted(totals)]
 
 
 def total(entries, measure):
@@ -94,10 +121,9 @@ def table(entries):
              "|---|---|---|---|---|---|---|---|"]
     for measure, what, goal, best in GOALS:
         mine = by_measure[measure]
-        amounts = [one["amount"] for one in mine]
-        done = max(amounts, default=0) if best else sum(amounts)
+        done = max((one["best"] for one in mine), default=0) if best else total(mine, measure)
         lines.append("| %s | %s | %d | %s | %s | %s | %d | %.1f |" % (
-            measure, what, len(mine), format(done, ","),
+            measure, what, sum(one["runs"] for one in mine), format(done, ","),
             format(goal, ",") if goal else "-",
             "%.2f%%" % (100 * done / goal) if goal else "-",
             sum(one["violations"] for one in mine), sum(one["seconds"] for one in mine) / 3600))
