@@ -31,9 +31,9 @@ DirectReader::Report ReportToMetrics(MetricsRegistry* registry) {
   const MethodMetrics gets(registry, "KvService/Get");
   const MethodMetrics messages(registry, "KvService/Pipeline");
   const MethodMetrics ranges(registry, "KV/Range");
-  Counter* const direct =
-      registry->AddCounter("rasputin_direct_gets_total",
-                           "Gets that an executor answered without entering the event loop.");
+  Counter* const direct = registry->AddCounter(
+      "rasputin_direct_gets_total",
+      "Gets that a connection's thread answered without entering the event loop.");
   return [gets, messages, ranges, direct](const DirectReader::Round& round) {
     gets.Record(round.gets);
     messages.Record(round.messages);

@@ -14,10 +14,10 @@ namespace {
 
 ReplicateLink::Dropped AddDroppedCounters(MetricsRegistry* registry) {
   const auto add = [registry](const char* kind) {
-    return registry->AddCounter(
-        "rasputin_peer_dropped_total",
-        "What did not leave for another store because its stream was down or too much waited.",
-        absl::StrCat("kind=\"", kind, "\""));
+    return registry->AddCounter("rasputin_peer_dropped_total",
+                                "Messages for another store that were dropped because the "
+                                "connection was down or its queue was full.",
+                                absl::StrCat("kind=\"", kind, "\""));
   };
   return {add("message"), add("request"), add("reply")};
 }

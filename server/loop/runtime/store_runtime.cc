@@ -51,7 +51,7 @@ void StoreRuntime::AddPoolMetrics(MetricsRegistry* registry) const {
       "rasputin_jobs_under_way", kJobsHelp, [this] { return readers_.counts().running; },
       "state=\"running\"");
   registry->AddCounterSource("rasputin_worker_tasks_total",
-                             "Tasks of turns that other threads took from the event loop.",
+                             "Tasks that the event loop handed to the threads of --turn-threads.",
                              [this] { return workers_.tasks_taken(); });
 }
 

@@ -68,8 +68,9 @@ EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal f
       turn_seconds_(registry->AddHistogram("rasputin_turn_seconds",
                                            "Time that a turn of the event loop took.")),
       turns_(registry->AddCounter("rasputin_turns_total", "Turns of the event loop.")),
-      disk_waits_(registry->AddCounter("rasputin_turn_disk_waits_total",
-                                       "Reads of tables for which a turn waited for the disk.")),
+      disk_waits_(
+          registry->AddCounter("rasputin_turn_disk_waits_total",
+                               "Times that the event loop had to wait for a read from the disk.")),
       snapshots_(registry->AddCounter("rasputin_snapshots_installed_total",
                                       "Snapshots that replicas of this store have installed.")),
       comparisons_(
@@ -382,7 +383,7 @@ void EventLoop::OnDecision(const type::v1::Decision& decision) {
   const std::string outcome = OutcomeName(decision.outcome());
   registry_
       ->AddCounter("rasputin_autopilot_decisions_total",
-                   "What this store decided about ranges by itself.",
+                   "Automatic decisions of this store about ranges, such as splits and merges.",
                    absl::StrCat("kind=\"", kind, "\",outcome=\"", outcome, "\""))
       ->Increment();
   // A store that returns gets thousands of leaderships back, so only their failures have lines.

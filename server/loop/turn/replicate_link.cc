@@ -47,15 +47,15 @@ void DropOldest(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_
 }  // namespace
 
 ReplicateLink::Sent::Sent(MetricsRegistry* registry)
-    : frames(
-          registry->AddCounter("rasputin_peer_frames_sent_total",
-                               "Frames sent to other stores, apart from those of store leases.")),
+    : frames(registry->AddCounter(
+          "rasputin_peer_frames_sent_total",
+          "Batches of messages sent to other stores. Renewals of leader leases do not count.")),
       messages(registry->AddCounter(
           "rasputin_peer_messages_sent_total",
           "Group messages, forwarded requests and replies sent to other stores.")),
-      bytes(registry->AddCounter("rasputin_peer_sent_bytes_total",
-                                 "Bytes sent to other stores, apart from those of store leases.")) {
-}
+      bytes(registry->AddCounter(
+          "rasputin_peer_sent_bytes_total",
+          "Bytes sent to other stores. Renewals of leader leases do not count.")) {}
 
 ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, const Sent& sent,
                              OnBroken on_broken, size_t queued_bytes_max)

@@ -161,7 +161,7 @@ absl::StatusOr<int> AcceptLoop::Open(const Port& port) {
       "rasputin_connections_max", "Connections that may be open at a time.",
       [places = port.places] { return static_cast<double>(places); }, label);
   registry_->AddGauge(
-      "rasputin_strangers", "Open connections without an admitted call.",
+      "rasputin_strangers", "Open connections on which no call has passed the access check yet.",
       [door = door.get()] { return static_cast<double>(door->strangers.load()); }, label);
   door->tally = std::make_unique<LimitTally>(registry_, label);
   std::lock_guard<std::mutex> lock(mutex_);

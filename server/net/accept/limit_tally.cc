@@ -18,7 +18,8 @@ constexpr consensus::Duration kReportInterval = std::chrono::seconds(10);
 LimitTally::LimitTally(MetricsRegistry* registry, std::string label)
     : registry_(registry), label_(std::move(label)) {
   registry_->AddGauge(
-      "rasputin_stranger_bytes", "Memory of the connections without an admitted call.",
+      "rasputin_stranger_bytes",
+      "Memory of the connections on which no call has passed the access check yet.",
       [this] { return static_cast<double>(stranger_bytes_.load()); }, label_);
 }
 

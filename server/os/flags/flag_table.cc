@@ -181,26 +181,26 @@ Flag Locality() {
 }
 
 Flag ClockRateError() {
-  return {
-      "clock-rate-error-max", "RATIO",
-      "Largest rate error of any clock that leases must survive; must be the same on all nodes.",
-      [](const Flags& flags) { return absl::StrCat(flags.clock_rate_error_max); },
-      [](const std::string& text, Flags* flags) -> std::string {
-        double ratio = 0;
-        // With a comma, as many write it: a ratio has nothing else to part.
-        const std::string plain = absl::StrReplaceAll(text, {{",", "."}});
-        if (!absl::SimpleAtod(plain, &ratio) || !(ratio >= 0 && ratio <= 0.2)) {
-          return "must be a ratio from 0 to 0.2";
-        }
-        flags->clock_rate_error_max = ratio;
-        return "";
-      }};
+  return {"clock-rate-error-max", "RATIO",
+          "How much too fast or too slow a clock may run while leases stay safe: 0.01 means 1%. It "
+          "must be the same on all nodes.",
+          [](const Flags& flags) { return absl::StrCat(flags.clock_rate_error_max); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            double ratio = 0;
+            // With a comma, as many write it: a ratio has nothing else to part.
+            const std::string plain = absl::StrReplaceAll(text, {{",", "."}});
+            if (!absl::SimpleAtod(plain, &ratio) || !(ratio >= 0 && ratio <= 0.2)) {
+              return "must be a ratio from 0 to 0.2";
+            }
+            flags->clock_rate_error_max = ratio;
+            return "";
+          }};
 }
 
 Flag EtcdPorts() {
   return {"etcd-ports", "FIRST[-LAST]",
-          "Ports for etcd's API, on the host of --cli-port. Each collection of the type etcd is "
-          "served at FIRST plus its slot (default: none).",
+          "Ports for etcd's API, on the host of --cli-port (default: none). Each collection of the "
+          "type etcd has a slot number, and is served at the port FIRST plus that number.",
           [](const Flags&) { return std::string(); },
           [](const std::string& text, Flags* flags) -> std::string {
             const std::vector<absl::string_view> ends = absl::StrSplit(text, '-');
@@ -241,14 +241,13 @@ std::vector<Flag> AddressFlags() {
       EtcdKeyspace(),
       SeedPeers(),
       Number("first-replicas", "COUNT", &Flags::first_replicas, 1, 9,
-             "On how many of the seeds `cluster init` places the first ranges; what the first of "
-             "the sorted seeds says counts."),
+             "Number of replicas that `cluster init` gives the first ranges. If the seeds "
+             "disagree, the value of the seed whose address sorts first is used."),
       Host("advertise-host", &Flags::advertise_host,
            "Name or address at which others reach this node (default: the host name)."),
-      Host(
-          "listen-host", &Flags::listen_host,
-          "Address to listen on (default: 127.0.0.1 if --advertise-host is of the loopback or with "
-          "--dev or --single-node alone, otherwise 0.0.0.0)."),
+      Host("listen-host", &Flags::listen_host,
+           "Address to listen on (default: 0.0.0.0). It is 127.0.0.1 instead if --advertise-host "
+           "is a loopback address, or if --dev or --single-node is given without a host."),
       Host("http-host", &Flags::http_host,
            "Address on which the HTTP port listens (default: that of --listen-host)."),
       Locality(),
@@ -309,37 +308,43 @@ std::vector<Flag> MessageFlags() {
 std::vector<Flag> SizeFlags() {
   return {
       Number("memory-bytes", "BYTES", &Flags::memory_bytes, 0, uint64_t{1} << 44,
-             "Memory to which the defaults of caches and buffers are fitted; 0: that of the "
-             "machine or the limit of the control group, whichever is less."),
+             "Memory from which the default sizes of caches and buffers are computed. With 0, it "
+             "is the machine's memory or the limit of the control group, whichever is less."),
       Number("memory-percent", "COUNT", &Flags::memory_percent, 1, 100,
-             "The part of that memory which is this node's, if it shares the rest with others."),
+             "Percentage of --memory-bytes that this node plans with. Lower it if the node shares "
+             "the machine with other programs."),
       Number("log-segment-bytes", "BYTES", &Flags::log_segment_bytes, 1 << 20, 1 << 30,
              "Size of a segment file of the shared log."),
       Number("log-reserve-bytes", "BYTES", &Flags::log_reserve_bytes, 0, uint64_t{1} << 40,
-             "Log files kept in reserve: when the disk is full, writes are refused and votes and "
-             "leases go there."),
+             "Disk space that is reserved for the log. On a full disk the node refuses writes, and "
+             "uses this space to go on recording votes and leases."),
       Number("log-cache-bytes", "BYTES", &Flags::log_cache_bytes, 1 << 20, uint64_t{1} << 40,
              "Recent log entries kept in memory."),
       Number("change-ring-bytes", "BYTES", &Flags::change_ring_bytes, 1 << 16, uint64_t{1} << 40,
              "Recent changes kept in memory for subscribers."),
       Number("log-live-bytes-max", "BYTES", &Flags::log_live_bytes_max, 64 << 20, uint64_t{1} << 42,
-             "Size of the log beyond which state is flushed so that the log can be cut."),
+             "When the log grows beyond this size, the node flushes its state to disk, so that it "
+             "can delete old log entries."),
       Number("flush-bytes", "BYTES", &Flags::flush_bytes, 1 << 20, uint64_t{1} << 36,
-             "Unflushed state beyond which it is flushed; overwrites count less. If left at its "
-             "default, it grows to two thirds of a memtable."),
-      Number(
-          "memtable-bytes", "BYTES", &Flags::memtable_bytes, 0, uint64_t{1} << 32,
-          "Memory for each of two memtables; 0: a 24th of the node's memory, from 8 to 256 MiB."),
+             "The node flushes its state to disk after this many bytes of changes. Overwriting a "
+             "key counts less than adding one. If the flag is left at its default, the threshold "
+             "grows to two thirds of a memtable."),
+      Number("memtable-bytes", "BYTES", &Flags::memtable_bytes, 0, uint64_t{1} << 32,
+             "Size of each of the two memtables, which hold recent writes in memory. With 0, it is "
+             "the node's memory divided by 24, from 8 to 256 MiB."),
       Number("compaction-threads", "COUNT", &Flags::compaction_threads, 0, 256,
              "Compactions at once; 0: half of the usable cores, and at least 2."),
       Number("bulk-free-bytes-min", "BYTES", &Flags::bulk_free_bytes_min, 0, uint64_t{1} << 60,
-             "Free space that logs and objects leave; by default at most a tenth of the disk."),
+             "Large writes of logs and objects are refused when less disk space than this is free. "
+             "The default is capped at a tenth of the disk."),
       Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
              "Most space held back so that data can be deleted on a full disk."),
       Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
-             "A range stops answering early while a write so old is not on a quorum."),
+             "A range stops answering asynchronous writes early while one of them has waited this "
+             "long for a quorum."),
       Number("async-window-bytes", "BYTES", &Flags::async_window_bytes, 0, uint64_t{1} << 32,
-             "Early writes of this store that no quorum has yet; 0: no answer is early."),
+             "Most bytes of asynchronous writes that this store has answered before a quorum has "
+             "them. With 0, every write waits for its quorum."),
       Number("scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0,
              uint64_t{1} << 36,
              "How fast tables and bulk files are read to find damage before it matters; 0: never."),
@@ -353,7 +358,8 @@ std::vector<Flag> SizeFlags() {
       Number("block-cache-bytes", "BYTES", &Flags::block_cache_bytes, 1 << 20, uint64_t{1} << 42,
              "Memory for cached blocks and rows of the state engine."),
       Number("table-bytes", "BYTES", &Flags::table_bytes, 1 << 20, uint64_t{1} << 30,
-             "Size of one table of the state engine; smaller ones are rewritten sooner, and more."),
+             "Size of one table file of the storage engine. Smaller tables are rewritten sooner "
+             "and more often."),
       Number("message-bytes-max", "BYTES", &Flags::message_bytes_max, 1 << 20, 256 << 20,
              "Largest message taken on any port."),
       Number("client-memory-bytes", "BYTES", &Flags::client_memory_bytes, 16 << 20,
@@ -367,26 +373,26 @@ std::vector<Flag> SizeFlags() {
 std::vector<Flag> RangeFlags() {
   return {
       Switch("autopilot", &Flags::autopilot,
-             "Splits and merges ranges by itself where they are too large, too busy, or too small "
-             "(default: true; what is decided is in the log, `rasputin explain` and `top`)."),
+             "Splits ranges that are too large or too busy, and merges those that are too small "
+             "(default: true). The log, `rasputin explain` and `rasputin top` show the decisions."),
       Number("autopilot-splits-max", "COUNT", &Flags::autopilot_splits_max, 0, 1000,
-             "Splits under way at a time on this store; 0: none by itself."),
+             "Most automatic splits that run at once on this store. 0 turns them off."),
       Number("autopilot-merges-max", "COUNT", &Flags::autopilot_merges_max, 0, 1000,
-             "Merges under way at a time on this store; 0: none by itself."),
+             "Most automatic merges that run at once on this store. 0 turns them off."),
       Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 0, 1000000,
-             "Time after its last split before a range absorbs its right neighbour by itself; 0: "
-             "60 after a split that relieved a store, and 600 after any other."),
+             "How long a range waits after a split before it merges with its right neighbour. With "
+             "0, it waits 60 seconds if the split was to relieve a busy store, and otherwise 600."),
   };
 }
 
 std::vector<Flag> SeriesFlags() {
   return {
       Number("metric-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
-             "A metric gets no new series while it has so many with a value in the last day."),
+             "Most series of one metric. Only series that got a value in the last day count."),
       Number("range-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
              "An older name of --metric-series-max."),
       Number("split-series", "COUNT", &Flags::split_series, 10, 1 << 30,
-             "Time series of a range beyond which it splits."),
+             "A range splits when it holds more time series than this."),
   };
 }
 
@@ -394,35 +400,40 @@ std::vector<Flag> SplitFlags() {
   constexpr uint64_t kMost = uint64_t{1} << 42;
   return {
       Number("split-size-bytes", "BYTES", &Flags::split_size_bytes, 1 << 10, kMost,
-             "Data of a range beyond which it splits; beyond twice as much it takes no more. A "
-             "collection may have its own, as of the next four. Logs and objects get four times as "
-             "much."),
+             "A range splits when it grows beyond this size, and takes no more data at twice the "
+             "size. Ranges of logs and objects grow four times as large. A collection can override "
+             "this threshold, and also those for requests, processor time, and bytes read and "
+             "written."),
       Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
-             "Reads and writes of a range beyond which it splits; 0: no threshold."),
+             "A range splits when it serves more reads and writes a second than this. 0 turns the "
+             "threshold off."),
       Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,
-             "Time of a processor for a range, in thousandths of a core, beyond which it splits; "
-             "0: it splits when its store is near its limit and another has room."),
+             "A range splits when it uses more processor time than this, in thousandths of a core. "
+             "With 0, it splits when its store is near its limit and another store has room."),
       Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 0, kMost,
-             "What reads of a range return beyond which it splits; 0: no threshold."),
+             "A range splits when more bytes a second than this are read from it. 0 turns the "
+             "threshold off."),
       Number("split-written-bytes-per-second", "BYTES", &Flags::split_written_bytes_per_second, 0,
-             kMost, "What writes of a range bring beyond which it splits; 0: no threshold."),
+             kMost,
+             "A range splits when more bytes a second than this are written to it. 0 turns the "
+             "threshold off."),
       Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 0, kMost,
-             "While there are few ranges, one splits at so many bytes for each that there is, up "
-             "to --split-size-bytes; 0: no earlier than others."),
+             "Makes ranges split earlier while there are few. The threshold is this size times the "
+             "number of ranges, up to --split-size-bytes. 0 turns that off."),
       Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
-             "For how long a load must last before its range splits; half as long for a split that "
-             "relieves its store."),
+             "How long a load must last before its range splits. Half of this time is enough if "
+             "the split relieves a busy store."),
       Number("split-pause-seconds", "SECONDS", &Flags::split_pause_seconds, 0, 86400,
-             "From one attempt to split a range to the next."),
+             "Least time between two attempts to split a range."),
   };
 }
 
 std::vector<Flag> PlacementFlags() {
   return {
-      Switch(
-          "history-yields", &Flags::history_yields,
-          "If no majority of a range has disk space, it gives up its old values so that deletions "
-          "go on (default: true). Otherwise they stop when the reserve is used up."),
+      Switch("history-yields", &Flags::history_yields,
+             "Lets a range discard its old values when most of its replicas have no disk space, so "
+             "that deletions can go on (default: true). With false, deletions stop when the "
+             "reserved space is used up."),
       Switch("step-aside", &Flags::step_aside,
              "While this node's store is much slower than its peers or cannot write, it hands its "
              "leaderships over and is not ready (default: true)."),
@@ -444,8 +455,8 @@ std::vector<Flag> PlacementFlags() {
              "Replicas that are moved at once to a store, and from a store."),
       Number("copy-bytes-per-second-max", "BYTES", &Flags::copy_bytes_per_second_max, 64 << 10,
              uint64_t{1} << 36,
-             "Most that this store sends in full copies of ranges. The rate starts at 32 MiB a "
-             "second, and grows toward this while writes do not suffer."),
+             "Highest rate at which this store sends full copies of ranges. The rate starts at 32 "
+             "MiB a second, and grows toward this limit while writes do not suffer."),
       Number("transfers-max", "COUNT", &Flags::transfers_max, 1, 1000,
              "Leaderships that are handed over at once in the whole cluster."),
   };
@@ -456,8 +467,9 @@ std::vector<Flag> ObjectFlags() {
       Number("object-upload-seconds", "S", &Flags::object_upload_seconds, 1, 3600,
              "An upload is given up when its client has been away for so long."),
       Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
-             "Pieces of new uploads, and large writes under way beside writes of keys. Less makes "
-             "keys wait less, and uploads and large appends slower."),
+             "Size of the pieces into which new uploads are cut. It also limits the bytes of large "
+             "writes that are under way while keys are written. A smaller size lets keys wait "
+             "less, but slows uploads and large appends."),
       Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
              uint64_t{1} << 40,
              "Most bytes that the streams which put and get objects hold together."),
@@ -490,14 +502,15 @@ std::vector<Flag> HistoryFlags() {
              "No snapshot or subscription keeps history that is older than this, so that none can "
              "fill the disk. A full backup must fit into this time."),
       Number("clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
-             "Answers about collections with real-time order wait until their versions are so far "
-             "in the past. The order holds while clocks differ by less."),
-      Number("downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
-             "A node whose clock says that it was off for longer holds back deletions by time, "
-             "until most nodes or --confirm-date confirm the clock."),
+             "Largest difference between clocks at which real-time order still holds. A collection "
+             "with that order delays each answer until its version is this old."),
+      Number(
+          "downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
+          "If its clock says that a node was off for longer than this, the node doubts the clock. "
+          "It deletes nothing for its age until most nodes or --confirm-date confirm the time."),
       ConfirmDate(),
       Switch("rewind-versions", &Flags::rewind_versions,
-             "Takes ranges that were written under a wrong clock back from the future. It needs "
+             "Repairs ranges whose versions lie in the future because a clock was wrong. It needs "
              "--confirm-date; follow docs/operate/disasters.md."),
   };
 }
@@ -509,8 +522,8 @@ std::vector<Flag> SingleNodeFlags() {
              "store yet. It serves on the loopback unless --listen-host or "
              "--advertise-host is given. Nodes that name it in --seed-peers join it."),
       Switch("dev", &Flags::dev,
-             "One node, initialised, on the loopback; in a temporary directory unless "
-             "--storage-dir is given."),
+             "Runs a cluster of one node on the loopback, ready for use. Its data is in a "
+             "temporary directory unless --storage-dir is given."),
       Switch("free-ports", &Flags::free_ports,
              "Makes a node with --dev fit for tests: it takes free ports instead of the default "
              "ones, plans with little memory and disk, and prints only the line "
@@ -526,27 +539,29 @@ std::vector<Flag> QueueFlags() {
   constexpr uint64_t kBytesMax = uint64_t{1} << 40;
   return {
       Number("range-requests-max", "COUNT", &Flags::range_requests_max, 1, kRequestsMax,
-             "Requests to one range led here that wait or are under way; more are refused."),
+             "Most requests that may wait or run in one range that this node leads. More are "
+             "refused."),
       Number("range-request-bytes-max", "BYTES", &Flags::range_request_bytes_max, 1, kBytesMax,
-             "The same in bytes of requests."),
+             "Like --range-requests-max, but limits the total size of the requests."),
       Number("collection-requests-max", "COUNT", &Flags::collection_requests_max, 1, kRequestsMax,
-             "Requests to all ranges of one collection led here that wait or are under way; beyond "
-             "it, those of the range with the most are refused."),
+             "Most requests that may wait or run in this node's ranges of one collection. Beyond "
+             "that, the range with the most requests refuses new ones."),
       Number("collection-request-bytes-max", "BYTES", &Flags::collection_request_bytes_max, 1,
-             kBytesMax, "The same in bytes of requests."),
+             kBytesMax,
+             "Like --collection-requests-max, but limits the total size of the requests."),
       Number("node-requests-max", "COUNT", &Flags::node_requests_max, 1, kRequestsMax,
-             "Requests to all ranges led here that wait or are under way; beyond it, those of the "
-             "collection with the most are refused."),
+             "Most requests that may wait or run in all ranges that this node leads. Beyond that, "
+             "the collection with the most requests refuses new ones."),
       Number("node-request-bytes-max", "BYTES", &Flags::node_request_bytes_max, 1, kBytesMax,
-             "The same in bytes of requests."),
-      Number("queue-wait-ms-max", "MS", &Flags::queue_wait_ms_max, 10, 600000,
-             "A request is refused if its range would need longer than this for what waits before "
-             "it."),
+             "Like --node-requests-max, but limits the total size of the requests."),
+      Number(
+          "queue-wait-ms-max", "MS", &Flags::queue_wait_ms_max, 10, 600000,
+          "A request is refused if it would have to wait longer than this in its range's queue."),
       Number("calls-max", "COUNT", &Flags::calls_max, 1, kRequestsMax,
              "Calls of clients without an answer at this node, for whatever range; more are "
              "refused."),
       Number("call-bytes-max", "BYTES", &Flags::call_bytes_max, 1, kBytesMax,
-             "The same in bytes of requests."),
+             "Like --calls-max, but limits the total size of the requests."),
   };
 }
 
@@ -561,24 +576,23 @@ std::vector<Flag> AllFlags() {
                    "Reads flags from a file of lines 'name = value'; # begins a comment, and "
                    "the command line wins.",
                    [](const Flags&) { return std::string(); }, nullptr, /*is_path=*/true});
-  flags.push_back(Switch("join-as-new-store", &Flags::join_as_new_store,
-                         "Joins the cluster of --seed-peers as another store though it names this "
-                         "node: for a seed that lost its directory for good. Without effect once "
-                         "there is a store in --storage-dir."));
+  flags.push_back(
+      Switch("join-as-new-store", &Flags::join_as_new_store,
+             "Lets a seed that has lost its directory for good join its cluster again, as a new "
+             "store. It has no effect once there is a store in --storage-dir."));
   flags.push_back(Switch("replace-lost-store", &Flags::replace_lost_store,
                          "Implies --join-as-new-store. The new store then replaces those that were "
                          "listed at its address. Keep the flag until they are replaced."));
   flags.push_back(Path("init-permit", "FILE", &Flags::init_permit,
-                       "The first seed creates the cluster by itself if this file exists, and "
-                       "deletes it. Without the file it refuses `cluster init`."));
+                       "If this file exists, the first seed creates the cluster by itself and "
+                       "deletes the file. If it is missing, that seed refuses `cluster init`."));
   flags.push_back(Switch("quarantine-rejoin", &Flags::quarantine_rejoin,
                          "Sets a damaged store aside and joins the cluster as a new store that "
                          "replaces it (default: true; if false, the node waits for an operator)."));
   for (Flag& flag : SingleNodeFlags()) flags.push_back(std::move(flag));
-  flags.push_back(
-      Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
-             "Length D of a leader's lease; must be the same on all nodes, or no leases "
-             "are exchanged between them."));
+  flags.push_back(Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
+                         "Length of a leader's lease. It must be the same on all nodes, because "
+                         "nodes that differ grant each other no leases."));
   flags.push_back(ClockRateError());
   for (Flag& flag : SecurityFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : SizeFlags()) flags.push_back(std::move(flag));
@@ -591,8 +605,8 @@ std::vector<Flag> AllFlags() {
   for (Flag& flag : SeriesFlags()) flags.push_back(std::move(flag));
   flags.push_back(
       Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
-             "Connections of clients that may be open at a time, half of them from one address; "
-             "fewer if the hard limit of descriptors (ulimit -Hn) is too low for them."));
+             "Most client connections that may be open at once. One address may have half of them. "
+             "The node allows fewer if its hard limit of descriptors (ulimit -Hn) is too low."));
   flags.push_back(Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1,
                          65536, "Calls in flight on one connection of a client; more wait."));
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,

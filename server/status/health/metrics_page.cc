@@ -54,7 +54,7 @@ void MetricsPage::AddStoreMetrics() {
                       [this] { return runtime_->disk_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
   registry_->AddGauge(
       "rasputin_shard_hung",
-      "1 while no turn of the event loop has ended for half a lease although one was due.",
+      "1 while the event loop has been stuck for half of --lease-duration-ms or longer.",
       [this] { return runtime_->turn_watch().Trouble(Now()).empty() ? 0.0 : 1.0; });
   registry_->AddGauge("rasputin_replicas", "Replicas of this store.",
                       [this] { return static_cast<double>(replicas_.load()); });
@@ -93,9 +93,10 @@ void MetricsPage::AddSicknessAndDebt() {
   registry_->AddCounterSource("rasputin_debt_compacted_bytes_total",
                               "Bytes that compactions wrote.",
                               [debt] { return static_cast<double>(debt().compacted_bytes); });
-  registry_->AddCounterSource("rasputin_debt_paced_seconds_total",
-                              "Time in which writes that are led here waited for an engine.",
-                              [this] { return paced_seconds_.load(); });
+  registry_->AddCounterSource(
+      "rasputin_debt_paced_seconds_total",
+      "Time for which this store delayed writes so that a replica's storage engine could catch up.",
+      [this] { return paced_seconds_.load(); });
   registry_->AddGauge("rasputin_debt_unapplied_entries",
                       "Committed log entries that wait for an engine that is behind.",
                       [this] { return static_cast<double>(unapplied_entries_.load()); });

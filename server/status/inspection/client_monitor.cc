@@ -28,8 +28,8 @@ constexpr struct {
   const char* name;
   const char* help;
 } kTroubleGauge = {"rasputin_client_trouble",
-                   "1 for each collection, leading store, reason and flag with which this node's "
-                   "clients keep having trouble."};
+                   "1 while this node's clients keep having trouble with a collection. The labels "
+                   "say where and why."};
 
 // The counters of connections that were lost for lack of room, and not for their conduct.
 constexpr struct {

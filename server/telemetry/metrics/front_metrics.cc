@@ -16,9 +16,11 @@ constexpr const char* kNames[kFairLimits] = {"",
                                              "node-bytes",
                                              "queue-wait"};
 
-constexpr char kAttemptsHelp[] = "Attempts of this node to commit by votes.";
+constexpr char kAttemptsHelp[] =
+    "Attempts of this node to commit a transaction across several ranges.";
 constexpr char kReadsHelp[] = "Attempts of this node to run a branch without writes.";
-constexpr char kFinishedHelp[] = "Attempts that this node completed for their coordinators.";
+constexpr char kFinishedHelp[] =
+    "Attempts to commit that their coordinator left unfinished and this node completed.";
 constexpr struct {
   uint64_t TransactionCounters::*count;
   const char* name;
@@ -26,7 +28,7 @@ constexpr struct {
   const char* labels;
 } kTransactionMetrics[] = {
     {&TransactionCounters::in_one_range, "rasputin_txn_one_range_total",
-     "Transactions of this node that were one command.", ""},
+     "Transactions of this node that ran as a single command in one range.", ""},
     {&TransactionCounters::committed, "rasputin_txn_attempts_total", kAttemptsHelp,
      "outcome=\"committed\""},
     {&TransactionCounters::aborted, "rasputin_txn_attempts_total", kAttemptsHelp,
@@ -34,7 +36,7 @@ constexpr struct {
     {&TransactionCounters::unknown, "rasputin_txn_attempts_total", kAttemptsHelp,
      "outcome=\"unknown\""},
     {&TransactionCounters::ordered_attempts, "rasputin_txn_ordered_attempts_total",
-     "Attempts that waited for locks, in the order of keys or of ranks.", ""},
+     "Attempts to commit that waited for their locks, in an order that rules out deadlocks.", ""},
     {&TransactionCounters::queued, "rasputin_txn_queued_total",
      "Waits for another transaction of this node.", ""},
     {&TransactionCounters::lock_free_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"no\""},
@@ -74,7 +76,8 @@ Counter* AddMovesCounter(MetricsRegistry* registry, const char* outcome) {
 
 Counter* AddRefusedCounter(MetricsRegistry* registry, const std::string& limit) {
   return registry->AddCounter("rasputin_refused_total",
-                              "Requests refused for overload, not executed, by whose bound.",
+                              "Requests that were refused for overload and not executed. The label "
+                              "names the limit that was reached.",
                               absl::StrCat("limit=\"", limit, "\""));
 }
 

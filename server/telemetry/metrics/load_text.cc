@@ -30,13 +30,16 @@ std::string Label(const char* name, const std::string& value) {
 void RenderTotal(const RangeLoad& total, std::string* out) {
   constexpr char kRequests[] = "rasputin_led_requests_per_second";
   Head(kRequests, "gauge",
-       "Requests a second to ranges that this store leads, over 10 seconds; of a batch each "
-       "operation.",
+       "Requests a second to the ranges that this store leads, averaged over 10 seconds. Each "
+       "operation of a batch counts as one.",
        out);
   Line(kRequests, Label("kind", "read"), total.reads_per_second(), out);
   Line(kRequests, Label("kind", "write"), total.writes_per_second(), out);
   constexpr char kBytes[] = "rasputin_led_bytes_per_second";
-  Head(kBytes, "gauge", "Bytes a second that reads return and writes bring, over 10 seconds.", out);
+  Head(kBytes, "gauge",
+       "Bytes a second read from and written to the ranges that this store leads, averaged over 10 "
+       "seconds.",
+       out);
   Line(kBytes, Label("kind", "read"), total.read_bytes_per_second(), out);
   Line(kBytes, Label("kind", "write"), total.written_bytes_per_second(), out);
   constexpr char kCpu[] = "rasputin_shard_cpu_cores";
