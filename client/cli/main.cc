@@ -49,7 +49,7 @@ void CutLastRow(off_t size_before) {
   const off_t size = OutputSize();
   if (size_before < 0 || size < size_before + kEndOfRow) return;
   if (ftruncate(STDOUT_FILENO, size - kEndOfRow) != 0) {
-    std::cerr << "rasputin: remove what was written: it is not the whole\n";
+    std::cerr << "rasputin: remove what was written, because it is incomplete\n";
   }
 }
 

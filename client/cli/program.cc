@@ -388,8 +388,8 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   if (streams.out->flush().good()) return code;
   if (streams.reader_gone == nullptr || !streams.reader_gone()) {
     context.Note(
-        "the result could not be written to standard output (is its disk full?): what was written "
-        "is not the whole");
+        "the result could not be written to standard output (is its disk full?): the output is "
+        "incomplete");
   }
   return code == kDone ? kRefused : code;
 }

@@ -51,11 +51,11 @@ int FinishUpgrade(const Context& context) {
 int HoldUpgrade(const Context& context, bool release) {
   const auto response = Admin(context.options).HoldUpgrade(release);
   if (absl::IsUnimplemented(response.status())) {
-    return context.Fail(absl::FailedPreconditionError(
-                            "no node of --endpoints knows holds; name the client port of a node "
-                            "that runs the newer program. No upgrade finishes while a node runs "
-                            "version 0.1.0"),
-                        false);
+    return context.Fail(
+        absl::FailedPreconditionError(
+            "no node of --endpoints can hold an upgrade; name the client port of a node that runs "
+            "the newer program. No upgrade finishes while a node runs version 0.1.0"),
+        false);
   }
   if (!response.ok()) return context.Fail(response.status(), true);
   const auto& saved = response->saved_store_ids();

@@ -107,7 +107,8 @@ int KubernetesStop(const Context& context) {
   }
   // Kubernetes shows the output of a hook that fails in the event FailedPreStopHook.
   ports.say(absl::StrCat("This pod stops without removing its store: ", status.message(),
-                         ". If it was scaled away, scale up again, and down once that is mended."),
+                         ". If you scaled the StatefulSet down, scale up again, fix the cause, and "
+                         "then scale down."),
             "pod-stop-failed");
   return ExitCodeOfPod(status);
 }

@@ -257,7 +257,7 @@ absl::Status ReplaceListed(const Context& context, Admin* admin, uint64_t from, 
 absl::Status StillHeld(uint64_t from, uint64_t to, const std::set<uint64_t>& ranges) {
   return absl::FailedPreconditionError(absl::StrCat(
       "store ", from, " keeps its replica of ", NameRanges(ranges), ", since store ", to,
-      " held one already and a replica less is no replacement; have it moved to another store (",
+      " held one already and the range would lose a replica; move it to another store (",
       "`rasputin store decommission ", from, "` for all, `rasputin range replicas ",
       *ranges.begin(), " replace ", from, " STORE` for one), then repeat the command"));
 }

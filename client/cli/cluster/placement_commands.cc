@@ -53,7 +53,8 @@ absl::StatusOr<StoreOnItsWay> Look(Admin* admin, uint64_t store) {
 
 std::string WhatStandsInTheWay(Admin* admin) {
   const auto plan = admin->GetPlan();
-  if (!plan.ok()) return "what stands in the way is not known: nobody answers who would";
+  if (!plan.ok())
+    return "the cause of the delay is unknown, because the cluster's plan could not be read";
   if (plan->off()) return "nothing is moved: the node that decides has --placement=false";
   if (plan->paused()) return "nothing is moved until `rasputin plan resume`";
   if (plan->obstacles().empty()) return "it goes on by itself";

@@ -82,9 +82,9 @@ int StoreWithdraw(const Context& context) {
                     one.message().empty() ? "-" : one.message()});
   }
   context.Write(json, AlignedTable(rows));
-  context.Note(
-      absl::StrCat(refused ? "where it was refused nothing happened; elsewhere store " : "store ",
-                   *store, " was treated as dead because you said so: ", kWarning));
+  context.Note(absl::StrCat(
+      refused ? "the stores that refused changed nothing; on the others, store " : "store ", *store,
+      " was treated as dead because you said so: ", kWarning));
   return refused ? kRefused : kDone;
 }
 

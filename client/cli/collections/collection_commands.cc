@@ -226,7 +226,7 @@ void NoteRolesThatName(const Context& context, const std::string& collection, Js
   (*json)["named_by_roles"] = names;
   if (names.empty()) return;
   context.Note(absl::StrCat("these roles still name ", collection,
-                            ", and would hold for a new collection of that name: ",
+                            ", and would apply to a new collection of that name: ",
                             absl::StrJoin(names, ", "), "; see `rasputin role update --help`"));
 }
 
@@ -276,7 +276,8 @@ int CollectionCreate(const Context& context) {
       collection.options().history_retention_ms() < request.options().history_retention_ms() ||
       (request.options().real_time_order() && !collection.options().real_time_order())) {
     context.Note(
-        "it was there, and keeps its own options; see `rasputin collection update --help`");
+        "the collection already exists, and keeps its own options; see `rasputin collection update "
+        "--help`");
   }
   context.Write(CollectionJson(collection),
                 absl::StrCat("collection ", collection.name(), " has id ", collection.id(), "\n"));

@@ -223,7 +223,7 @@ int GetToOutput(const Context& context, const object::v1::GetRequest& request) {
   if (info.ok() && info->has_value()) return kDone;
   if (info.ok())
     return NotFound(context, request.name(), NoSuchObject(context, request.name(), &objects));
-  if (began) context.Note("what was written is not the whole object");
+  if (began) context.Note("the output holds only a part of the object");
   return context.Fail(info.status(), false);
 }
 
@@ -254,7 +254,7 @@ int GetToFile(const Context& context, const object::v1::GetRequest& request,
       });
   progress.End();
   written = got.is_whole() ? file.Finish() : got.written;
-  if (got.is_kept) context.Note("run the command again to go on behind the bytes that have come");
+  if (got.is_kept) context.Note("run the command again to continue the download where it stopped");
   if (!written.ok()) {
     context.Note(std::string(written.message()));
     return kRefused;

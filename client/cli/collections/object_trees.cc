@@ -118,8 +118,8 @@ int GetTree(const Context& context, const object::v1::GetRequest& request,
           absl::Status status = CheckPlace(info, path, &files);
           // The contents of the folder come to lie beside the object that has its name.
           if (has_own_object && place.empty() && LastPart(source) == path.substr(0, path.find('/')))
-            status =
-                absl::InvalidArgumentError("another object takes its place; end NAME in a slash");
+            status = absl::InvalidArgumentError(
+                "another object would be written to the same path; end NAME in a slash");
           has_own_object |= is_own;
           if (!status.ok()) return pool.Report(info.name(), TransferResult::Failed(status));
           info.clear_attributes();

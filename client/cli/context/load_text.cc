@@ -204,7 +204,7 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
                     " ms more, in term ", report.term(), ".\n");
   } else if (report.leader_store_id() != 0) {
     absl::StrAppend(&text, "Store ", report.leader_store_id(), " is believed to lead; store ",
-                    report.store_id(), " answered, which does not.\n");
+                    report.store_id(), " answered, but is not the leader.\n");
   } else {
     absl::StrAppend(&text, "No leader is known: a majority of these stores must be up.\n");
   }
@@ -270,7 +270,7 @@ std::string TopText(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms
   std::string text =
       absl::StrCat("rasputin: ", Counted(loads.stores_size(), "store"), ", ", RateText(requests),
                    " requests/s\n\n", AlignedTable(stores), "\n", AlignedTable(ranges));
-  if (loads.ranges().empty()) absl::StrAppend(&text, "no range has anything to do\n");
+  if (loads.ranges().empty()) absl::StrAppend(&text, "all ranges are idle\n");
   absl::StrAppend(&text, "\nDECISIONS\n");
   size_t shown = 0;
   for (const Decision& decision : loads.decisions()) {

@@ -65,8 +65,8 @@ absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
 std::string HowToGoOn(uint64_t rows) {
   if (rows == 0) return "nothing was written";
   return absl::StrCat("it broke off after ", rows,
-                      " rows, and what was written is not the whole; to go on from there, run it "
-                      "again with the last key as START (that row comes once more)");
+                      " rows, and the output is incomplete; to go on from there, run it again with "
+                      "the last key as START (that row comes once more)");
 }
 
 void NoteReadVersion(const Context& context, uint64_t read_version) {

@@ -253,8 +253,8 @@ int KvExport(const Context& context) {
     context.Note(absl::StrCat(output.rows(), " rows written"));
   } else {
     context.Note(absl::StrCat(output.rows(),
-                              " rows written. They were read page by page: of what was written "
-                              "meanwhile, some may be in it and some not"));
+                              " rows written. They were read page by page, so the export may lack "
+                              "some changes that were made meanwhile"));
   }
   return kDone;
 }
@@ -291,9 +291,9 @@ int KvDelPrefix(const Context& context) {
     return context.FailUsage(absl::InvalidArgumentError("give either KEY or --prefix PREFIX"));
   }
   if (context.line.Text("prefix").empty()) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        "the prefix is empty, and every key begins like that; `rasputin collection drop` removes a "
-        "collection with all its keys"));
+    return context.FailUsage(
+        absl::InvalidArgumentError("the prefix is empty, so it matches every key; `rasputin "
+                                   "collection drop` removes a collection with all its keys"));
   }
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
@@ -301,9 +301,9 @@ int KvDelPrefix(const Context& context) {
   const bool only_count = context.line.Has("dry-run");
   if (!only_count && !context.line.Has("yes")) {
     if (!MayAsk(context)) {
-      return context.FailUsage(absl::InvalidArgumentError(
-          "this removes every key that begins so, for good: add --yes, or --dry-run to count them "
-          "first"));
+      return context.FailUsage(
+          absl::InvalidArgumentError("this removes every key with this prefix permanently: add "
+                                     "--yes, or --dry-run to count them first"));
     }
   } else if (!only_count) {
     return RemoveAll(context, *request, 0);

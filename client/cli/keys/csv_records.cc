@@ -69,8 +69,8 @@ absl::StatusOr<bool> CsvRecords::Next(char separator, CsvRecord* record) {
   if (status.ok()) return true;
   if (line_.number == record->line) return status;
   // The lines that a stray quote has swallowed may have been rows.
-  return absl::InvalidArgumentError(absl::StrCat("an open quote makes one row of all up to line ",
-                                                 line_.number, "; ", status.message()));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "an open quote makes this row continue up to line ", line_.number, "; ", status.message()));
 }
 
 absl::Status CsvRecords::ReadCell(char separator, CsvCell* cell) {
@@ -98,8 +98,8 @@ absl::Status CsvRecords::ReadCell(char separator, CsvCell* cell) {
   at_ = std::min(line.find(separator, at_), line.size());
   return absl::InvalidArgumentError(
       absl::StrContains(kSeparators, behind)
-          ? "another separator than in the header stands behind a closing quote: use one for the "
-            "whole file, and name it with --separator"
+          ? "a closing quote is followed by a separator that differs from the header's: use one "
+            "for the whole file, and name it with --separator"
           : "text stands behind a closing quote: a quote inside of a text is written twice, and "
             "not with a backslash");
 }
@@ -125,7 +125,7 @@ absl::Status CsvRecords::ReadQuoted(std::string* text) {
   }
   if (absl::StartsWith(*text, kIncomplete)) return BrokeOffError();
   return absl::InvalidArgumentError(
-      "a quote that it opens is never closed: close it, or see whether the file is the whole");
+      "a quote that it opens is never closed: close it, or check whether the file was cut short");
 }
 
 }  // namespace rasputin::client

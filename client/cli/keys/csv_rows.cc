@@ -152,11 +152,11 @@ class CsvRows : public RowInput {
     size_t named = names.size();
     while (named > 0 && names[named - 1].empty()) --named;
     if (cells.size() < named || cells.size() > names.size()) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "it has ", count, " columns, and the header has ", names.size(), ": ",
-          count > names.size() ? "put text that holds the separator in double quotes"
-                               : "give it the header's separators, also for empty cells, or see "
-                                 "whether the file is the whole"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("it has ", count, " columns, and the header has ", names.size(), ": ",
+                       count > names.size() ? "put text that holds the separator in double quotes"
+                                            : "give it the header's separators, also for empty "
+                                              "cells, or check whether the file was cut short"));
     }
     cells.resize(names.size());
     return absl::OkStatus();
@@ -176,7 +176,8 @@ class CsvRows : public RowInput {
   absl::Status Take(const CsvHeader::Column& column, std::string* bytes) {
     std::optional<std::string> found = FromSheetCells(
         {TextAt(column.text), column.base64.has_value() ? record_.cells[*column.base64].text : ""});
-    if (!found.has_value()) return absl::InvalidArgumentError("what should be base64 is not");
+    if (!found.has_value())
+      return absl::InvalidArgumentError("a cell in a base64 column is not valid base64");
     *bytes = *std::move(found);
     return absl::OkStatus();
   }

@@ -22,7 +22,7 @@ bool IsJsonBlank(int c) { return c == ' ' || c == '\t' || IsLineEnd(c); }
 absl::Status UnclosedError() {
   return absl::InvalidArgumentError(
       "it is not a JSON object, because a quote or bracket is not closed: write a line end in a "
-      "text as \\n, and see whether the file is the whole");
+      "text as \\n, and check whether the file was cut short");
 }
 
 absl::Status NoObjectError(absl::string_view beginning) {
@@ -96,7 +96,7 @@ absl::StatusOr<bool> JsonObjects::Next(std::string* object) {
   if (first == TextInput::kEnd) {
     ended_ = true;
     if (!in_array_) return false;
-    return absl::InvalidArgumentError("the array has no end: the file is not the whole");
+    return absl::InvalidArgumentError("the array has no end: the file is incomplete");
   }
   const absl::Status status =
       first == '{' ? ReadObject(object) : NoObjectError(text_->Ahead(std::strlen(kIncomplete)));

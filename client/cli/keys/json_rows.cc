@@ -147,7 +147,7 @@ class RowParser final : public nlohmann::json_sax<Json> {
     } else if (c == '/' || c == '#') {
       cause = "JSON has no comments";
     } else if (c == '}' || c == ']') {
-      cause = "a comma is too many, or a value is missing, before a closing bracket";
+      cause = "there is an extra comma, or a value is missing, before a closing bracket";
     } else if (absl::StrContains("NITF", c) || absl::StrContains(said, "invalid number")) {
       cause = "JSON has only true, false, null and plain numbers; anything else needs quotes";
     }

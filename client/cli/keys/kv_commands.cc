@@ -36,8 +36,8 @@ absl::StatusOr<std::string> ReadAll(std::istream* in, const std::string& name) {
   while (in->read(chunk.data(), chunk.size()) || in->gcount() > 0) {
     all.append(chunk.data(), static_cast<size_t>(in->gcount()));
     if (all.size() <= kReadBytesMax) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat(name, " holds more than ", kReadBytesMax, " bytes: it is no value"));
+    return absl::InvalidArgumentError(absl::StrCat(name, " holds more than ", kReadBytesMax,
+                                                   " bytes, which is too large for a value"));
   }
   if (!in->bad()) return all;
   return absl::InvalidArgumentError(
@@ -109,7 +109,9 @@ absl::Status SetExpectation(const Context& context, kv::v1::CasRequest* request)
 
 // A repeat is answered from what the server remembers, which is no value over 4 KiB.
 void NoteOmittedValue(const Context& context) {
-  context.Note("the value is not shown: this is the answer to a repeat");
+  context.Note(
+      "the value is not shown: the request was retried, and the answer to a retry leaves out "
+      "values over 4 KiB");
 }
 
 int WriteCasResult(const Context& context, const kv::v1::CasResponse& response, Json json) {
@@ -314,8 +316,8 @@ int KvDel(const Context& context) {
         absl::InvalidArgumentError(absl::StrCat("--", flag, " belongs to --prefix PREFIX")));
   }
   if (context.line.operands().empty()) {
-    return context.FailUsage(
-        absl::InvalidArgumentError("name a KEY, or with --prefix PREFIX all keys that begin so"));
+    return context.FailUsage(absl::InvalidArgumentError(
+        "name a KEY, or with --prefix PREFIX all keys with that prefix"));
   }
   absl::StatusOr<std::string> key = KeyOf(context);
   if (!key.ok()) return context.FailUsage(key.status());
@@ -373,8 +375,8 @@ int KvScan(const Context& context) {
   if (status.ok()) return kDone;
   const int code = context.Fail(status, false);
   context.Note(reverse && output.rows() != 0
-                   ? "it broke off, and what was written is not the whole; to go on from there, "
-                     "run it again with START, and the last key as END"
+                   ? "it broke off, and the output is incomplete; to go on from there, run it "
+                     "again with START, and the last key as END"
                    : HowToGoOn(output.rows()));
   return code;
 }

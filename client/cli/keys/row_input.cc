@@ -80,18 +80,19 @@ absl::Status NotUtf8Error() {
 }
 
 absl::Status EndlessError() {
-  return absl::InvalidArgumentError("it seems to have no end, so nothing behind it was read");
+  return absl::InvalidArgumentError("it seems to have no end, so nothing after it was read");
 }
 
 absl::Status TooLongError() {
-  return absl::InvalidArgumentError(absl::StrCat(
-      "it has more than ", kRowBytesMax,
-      " bytes, which no row has: see whether a closing quote or the line ends are missing"));
+  return absl::InvalidArgumentError(
+      absl::StrCat("it has more than ", kRowBytesMax,
+                   " bytes, which is too long for a row: check whether a closing quote or the line "
+                   "ends are missing"));
 }
 
 absl::Status BrokeOffError() {
   return absl::InvalidArgumentError(
-      "the export that wrote this file broke off here: the file is not the whole");
+      "the export that wrote this file broke off here: the file is incomplete");
 }
 
 }  // namespace rasputin::client

@@ -158,8 +158,9 @@ TEST(RowInput, LeavesOutOnlyTheRuleThatUnderlinesTheHeader) {
 }
 
 TEST(RowInput, TellsOfTheLinesThatAStrayQuoteSwallows) {
-  EXPECT_THAT(Read("key,value\na,\"x\nb,y\nc,\"z\"\nd,w\n"),
-              ElementsAre(HasSubstr("2: an open quote makes one row of all up to line 4"), "d=w"));
+  EXPECT_THAT(
+      Read("key,value\na,\"x\nb,y\nc,\"z\"\nd,w\n"),
+      ElementsAre(HasSubstr("2: an open quote makes this row continue up to line 4"), "d=w"));
   EXPECT_THAT(Read("key,value\na,\"x\nb,y\nc,z\n"), ElementsAre(HasSubstr("up to line 4")));
   EXPECT_THAT(Read("key\tvalue\na\t\"x\nb\ty\"\n"),
               ElementsAre("a=x\nb\ty", HasSubstr("line 2: quotes make one cell")));
@@ -197,7 +198,7 @@ TEST(RowInput, ReadsJsonOfAnyLayout) {
 TEST(RowInput, NamesTheCauseOfWrongJson) {
   for (const auto& [text, cause] : std::vector<std::pair<std::string, std::string>>{
            {"{'key':'a','value':'1'}", "double quotes"},
-           {R"({"key":"a","value":"1",})", "a comma is too many"},
+           {R"({"key":"a","value":"1",})", "an extra comma"},
            {R"({"key":"a","value":NaN})", "plain numbers"},
            {R"({"key":"a","value":"C:\dir"})", "backslash"},
            {R"({"key":"a",/* b */"value":"1"})", "no comments"},
@@ -218,7 +219,7 @@ TEST(RowInput, SaysWhatIsWrongWithCsvAndGoesOn) {
   EXPECT_THAT(Read("\"id\";\"name\"\n"), ElementsAre(HasSubstr("none of its 2 is named 'key'")));
   EXPECT_THAT(Read("'key','value'\n"), ElementsAre(HasSubstr("other quotes")));
   EXPECT_THAT(Read("a,1\nkey,value\nb,2\n"), ElementsAre(HasSubstr("2: the names of the")));
-  EXPECT_THAT(Read("key,value\n\"a\";\"1\"\n"), ElementsAre(HasSubstr("another separator")));
+  EXPECT_THAT(Read("key,value\n\"a\";\"1\"\n"), ElementsAre(HasSubstr("a separator that differs")));
   EXPECT_THAT(Read("PK\x03\x04rest"), ElementsAre(HasSubstr("save the sheet as CSV")));
   EXPECT_THAT(Read("\x1F\x8Brest"), ElementsAre(HasSubstr("gunzip")));
   EXPECT_THAT(Read("id,name\na,1\n"), ElementsAre(HasSubstr("--key-column")));

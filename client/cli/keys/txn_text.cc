@@ -101,7 +101,8 @@ class Words {
     }
     std::string word(inner);
     if (quote == '"' && !absl::CUnescape(inner, &word)) {
-      return Fail("a backslash begins no escape of C; double it, or use single quotes");
+      return Fail(
+          "a backslash does not begin a valid C escape sequence; double it, or use single quotes");
     }
     return word;
   }

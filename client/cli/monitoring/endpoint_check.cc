@@ -50,7 +50,7 @@ admin::v1::Problem ProblemOfPort(const EndpointFacts& facts) {
     case PortFinding::kNoRoute:
       return EndpointProblem(
           "endpoint-unreachable",
-          absl::StrCat("The network has no way to ", at, " (", facts.port.cause, ")."),
+          absl::StrCat("The network has no route to ", at, " (", facts.port.cause, ")."),
           "Check the address, that its machine is on, and the routes to it.");
     case PortFinding::kNoReply:
       return EndpointProblem(

@@ -10,7 +10,10 @@ namespace {
 std::vector<CommandRow> ProgramCommands() {
   return {
       {"help", "[COMMAND...]", "Explains a command or a group of commands, with examples.", {}},
-      {"version", "", "Shows the version of this program. `cluster status` has the nodes'.", {}},
+      {"version",
+       "",
+       "Shows the version of this program. `cluster status` shows those of the nodes.",
+       {}},
       {"completion bash",
        "",
        "Prints a completion script for bash. Use it with: source <(rasputin completion bash).",

@@ -7,7 +7,8 @@
 namespace rasputin::client {
 namespace {
 
-const FlagRow kWait = {"wait", "", "", "Waits until it is done; on a terminal that is so anyway."};
+const FlagRow kWait = {"wait", "", "",
+                       "Waits until the change is complete. On a terminal, that is the default."};
 
 }  // namespace
 
@@ -15,9 +16,8 @@ std::vector<CommandRow> RangeCommands() {
   return {
       {"range ls",
        "",
-       "Lists the ranges in key order, with their leaders, members, and what the 1,000 busiest "
-       "have "
-       "to do.",
+       "Lists the ranges in key order, with their leaders, members, and the load of the 1,000 "
+       "busiest.",
        {{"collection", "NAME", "", "Only the ranges of this collection."}, kHex}},
       {"range describe",
        "RANGE",
@@ -30,8 +30,8 @@ std::vector<CommandRow> RangeCommands() {
       {"range merge",
        "RANGE [RIGHT]",
        "Merges a range, by its id, with its right neighbour, which must be on the same stores. "
-       "With "
-       "the neighbour's id, RIGHT, it may be repeated; without, a repetition absorbs the next one.",
+       "Repeating it is safe if you give the neighbour's id as RIGHT. Otherwise each repetition "
+       "merges one more range.",
        {}},
       {"range verify",
        "[RANGE]",
@@ -74,7 +74,7 @@ std::vector<CommandRow> AdminCommands() {
        "",
        "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
        {{"hold", "", "",
-         "Keeps the way back open: no upgrade finishes by itself. Exit code 4 if no store saves "
+         "Keeps a rollback possible: no upgrade finishes by itself. Exit code 4 if no store saves "
          "that."},
         {"release", "", "", "Ends the hold. Exit code 1 if some store may still keep it."},
         {"finish", "", "",
@@ -93,9 +93,8 @@ std::vector<CommandRow> LoadCommands() {
   return {
       {"explain",
        "KEY",
-       "Says in words which range holds KEY, where it is and who leads it, what it has to do, when "
-       "it "
-       "would split, and what was decided about it lately and why.",
+       "Says in words which range holds KEY, where it is and who leads it, what its load is, when "
+       "it would split, and what was decided about it lately and why.",
        {kCollection, kHex}},
       {"console",
        "",
@@ -108,7 +107,7 @@ std::vector<CommandRow> LoadCommands() {
        "terminal, otherwise once. With --heatmap it draws the load of all keys over time instead.",
        {{"once", "", "", "Shows them once, on a terminal too."},
         {"rows", "COUNT", "20",
-         "At most so many ranges and decisions, up to 1000. A heat map has at most 128."},
+         "At most this many ranges and decisions, up to 1000. A heat map has at most 128."},
         {"heatmap", "", "", "Draws a heat map. Set NO_COLOR for one without colours."},
         {"span", "TIME", "15m", "Heat map: how far it looks back, from 10s to 7d."},
         {"measure", "NAME", "requests",
@@ -130,10 +129,10 @@ std::vector<CommandRow> StoreCommands() {
        {}},
       {"store replace",
        "STORE NEW",
-       "Moves every replica of a store, dead or alive, to another one, a range after the other. "
-       "Ranges of which that one holds a replica already keep both unless they have one to spare; "
-       "they are named, and make the exit code 4. Repeating it goes on where it ended; waits ten "
-       "minutes for each range unless --timeout is given.",
+       "Moves every replica of a store, dead or alive, to another one, one range at a time. A "
+       "range that is already on both stores keeps both replicas, unless it has one to spare. The "
+       "command lists such ranges, and exits with code 4. Repeating it goes on where it ended; "
+       "waits ten minutes for each range unless --timeout is given.",
        {}},
       {"store drain",
        "STORE",
@@ -143,7 +142,7 @@ std::vector<CommandRow> StoreCommands() {
        {kWait}},
       {"store undrain",
        "STORE",
-       "Makes the store one like any other again; also ends a decommissioning.",
+       "Lets the store take leaderships and replicas again. It also cancels a decommissioning.",
        {}},
       {"store decommission",
        "STORE",
@@ -161,17 +160,17 @@ std::vector<CommandRow> StoreCommands() {
        {}},
       {"kubernetes start",
        "",
-       "Is the init container of a pod. It lets the first volume of pod 0 create the cluster, and "
-       "no other ever. It reads the same variables as `kubernetes stop`.",
+       "Runs as the init container of a pod. It ensures that only the first volume of pod 0 can "
+       "ever create the cluster. It reads the same variables as `kubernetes stop`.",
        {storage,
         account,
         {"config-map", "NAME", "rasputin-founder", "Remembers that the cluster was created."}}},
       {"kubernetes stop",
        "",
-       "Is the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has its "
-       "store decommissioned and waits for that. Otherwise it waits while another store is down. "
-       "It reads POD_NAME, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. --timeout limits "
-       "only the wait for answers.",
+       "Runs as the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has "
+       "its store decommissioned and waits for that. Otherwise it waits while another store is "
+       "down. It reads POD_NAME, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. --timeout "
+       "limits only the wait for answers.",
        {storage,
         account,
         {"seeds", "COUNT", "3", "With fewer pods than this, no store is decommissioned."},
@@ -186,19 +185,16 @@ std::vector<CommandRow> WithdrawCommands() {
       {"store withdraw",
        "STORE",
        "Has every store that is reached withdraw what it promised to a leader on STORE, which must "
-       "be "
-       "proved dead, so that others may lead at once. If STORE is NOT dead it may serve stale "
-       "reads "
-       "for about a lease; no write is lost. A store that was heard less than half a lease ago (1 "
-       "s) "
-       "is refused: so long is waited for first, which is enough after a kill. Every store keeps "
-       "a trace: store audit.",
+       "be proved dead, so that others may lead at once. If STORE is NOT dead it may serve stale "
+       "reads for about a lease; no write is lost. A store that was heard less than half a lease "
+       "ago (1 s) is refused. The command first waits for that long, which is enough after a kill. "
+       "Every store records the withdrawal; see `store audit`.",
        {{"i-proved-that-this-store-is-dead", "STORE", "",
-         "Required: the id once more. Its process is known to be gone, or its machine to be off; "
-         "that it does not answer is no proof."}}},
+         "Required: repeat the store's id to confirm that its process is gone or its machine is "
+         "off. A store that does not answer may still be alive."}}},
       {"store audit",
        "",
-       "Shows what operators did against the protocol's own judgement: promises withdrawn, ranges "
+       "Shows where operators overrode the protocol's safety rules: promises withdrawn, ranges "
        "recovered from a survivor.",
        {}},
   };

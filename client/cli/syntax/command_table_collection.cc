@@ -10,14 +10,18 @@ namespace {
 std::vector<FlagRow> CollectionOptionFlags() {
   return {
       {"replicas", "COUNT", "0", "Voting replicas of each range: 1, 3, 5 or 7; 0: the default."},
-      {"split-size-bytes", "BYTES", "0", "Size at which a range splits; 0: the servers' flag."},
-      {"split-requests-per-second", "COUNT", "0", "Requests at which it splits; 0: as above."},
-      {"split-cpu-millicores", "COUNT", "0", "Thousandths of a core at which it splits."},
-      {"split-read-bytes-per-second", "BYTES", "0", "Bytes read a second at which it splits."},
-      {"split-written-bytes-per-second", "BYTES", "0", "Bytes written at which it splits."},
+      {"split-size-bytes", "BYTES", "0", "Size at which a range splits; 0: the servers' setting."},
+      {"split-requests-per-second", "COUNT", "0",
+       "Requests a second at which a range splits; 0: the servers' setting."},
+      {"split-cpu-millicores", "COUNT", "0",
+       "CPU use at which a range splits, in thousandths of a core."},
+      {"split-read-bytes-per-second", "BYTES", "0", "Bytes read a second at which a range splits."},
+      {"split-written-bytes-per-second", "BYTES", "0",
+       "Bytes written a second at which a range splits."},
       {"require", "NAME=VALUE,...", "none", "Labels of --locality that its stores must have."},
       {"history", "TIME", "0", "Keeps replaced and deleted values readable, for example for 7d."},
-      {"real-time-order", "", "", "Waits out the distance between clocks before each answer."},
+      {"real-time-order", "", "",
+       "Delays each answer by the possible difference between the nodes' clocks."},
       {"no-real-time-order", "", "", "Switches --real-time-order off."},
       {"durability", "MODE", "quorum", "With async, writes are answered before a quorum has them."},
       {"quota-bytes", "BYTES", "0",
@@ -25,13 +29,16 @@ std::vector<FlagRow> CollectionOptionFlags() {
       {"retention", "TIME", "0",
        "Log: trims records at this age, such as 7d. Etcd: compacts changes. 0: never."},
       {"retention-bytes", "BYTES", "0", "Log: trims each partition to this size; 0: never."},
-      {"keep", "TIME", "1h", "Object: readers of a replaced object get so long to finish."},
+      {"keep", "TIME", "1h",
+       "Object: how long a replaced object stays available to those who are reading it."},
       {"levels", "LEVEL,...", "10s:6h:1,5m:7d:2,1h:400d:4",
        "Time series: INTERVAL:KEEP:BUCKETS_JOINED for each level; a KEEP of 0 is for ever."},
       {"resource-attributes", "NAME,...", "default",
-       "Time series: those of OpenTelemetry that become labels, such as default,team,k8s.*."},
+       "Time series: OpenTelemetry resource attributes that become labels, such as "
+       "default,team,k8s.*."},
       {"slot", "NUMBER", "",
-       "Etcd: its place among the --etcd-ports, from 0; otherwise the lowest free one."},
+       "Etcd: which of the --etcd-ports serves it, counted from 0. The default is the first free "
+       "one."},
       {"client-url", "URL,...", "none",
        "Etcd: the list of members names these URLs instead of the nodes."},
       {"request-bytes-max", "BYTES", "1572864", "Etcd: size of a request; at most 4 MiB."},
@@ -54,11 +61,13 @@ std::vector<CommandRow> LogCommands() {
         kHex,
         {"key", "KEY", "", "Key of the records. It chooses their partition."},
         {"key-separator", "TEXT", "",
-         "Each line begins with a key and this, such as : or tab. Empty lines are left out."},
+         "Each line begins with a key, followed by this separator, such as : or tab. Empty lines "
+         "are left out."},
         {"partition", "NUMBER", "", "Partition; otherwise that of the key, or 0 without a key."},
         {"spread", "", "", "Spreads records without a key over all partitions."},
         {"split-at-cr", "", "",
-         "Every CR ends a record at once; otherwise only in input without LF."},
+         "Ends a record at every carriage return. By default, that happens only in input without "
+         "line feeds."},
         {"header", "NAME=VALUE", "", "Header of the records. It may be repeated."},
         {"expect", "OFFSET", "", "Appends VALUE only if it gets this offset."},
         {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
@@ -74,17 +83,17 @@ std::vector<CommandRow> LogCommands() {
         {"partition", "NUMBER", "", "Reads only this partition."},
         {"from", "OFFSET", "", "Begins at this offset of --partition, or else of partition 0."},
         {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
-        {"from-end", "", "", "Begins behind the newest record."},
+        {"from-end", "", "", "Begins after the newest record."},
         {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
         {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
-        {"limit", "COUNT", "0", "Ends after so many records; 0: no limit."},
+        {"limit", "COUNT", "0", "Ends after this many records; 0: no limit."},
         {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
         {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."},
         {"details", "", "", "Shows partition, offset, time and key before each value."}}},
       {"log trim",
        "STREAM",
        "Removes the oldest records of a partition. Repeating it is safe.",
-       {collection, partition, {"before", "OFFSET", "", "The records below this offset go."}}},
+       {collection, partition, {"before", "OFFSET", "", "Removes the records below this offset."}}},
       {"log describe",
        "STREAM",
        "Shows the partitions that are in use, and how far the groups have read them. EXPIRING "
@@ -94,8 +103,8 @@ std::vector<CommandRow> LogCommands() {
       {"log ls", "[PREFIX]", "Lists the streams. In JSON, each line is one object.", {collection}},
       {"log set-position",
        "STREAM [OFFSET]",
-       "Lets a group read on at an offset; 0 removes its position. Exit code 1 while a member "
-       "reads the partition, or if it ends before that offset.",
+       "Sets the offset at which a group continues reading; 0 removes its position. Exit code 1 "
+       "while a member reads the partition, or if it ends before that offset.",
        {collection,
         partition,
         {"group", "NAME", "", "Group of readers."},
@@ -112,14 +121,15 @@ std::vector<CommandRow> ObjectCommands() {
   const FlagRow recursive = {"recursive", "", "",
                              "Takes whole folders, and makes any target a folder; also -r."};
   const FlagRow parallel = {"parallel", "COUNT", "16",
-                            "Deals with so many small objects at a time."};
+                            "Handles this many small objects at a time."};
   const FlagRow dry_run = {"dry-run", "", "", "Only lists the objects, and changes nothing."};
   return {
       {"object put",
        "NAME FILE...",
        "Writes objects, each of which appears as a whole. A NAME that ends in a slash is a folder "
-       "for the files. FILE '-' is standard input. It goes on if a node dies, and so does a second "
-       "run; --timeout applies to each piece. Exit code 1 if the condition fails.",
+       "for the files. FILE '-' is standard input. The upload continues if a node dies. If it is "
+       "interrupted, run it again to resume. --timeout applies to each piece. Exit code 1 if the "
+       "condition fails.",
        {collection,
         hex,
         recursive,
@@ -134,17 +144,17 @@ std::vector<CommandRow> ObjectCommands() {
       {"object get",
        "NAME... [FILE]",
        "Reads an object into FILE, which appears as a whole, or else to standard output. If FILE "
-       "is "
-       "a folder or ends in a slash, the objects go into it. It checks all bytes, and goes on if a "
-       "node dies, as does a second run. Exit code 1 if there is no such object.",
+       "is a folder or ends in a slash, the objects go into it. It checks all bytes, and continues "
+       "if a node dies. If it is interrupted, run it again to resume. Exit code 1 if there is no "
+       "such object.",
        {collection,
         hex,
         recursive,
         parallel,
         dry_run,
         kAt,
-        {"offset", "BYTES", "0", "Skips so many bytes."},
-        {"length", "BYTES", "", "Reads at most so many bytes."},
+        {"offset", "BYTES", "0", "Skips this many bytes."},
+        {"length", "BYTES", "", "Reads at most this many bytes."},
         {"of-version", "VERSION", "", "Reads only this version, to continue an earlier get."}}},
       {"object stat",
        "NAME",
@@ -169,7 +179,7 @@ std::vector<CommandRow> ObjectCommands() {
         kAt,
         {"folders", "", "", "Shows each folder behind the prefix as one line."},
         {"recursive", "", "", "Shows the objects of all folders, which is the default."},
-        {"limit", "COUNT", "0", "At most so many lines; 0: all."}}},
+        {"limit", "COUNT", "0", "At most this many lines; 0: all."}}},
   };
 }
 
@@ -183,8 +193,10 @@ std::vector<CommandRow> MetricsCommands() {
        {collection,
         {"label", "NAME=VALUE", "", "A label of the series; may be repeated."},
         {"time", "TIME", "", "When it was measured, like 2026-03-01T12:00:00Z or -5m."},
-        {"encoding", "NAME", "", "Of input that is not UTF-8 and has no byte order mark."},
-        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."}}},
+        {"encoding", "NAME", "",
+         "The encoding of input that is not UTF-8 and has no byte order mark."},
+        {"durability", "MODE", "",
+         "With quorum, the write waits for a quorum even in an async collection."}}},
       {"metrics query",
        "METRIC",
        "Adds up the values of a metric. Read a counter by SUM, and a gauge by LAST, or by TOTAL if "
@@ -194,10 +206,12 @@ std::vector<CommandRow> MetricsCommands() {
          "Only series with this label; also !=VALUE, =~PATTERN, !~PATTERN. May be repeated."},
         {"by", "NAME,...", "", "Shows a group for each value of these labels."},
         {"quantile", "NUMBER,...", "", "Shows these quantiles, like 0.5,0.99."},
-        {"last", "TIME", "1h", "The length of the span."},
-        {"from", "TIME", "", "Its beginning instead, like 2026-03-01T12:00:00Z or -2d."},
-        {"to", "TIME", "", "Its end."},
-        {"step", "TIME", "", "Shows a row for each part of the span of this length."},
+        {"last", "TIME", "1h", "The length of the time span to query."},
+        {"from", "TIME", "",
+         "The start of the span, instead of --last, like 2026-03-01T12:00:00Z or -2d."},
+        {"to", "TIME", "", "The end of the span."},
+        {"step", "TIME", "",
+         "Divides the span into steps of this length, and shows a row for each."},
         kAt,
         {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."}}},
       {"metrics series",
@@ -220,7 +234,8 @@ std::vector<CommandRow> CollectionCommands() {
   create.insert(
       create.begin(),
       {{"type", "TYPE", "kv", "What it holds: kv, log, object, timeseries or etcd."},
-       {"partitions", "COUNT", "1", "Log: partitions of each stream, for good; at most 1,024."}});
+       {"partitions", "COUNT", "1",
+        "Log: partitions of each stream, at most 1,024. The number cannot be changed later."}});
   return {
       {"collection create", "NAME",
        "Creates a collection. Repeating it is safe, and leaves the options of one that is there as "

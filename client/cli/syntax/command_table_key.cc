@@ -30,7 +30,7 @@ CommandRow KvScanRow() {
        kAt,
        kStale,
        kAtLeast,
-       {"limit", "COUNT", "0", "At most so many keys; 0: all."},
+       {"limit", "COUNT", "0", "At most this many keys; 0: all."},
        {"reverse", "", "",
         "Begins with the last key. Without --stale or --at-least, it reads one version."},
        {"keys-only", "", "", "Leaves the values out."}}};
@@ -52,12 +52,13 @@ std::vector<CommandRow> KvCommands() {
         {"read-index", "", "", "Asks a quorum instead of relying on the leader's lease."}}},
       {"kv set",
        "KEY [VALUE]",
-       "Writes a key, whatever was there. VALUE '-' is read from standard input.",
+       "Writes a key, replacing any earlier value. VALUE '-' is read from standard input.",
        {kCollection,
         kHex,
         kFile,
         kTtl,
-        {"durability", "MODE", "", "With quorum, it waits even in a collection that is async."},
+        {"durability", "MODE", "",
+         "With quorum, the write waits for a quorum even in an async collection."},
         kLease}},
       {"kv cas",
        "KEY [NEW]",
@@ -81,8 +82,8 @@ std::vector<CommandRow> KvCommands() {
       {"kv del",
        "[KEY]",
        "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
-       "instead of KEY it removes all keys that begin so: it counts them, asks on a terminal, and "
-       "may be repeated if it broke off, which it does after a minute without progress.",
+       "instead of KEY it removes all keys with that prefix: it counts them, asks on a terminal, "
+       "and gives up after a minute without progress. Repeating it is safe.",
        {kCollection,
         kHex,
         {"raw", "", "", "Writes the bytes of the value alone."},
@@ -106,7 +107,7 @@ std::vector<CommandRow> BulkCommands() {
        "Writes rows to standard output, one JSON object a line, with the fields of `kv scan "
        "--output json`; bytes that are no text are in key_base64 and value_base64. It goes on as "
        "long as rows arrive, unless --timeout is given. If it breaks off, the last line is not "
-       "valid JSON. The rows are of one moment only with --snapshot or --at.",
+       "valid JSON. The rows form a consistent snapshot only with --snapshot or --at.",
        {kCollection,
         kHex,
         kPrefix,
@@ -119,12 +120,13 @@ std::vector<CommandRow> BulkCommands() {
         {"separator", "CHARACTER", ",", "What stands between columns: a comma, ;, | or tab."}}},
       {"kv import",
        "[FILE]",
-       "Writes the rows of a file, or of standard input, whatever was there: JSON objects in "
-       "lines or in an array, or CSV with a line that names the columns. It names each line that "
-       "is wrong, and stops at the first one; exit code 1 if there was any. Run it again if it "
-       "broke off, which it does after a minute without progress.",
+       "Writes the rows of a file, or of standard input, replacing existing values. The input is "
+       "JSON objects in lines or in an array, or CSV with a line that names the columns. It names "
+       "each line that is wrong, and stops at the first one; exit code 1 if there was any. It "
+       "gives up after a minute without progress; you can then run it again.",
        {kCollection,
-        {"format", "FORMAT", "", "jsonl or csv; unless it is given, the first character tells."},
+        {"format", "FORMAT", "",
+         "jsonl or csv. By default, the format is detected from the first character."},
         {"key-column", "NAME", "key", "Column or field that holds the key."},
         {"value-column", "NAME", "value", "Column or field that holds the value."},
         {"value", "json", "", "Stores each whole row, as a JSON object, instead of one column."},
@@ -132,8 +134,8 @@ std::vector<CommandRow> BulkCommands() {
          "What stands between columns of CSV. A comma, ;, | and tab are recognised without it."},
         {"trim", "", "", "Leaves out the blanks around cells of CSV that stand in no quotes."},
         {"encoding", "NAME", "",
-         "As `iconv --list` names it, for example windows-1252. Unless it is given: UTF-8, or what "
-         "a byte order mark says."},
+         "The input's encoding as `iconv --list` names it, for example windows-1252. The default "
+         "is UTF-8, or what a byte order mark says."},
         {"keep-going", "", "", "Leaves wrong lines out and goes on."}}},
   };
 }
@@ -148,10 +150,10 @@ std::vector<CommandRow> BackupCommands() {
        "A user with the right admin also saves users, roles and tokens.",
        {collections,
         {"follow", "", "",
-         "Goes on to save every change until Ctrl-C, and shows a line for each mark that is "
-         "durable. It continues a backup that the folder holds."},
+         "Goes on to save every change until Ctrl-C, and shows a line for each durable restore "
+         "point (`mark`). It continues a backup that the folder holds."},
         {"keep", "COUNT", "",
-         "Saves into a new subfolder of FOLDER, checks it, and then deletes all but so many of "
+         "Saves into a new subfolder of FOLDER, checks it, and then deletes all but this many of "
          "the newest backups there."},
         {"mark-interval", "TIME", "1s", "How often --follow makes the changes durable."},
         {"bytes-per-second", "BYTES", "0", "Copies the rows no faster than this; 0: no limit."},
@@ -160,8 +162,8 @@ std::vector<CommandRow> BackupCommands() {
         {"without-rights", "", "", "Leaves out users, roles and tokens."}}},
       {"verify-backup",
        "FOLDER",
-       "Reads a whole backup, and shows its collections and the marks between which it can be "
-       "restored. It needs no cluster. Exit code 1 if it is damaged or incomplete.",
+       "Reads a whole backup, and shows its collections and its first and last restore points "
+       "(`mark`). It needs no cluster. Exit code 1 if it is damaged or incomplete.",
        {}},
       {"restore",
        "FOLDER",
@@ -169,7 +171,8 @@ std::vector<CommandRow> BackupCommands() {
        "breaks off, repeat it.",
        {collections,
         {"at", "VERSION", "",
-         "Restores this mark or time, such as 2026-03-01T12:00:00Z, instead of the last mark."},
+         "Restores the data as of this version or time, such as 2026-03-01T12:00:00Z, instead of "
+         "the last restore point."},
         {"into", "NAME", "", "Gives the one collection that is restored another name."},
         {"with-leased-keys", "", "",
          "Also restores keys that had a client lease. They then stay for good."},
@@ -181,7 +184,8 @@ std::vector<CommandRow> BackupCommands() {
         {"lost", "FILE", "",
          "Fills only the ranges in this LOST.json of `rasputind recover`, in the live "
          "collections."},
-        {"dry-run", "", "", "Checks everything and says what would age, but changes nothing."}}},
+        {"dry-run", "", "",
+         "Checks everything and says which data would be too old to keep, but changes nothing."}}},
   };
 }
 
@@ -247,7 +251,7 @@ std::vector<CommandRow> TxnCommands() {
 
 std::vector<CommandRow> ChangeCommands() {
   const FlagRow after = {"after", "VERSION", "",
-                         "Begins after a version, a time like 2026-03-01T12:00:00Z, or one ago "
+                         "Begins after a version, a time like 2026-03-01T12:00:00Z, or a time ago "
                          "like -5m, instead of now."};
   return {
       {"watch",
@@ -268,9 +272,10 @@ std::vector<CommandRow> ChangeCommands() {
         kHex,
         kPrefix,
         after,
-        {"limit", "COUNT", "0", "Ends after at least so many changes; 0: never."},
+        {"limit", "COUNT", "0", "Ends after at least this many changes; 0: never."},
         {"keys-only", "", "", "Leaves the values out."},
-        {"by-key", "", "", "Orders only the changes of each key, so that no range waits."}}},
+        {"by-key", "", "",
+         "Orders only the changes of each key, so that a slow range does not delay the others."}}},
   };
 }
 

@@ -65,7 +65,7 @@ std::vector<CommandRow> RoleCommands() {
        "  read,write:orders=top  the single key top, with two actions\n"
        "  read:orders@a..m       the keys from a up to, but without, m; either may be left out\n"
        "  read:orders/%00%FF     any byte of a key may be written as %XX\n"
-       "  'read:logs-*'          all collections whose names begin so; * alone means all\n"
+       "  'read:logs-*'          all collections that begin with logs-; * alone means all\n"
        "  manage:orders          creating, updating and dropping the collection\n"
        "  inspect                seeing ranges, stores, loads and plans\n"
        "  operate                changing ranges, stores and placement\n"
@@ -88,7 +88,8 @@ std::vector<CommandRow> UserCommands() {
   return {
       {"user create",
        "NAME",
-       "Creates a user. To call the cluster he needs `token create NAME` or `certs user NAME`.",
+       "Creates a user. To call the cluster, the user needs `token create NAME` or `certs user "
+       "NAME`.",
        {role, kConfirmed}},
       {"user update",
        "NAME",
@@ -96,8 +97,11 @@ std::vector<CommandRow> UserCommands() {
        {role,
         {"remove", "NAME,...", "", "Takes these roles away. It may be repeated."},
         kConfirmed}},
-      {"user delete", "NAME", "Deletes a user and his tokens.", {kConfirmed}},
-      {"user ls", "[NAME]", "Lists all users with their roles, or one with his grants too.", {}},
+      {"user delete", "NAME", "Deletes a user and that user's tokens.", {kConfirmed}},
+      {"user ls",
+       "[NAME]",
+       "Lists all users with their roles, or one user with roles and grants.",
+       {}},
       {"whoami", "", "Shows who you are to the cluster, and what you may do.", {}},
   };
 }
@@ -119,7 +123,8 @@ std::vector<CommandRow> CredentialCommands() {
        "Has the cluster refuse all certificates of a stolen key. CERTIFICATE is a file, its "
        "folder, "
        "or the key id that `certs show` prints. Without it, the refused keys are listed.",
-       {{"note", "TEXT", "", "Says whose key it is. A file gives the name in its certificate."},
+       {{"note", "TEXT", "",
+         "Says whose key it is. For a file, the default is the name in its certificate."},
         {"undo", "", "", "Accepts the key again."},
         kConfirmed}},
   };
