@@ -148,6 +148,7 @@ STEPS = (
     _fuzz("prometheus", runs=20_000),
     _fuzz("etcd", runs=50_000),
     _fuzz("gateway", runs=200_000),
+    Step("site", "site-builds", 1, (), ["docs/site.sh"]),
     # Both cores.
     Step("mutants", "mutants", 1, ("//tests/mutants:mutants_test",),
          ["{bin}/tests/mutants/mutants_test"], alone=True, amounts=r"^(\d+) mutants hunted",

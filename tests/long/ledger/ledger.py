@@ -47,6 +47,7 @@ GOALS = (
     ("swarm-minutes", "minutes of those seeds", None, False),
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),
     ("installations", "tests of packages on a bare system", None, False),
+    ("site-builds", "builds of the site that check all its links", None, False),
 )
 _FIELDS = {"step": (str,), "measure": (str,), "runs": (int,), "amount": (int,), "best": (int,),
            "violations": (int,), "seconds": (int, float)}

@@ -1,0 +1,45 @@
+# The site's menu. The patterns add each page that is not listed by name.
+nav:
+  - Overview: README.md
+  - Contents: docs/README.md
+  - Tutorial: docs/tutorial.md
+  - docs/concepts.md
+  - Guides:
+      - docs/guide/keys.md
+      - docs/guide/locks.md
+      - docs/guide/transactions.md
+      - docs/guide/changes.md
+      - docs/guide/logs.md
+      - docs/guide/objects.md
+      - docs/guide/time-series.md
+      - docs/guide/*.md
+  - Libraries:
+      - Python: client/python/README.md
+      - Go: client/go/README.md
+      - Java: client/java/README.md
+      - Node: client/node/README.md
+      - Ruby: client/ruby/README.md
+      - C and C++: client/c/README.md
+      - C++ with Bazel: client/README.md
+  - Operations:
+      - docs/operate/build.md
+      - docs/operate/install.md
+      - docs/operate/kubernetes.md
+      - docs/operate/sizing.md
+      - docs/operate/cluster.md
+      - docs/operate/upgrades.md
+      - docs/operate/security.md
+      - docs/operate/monitoring.md
+      - docs/operate/troubleshooting.md
+      - docs/operate/backup.md
+      - docs/operate/disasters.md
+      - docs/operate/*.md
+  - Reference:
+      - docs/reference/*.md
+      - Calls by service: docs/reference/calls
+  - docs/*.md
+  - Project:
+      - CONTRIBUTING.md
+      - ARCHITECTURE.md
+      - STYLE.md
+      - SECURITY.md
