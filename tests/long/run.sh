@@ -10,7 +10,7 @@ third_party/toolchain.sh install
 source third_party/test_tools.sh
 install_test_tools test go clients soak
 mapfile -t targets < <("$RASPUTIN_TEST_PYTHON" tests/long/suite.py --targets "$@")
-third_party/bazel.sh build "${targets[@]}"
+[[ -z "${targets[*]}" ]] || third_party/bazel.sh build "${targets[@]}"
 # The build server would take processor time and memory from what is measured.
 [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
 exec "$RASPUTIN_TEST_PYTHON" tests/long/suite.py "$@" </dev/null
