@@ -419,7 +419,7 @@ std::vector<Flag> SplitFlags() {
              "threshold off."),
       Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 0, kMost,
              "Makes ranges split earlier while there are few. The threshold is this size times the "
-             "number of ranges, up to --split-size-bytes. 0 turns that off."),
+             "number of ranges on the store, up to --split-size-bytes. 0 turns that off."),
       Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
              "How long a load must last before its range splits. Half of this time is enough if "
              "the split relieves a busy store."),
