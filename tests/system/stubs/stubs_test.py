@@ -196,15 +196,25 @@ class StubsTest(unittest.TestCase):
         self.save(name, api_block(f"{language} example", block_language))
         self.assertEqual(self.shell(api_block(f"{language} example", "sh")), "initial\n")
 
-    def test_python_uses_credentials(self):
-        self.generate("Python")
+    def check_credentials(self, language, block_language, program, command):
+        self.generate(language)
         for name in ("certs", "web.token"):
             (self.project / name).symlink_to(self.secure_folder / name)
-        (self.project / "secure.py").write_text(
-            replaced(api_block("Credentials in Python", "python"), "node1:8880",
+        (self.project / program).write_text(
+            replaced(api_block(f"Credentials in {language}", block_language), "node1:8880",
                      self.secure.address.replace("127.0.0.1", "localhost")), "utf-8")
         for setting in (api_block("Credentials", "sh"), "RASPUTIN_CERTS_DIR=certs/web "):
-            self.assertEqual(self.shell(setting + "python3 secure.py"), "private\n")
+            self.assertEqual(self.shell(f"{setting}{command} {program}"), "private\n")
+
+    def test_python_uses_credentials(self):
+        self.check_credentials("Python", "python", "secure.py", "python3")
+
+    def test_go_uses_credentials(self):
+        self.check_credentials("Go", "go", "secure.go", "go run")
+
+    def test_node_uses_credentials(self):
+        (self.project / "package.json").write_text("{}", "utf-8")
+        self.check_credentials("Node", "js", "secure.js", "node")
 
     def test_go_example_writes_once(self):
         self.check_safe_write("Go", "safe_write.go")
