@@ -3,6 +3,7 @@
 
 The flags come from the program's --help. The metrics come from the server's sources, because a
 node shows some of them only after their first use. FOLDER is docs/reference by default.
+tests/system/monitoring:dashboard_test compares the types and labels with those of running nodes.
 """
 
 import pathlib
@@ -18,13 +19,154 @@ _LITERALS = r'((?:\s*"[^"]*")+)'
 # The help follows the name as the next argument, as the next constant, or in a call of Head().
 _METRIC = re.compile(_METRIC_NAME + r'(?:,|;\s*constexpr char kHelp\[\] =|;\s*Head\(\w+, "\w+",)'
                      + _LITERALS)
+_DEFAULT = re.compile(r" Default: (.*)\.$| \(default: ([^;)]*)\)")
+
+# A section has a title, a pattern for the start of its names, and an introduction.
+# A name belongs to the first section that matches.
+_Section = tuple[str, str, str]
+_FLAG_SECTIONS = (
+    ("Addresses", r"\w+-(port|host)=|etcd-|locality", ""),
+    ("Starting and stopping",
+     "seed-|first-|storage-|config|join-|replace-|init-|single-|dev|free-|end-|shutdown-|finish-",
+     "The seeds are the nodes that `--seed-peers` names."),
+    ("Messages", "logfile|log-format|verbose", ""),
+    ("Security", "certs-|tls|client-auth|rights-", "See [security](../operate/security.md)."),
+    ("Clocks and leases", "lease-|clock-|downtime-|confirm-|rewind-", ""),
+    ("Memory and threads", ".*(memory|cache|ring|threads)|memtable-|executors", ""),
+    ("Disk", "log-|flush-|bulk-|table-",
+     "All ranges of a store write to one shared log. Their state is the resulting data."),
+    ("Damage and repair", "quarantine-|scrub-|compare-|skip-",
+     "See [integrity](../operate/integrity.md)."),
+    ("Splits and merges", "autopilot|merge-|split-", ""),
+    ("Placement", "step-|placement|store-dead|moves-|copy-|transfers-", ""),
+    ("Limits on requests", r"\w+-request|queue-|call|connection|message-", ""),
+    ("History and subscriptions", "history-|subscription-", ""),
+    ("Asynchronous writes", "async-", "See [asynchronous writes](../guide/async.md)."),
+    ("Logs, objects and time series", r"group-|object-|\w+-series", ""),
+)
+_METRIC_SECTIONS = (
+    ("Health", "problem|client_trouble|sick|shard_hung",
+     "While no client has trouble, `rasputin_client_trouble` is 0 and has no labels."),
+    ("Requests", "request|calls_|refused_|expired_|led_|direct|follower_|closes_", ""),
+    ("Damage and repair",
+     "comparisons_|quarantined_|ranges_replaced|replica_halts|scrubbed_|store_damaged", ""),
+    ("Ranges and replication",
+     "range|replicas|autopilot_|placement_|protocol_|snapshots_|peer_", ""),
+    ("Disk and storage engine", "disk_|log_|engine_|debt_|history_",
+     "All ranges of a store write to one shared log. The storage engine keeps the data in sorted\n"
+     "files, called tables. Its debt is the work of merging tables (compaction) still to do."),
+    ("Large values", "bulk_",
+     "Large values of logs and objects lie in bulk files, and a row in the engine points to\n"
+     "each. A background task, the sweeper, frees the values to which no row points any more."),
+    ("Connections", "connections|stranger", ""),
+    ("Security", "access_|rights_|tls_", ""),
+    ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
+    ("Changes", "change_|subscription|watches", ""),
+    ("Asynchronous writes", "async_",
+     "An [early write](../guide/async.md) is one that was answered before a quorum had it."),
+    ("Logs", "records_|group_", ""),
+    ("Objects", "object_", ""),
+    ("Time series", "timeseries_", "A cell is the histogram of one series for one interval."),
+    ("Keyspaces of etcd", "etcd_", ""),
+    ("Event loop", "turn|shard_|.*jobs_|worker_",
+     "One thread, the event loop, drives all ranges of a store. A turn is one pass of that loop.\n"
+     "A job is slow work that runs on another thread."),
+    ("Process", "process_|build_", ""),
+)
+_HISTOGRAMS = ("request_seconds", "turn_seconds", "led_request_seconds", "led_request_bytes")
+# Each label has a pattern for the whole names of the metrics that carry it.
+_LABELS = {
+    "code": "requests_total",
+    "collection": "etcd_.*|client_trouble|group_lag_records",
+    "commit": "build_info",
+    "file": "tls_expiry_seconds",
+    "flag": "client_trouble",
+    "group": "group_lag_records",
+    "id": "problem",
+    "kind": "led_.*_per_second|(autopilot_decisions|peer_dropped)_total",
+    "limit": "(connections_limited|refused)_total",
+    "locks": "txn_reads_total",
+    "method": "request_seconds|requests_total",
+    "operation": "led_request_.*",
+    "outcome": "(autopilot_decisions|placement_moves|txn_attempts|txn_finished)_total",
+    "port": "connections.*|stranger.*|tls_(handshakes|refusals)_total",
+    "range": "range_.*",
+    "reason": "client_trouble|(access|tls)_refusals_total",
+    "state": "jobs_under_way",
+    "store": "client_trouble",
+    "type": "protocol_events_total",
+    "version": "build_info",
+}
+
+
+def _tables(sections: tuple[_Section, ...], head: list[str],
+            rows: dict[str, list[str]]) -> list[str]:
+    """Sorts the rows into sections by their names, and returns the paragraphs."""
+    left = dict(rows)
+    paragraphs = []
+    for title, pattern, introduction in sections:
+        own = [left.pop(name) for name in list(left) if re.match(pattern, name)]
+        lines = ["| " + " | ".join(cells) + " |" for cells in (head, ["---"] * len(head), *own)]
+        paragraphs += [f"## {title}", introduction, "\n".join(lines)]
+    if left:
+        sys.exit(f"reference_pages.py: add {sorted(left)} to the pattern of a section")
+    return [paragraph for paragraph in paragraphs if paragraph]
+
+
+def _with_code(text: str) -> str:
+    """Sets the flags in a text as code, and links the pages that it names."""
+    text = re.sub(r"`[^`]*`|(--[a-z-]+)", lambda found: f"`{found[0].strip('`')}`", text)
+    return re.sub(r"docs/(\w+/([\w-]+)\.md)", r"[\2](../\1)", text)
+
+
+def _readable(default: str, placeholder: str) -> str:
+    """Gives a number the largest unit that divides it."""
+    seconds = {"d": 86400, "h": 3600, "min": 60, "s": 1}
+    units = {"BYTES": {"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10}, "S": seconds,
+             "SECONDS": seconds, "MS": {"s": 1000, "ms": 1}, "US": {"ms": 1000, "us": 1}}
+    if not default.isdigit() or default == "0" or placeholder == "PORT":
+        return default
+    for unit, size in units.get(placeholder, {}).items():
+        if int(default) % size == 0:
+            return f"{int(default) // size} {unit}"
+    return f"{int(default):,}"
+
+
+def _flag_row(flag: str, text: str) -> list[str]:
+    name, _, placeholder = flag.partition("=")
+    if found := _DEFAULT.search(text):
+        default = _readable(found[1] or found[2], placeholder)
+        text = text.replace(found[0], "")
+    elif found := re.search(r"With (\w+),[^.]*( \(default(.*?)\))", text):
+        default = found[1] + found[3]
+        text = text.replace(found[2], "")
+    elif "(default: true; " in text:
+        default = "true"
+        text = text.replace("default: true; ", "")
+    else:
+        default = "none" if placeholder else "false"
+    # Renderers of Markdown disagree about a bar within code in a table.
+    shown = f"{name}=WORD" if "|" in placeholder else flag
+    return [f"`{shown}`", _with_code(default), _with_code(text)]
 
 
 def _flags(program: str) -> list[str]:
     flags = _FLAG.findall(subprocess.check_output([program, "--help"], encoding="utf-8"))
+    rows = {flag.removeprefix("--"): _flag_row(flag, text) for flag, text in flags}
     return ["# Flags of the server",
-            "`rasputind` also reads these from a [file](../operate/install.md#settings).",
-            *(f"`{flag}`: {text}" for flag, text in flags)]
+            "`rasputind` takes these flags on its command line, or from a "
+            "[file](../operate/install.md#settings).\n"
+            "Sizes and times may have a unit, as in `--split-size-bytes=64MiB`. "
+            "To turn a switch off, write for example `--autopilot=false`.",
+            *_tables(_FLAG_SECTIONS, ["flag", "default", "meaning"], rows)]
+
+
+def _metric_row(name: str, text: str) -> list[str]:
+    short = name.removeprefix("rasputin_")
+    kind = "counter" if name.endswith("_total") else "gauge"
+    labels = [f"`{label}`" for label, names in _LABELS.items() if re.fullmatch(names, short)]
+    return [f"`{name}`", "histogram" if short in _HISTOGRAMS else kind, ", ".join(labels),
+            _with_code(text)]
 
 
 def _metrics() -> list[str]:
@@ -38,10 +180,13 @@ def _metrics() -> list[str]:
     missing = set(re.findall(_METRIC_NAME, sources)) - set(helps)
     if missing:
         sys.exit(f"reference_pages.py: let the help follow the name of {sorted(missing)}")
+    rows = {name.removeprefix("rasputin_"): _metric_row(name, helps[name])
+            for name in sorted(helps)}
     return ["# Metrics",
-            "These [Prometheus metrics](../operate/monitoring.md#scraping) have the prefix "
-            "`rasputin_`, except for `process_*`. `/metrics/all` shows types and labels.",
-            *(f"`{name.removeprefix('rasputin_')}`: {helps[name]}" for name in sorted(helps))]
+            "Each node serves these [Prometheus metrics](../operate/monitoring.md#scraping) on its "
+            "HTTP port.\n`/metrics` leaves out the methods and features that were not used since "
+            "the start. `/metrics/all` includes them.",
+            *_tables(_METRIC_SECTIONS, ["metric", "type", "labels", "meaning"], rows)]
 
 
 def main() -> None:

@@ -82,11 +82,25 @@ class ManualTest(unittest.TestCase):
     def test_flags_and_metrics_are_those_of_the_code(self):
         subprocess.run([sys.executable, ROOT / "deploy/reference_pages.py",
                         os.path.abspath("server/rasputind"), self.folder], check=True)
-        for name, sample in (("flags.md", "`--storage-dir=DIR`"), ("metrics.md", "`disk_full`")):
+        for name, sample in (("flags.md", "| `--split-size-bytes=BYTES` | 256 MiB |"),
+                             ("flags.md", "| `--client-auth=WORD` | any |"),
+                             ("flags.md", "| `--quarantine-rejoin` | true |"),
+                             ("metrics.md", "| `rasputin_disk_full` | gauge |")):
             fresh = (self.folder / name).read_text("utf-8")
             self.assertIn(sample, fresh)
             self.assertEqual((ROOT / "docs/reference" / name).read_text("utf-8"), fresh,
                              "Run: deploy/reference_pages.py bazel-bin/server/rasputind")
+
+    def test_calls_are_those_of_the_protos(self):
+        subprocess.run([sys.executable, ROOT / "deploy/reference_calls.py", self.folder],
+                       check=True)
+        fresh, committed = ({page.name: page.read_text("utf-8")
+                             for page in (folder / "calls.md", *folder.glob("calls/*"))}
+                            for folder in (self.folder, ROOT / "docs/reference"))
+        self.assertIn("| `key` | 2 | bytes | The key of the lock. |", fresh["lock.md"])
+        self.assertCountEqual(committed, fresh)
+        for name, text in fresh.items():
+            self.assertEqual(committed[name], text, "Run: deploy/reference_calls.py")
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import unittest
 from tests.harness import network
 from tests.harness.programs import bin_folder
 from tests.system.collections.cluster import Cluster
-from tests.system.monitoring.pages import complaints_about, families_of
+from tests.system.monitoring.pages import complaints_about, rows_of
 from tests.system.monitoring.prometheus import MONITORING, Prometheus
 
 DASHBOARD = json.loads((MONITORING / "dashboard.json").read_text())
@@ -165,11 +165,10 @@ class DataTest(unittest.TestCase):
         manual = pathlib.Path("docs/reference/metrics.md").read_text()
         for node in range(3):
             self.assertEqual(complaints_about(self.cluster.read_page(node, "metrics")), "")
-            families = families_of(self.cluster.read_page(node, "metrics/all"))
-            self.assertGreater(len(families), 100)
-            self.assertEqual([name for name in families
-                              if f"`{name.removeprefix('rasputin_')}`" not in manual], [],
-                             "docs/reference/metrics.md must list every metric")
+            rows = rows_of(self.cluster.read_page(node, "metrics/all"))
+            self.assertGreater(len(rows), 100)
+            self.assertEqual([row for row in rows if row not in manual], [],
+                             "mend the types and labels in deploy/reference_pages.py, and run it")
 
 
 if __name__ == "__main__":
