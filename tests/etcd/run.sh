@@ -6,6 +6,7 @@
 #   --light   runs only those of ./test.sh: requests, etcdctl, aetcd, etcd3, etcd3gw and reports
 #   --only    runs one of these, or programs, suites, robustness or kubernetes, with the arguments
 #   --events  writes a line for each judge that begins with passed, failed or skipped
+#   --build   only builds etcd and the light judges
 #   --vet     only runs go vet
 #
 # Rasputin's programs come from $RASPUTIN_BIN, or else from bazel-bin. The exit code is that of the
@@ -83,7 +84,7 @@ while [[ $# -gt 0 ]]; do
       shift
       ;;
     --light) judges=("${light[@]}") ;;
-    --vet) task=vet ;;
+    --build | --vet) task="${1#--}" ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
     *)
       [[ -n "$only" ]] || usage_error "give --only NAME before '$1'"
@@ -96,7 +97,10 @@ done
 choose_go
 obstacle="$(find_obstacle)"
 [[ $task == judge || -z "$obstacle" ]] || { echo "SKIPPED: $obstacle"; exit $skipped; }
-if [[ $task == vet ]]; then cd "$here" && exec go vet ./...; fi
+case $task in
+  vet) cd "$here" && exec go vet ./... ;;
+  build) build; exit ;;
+esac
 
 output="$(mktemp)"
 trap 'rm -f "$output"' EXIT
