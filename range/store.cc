@@ -97,7 +97,6 @@ class Store::Impl {
   // Supplies the ports that the caller has left out.
   Ports Complete(Ports given) {
     if (given.readers == nullptr) given.readers = &inline_readers;
-    if (given.workers == nullptr) given.workers = &inline_workers;
     return given;
   }
   ReplicaContext MakeContext();
@@ -115,7 +114,6 @@ class Store::Impl {
 
   const StoreOptions options;
   InlineReaders inline_readers;
-  kv::InlineWorkers inline_workers;
   const Ports ports;
   const ClockReading opened_at;
   StoreManifest manifest;  // Only Recover changes it.
@@ -240,7 +238,6 @@ ReplicaContext Store::Impl::MakeContext() {
   // for a new one.
   context.next_origin_sequence = static_cast<uint64_t>(std::max<int64_t>(opened_at.wall_us, 1));
   context.apply_entries_max = options.apply_entries_max;
-  context.task_cost_min = options.task_cost_min;
   context.scan_passes_max = options.scan_passes_max;
   context.empty_spans = batch.empty_spans();
   context.changes = &changes;

@@ -50,24 +50,12 @@ void EngineBatch::DeleteRange(std::string begin, std::string end) {
   edits_.push_back({Edit::Kind::kDeleteRange, std::move(begin), std::move(end)});
 }
 
-void EngineBatch::AddPart(EngineBatch* part, Workers* workers) {
-  CHECK_EQ(edits_.size(), part_ends_.empty() ? 0 : part_ends_.back());
-  if (part->Empty()) return;
-  for (Edit& edit : part->edits_) edits_.push_back(std::move(edit));
-  size_bytes_ += part->size_bytes_;
-  part_ends_.push_back(edits_.size());
-  workers_ = workers;
-  part->Clear();
-}
-
 void EngineBatch::Clear() {
   edits_.clear();
-  part_ends_.clear();
   size_bytes_ = 0;
 }
 
 void EngineBatch::Truncate(size_t edits) {
-  while (!part_ends_.empty() && part_ends_.back() > edits) part_ends_.pop_back();
   for (; edits_.size() > edits; edits_.pop_back()) {
     size_bytes_ -= edits_.back().key.size() + edits_.back().value.size();
   }

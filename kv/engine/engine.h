@@ -30,7 +30,6 @@ enum class DiskRoom : uint8_t {
   kScarce,  // Pieces are refused.
   kFull,    // The reserve has been spent, and everything that adds data is refused.
 };
-class Workers;
 
 // A large value may be *separated*: it lies in a bulk file (see kv/bulk). This many of its first
 // bytes are known without reading that file.
@@ -72,17 +71,8 @@ class EngineBatch {
   const std::vector<Edit>& edits() const { return edits_; }
   uint64_t SizeBytes() const { return size_bytes_; }
 
-  // Moves all edits of `part` to the end of this batch, which must consist of parts so far (CHECK).
-  // No two parts may edit the same key, so an engine may have `workers` write them at once. Other
-  // edits may follow the parts. The result is that of applying all edits in order.
-  void AddPart(EngineBatch* part, Workers* workers);
-  const std::vector<size_t>& part_ends() const { return part_ends_; }  // Positions in edits().
-  Workers* workers() const { return workers_; }
-
  private:
   std::vector<Edit> edits_;
-  std::vector<size_t> part_ends_;
-  Workers* workers_ = nullptr;
   uint64_t size_bytes_ = 0;
 };
 

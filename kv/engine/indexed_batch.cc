@@ -124,25 +124,9 @@ void IndexedBatch::IndexNewEdits() const {
 }
 
 void IndexedBatch::Put(std::string key, std::string value) {
+  if (empty_spans_.size() > 0) empty_spans_.OnPendingPut(key);
   batch_.Put(std::move(key), std::move(value));
-  NotePut(static_cast<uint32_t>(batch_.edits().size() - 1));
-}
-
-void IndexedBatch::NotePut(uint32_t position) {
-  if (empty_spans_.size() > 0) empty_spans_.OnPendingPut(batch_.edits()[position].key);
-  if (walks_ > kWalksMax) ordered_.insert(position);
-}
-
-void IndexedBatch::AddPart(IndexedBatch* part, Workers* workers) {
-  auto position = static_cast<uint32_t>(batch_.edits().size());
-  batch_.AddPart(&part->batch_, workers);
-  for (; position < batch_.edits().size(); ++position) {
-    const Edit::Kind kind = batch_.edits()[position].kind;
-    if (kind == Edit::Kind::kPut) NotePut(position);
-    if (kind == Edit::Kind::kDeleteRange) range_deletions_.push_back(position);
-  }
-  part->ClearIndexes();
-  part->ForgetRows();  // It does not learn what other batches write.
+  if (walks_ > kWalksMax) ordered_.insert(static_cast<uint32_t>(batch_.edits().size() - 1));
 }
 
 void IndexedBatch::Delete(std::string key) { batch_.Delete(std::move(key)); }
@@ -238,19 +222,15 @@ absl::Status IndexedBatch::Commit() {
       if (edit.kind == Edit::Kind::kPut) empty_spans_.OnPut(edit.key);
     }
   }
-  ClearIndexes();
-  batch_.Clear();
-  return absl::OkStatus();
-}
-
-void IndexedBatch::ClearIndexes() {
   latest_.clear();
-  // The next batch is probably alike, and growing hashes all keys again.
-  latest_.reserve(indexed_);
+  latest_.reserve(
+      indexed_);  // The next batch is probably alike, and growing hashes all keys again.
   indexed_ = 0;
   ordered_.clear();
   walks_ = 0;
   range_deletions_.clear();
+  batch_.Clear();
+  return absl::OkStatus();
 }
 
 }  // namespace rasputin::kv

@@ -66,10 +66,6 @@ class IndexedBatch {
   // Takes back the edits that were made since edit_count() returned `count`.
   void RollBack(size_t count);
 
-  // Takes over the edits of `part`, another batch of the same engine, and leaves that as if it were
-  // new. See EngineBatch::AddPart for the conditions.
-  void AddPart(IndexedBatch* part, Workers* workers);
-
   bool Empty() const { return batch_.Empty(); }
   uint64_t SizeBytes() const { return batch_.SizeBytes(); }
   // Writes the pending edits to the engine. The batch is empty after a success and unchanged after
@@ -110,10 +106,6 @@ class IndexedBatch {
   // Visits whole values, or only their heads.
   absl::Status Walk(absl::string_view begin, absl::string_view end, bool whole,
                     HeadVisitor visit) const;
-  // Enters the put at this position into the sorted index and the cache of dead spans.
-  void NotePut(uint32_t position);
-  // Empties the indexes, once the edits have left the batch.
-  void ClearIndexes();
   // Brings `latest_` up to date. Only reads call it, so blind writes pay for no index.
   void IndexNewEdits() const;
   // Returns the newest pending edit that affects `key`, or null if there is none.

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "kv/engine/testing/memory_engine.h"
-#include "kv/engine/workers.h"
 
 namespace rasputin::kv {
 namespace {
@@ -109,26 +108,6 @@ TEST(IndexedBatch, BehavesLikeAMapWhereverItIsCommitted) {
                 Rows(model.lower_bound("k15"), model.lower_bound("k25")));
     }
   }
-}
-
-TEST(IndexedBatch, ReadsAndCommitsTheEditsOfAPart) {
-  MemoryEngine engine;
-  InlineWorkers workers;
-  IndexedBatch batch(&engine);
-  IndexedBatch part(&engine);
-  batch.Put("a", "old");
-  ASSERT_TRUE(batch.Commit().ok());
-  batch.empty_spans()->Add(DeadSpanKey("b"), DeadSpanKey("z"));
-  part.DeleteRange("a", "b");
-  part.Put("c", "new");
-  ASSERT_EQ(part.Get("c").value(), "new");
-  batch.AddPart(&part, &workers);
-  EXPECT_EQ(part.Get("a").value(), "old");
-  EXPECT_EQ(part.Get("c").value(), std::nullopt);
-  EXPECT_EQ(batch.empty_spans()->Skip(DeadSpanKey("b")), DeadSpanKey("c"));
-  EXPECT_EQ(Collect(batch, "", ""), (Rows{{"c", "new"}}));
-  ASSERT_TRUE(batch.Commit().ok());
-  EXPECT_EQ(Collect(part, "", ""), (Rows{{"c", "new"}}));
 }
 
 }  // namespace

@@ -5,12 +5,9 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <array>
 #include <new>
 #include <shared_mutex>
 #include <utility>
-
-#include "kv/engine/workers.h"
 
 namespace rasputin::kv {
 
@@ -104,92 +101,56 @@ uint64_t Memtable::ApproximateBytes(absl::string_view begin, absl::string_view e
 }
 
 void Memtable::Write(const EngineBatch& batch) {
-  const std::vector<size_t>& ends = batch.part_ends();
-  if (!ends.empty()) {
-    if (lanes_.size() < ends.size()) lanes_.resize(ends.size());
-    batch.workers()->ForEach(ends.size(), [&](size_t part) {
-      Insert(batch, part == 0 ? 0 : ends[part - 1], ends[part], &lanes_[part]);
-    });
-    for (size_t part = 0; part < ends.size(); ++part) Settle(batch, &lanes_[part]);
+  const std::vector<Edit>& edits = batch.edits();
+  for (size_t next = 0; next < edits.size();) {
+    if (edits[next].kind == Edit::Kind::kDeleteRange) {
+      AddRangeDeletion(edits[next++]);
+      continue;
+    }
+    const size_t end = std::min(next + RowIndex::kGroupKeysMax, edits.size());
+    keys_.clear();
+    for (size_t i = next; i < end && edits[i].kind != Edit::Kind::kDeleteRange; ++i) {
+      keys_.emplace_back(edits[i].key);
+    }
+    const RowIndex::Group rows = index_.FindOrAdd(keys_);
+    for (size_t i = 0; i < keys_.size(); ++i) AddVersion(rows[i], edits[next++]);
   }
-  Insert(batch, ends.empty() ? 0 : ends.back(), batch.edits().size(), &lanes_[0]);
-  Settle(batch, &lanes_[0]);
   counts_.written_bytes += batch.SizeBytes();
-  memory_bytes_ = index_.size_bytes();
-  for (const Lane& lane : lanes_) {
-    memory_bytes_ += lane.rows.size_bytes() + lane.versions.size_bytes();
-  }
   Publish();
   if (replaced_bytes_ >= kReplacedBytesMax) FreeReplacedVersions();
 }
 
-void Memtable::Insert(const EngineBatch& batch, size_t first, size_t end, Lane* lane) {
-  const std::vector<Edit>& edits = batch.edits();
-  const uint64_t first_sequence = published_ + 1;
-  for (size_t next = first; next < end;) {
-    std::array<size_t, RowIndex::kGroupKeysMax> positions;
-    lane->keys.clear();
-    for (; next < end && lane->keys.size() < positions.size(); ++next) {
-      if (edits[next].kind == Edit::Kind::kDeleteRange) {
-        lane->range_deletions.push_back(next);
-      } else {
-        positions[lane->keys.size()] = next;
-        lane->keys.emplace_back(edits[next].key);
-      }
-    }
-    const RowIndex::Group rows = index_.FindOrAdd(lane->keys, &lane->rows);
-    for (size_t i = 0; i < lane->keys.size(); ++i) {
-      AddVersion(rows[i], edits[positions[i]], first_sequence + positions[i], lane);
-    }
-  }
-}
-
-void Memtable::AddVersion(RowIndex::Row* row, const Edit& edit, uint64_t sequence, Lane* lane) {
+void Memtable::AddVersion(RowIndex::Row* row, const Edit& edit) {
   RowVersion* const older = row->newest.load(std::memory_order_relaxed);
   const bool deletes = edit.kind == Edit::Kind::kDelete;
-  auto* const version = new (lane->versions.Allocate(sizeof(RowVersion) + edit.value.size()))
-      RowVersion{sequence, older, static_cast<uint32_t>(edit.value.size()), deletes};
+  auto* const version = new (arena_.Allocate(sizeof(RowVersion) + edit.value.size()))
+      RowVersion{++counts_.edits, older, static_cast<uint32_t>(edit.value.size()), deletes};
   std::copy(edit.value.begin(), edit.value.end(), reinterpret_cast<char*>(version + 1));
   row->newest.store(version, std::memory_order_release);
-  lane->last_sequence = sequence;
-  if (deletes) ++lane->deletions;
-  lane->added_bytes += edit.value.size();
+  if (deletes) ++counts_.deletions;
+  counts_.held_bytes += edit.value.size();
   if (older == nullptr) {
-    lane->added_bytes += edit.key.size();
+    counts_.held_bytes += edit.key.size();
     return;
   }
-  CHECK_LT(older->sequence, sequence) << "two parts of a batch edit one key";
-  lane->overwritten_bytes += older->value_bytes;
+  counts_.held_bytes -= older->value_bytes;
   PrefetchVersion(older);  // Its memory will soon take another value.
-  lane->replaced.push_back(row);
-  lane->replaced_bytes += older->size_bytes();
+  replaced_.push_back(row);
+  replaced_bytes_ += older->size_bytes();
 }
 
-void Memtable::Settle(const EngineBatch& batch, Lane* lane) {
-  for (const size_t position : lane->range_deletions) {
-    AddRangeDeletion(batch.edits()[position], published_ + 1 + position);
-  }
-  lane->range_deletions.clear();
-  counts_.edits = std::max(counts_.edits, lane->last_sequence);
-  counts_.deletions += std::exchange(lane->deletions, 0);
-  counts_.held_bytes += std::exchange(lane->added_bytes, 0);
-  counts_.held_bytes -= std::exchange(lane->overwritten_bytes, 0);
-  replaced_bytes_ += std::exchange(lane->replaced_bytes, 0);
-}
-
-void Memtable::AddRangeDeletion(const Edit& edit, uint64_t sequence) {
+void Memtable::AddRangeDeletion(const Edit& edit) {
   CHECK(!edit.value.empty()) << "a range deletion needs an end";
   if (edit.key >= edit.value) return;
   if (next_deleted_ == nullptr) next_deleted_ = std::make_shared<DeletedSpans>(*deleted_);
-  next_deleted_->Add({Keep(edit.key), Keep(edit.value), sequence});
-  counts_.edits = std::max(counts_.edits, sequence);
+  next_deleted_->Add({Keep(edit.key), Keep(edit.value), ++counts_.edits});
   ++counts_.range_deletions;
   counts_.held_bytes += edit.key.size() + edit.value.size();
 }
 
 absl::string_view Memtable::Keep(absl::string_view bytes) {
   if (bytes.empty()) return "";
-  char* const kept = static_cast<char*>(lanes_[0].versions.Allocate(bytes.size()));
+  char* const kept = static_cast<char*>(arena_.Allocate(bytes.size()));
   std::copy(bytes.begin(), bytes.end(), kept);
   return {kept, bytes.size()};
 }
@@ -208,27 +169,25 @@ void Memtable::Publish() {
 void Memtable::FreeReplacedVersions() {
   const std::lock_guard<ReaderLock> lock(*readers_);
   const std::lock_guard<std::mutex> views_lock(views_mutex_);
-  for (Lane& lane : lanes_) {
-    // Many small batches lie in between, after which the rows have left the processor's cache.
-    for (const RowIndex::Row* row : lane.replaced) __builtin_prefetch(row);
-    for (const RowIndex::Row* row : lane.replaced)
-      __builtin_prefetch(row->newest.load(std::memory_order_relaxed));
-    for (const RowIndex::Row* row : lane.replaced)
-      __builtin_prefetch(row->newest.load(std::memory_order_relaxed)->older, 1);
-    for (const RowIndex::Row* row : lane.replaced) {
-      RowVersion* newer = row->newest.load(std::memory_order_relaxed);
-      while (RowVersion* const version = newer->older) {
-        const auto view = views_.lower_bound(version->sequence);
-        if (view != views_.end() && *view < newer->sequence) {
-          newer = version;
-        } else {
-          newer->older = version->older;
-          lane.versions.Free(version, version->size_bytes());
-        }
+  // Many small batches lie in between, after which the rows have left the processor's cache.
+  for (const RowIndex::Row* row : replaced_) __builtin_prefetch(row);
+  for (const RowIndex::Row* row : replaced_)
+    __builtin_prefetch(row->newest.load(std::memory_order_relaxed));
+  for (const RowIndex::Row* row : replaced_)
+    __builtin_prefetch(row->newest.load(std::memory_order_relaxed)->older, 1);
+  for (const RowIndex::Row* row : replaced_) {
+    RowVersion* newer = row->newest.load(std::memory_order_relaxed);
+    while (RowVersion* const version = newer->older) {
+      const auto view = views_.lower_bound(version->sequence);
+      if (view != views_.end() && *view < newer->sequence) {
+        newer = version;
+      } else {
+        newer->older = version->older;
+        arena_.Free(version, version->size_bytes());
       }
     }
-    lane.replaced.clear();
   }
+  replaced_.clear();
   replaced_bytes_ = 0;
 }
 

@@ -5,8 +5,7 @@
 // version is soon freed unless a view needs it, so the table grows with keys, not with writes.
 //
 // One thread at a time may write, while any others read. Readers hold the ReaderLock shared. The
-// writer takes it only to free versions and to publish range deletions. It has the parts of a batch
-// inserted by workers, each with its own block of sequences, and publishes them together.
+// writer takes it only to free versions and to publish range deletions.
 
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_MEMTABLE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_MEMTABLE_H_
@@ -75,7 +74,7 @@ class Memtable {
   // The remaining methods must not run beside Write, and their caller does not hold the lock.
   void Write(const EngineBatch& batch);
   const Counts& counts() const { return counts_; }
-  uint64_t MemoryBytes() const { return memory_bytes_; }
+  uint64_t MemoryBytes() const { return index_.size_bytes() + arena_.size_bytes(); }
   // Deleting these spans and then applying the rows of ForEachRow has the effect of all edits.
   const DeletedSpans& deleted() const { return *deleted_; }
   // Visits puts and deletions in key order until `visit` returns false.
@@ -84,33 +83,9 @@ class Memtable {
       const;
 
  private:
-  // What one thread needs to insert edits. The n-th part of each batch uses the n-th lane, and
-  // other edits use the first. A replaced version goes to the lane that replaced it, so each lane
-  // gets back as much memory as it spends on overwrites.
-  struct alignas(64) Lane {
-    RowArena rows;
-    RowArena versions;
-    std::vector<HashedKey> keys;           // The keys of the edits that come next.
-    std::vector<RowIndex::Row*> replaced;  // Rows that may have versions to free.
-    // Settle takes these over.
-    std::vector<size_t> range_deletions;  // Positions in the batch.
-    uint64_t last_sequence = 0;
-    uint64_t deletions = 0;
-    uint64_t added_bytes = 0;
-    uint64_t overwritten_bytes = 0;  // Counts only values.
-    uint64_t replaced_bytes = 0;     // Counts whole versions.
-  };
-
-  // Inserts the puts and deletes at the positions [first, end) of the batch, and lists the range
-  // deletions. An edit's sequence follows from its position. Calls for other keys may run beside
-  // it.
-  void Insert(const EngineBatch& batch, size_t first, size_t end, Lane* lane);
-  static void AddVersion(RowIndex::Row* row, const EngineBatch::Edit& edit, uint64_t sequence,
-                         Lane* lane);
-  // Adds the range deletions that Insert has listed, and takes over the lane's counts.
-  void Settle(const EngineBatch& batch, Lane* lane);
-  void AddRangeDeletion(const EngineBatch::Edit& edit, uint64_t sequence);
-  absl::string_view Keep(absl::string_view bytes);  // Copies the bytes to an arena.
+  void AddVersion(RowIndex::Row* row, const EngineBatch::Edit& edit);
+  void AddRangeDeletion(const EngineBatch::Edit& edit);
+  absl::string_view Keep(absl::string_view bytes);  // Copies the bytes to the arena.
   void Publish();
   void FreeReplacedVersions();
 
@@ -121,10 +96,11 @@ class Memtable {
   RowIndex index_;
 
   // Only the writer uses these fields.
-  std::vector<Lane> lanes_{1};
+  RowArena arena_;
   Counts counts_;  // The number of edits is also the sequence of the last one.
-  uint64_t memory_bytes_ = index_.size_bytes();
   std::shared_ptr<DeletedSpans> next_deleted_;  // Null unless the current batch deletes ranges.
+  std::vector<HashedKey> keys_;                 // The keys of the edits that come next.
+  std::vector<RowIndex::Row*> replaced_;        // Rows that may have versions to free.
   uint64_t replaced_bytes_ = 0;
 
   mutable std::mutex views_mutex_;

@@ -16,8 +16,7 @@ class RowArena {
  public:
   // Returns uninitialised memory that is aligned for a pointer. `bytes` must not be 0.
   void* Allocate(size_t bytes);
-  // `bytes` is the size that was given to Allocate. The piece may come from another arena that
-  // lives as long as this one.
+  // `bytes` is the size that was given to Allocate.
   void Free(void* piece, size_t bytes);
   // Returns the size of all pieces, including the freed ones.
   size_t size_bytes() const { return size_bytes_; }

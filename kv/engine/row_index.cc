@@ -70,11 +70,11 @@ class RowIndex::Search {
 };
 
 RowIndex::RowIndex(size_t rows_expected)
-    : buckets_(PowerOfTwoFrom(rows_expected)), head_(NewRow("", kLevels, &arena_)) {}
+    : buckets_(PowerOfTwoFrom(rows_expected)), head_(NewRow("", kLevels)) {}
 
-RowIndex::Row* RowIndex::NewRow(absl::string_view key, int levels, RowArena* arena) {
+RowIndex::Row* RowIndex::NewRow(absl::string_view key, int levels) {
   const size_t links_bytes = static_cast<size_t>(levels) * sizeof(std::atomic<Row*>);
-  Row* const row = new (arena->Allocate(sizeof(Row) + links_bytes + key.size())) Row;
+  Row* const row = new (arena_.Allocate(sizeof(Row) + links_bytes + key.size())) Row;
   row->key_bytes_ = static_cast<uint32_t>(key.size());
   row->levels_ = levels;
   for (int level = 0; level < levels; ++level)
@@ -90,7 +90,7 @@ RowIndex::Row* RowIndex::Find(const HashedKey& key) const {
 }
 
 // The searches take turns, so each finds its next row loaded while the others made their steps.
-RowIndex::Group RowIndex::FindOrAdd(absl::Span<const HashedKey> keys, RowArena* arena) {
+RowIndex::Group RowIndex::FindOrAdd(absl::Span<const HashedKey> keys) {
   CHECK_LE(keys.size(), kGroupKeysMax);
   Prefetch(keys);
   Group rows{};
@@ -114,28 +114,26 @@ RowIndex::Group RowIndex::FindOrAdd(absl::Span<const HashedKey> keys, RowArena* 
   }
   for (size_t i = 0; i < keys.size(); ++i) {
     if (rows[i] == nullptr) rows[i] = Find(keys[i]);  // The group may have the key twice.
-    if (rows[i] == nullptr) rows[i] = Add(keys[i], searches[i].path(), arena);
+    if (rows[i] == nullptr) rows[i] = Add(keys[i], searches[i].path());
   }
   return rows;
 }
 
-RowIndex::Row* RowIndex::Add(const HashedKey& key, const Path& before, RowArena* arena) {
+RowIndex::Row* RowIndex::Add(const HashedKey& key, const Path& before) {
   int levels = 1;
   for (uint64_t bits = key.hash >> 40; levels < kLevels && bits % 4 == 0; bits /= 4) ++levels;
-  Row* const row = NewRow(key.bytes, levels, arena);
+  Row* const row = NewRow(key.bytes, levels);
   // Lower levels come first, so that a reader who meets the row can descend from it.
   for (int level = 0; level < levels; ++level) {
     Row* left = before[level];
     Row* right = left->next(level);
-    do {
-      for (; right != nullptr && right->key() < key.bytes; right = left->next(level)) left = right;
-      row->links()[level].store(right, std::memory_order_relaxed);
-    } while (!left->links()[level].compare_exchange_weak(right, row));
+    for (; right != nullptr && right->key() < key.bytes; right = left->next(level)) left = right;
+    row->links()[level].store(right, std::memory_order_relaxed);
+    left->links()[level].store(row, std::memory_order_release);
   }
   std::atomic<Row*>& bucket = buckets_[BucketOf(key)];
-  row->next_in_bucket_ = bucket.load(std::memory_order_acquire);
-  while (!bucket.compare_exchange_weak(row->next_in_bucket_, row)) {
-  }
+  row->next_in_bucket_ = bucket.load(std::memory_order_relaxed);
+  bucket.store(row, std::memory_order_release);
   return row;
 }
 

@@ -1,7 +1,7 @@
 // The keys of a memtable, in a hash table for lookups and in a skip list for scans.
 //
-// Only a new key pays for a search of the skip list. Keys are never removed. Several threads
-// may add keys at once if no two of them have the same key, while any others read without a lock.
+// Only a new key pays for a search of the skip list. Keys are never removed. One thread at a time
+// may add keys, while any others read without a lock.
 
 #ifndef RASPUTIN_KV_ENGINE_ROW_INDEX_H_
 #define RASPUTIN_KV_ENGINE_ROW_INDEX_H_
@@ -60,16 +60,16 @@ class RowIndex {
   explicit RowIndex(size_t rows_expected);
 
   Row* Find(const HashedKey& key) const;  // Returns null if the key is missing.
-  // Returns the row of each of at most kGroupKeysMax keys, which may repeat. Missing rows are made
-  // in `arena`, which must live as long as the index. The keys' waits for memory overlap.
-  Group FindOrAdd(absl::Span<const HashedKey> keys, RowArena* arena);
+  // Returns the row of each of at most kGroupKeysMax keys, which may repeat. Missing rows are
+  // added. The keys' waits for memory overlap.
+  Group FindOrAdd(absl::Span<const HashedKey> keys);
   // Returns the first row at or after `key`, or null.
   const Row* Seek(absl::string_view key) const;
   // Estimates the sum of `weight` over the rows of [begin, end) from a few hundred of them at most.
   // An empty `end` is unbounded.
   uint64_t EstimateSum(absl::string_view begin, absl::string_view end,
                        absl::FunctionRef<uint64_t(const Row&)> weight) const;
-  // The result leaves out the rows, which lie in the callers' arenas.
+  // Only the adding thread may call this.
   size_t size_bytes() const { return arena_.size_bytes() + buckets_.size() * sizeof(buckets_[0]); }
 
  private:
@@ -79,11 +79,11 @@ class RowIndex {
   class Search;
 
   size_t BucketOf(const HashedKey& key) const { return key.hash & (buckets_.size() - 1); }
-  static Row* NewRow(absl::string_view key, int levels, RowArena* arena);
+  Row* NewRow(absl::string_view key, int levels);
   // Starts to load the memory that Find and a change of the row will need for these keys.
   void Prefetch(absl::Span<const HashedKey> keys) const;
   // The key must be missing. Rows may have been added behind those of `before`.
-  Row* Add(const HashedKey& key, const Path& before, RowArena* arena);
+  Row* Add(const HashedKey& key, const Path& before);
   // Returns the last row before `key` on each level.
   Path RowsBefore(absl::string_view key) const;
 

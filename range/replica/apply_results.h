@@ -1,4 +1,4 @@
-// What applying entries yields besides rows: answers, effects on other replicas, and reports.
+// What applying entries yields besides rows: answers, and effects on other replicas.
 //
 // A replica collects them, and the store acts on them later. All are plain values.
 
@@ -6,23 +6,16 @@
 #define RASPUTIN_RANGE_REPLICA_APPLY_RESULTS_H_
 
 #include <cstdint>
-#include <string>
-#include <utility>
 #include <variant>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "consensus/core/message.h"
 #include "consensus/core/types.h"
-#include "kv/engine/engine.h"
-#include "kv/format/command.h"
 #include "range/replica/pending_request.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
-
-class Replica;
 
 // A child that an applied split asks the store to create [H-15].
 struct SplitEffect {
@@ -59,40 +52,11 @@ struct AwaitedRange {
 
 using ApplyEffect = std::variant<SplitEffect, MembershipEffect, DescriptorEffect, MergeEffect>;
 
-// Tasks run at the same time, so none may call the observer, the load book or the list of damaged
-// values. This keeps those calls for Replica::DeliverReports, which makes them after the join.
-struct HeldReports {
-  struct Applied {
-    Replica* replica;
-    consensus::Entry entry;
-    kv::Operation operation;
-  };
-  struct Answered {
-    Replica* replica;
-    kv::Operation operation;
-    consensus::Duration latency;
-    uint64_t bytes;
-  };
-  // A command could not read a separated value, and was taken back. See kv::ValueWatch.
-  struct Unread {
-    Replica* replica;
-    absl::Status failure;
-    std::string key;
-    kv::ValueHead name;
-  };
-
-  std::vector<Applied> applied;
-  std::vector<Answered> answered;
-  std::vector<Unread> unread;
-  std::vector<std::pair<Replica*, std::string>> failed;  // These halt, for the given reason.
-};
-
 // Holds the answers and effects that wait until the turn's batch is written.
 struct ApplyResults {
   std::vector<Answer> answers;
   // The effects are in the order of applying, which is how descriptors must be reported.
   std::vector<ApplyEffect> effects;
-  HeldReports* held = nullptr;  // It is set in a task, which must touch nothing that is shared.
 };
 
 }  // namespace rasputin::range

@@ -120,16 +120,11 @@ class Replica final : public ChangeSource {
   // held back until the batch is written. Once the batch has `bytes_max`, further entries wait.
   absl::StatusOr<bool> ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results,
                                       uint64_t bytes_max);
-  // Sets aside the entries for the next ApplyCommitted. Returns their cost if a task may apply
-  // them, and otherwise 0. The unit is that of StoreOptions::task_cost_min.
-  uint64_t PrepareTask();
-  // Delivers and clears what a task has held back. `batch` is the task's.
-  static void DeliverReports(HeldReports* held, kv::IndexedBatch* batch);
   bool HasApplicable() const {
     return MayApply() && (!deferred_.empty() || group_->HasApplicable());
   }
   // Starts to load the rows of applicable entries. Returns false if the next one waits for that,
-  // and the replica is then woken later. Only the turn's own thread may call it.
+  // and the replica is then woken later.
   bool LoadAhead();
   // This is set while the next entry is a merge that waits for the right neighbour.
   const std::optional<AwaitedRange>& awaited() const { return awaited_; }
@@ -171,7 +166,6 @@ class Replica final : public ChangeSource {
   // The parts of the store keep these fields here, to save a lookup for each replica.
   bool awake = false;                                        // ReplicaTable has queued the replica.
   bool dirty = false;                                        // LogTruncator has queued the replica.
-  bool in_task = false;                                      // ApplyTasks has taken the replica.
   bool blocked = false;                                      // Its next command needs a repair.
   consensus::Instant scheduled = consensus::Instant::max();  // See ReplicaTimers.
   StoreId reported_leader;          // GroupRunner told the observer of this leader last.
@@ -272,7 +266,6 @@ class Replica final : public ChangeSource {
   void AnswerWaiters(const consensus::Entry& entry, const kv::Command* command,
                      const kv::Outcome* outcome, bool mismatch, ApplyResults* results);
   void ReportApplied(const consensus::Entry& entry, kv::Operation operation);
-  bool IsWatched() const;  // Returns whether the change server follows the range.
   void TellChangeServer();
 
   // These are in replica_read.cc.
@@ -305,7 +298,7 @@ class Replica final : public ChangeSource {
 
   // These are in replica_integrity.cc. Those with a bool return false if the replica halts.
   void HaltBeforeNext(std::string reason, std::vector<StoreId> sound_stores);
-  bool FailEntry(const absl::Status& failure, ApplyResults* results);
+  bool FailEntry(const absl::Status& failure);
   Response RefuseHalted() const;
   CrashJournal* JournalOfNext() const;
   CrashJournal::Advice EnterNext();

@@ -27,16 +27,6 @@
 namespace rasputin::range {
 namespace {
 
-// Applying an entry takes about as long as applying this many further bytes of its payload.
-constexpr uint64_t kEntryCost = 768;
-
-// Returns whether the operation changes only rows of its range, provided that the range has no
-// locks and no open window. A commit is left out, because it needs the store's cache of dead spans.
-bool ChangesOnlyOwnRows(kv::Operation operation) {
-  return (operation >= kv::Operation::kSet && operation <= kv::Operation::kBatch) ||
-         kv::IsOfItems(operation);
-}
-
 bool MayFillBulkFiles(const consensus::Entry& entry, const kv::RangeScope& scope,
                       const kv::BulkValues& bulk) {
   const uint64_t bytes_min = bulk.value_bytes_min();
@@ -50,46 +40,6 @@ bool MayChangeLocks(kv::Operation operation) {
 
 }  // namespace
 
-// Changes go to the change server, and a command that meets a lock goes to the lock queue. Both are
-// shared, and so is the question whether the bulk files are behind.
-uint64_t Replica::PrepareTask() {
-  if (absorbed_ || !MayApply() || scope().locks != nullptr || IsWatched()) return 0;
-  if (JournalOfNext() != nullptr) return 0;
-  if (deferred_.empty()) deferred_ = group_->TakeApplicable(context_->apply_entries_max);
-  const kv::BulkValues* bulk = context_->ports->engine->bulk();
-  uint64_t cost = 0;
-  for (const consensus::Entry& entry : deferred_) {
-    if (entry.type != consensus::EntryType::kCommand) return 0;
-    if (bulk != nullptr && MayFillBulkFiles(entry, scope(), *bulk)) return 0;
-    if (!ChangesOnlyOwnRows(kv::PeekOperation(entry.payload))) return 0;
-    cost += kEntryCost + entry.payload.size();
-  }
-  return cost;
-}
-
-bool Replica::IsWatched() const {
-  return scope().changes != nullptr || data_.window().IsOpen(scope().floor);
-}
-
-void Replica::DeliverReports(HeldReports* held, kv::IndexedBatch* batch) {
-  for (const auto& [replica, operation, latency, bytes] : held->answered) {
-    replica->context_->loads->OnAnswer(operation, latency, bytes, &replica->load);
-  }
-  for (const auto& [replica, entry, operation] : held->applied) {
-    replica->ReportApplied(entry, operation);
-  }
-  for (const auto& [replica, failure, key, name] : held->unread) {
-    const kv::ValueWatch watch;
-    kv::ValueWatch::Report(failure, key, name);
-    replica->Block(watch, batch->edit_count(), batch);
-  }
-  for (const auto& [replica, reason] : held->failed) replica->HaltBeforeNext(reason, {});
-  held->failed.clear();
-  held->answered.clear();
-  held->applied.clear();
-  held->unread.clear();
-}
-
 absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResults* results,
                                              uint64_t bytes_max) {
   if (absorbed_ || !MayApply()) return false;
@@ -98,7 +48,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
   if (entries.empty()) entries = group_->TakeApplicable(context_->apply_entries_max);
   if (entries.empty()) return false;
   // Large entries wait while the bulk files are behind, or the kernel would hold up the whole turn.
-  const kv::BulkValues* bulk = results->held != nullptr ? nullptr : context_->ports->engine->bulk();
+  const kv::BulkValues* bulk = context_->ports->engine->bulk();
   const bool is_behind = bulk != nullptr && bulk->IsBehind();
   // A merge may now wait for the bulk files instead of its right range, which wakes nobody again.
   awaited_.reset();
@@ -117,11 +67,7 @@ absl::StatusOr<bool> Replica::ApplyCommitted(kv::IndexedBatch* batch, ApplyResul
                    std::make_move_iterator(entries.end()));
   if (next == 0) return sliced_ != nullptr && sliced_->is_unwritten;
   kv::WriteAppliedState(range().value(), applied_, batch);
-  if (results->held != nullptr) {
-    CHECK(scope().locks == nullptr && !IsWatched()) << "range " << range() << " in a task";
-  } else if (!blocked && !halted_) {
-    TellChangeServer();
-  }
+  if (!blocked && !halted_) TellChangeServer();
   return true;
 }
 
@@ -144,7 +90,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
     return true;
   }
   absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
-  if (!command.ok()) return FailEntry(command.status(), results);
+  if (!command.ok()) return FailEntry(command.status());
   const bool compares = kv::IsOfComparisons(command->operation);
   if (compares && !ApplyComparison(*command, batch)) return false;
   data_.BeforeCommand(command->version, batch);
@@ -167,11 +113,7 @@ absl::StatusOr<bool> Replica::ApplyEntry(const consensus::Entry& entry, kv::Inde
   if (command->operation == kv::Operation::kClose) TellChangeServer();
   if (lock_queue_ != nullptr && MayChangeLocks(command->operation)) lock_queue_->OnChange();
   AnswerWaiters(entry, &*command, &outcome, mismatch, results);
-  if (results->held == nullptr) {
-    ReportApplied(entry, command->operation);
-  } else {
-    results->held->applied.push_back({this, entry, command->operation});
-  }
+  ReportApplied(entry, command->operation);
   return true;
 }
 
@@ -183,12 +125,7 @@ absl::StatusOr<bool> Replica::TryApply(const kv::Command& command, const consens
   const uint64_t failed_reads = batch->failed_reads();
   absl::StatusOr<kv::Outcome> applied = ApplyCommand(command, entry, batch, results);
   if (!watch.failure().ok()) {
-    if (results->held == nullptr) {
-      Block(watch, edits, batch);
-    } else {
-      batch->RollBack(edits);
-      results->held->unread.push_back({this, watch.failure(), watch.key(), watch.name()});
-    }
+    Block(watch, edits, batch);
     return false;
   }
   if (applied.ok()) {
@@ -202,7 +139,7 @@ absl::StatusOr<bool> Replica::TryApply(const kv::Command& command, const consens
   }
   // Any other error may come at every member, and must not cost all their stores.
   batch->RollBack(edits);
-  return FailEntry(applied.status(), results);
+  return FailEntry(applied.status());
 }
 
 void Replica::ReportApplied(const consensus::Entry& entry, kv::Operation operation) {
@@ -363,11 +300,7 @@ void Replica::AnswerWaiters(const consensus::Entry& entry, const kv::Command* co
       response = ToResponse(*outcome);
       const consensus::Duration latency = context_->turn_began - waiter.arrived;
       const uint64_t bytes = waiter.request_bytes + response.body.size();
-      if (results->held == nullptr) {
-        context_->loads->OnAnswer(waiter.operation, latency, bytes, &load);
-      } else {
-        results->held->answered.push_back({this, waiter.operation, latency, bytes});
-      }
+      context_->loads->OnAnswer(waiter.operation, latency, bytes, &load);
     }
     answers->push_back({waiter.completion, std::move(response)});
   }

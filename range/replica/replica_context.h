@@ -47,7 +47,6 @@ struct ReplicaContext {
   uint64_t next_origin_sequence = 1;            // Names proposals of this process.
   std::function<class Replica*(RangeId)> find;  // Finds a local replica, or returns null.
   size_t apply_entries_max = 512;
-  uint64_t task_cost_min = 0;             // See StoreOptions.
   kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.
   ChangeServer* changes = nullptr;

@@ -25,13 +25,8 @@ void Replica::HaltBeforeNext(std::string reason, std::vector<StoreId> sound_stor
   if (const auto granted = permit.lock()) granted->revoked.store(true);
 }
 
-bool Replica::FailEntry(const absl::Status& failure, ApplyResults* results) {
-  std::string reason = absl::StrCat("the entry cannot be applied (", failure.message(), ")");
-  if (results->held == nullptr) {
-    HaltBeforeNext(std::move(reason), {});
-  } else {
-    results->held->failed.emplace_back(this, std::move(reason));
-  }
+bool Replica::FailEntry(const absl::Status& failure) {
+  HaltBeforeNext(absl::StrCat("the entry cannot be applied (", failure.message(), ")"), {});
   return false;
 }
 

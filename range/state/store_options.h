@@ -84,9 +84,6 @@ struct StoreOptions {
   // Limits the entries of one range in one engine batch, so that a replica with a long replay does
   // not starve the others.
   size_t apply_entries_max = 512;
-  // Applying forks into tasks that cost at least this much, or never if it is 0. An entry costs its
-  // size in bytes plus 768, so the default stands for 16 sets of 256 bytes.
-  uint64_t task_cost_min = 16 << 10;
   // Limits the deleted entries that one page of a scan skips; see kv::kPagePassesMax.
   uint64_t scan_passes_max = 2000;
 };

@@ -98,8 +98,7 @@ class ReplicaBench : public testing::Test,
   consensus::log::MemoryDirectory directory;
   kv::MemoryEngine engine;
   InlineReaders readers;
-  kv::InlineWorkers workers;
-  const Ports ports{&directory, &engine, this, this, this, &readers, &workers};
+  const Ports ports{&directory, &engine, this, this, this, &readers};
   storage::v1::StoreManifest manifest = MakeManifest();
   consensus::log::Recovered recovered;
   const std::unique_ptr<consensus::log::SharedLog> log = MakeLog();

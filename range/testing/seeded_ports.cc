@@ -2,10 +2,7 @@
 
 #include "range/testing/seeded_ports.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
-#include <numeric>
 
 namespace rasputin::range {
 
@@ -33,17 +30,6 @@ bool DelayedReaders::RunDue(int64_t now) {
     }
   }
   return !done_.empty();
-}
-
-void ShuffledWorkers::ForEach(size_t count, absl::FunctionRef<void(size_t)> task) {
-  CHECK(!std::exchange(forked_, true)) << "a task has forked";
-  std::vector<size_t> order(count);
-  std::iota(order.begin(), order.end(), 0);
-  // std::shuffle differs between standard libraries.
-  for (size_t i = count; i > 1; --i) std::swap(order[i - 1], order[random_() % i]);
-  reordered_ += !std::is_sorted(order.begin(), order.end());
-  for (const size_t number : order) task(number);
-  forked_ = false;
 }
 
 }  // namespace rasputin::range

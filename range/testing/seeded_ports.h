@@ -1,21 +1,17 @@
-// The ports for jobs and tasks, in one thread and in an order that a seed decides.
+// The port for jobs, in one thread and in an order that a seed decides.
 //
-// TestCluster and the simulator use them in place of the server's pools. They are not thread-safe.
+// TestCluster and the simulator use it in place of the server's pool. It is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_TESTING_SEEDED_PORTS_H_
 #define RASPUTIN_RANGE_TESTING_SEEDED_PORTS_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
-#include <random>
 #include <utility>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
-#include "kv/engine/workers.h"
 #include "range/types/readers.h"
 
 namespace rasputin::range {
@@ -53,25 +49,6 @@ class DelayedReaders final : public Readers {
   uint64_t started_ = 0;
   uint64_t highest_done_ = 0;
   Counters counters_;
-};
-
-// Runs the tasks of each fork in another order. The seed also decides the number of threads that
-// it claims, since that must not matter either.
-class ShuffledWorkers final : public kv::Workers {
- public:
-  explicit ShuffledWorkers(uint64_t seed) : threads_(2 + seed % 7), random_(seed) {}
-
-  void ForEach(size_t count, absl::FunctionRef<void(size_t)> task) override;
-  size_t threads() const override { return threads_; }
-
-  // Counts the forks whose tasks did not run in the order of their numbers.
-  uint64_t reordered() const { return reordered_; }
-
- private:
-  const size_t threads_;
-  std::mt19937_64 random_;
-  bool forked_ = false;
-  uint64_t reordered_ = 0;
 };
 
 }  // namespace rasputin::range

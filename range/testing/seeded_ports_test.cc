@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <memory>
 #include <vector>
 
@@ -35,19 +34,6 @@ TEST(DelayedReaders, AJobWaitsBeforeAndAfterItRuns) {
   EXPECT_EQ(runs, (std::vector<int>{1, 1, 0}));
   EXPECT_EQ(readers.counters().overtaken, 1u);
   EXPECT_EQ(readers.counters().dropped, 1u);
-}
-
-TEST(ShuffledWorkers, TheSeedDecidesTheOrder) {
-  const auto order_of = [](uint64_t seed) {
-    std::vector<size_t> order;
-    ShuffledWorkers(seed).ForEach(8, [&](size_t task) { order.push_back(task); });
-    return order;
-  };
-  std::vector<size_t> order = order_of(1);
-  EXPECT_EQ(order, order_of(1));
-  EXPECT_NE(order, order_of(2));
-  std::sort(order.begin(), order.end());
-  EXPECT_EQ(order, (std::vector<size_t>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
 
 }  // namespace

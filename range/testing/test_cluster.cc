@@ -63,7 +63,7 @@ storage::v1::StoreManifest Manifest(int store, int n) {
 }  // namespace
 
 struct TestCluster::Node : public Transport, public Observer, public Clock {
-  explicit Node(uint64_t seed) : delays(seed), workers(seed) {}
+  explicit Node(uint64_t seed) : delays(seed) {}
 
   // Messages are encoded and decoded, so that a field which the wire format lacks does not arrive.
   void Send(StoreId to, std::vector<consensus::Message> messages) override {
@@ -97,7 +97,7 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
     options.verifies_group_caches = true;
     reported.clear();
     if (cluster->options_.wrap_engine) wrapper = cluster->options_.wrap_engine(id, &engine);
-    Ports ports{&directory, outer_engine(), this, this, this, &readers, &workers};
+    Ports ports{&directory, outer_engine(), this, this, this, &readers};
     if (cluster->options_.readers) ports.readers = cluster->options_.readers(id);
     if (cluster->options_.add_ports) cluster->options_.add_ports(id, &ports);
     absl::StatusOr<std::unique_ptr<Store>> opened = Store::Open(options, ports, Now());
@@ -113,7 +113,6 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   std::unique_ptr<kv::Engine> wrapper;
   std::mt19937_64 delays;
   DelayedReaders readers{[this] { return cluster->now_ms_ + static_cast<int64_t>(delays() % 2); }};
-  ShuffledWorkers workers;
   std::unique_ptr<Store> store;
   std::map<uint64_t, Reported> reported;  // Holds the reports since the last start, by range.
 };

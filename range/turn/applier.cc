@@ -33,8 +33,7 @@ Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* ob
       outbox_(outbox),
       merge_waits_(merge_waits),
       truncator_(truncator),
-      effects_(effects),
-      tasks_(&replicas->context()) {
+      effects_(effects) {
   replicas_->OnDrop([this](Replica* replica) {
     CHECK(!HasUnwritten(replica)) << "what range " << replica->range() << " applied is not written";
     EraseReplica(replica, &applying_);
@@ -65,7 +64,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   }
   std::vector<Replica*> applying;
   if (!pacer_.stalled()) applying.swap(applying_);
-  if (absl::Status status = FillBatch(now, std::move(applying)); !status.ok()) return status;
+  if (absl::Status status = FillBatch(now, applying); !status.ok()) return status;
   if (in_batch_.empty()) return absl::OkStatus();
   const uint64_t bytes = batch_->SizeBytes();
   absl::Status committed = batch_->Commit();
@@ -80,22 +79,8 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   return OnBatchWritten(now, had_stalled);
 }
 
-absl::Status Applier::FillBatch(const ClockReading& now, std::vector<Replica*> applying) {
-  uint64_t bytes_max = pacer_.bytes_max();
-  if (batch_->Empty() && tasks_.Plan(&applying)) {
-    // The other replicas keep half of the batch, or busy tasks could hold up a split for good.
-    const uint64_t others_bytes = applying.empty() ? 0 : bytes_max / 2;
-    absl::Status status = tasks_.Run(bytes_max - others_bytes, batch_, &results_);
-    if (!status.ok()) return status;
-    for (const ApplyTasks::Member& member : tasks_.members()) {
-      if (member.reached) {
-        OnApplied(now, member.replica, member.applied);
-      } else {
-        applying_.push_back(member.replica);
-      }
-    }
-    bytes_max = std::max(bytes_max, batch_->SizeBytes() + others_bytes);
-  }
+absl::Status Applier::FillBatch(const ClockReading& now, const std::vector<Replica*>& applying) {
+  const uint64_t bytes_max = pacer_.bytes_max();
   for (Replica* replica : applying) {
     // Once the batch is written, the next one follows at once.
     if (batch_->SizeBytes() >= bytes_max) {

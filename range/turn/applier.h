@@ -18,7 +18,6 @@
 #include "range/replica/replica.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
-#include "range/turn/apply_tasks.h"
 #include "range/turn/effect_handler.h"
 #include "range/turn/log_truncator.h"
 #include "range/turn/write_pacer.h"
@@ -54,8 +53,7 @@ class Applier {
   }
 
  private:
-  // Applies in tasks what may be applied there, and then the rest.
-  absl::Status FillBatch(const ClockReading& now, std::vector<Replica*> applying);
+  absl::Status FillBatch(const ClockReading& now, const std::vector<Replica*>& applying);
   // Follows each Replica::ApplyCommitted, before the batch is written.
   void OnApplied(const ClockReading& now, Replica* replica, bool applied_any);
   absl::Status OnBatchWritten(const ClockReading& now, bool had_stalled);
@@ -69,7 +67,6 @@ class Applier {
   LogTruncator* const truncator_;
   EffectHandler* const effects_;
 
-  ApplyTasks tasks_;
   WritePacer pacer_;
   uint64_t written_bytes_ = 0;
   std::vector<Replica*> applying_;

@@ -16,7 +16,6 @@
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/workers.h"
 #include "range/types/halt.h"
 #include "range/types/health.h"
 #include "range/types/read_permit.h"
@@ -91,9 +90,8 @@ struct Ports {
   Transport* transport = nullptr;
   Observer* observer = nullptr;
   Clock* clock = nullptr;
-  // Without these two, the store does their work in its own thread.
+  // Without readers, the store does their work in its own thread.
   Readers* readers = nullptr;
-  kv::Workers* workers = nullptr;
   // Without these two, the store keeps no such records.
   CrashJournal* crashes = nullptr;
   Evidence* evidence = nullptr;

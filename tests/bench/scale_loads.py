@@ -112,7 +112,7 @@ def _slow_disk(runner: Runner, wanted: set[str]) -> None:
 
 
 def _threads(runner: Runner, wanted: set[str]) -> None:
-    if "threads: 2" not in wanted:
+    if "threads: 1" not in wanted:
         return
     options = runner.options
     runner.round = 1

@@ -1,4 +1,4 @@
-"""Defines the rows of large data, many ranges, a slow disk, threads, failover and copies."""
+"""Defines the rows of large data, many ranges, a slow disk, one store, failover and copies."""
 
 from results import RATE
 from target_rows import Figure, Row
@@ -31,10 +31,8 @@ ROWS = (
     _over("neighbour", "a neighbour's set beside them, p50, ms", "neighbour beside gets",
           "neighbour alone", "p50_ms", "<= 2", "<= 1.3"),
     _over("neighbour", "the same, p99", "neighbour beside gets", "neighbour alone", "p99_ms"),
-    _over("threads", "writes/s of one store with two threads", "threads: 2", "threads: 1", RATE,
-          ">= 1.3", ">= 1.6"),
-    _over("threads", "its us for a write", "threads: 2", "threads: 1", "us_per_write"),
-    Row("threads", "the serial share of its turns", Figure("threads: 2", "serial_share")),
+    Row("threads", "writes/s of one store's event loop", Figure("threads: 1")),
+    Row("threads", "its us for a write", Figure("threads: 1", "us_per_write")),
     _beside_etcd("hot-key", "commits/s on a hot key over ranges", "3 ranges", "hot", "0.27", "1"),
     Row("failover", "pause after a leader's death, over the lease", Figure("failover", "leases"),
         None, "<= 1.15", "<= 1.05"),

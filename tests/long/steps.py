@@ -120,7 +120,7 @@ STEPS = (
          [_SIM, "--placement", "--first_seed={first}", "--seeds={amount}", "--seconds=30"],
          shards=2, amounts=_SEEDS, violations=_VIOLATED, also=_CHECKED, seconds_max=2 * 3600),
     Step("determinism", "safety-seeds", 300, ("//tests/sim:sim",),
-         [_SIM, "--twice", "--task_orders", "--first_seed={first}", "--seeds={amount}",
+         [_SIM, "--twice", "--first_seed={first}", "--seeds={amount}",
           "--seconds=30"], amounts=_SEEDS, violations=_VIOLATED),
     Step("transactions", "safety-seeds", 50000, ("//tests/sim:sim",),
          [_SIM, "--transactions", "--first_seed={first}", "--seeds={amount}"], shards=4,

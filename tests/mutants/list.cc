@@ -285,8 +285,6 @@ constexpr MutantInfo kMutants[] = {
     {257,
      "a split takes sessions from before its turn",
      {kStores, "repeats-behind-split", 1, true}},
-    {260, "a task applies commands that touch shared state", {kSim, "splits", 600, false}},
-    {261, "the entries of one range go to two tasks", {kSim, "splits", 1000, false}},
     {275, "a job that has waited trusts the queue's hint", {kTxn, "locks", 200, false}},
     {280, "two jobs stage one snapshot at a time", {kSim, "changes", 600, false}},
     {300, "a count ignores keys that were deleted later", {kEtcd, "keyspace-reads", 300, false}},

@@ -63,7 +63,7 @@ void Cluster::AddNode(const ClockErrors& clock) {
   node.bulk = options_.bulk;
   node.speed = options_.speed;
   node.cold_one_in = options_.cold_one_in;
-  node.task_order = options_.task_order;
+  node.hashes_bytes = options_.hashes_bytes;
   node.front_end = options_.front_ends;
   node.patient_connections = options_.patient_connections;
   node.front = options_.front;

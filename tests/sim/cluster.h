@@ -36,8 +36,8 @@ struct ClusterOptions {
   std::optional<kv::BulkOptions> bulk;  // See NodeOptions.
   std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
   MachineSpeed speed;
-  uint32_t cold_one_in = 0;            // See NodeOptions.
-  std::optional<uint64_t> task_order;  // See NodeOptions.
+  uint32_t cold_one_in = 0;   // See NodeOptions.
+  bool hashes_bytes = false;  // See NodeOptions.
   LinkBehaviour link;
   bool encode = false;                 // Messages travel encoded, as between real stores.
   double flip_chance = 0;              // See BitFlips. It needs `encode`.

@@ -48,8 +48,7 @@ void DrawLogLimits(ClusterOptions* cluster, Random* random) {
 void DrawTurns(uint64_t seed, ClusterOptions* cluster) {
   Random random = Random(seed).Fork(11);
   if (random.Chance(1.0 / 3)) cluster->store.apply_entries_max = size_t{1} << random.Below(8);
-  // The default would never fork at these sizes. With 1, each range is a task of its own.
-  cluster->store.task_cost_min = random.Chance(0.75) ? 1 : 2000;
+  random.Next();  // Skipping a number keeps the options that known seeds draw.
   if (random.Chance(0.3)) cluster->store.slice_rows = uint64_t{32} << random.Below(3);
 }
 
@@ -173,7 +172,7 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   ClusterOptions cluster;
   cluster.seed = options.seed;
   cluster.trace = options.trace;
-  cluster.task_order = options.task_order;
+  cluster.hashes_bytes = options.hashes_bytes;
   DrawJobs(options.seed, &cluster);
   int members = random->Chance(0.6) ? 3 : 5;
   if (options.stores_max != 0) members = std::min(members, options.stores_max);

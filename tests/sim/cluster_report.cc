@@ -97,7 +97,6 @@ void CountCluster(Cluster* cluster, Report* report) {
     cluster->coverage().Hit(Situation::kJobOvertaken, jobs.overtaken);
     cluster->coverage().Hit(Situation::kJobStalled, node.jobs_stalled);
     cluster->coverage().Hit(Situation::kDiedWithAJob, jobs.dropped);
-    cluster->coverage().Hit(Situation::kTasksReordered, cluster->node(i).workers().reordered());
     cluster->coverage().Hit(Situation::kTornTailAtARestart, node.torn_tails);
     cluster->coverage().Hit(Situation::kDiedWhileWriting, node.kills_during_write);
     cluster->coverage().Hit(Situation::kStoppedByItsDisk, node.disk_errors + node.engine_failures);

@@ -117,7 +117,6 @@ constexpr const char* kNames[] = {
     "a job ended after a later one",
     "a job held by a stalled disk",
     "a process died with a job under way",
-    "the tasks of a turn out of their order",
     "a torn tail at a restart",
     "a process died while it wrote its log",
     "[H-18] a process ended by its disk",

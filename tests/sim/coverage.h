@@ -120,11 +120,10 @@ enum class Situation : uint8_t {
   kTokenEndedWithItsParent,
   kRevokedTokenRefused,
   kUsersSharedARequestId,
-  // Jobs and tasks.
+  // Jobs.
   kJobOvertaken,
   kJobStalled,
   kDiedWithAJob,
-  kTasksReordered,
   // Processes.
   kTornTailAtARestart,
   kDiedWhileWriting,

@@ -44,7 +44,7 @@ ABSL_FLAG(bool, rollbacks, false, "also put stores back to older copies of their
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
 ABSL_FLAG(bool, contest, false, "every seed has five voters that keep electing, not just some");
 ABSL_FLAG(bool, trace, false, "print every event to standard error");
-ABSL_FLAG(bool, task_orders, false, "run each seed with two orders of tasks and compare the bytes");
+ABSL_FLAG(bool, task_orders, false, "another name for --twice");
 ABSL_FLAG(bool, twice, false, "run each seed twice and compare the hashes");
 ABSL_FLAG(bool, keep_going, true, "go on after a failing seed");
 ABSL_FLAG(bool, verbose, false, "one line per seed");
@@ -59,6 +59,8 @@ ABSL_FLAG(int, mutant, 0, "switch this deliberate fault on (only in //tests/muta
 
 namespace rasputin::sim {
 namespace {
+
+bool RunsTwice() { return absl::GetFlag(FLAGS_twice) || absl::GetFlag(FLAGS_task_orders); }
 
 struct Totals {
   uint64_t seeds = 0;
@@ -124,7 +126,6 @@ std::string ReplayCommand(const SimulationOptions& options) {
   if (absl::GetFlag(FLAGS_mutant) != 0) {
     command += " --mutant=" + std::to_string(absl::GetFlag(FLAGS_mutant));
   }
-  if (options.compare_task_orders) command += " --task_orders";
   return command + " --trace";
 }
 
@@ -269,7 +270,7 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   if (absl::GetFlag(FLAGS_rollbacks)) options.adjust = DrawRollbacks;
   options.placement = absl::GetFlag(FLAGS_placement);
   options.contest = absl::GetFlag(FLAGS_contest);
-  options.compare_task_orders = absl::GetFlag(FLAGS_task_orders);
+  options.hashes_bytes = RunsTwice();
   options.trace = absl::GetFlag(FLAGS_trace);
   for (const std::string& name : absl::GetFlag(FLAGS_without)) options.without.insert(name);
   options.stores_max = absl::GetFlag(FLAGS_stores);
@@ -321,7 +322,7 @@ int Main() {
     const SimulationOptions options = OptionsFromFlags(seed);
     running = options;
     Report report = Simulate(options);
-    if (absl::GetFlag(FLAGS_twice)) {
+    if (RunsTwice()) {
       const Report again = Simulate(options);
       if (again.hash != report.hash && !report.violation.has_value()) {
         report.violation = Violation{"Determinism", "a second run of the seed had another hash"};

@@ -126,7 +126,6 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
   ports.observer = this;
   ports.clock = this;
   ports.readers = &readers_;
-  ports.workers = &workers_;
   if (options_.bulk.has_value()) {
     auto opened = kv::BulkEngine::Open(*options_.bulk, &engine_, bulk_disk_.files());
     if (!opened.ok()) return opened.status();
@@ -510,7 +509,7 @@ void Node::RunJobs() {
 }
 
 void Node::HashRows() {
-  if (options_.task_order) scheduler_->Hash(kv::StateHash(engine_, "", "").value_or(0));
+  if (options_.hashes_bytes) scheduler_->Hash(kv::StateHash(engine_, "", "").value_or(0));
 }
 
 void Node::RequestLeaseTurn() {
@@ -690,7 +689,7 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
   const uint64_t id = next_waiter_++;
   auto waiter = std::make_unique<Waiter>();
   waiter->reply = [this, reply = std::move(reply)](range::Response response) {
-    if (options_.task_order) scheduler_->Hash(std::string(response.body));
+    if (options_.hashes_bytes) scheduler_->Hash(std::string(response.body));
     reply(std::move(response));
   };
   request.completion = waiter.get();
@@ -768,7 +767,7 @@ std::vector<range::ReplicaStatus> Node::ListReplicas() const {
 }
 
 void Node::Send(range::StoreId to, std::vector<consensus::Message> messages) {
-  if (options_.task_order) scheduler_->Hash(std::string(consensus::wire::EncodeFrame(messages)));
+  if (options_.hashes_bytes) scheduler_->Hash(std::string(consensus::wire::EncodeFrame(messages)));
   listener_->SendGroupMessages(options_.number, static_cast<int>(to.value()) - 1,
                                std::move(messages));
 }

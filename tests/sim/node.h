@@ -1,7 +1,7 @@
 // One simulated machine: a disk, an engine, clocks, and a process that runs the real Store.
 //
 // Plays the parts that threads play in the server: the executor (turns), the log writer (one job at
-// a time, each takes simulated time), the store lease thread, the readers and the workers. Every
+// a time, each takes simulated time), the store lease thread and the readers. Every
 // one of them may be paused, slow or killed at any event. Not responsible for what connects
 // machines (cluster.h). Not thread-safe.
 //
@@ -55,9 +55,8 @@ struct NodeOptions {
   ClockErrors clock;
   MachineSpeed speed;
   uint32_t cold_one_in = 0;  // See MemoryEngine::SetCold.
-  // If this is set, it changes the order of tasks and nothing else, and the run's hash also covers
-  // the bytes of messages, answers and rows.
-  std::optional<uint64_t> task_order;
+  // The run's hash also covers the bytes of messages, answers and rows.
+  bool hashes_bytes = false;
   bool front_end = false;      // The process has one, which takes calls and forwards.
   server::FrontOptions front;  // Seed and book are the node's own.
   // Connections are checked once a second, not for each request, so that long waits are normal.
@@ -191,8 +190,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   int number() const { return options_.number; }
   const Counters& counters() const { return counters_; }
   const range::DelayedReaders& readers() const { return readers_; }
-  const range::ShuffledWorkers& workers() const { return workers_; }
-  // Adds the rows to the run's hash; see NodeOptions::task_order.
+  // Adds the rows to the run's hash; see NodeOptions::hashes_bytes.
   void HashRows();
   // Of all processes so far.
   range::StoreCounters store_counters() const;
@@ -289,7 +287,6 @@ class Node : private range::Transport, private range::Observer, private range::C
   std::string scrubbed_to_;
   Random job_random_ = random_.Fork(1);
   range::DelayedReaders readers_{[this] { return DrawJobWait(); }};
-  range::ShuffledWorkers workers_{random_.Fork(2).Next() ^ options_.task_order.value_or(0)};
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
   server::VersionPort* versions_ = nullptr;

@@ -45,9 +45,7 @@ struct SimulationOptions {
   bool collections = false;   // See README.md.
   bool keyspaces = false;     // See README.md.
   bool trace = false;
-  // The seed runs with two orders of tasks. Different bytes violate "Task Order".
-  bool compare_task_orders = false;
-  std::optional<uint64_t> task_order;  // See NodeOptions. The comparison sets it.
+  bool hashes_bytes = false;  // See NodeOptions.
   // Changes what a seed of the safety mode drew, for hunts that need a situation; may be null.
   void (*adjust)(ClusterOptions*, WorkloadOptions*, FaultPlan*) = nullptr;
   // Does the same for a run with transactions.

@@ -157,27 +157,11 @@ TEST(Simulation, MakesProgressInFrozenTopologies) {
   }
 }
 
-TEST(Simulation, TheOrderOfTasksChangesNoByte) {
-  constexpr int kForkingSeeds = 6;
-  int forking_seeds = 0;
-  for (uint64_t seed = 1; seed <= 200 && forking_seeds < kForkingSeeds; ++seed) {
-    SimulationOptions options;
-    options.seed = seed;
-    options.compare_task_orders = true;
-    options.transactions = seed % 3 == 1;
-    options.collections = seed % 3 == 2;
-    options.length = seed % 3 == 0 ? 10 * kSecond : kTransactionsLength;
-    const Report report = Simulate(options);
-    ASSERT_FALSE(report.violation.has_value()) << Describe(options, report) << " --task_orders";
-    forking_seeds += report.situations[static_cast<size_t>(Situation::kTasksReordered)] > 0;
-  }
-  EXPECT_EQ(forking_seeds, kForkingSeeds);
-}
-
 TEST(Simulation, IsAFunctionOfItsSeed) {
   for (const uint64_t seed : {3, 14, 15, 92}) {
     SimulationOptions options;
     options.seed = seed;
+    options.hashes_bytes = true;
     options.length = 10 * kSecond;
     EXPECT_EQ(Simulate(options).hash, Simulate(options).hash) << "seed " << seed;
   }

@@ -473,23 +473,9 @@ Report SafetyRun::Go() {
   return std::move(report_);
 }
 
-Report CompareTaskOrders(SimulationOptions options) {
-  options.compare_task_orders = false;
-  options.task_order = 0;
-  const Report first = Simulate(options);
-  if (first.violation.has_value()) return first;
-  options.task_order = 1;
-  Report second = Simulate(options);
-  if (second.hash != first.hash && !second.violation.has_value()) {
-    second.violation = Violation{"Task Order", "another order of tasks gave other bytes"};
-  }
-  return second;
-}
-
 }  // namespace
 
 Report Simulate(const SimulationOptions& options) {
-  if (options.compare_task_orders) return CompareTaskOrders(options);
   if (options.collections || options.keyspaces) return collections::RunCollections(options);
   if (options.transactions) return transactions::RunTransactions(options);
   return options.liveness ? RunLiveness(options) : SafetyRun(options).Go();

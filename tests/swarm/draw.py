@@ -28,7 +28,7 @@ _FLAGS = {
     "flush-bytes": ("1MiB", "4MiB"), "table-bytes": ("1MiB",), "block-cache-bytes": ("1MiB",),
     "log-live-bytes-max": ("64MiB",), "log-cache-bytes": ("1MiB",), "change-ring-bytes": ("1MiB",),
     "store-dead-after-seconds": ("20",), "merge-age-seconds": ("10",), "executors": ("3",),
-    "split-pause-seconds": ("10",), "turn-threads": ("3",), "object-piece-bytes": ("64KiB",),
+    "split-pause-seconds": ("10",), "object-piece-bytes": ("64KiB",),
     "range-requests-max": ("256",), "lease-duration-ms": ("1000", "3000")}
 
 

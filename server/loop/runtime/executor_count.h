@@ -1,4 +1,4 @@
-// Chooses the number of threads if --executors or --turn-threads leaves that to the node.
+// Chooses the number of threads if --executors leaves that to the node.
 //
 // The functions are thread-safe.
 

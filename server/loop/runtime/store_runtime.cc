@@ -27,7 +27,6 @@ StoreRuntime::StoreRuntime(const Flags& flags, MetricsRegistry* registry, EventL
       disk_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
       turn_watch_(flags.storage_dir, std::chrono::milliseconds(flags.lease_duration_ms) / 2),
       readers_(static_cast<size_t>(std::ceil(UsableCores())), [this] { executor_.Wake(); }),
-      workers_(flags.turn_threads != 0 ? flags.turn_threads : ExecutorsFor(UsableCores())),
       loop_(registry, &recorder_, fatal_),
       executor_(&loop_),
       access_(&loop_),
@@ -51,8 +50,8 @@ void StoreRuntime::AddPoolMetrics(MetricsRegistry* registry) const {
       "rasputin_jobs_under_way", kJobsHelp, [this] { return readers_.counts().running; },
       "state=\"running\"");
   registry->AddCounterSource("rasputin_worker_tasks_total",
-                             "Tasks that the event loop handed to the threads of --turn-threads.",
-                             [this] { return workers_.tasks_taken(); });
+                             "Always 0. It remains for dashboards that name it.",
+                             [] { return uint64_t{0}; });
 }
 
 LeaseThread::Ports StoreRuntime::LeasePorts() {
@@ -95,7 +94,6 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
   ports.observer = &loop_;
   ports.clock = &loop_;
   ports.readers = &readers_;
-  ports.workers = &workers_;
   ports.crashes = crashes;
   ports.evidence = &evidence_;
   absl::StatusOr<std::unique_ptr<range::Store>> opened =

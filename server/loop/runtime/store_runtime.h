@@ -1,5 +1,5 @@
 // Owns the engine, the event loop and the threads that drive a store, and connects them. The
-// threads are the executors, the lease thread, the log writer, the readers and the workers.
+// threads are the executors, the lease thread, the log writer and the readers.
 //
 // The methods that change state are called one at a time, in the order in which they are declared.
 // Open and Attach are left out if the node never gets a store. Any thread may call Trouble and the
@@ -32,7 +32,6 @@
 #include "server/loop/turn/log_writer.h"
 #include "server/loop/turn/turn_watch.h"
 #include "server/os/background/reader_pool.h"
-#include "server/os/background/worker_pool.h"
 #include "server/os/disk/disk_engine.h"
 #include "server/os/disk/evidence_folder.h"
 #include "server/os/flags/flags.h"
@@ -102,7 +101,6 @@ class StoreRuntime {
   std::unique_ptr<DiskEngine> disk_;
   EvidenceFolder evidence_{storage_dir_};
   ReaderPool readers_;
-  WorkerPool workers_;
   EventLoop loop_;
   Executor executor_;
   LoopAccess access_;

@@ -612,9 +612,9 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
                          "Threads that serve the connections of clients; 0: half of the usable "
                          "cores, at least 1 and at most 8."));
-  flags.push_back(Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
-                         "Threads that share the writes of many ranges; 0: half of the usable "
-                         "cores, at least 1 and at most 8."));
+  flags.push_back(
+      Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
+             "Has no effect. It is accepted so that existing command lines keep working."));
   flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
                          "How long a stop waits for leaderships to be handed over."));
   flags.push_back(Switch("help", &Flags::help, "Shows this text."));

@@ -117,7 +117,7 @@ struct Flags {
   uint64_t connections_max = 16384;
   uint64_t metric_series_max = 1'000'000;
   uint64_t executors = 0;     // With 0, the number follows from the usable cores.
-  uint64_t turn_threads = 1;  // More have not been measured to gain. 0 chooses as above.
+  uint64_t turn_threads = 1;  // The flag is accepted and has no effect.
 
   // Back-pressure: what may wait, or be under way, at this node.
   uint64_t range_requests_max = 4096;

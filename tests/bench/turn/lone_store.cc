@@ -73,7 +73,7 @@ range::Request SetOf(size_t range, size_t key, std::string value) {
 
 }  // namespace
 
-LoneStore::LoneStore(const Load& load, kv::Engine* engine, kv::Workers* workers) : load_(load) {
+LoneStore::LoneStore(const Load& load, kv::Engine* engine) : load_(load) {
   for (size_t key = 0; key < load.keys; ++key) {
     std::string value(load.value_bytes, '\0');
     for (char& byte : value) byte = static_cast<char>(random_());
@@ -81,8 +81,7 @@ LoneStore::LoneStore(const Load& load, kv::Engine* engine, kv::Workers* workers)
   }
   std::shuffle(sets_.begin(), sets_.end(), random_);
   CHECK(range::Store::Bootstrap(&directory_, ManifestWith(load.ranges)).ok());
-  range::Ports ports{&directory_, engine, this, this, this};
-  ports.workers = workers;
+  const range::Ports ports{&directory_, engine, this, this, this};
   store_ = range::Store::Open({}, ports, Now()).value();
   while (store_->ListLed(Now()).size() <= load.ranges) {
     RunTurn();

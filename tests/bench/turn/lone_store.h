@@ -14,7 +14,6 @@
 
 #include "consensus/log/testing/memory_directory.h"
 #include "kv/engine/engine.h"
-#include "kv/engine/workers.h"
 #include "range/store.h"
 #include "range/types/ports.h"
 #include "range/types/request.h"
@@ -33,8 +32,8 @@ class LoneStore final : private range::Transport,
     size_t outstanding = 0;  // So many sets are under way.
   };
 
-  // Returns once the store serves all ranges. The engine and the workers must outlive the object.
-  LoneStore(const Load& load, kv::Engine* engine, kv::Workers* workers);
+  // Returns once the store serves all ranges. The engine must outlive the object.
+  LoneStore(const Load& load, kv::Engine* engine);
 
   // Submits sets of random keys, each with a new request id, and runs one turn.
   void Step();

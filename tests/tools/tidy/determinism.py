@@ -44,7 +44,7 @@ _MAY_USE = {
         r"|^server/front/(?:access/rights_holder|admission/answer_gauge)\.(?:h|cc)$"),
     # Their generators get their seeds as arguments.
     "randomness": re.compile(r"^server/front/transactions/attempt_numbers\.h$"
-                             r"|^range/testing/(?:seeded_ports\.h|test_cluster\.cc)$"),
+                             r"|^range/testing/test_cluster\.cc$"),
 }
 
 
