@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -66,11 +67,19 @@ enum class RowRole : uint8_t {
   kWrittenOnce = 2,
 };
 
+// The data rows that a command will get, as far as its body tells.
+struct RowForecast {
+  std::vector<std::string> engine_keys;
+  bool finds_more = true;  // It also reads rows that it finds through other rows.
+};
+
 class CollectionType {
  public:
   // `value` is the type's public message, which becomes rasputin.change.v1.Change.value.
   using ChangeVisitor =
       absl::FunctionRef<void(absl::string_view user_key, uint64_t version, std::string value)>;
+  using RowVisitor =
+      absl::FunctionRef<void(const std::string& user_key, const std::string& payload)>;
 
   // Returns whether the operation is this type's. The other functions get no others.
   virtual bool Owns(Operation operation) const = 0;
@@ -108,6 +117,39 @@ class CollectionType {
   // and versions.
   virtual absl::Status ListChanges(absl::string_view user_key, const RowView& row,
                                    ChangeVisitor visit) const = 0;
+
+  // [E-17] Returns whether one range holds the whole collection, however large or busy it is. That
+  // range still splits at its end, where the next collection begins.
+  virtual bool IsNeverSplit() const { return false; }
+  // Returns whether followers always have readers, and so must learn of each commit at once.
+  virtual bool IsReadAtFollowers() const { return false; }
+  // [E-9] Returns whether answers show a revision of the whole collection, which must never fall.
+  virtual bool HasRevisions() const { return false; }
+  // [C-1] Returns the size from which a value may go to a bulk file, given the store's threshold.
+  virtual uint64_t BulkValueBytesMin(uint64_t threshold_bytes) const { return threshold_bytes; }
+
+  // Lets the store fetch rows before it applies the command. Without a result, it tries it out.
+  virtual std::optional<RowForecast> ForecastRows(const RangeScope& /*scope*/,
+                                                  const Command& /*command*/) const {
+    return std::nullopt;
+  }
+  // Returns the size of the range's data, if the type keeps count of it.
+  virtual absl::StatusOr<std::optional<uint64_t>> CountedBytes(const RangeScope& /*scope*/,
+                                                               const Engine& /*engine*/) const {
+    return std::optional<uint64_t>();
+  }
+  // Gives the child of a split what the type keeps for each range.
+  virtual absl::Status OnSplit(uint64_t /*parent_id*/, uint64_t /*child_id*/,
+                               IndexedBatch* /*batch*/) const {
+    return absl::OkStatus();
+  }
+  // [E-16] Takes a recovered range past the revisions that its lost members may have made.
+  virtual absl::Status SkipLostRevisions(const RangeScope& /*scope*/,
+                                         IndexedBatch* /*batch*/) const {
+    return absl::OkStatus();
+  }
+  // Visits the rows with which a range begins anew at `version`, after all its replicas were lost.
+  virtual void ListRowsAfterLoss(uint64_t /*version*/, RowVisitor /*visit*/) const {}
 
  protected:
   ~CollectionType() = default;

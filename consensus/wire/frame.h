@@ -59,7 +59,7 @@ struct ForwardRequestId {
   uint64_t issued_at_ms = 0;
 };
 
-// The operation is numbered as in kv/format/command.h. A newer store may send any number.
+// The operation is numbered as in kv/format/operation.h. A newer store may send any number.
 using ForwardRequest = BasicForwardRequest<uint32_t, ForwardRequestId>;
 
 struct ForwardReply {

@@ -14,6 +14,7 @@
 #include "kv/etcd/keyspace_writer.h"
 #include "kv/etcd/transaction_planner.h"
 #include "kv/format/key.h"
+#include "kv/format/separation.h"
 #include "kv/format/wire.h"
 #include "kv/range_state/apply_once.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
@@ -118,7 +119,7 @@ class EtcdKeyspace final : public CollectionType {
     return AnswerKeyspaceRead(scope, read, engine);
   }
 
-  // A keyspace must not be split at the beginning of an item either: see TypeEntry::is_never_split.
+  // A keyspace must not be split at the beginning of an item either: see IsNeverSplit.
   absl::StatusOr<std::string> SplitPosition(const RangeScope&, absl::string_view, absl::string_view,
                                             const IndexedBatch&) const override {
     return std::string();
@@ -144,6 +145,41 @@ class EtcdKeyspace final : public CollectionType {
     }
     visit(user_key, row.version, list.SerializeAsString());
     return absl::OkStatus();
+  }
+
+  bool IsNeverSplit() const override { return true; }
+  // Followers serve watches and serializable reads.
+  bool IsReadAtFollowers() const override { return true; }
+  bool HasRevisions() const override { return true; }
+  uint64_t BulkValueBytesMin(uint64_t threshold_bytes) const override {
+    return KeyspaceValueBytesMin(threshold_bytes);
+  }
+
+  std::optional<RowForecast> ForecastRows(const RangeScope& scope,
+                                          const Command& command) const override {
+    RowForecast forecast;
+    forecast.finds_more = ListKeyspaceRowsRead(scope, command, &forecast.engine_keys);
+    return forecast;
+  }
+
+  // The count covers all keys and values that are not swept.
+  absl::StatusOr<std::optional<uint64_t>> CountedBytes(const RangeScope& scope,
+                                                       const Engine& engine) const override {
+    const absl::StatusOr<storage::v1::KeyspaceState> state = ReadKeyspaceState(scope, engine);
+    if (!state.ok()) return state.status();
+    return std::optional<uint64_t>(state->bytes());
+  }
+
+  absl::Status SkipLostRevisions(const RangeScope& scope, IndexedBatch* batch) const override {
+    return SkipKeyspaceRevisions(scope, scope.floor, kSkippedRevisions, batch);
+  }
+
+  // [E-16] Nobody knows the last revision of a lost keyspace. No keyspace makes a revision in each
+  // microsecond, so the time in that unit lies above it. It stays below 2^53 for two centuries.
+  void ListRowsAfterLoss(uint64_t version, RowVisitor visit) const override {
+    KeyspaceStateRow state;
+    state.JumpTo(kSkippedRevisions + (version >> 16) * 1000);
+    visit(KeyspaceStateKey(), state.Encode());
   }
 };
 

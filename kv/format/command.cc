@@ -30,59 +30,6 @@ constexpr size_t kChecksumEnd = 7;
 // A header has three single bytes (format, operation, flags), a checksum and at most 11 varints.
 constexpr size_t kHeaderBytesMax = kChecksumEnd + 11 * 10;
 
-bool IsMutation(uint8_t operation) {
-  switch (static_cast<Operation>(operation)) {
-    case Operation::kSet:
-    case Operation::kCas:
-    case Operation::kDelete:
-    case Operation::kBatch:
-    case Operation::kCommit:
-    case Operation::kPrepare:
-    case Operation::kCheck:
-    case Operation::kResolve:
-    case Operation::kEnd:
-    case Operation::kClose:
-    case Operation::kClientLeaseGrant:
-    case Operation::kClientLeaseEnd:
-    case Operation::kSessionSweep:
-    case Operation::kLogAppend:
-    case Operation::kLogTrim:
-    case Operation::kLogRemove:
-    case Operation::kObjectPut:
-    case Operation::kObjectDelete:
-    case Operation::kObjectBegin:
-    case Operation::kObjectProlong:
-    case Operation::kObjectPiece:
-    case Operation::kObjectAbandon:
-    case Operation::kObjectCollect:
-    case Operation::kObjectForget:
-    case Operation::kRecord:
-    case Operation::kRollUp:
-    case Operation::kDeleteSeries:
-    case Operation::kKeyspaceWrite:
-    case Operation::kKeyspaceCompact:
-    case Operation::kKeyspaceSweep:
-    case Operation::kKeyspaceGrant:
-    case Operation::kKeyspaceRevoke:
-    case Operation::kKeyspaceExpire:
-    case Operation::kKeyspaceLoad:
-    case Operation::kSplit:
-    case Operation::kMeta:
-    case Operation::kMergeBegin:
-    case Operation::kFreeze:
-    case Operation::kMerge:
-    case Operation::kMergeAbandon:
-    case Operation::kThaw:
-    case Operation::kMergeEnd:
-    case Operation::kDropRange:
-    case Operation::kHash:
-    case Operation::kVerdict:
-      return true;
-    default:
-      return false;
-  }
-}
-
 bool TakeVarint(absl::string_view* in, uint64_t* value) {
   const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
   if (next != nullptr) in->remove_prefix(next - in->begin());
@@ -104,7 +51,7 @@ uint32_t ChecksumOfCommand(absl::string_view head, const absl::Cord& rest, size_
 }  // namespace
 
 absl::Cord EncodeCommand(const Command& command) {
-  CHECK(IsMutation(static_cast<uint8_t>(command.operation)))
+  CHECK(IsWrite(command.operation))
       << "operation " << static_cast<int>(command.operation) << " never belongs in a log";
   std::string header;
   header.reserve(kHeaderBytesMax);
@@ -171,7 +118,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
                                                    "; this program knows format ", kFormat,
                                                    ": is it older?"));
   }
-  if (!IsMutation(operation)) {
+  if (!IsWrite(static_cast<Operation>(operation))) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
                                                    " and flags ", flags,
                                                    ", which this program does not know"));

@@ -68,10 +68,7 @@ absl::Status ListAppends(const LogKeyParts& key, const RowView& row,
 
 class Log final : public CollectionType {
  public:
-  bool Owns(Operation operation) const override {
-    return operation == Operation::kLogRead || operation == Operation::kLogAppend ||
-           operation == Operation::kLogTrim || operation == Operation::kLogRemove;
-  }
+  bool Owns(Operation operation) const override { return FamilyOf(operation) == Family::kLog; }
 
   absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                 IndexedBatch* batch) const override {

@@ -293,10 +293,7 @@ class Execution {
 
 class Objects final : public CollectionType {
  public:
-  bool Owns(Operation operation) const override {
-    return operation == Operation::kObjectRead ||
-           (operation >= Operation::kObjectPut && operation <= Operation::kObjectForget);
-  }
+  bool Owns(Operation operation) const override { return FamilyOf(operation) == Family::kObject; }
 
   absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                 IndexedBatch* batch) const override {

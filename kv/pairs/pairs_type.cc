@@ -35,10 +35,7 @@ bool KeepsTooMuch(const RangeScope& scope, const Command& command, const ParsedR
 
 class Pairs final : public CollectionType {
  public:
-  bool Owns(Operation operation) const override {
-    return operation == Operation::kGet || operation == Operation::kScan ||
-           (operation >= Operation::kSet && operation <= Operation::kBatch);
-  }
+  bool Owns(Operation operation) const override { return FamilyOf(operation) == Family::kPairs; }
 
   absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                 IndexedBatch* batch) const override {

@@ -40,9 +40,7 @@ std::string OmitValues(absl::string_view message, int depth, uint32_t omitted_fi
 }  // namespace
 
 std::string BriefOutcome(Operation kind, absl::string_view outcome) {
-  if (kind != Operation::kCas && kind != Operation::kDelete && kind != Operation::kCommit) {
-    return std::string(outcome);
-  }
+  if (!HasTrait(kind, Trait::kReturnsValues)) return std::string(outcome);
   return OmitValues(outcome, kind == Operation::kCommit ? kCommitDepth : 0, kOmittedByWriteField);
 }
 

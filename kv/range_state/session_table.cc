@@ -31,9 +31,7 @@ bool ProvesFresh(const SessionCache::Slots* slots, uint64_t sequence) {
 }
 
 // Votes and receipts are written again, and a merge joins the receipts in the slots.
-bool IsFinalOutcome(Operation kind) {
-  return kind != Operation::kPrepare && kind != Operation::kRecord;
-}
+bool IsFinalOutcome(Operation kind) { return !HasTrait(kind, Trait::kRevisable); }
 
 // A range deletion slows all reads and hastens a flush, and each OTLP export is a client with few
 // outcomes. So those are deleted singly.

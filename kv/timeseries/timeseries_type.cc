@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -12,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "api/timeseries/series.h"
 #include "kv/timeseries/series_commands.h"
+#include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_page.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
@@ -23,8 +25,7 @@ namespace {
 class Type final : public CollectionType {
  public:
   bool Owns(Operation operation) const override {
-    return operation == Operation::kRecord || operation == Operation::kRollUp ||
-           operation == Operation::kDeleteSeries || operation == Operation::kTimeseriesRead;
+    return FamilyOf(operation) == Family::kTimeseries;
   }
 
   absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
@@ -33,6 +34,25 @@ class Type final : public CollectionType {
       return ApplyDeleteSeries(scope, command, batch);
     return command.operation == Operation::kRecord ? ApplyRecord(scope, command, batch)
                                                    : ApplyRollUp(scope, command, batch);
+  }
+
+  // Most cells read only the head of their series, and most commands are too large for a trial.
+  std::optional<RowForecast> ForecastRows(const RangeScope& scope,
+                                          const Command& command) const override {
+    if (command.operation != Operation::kRecord) return std::nullopt;
+    RowForecast forecast;
+    storage::v1::RecordCommand record;
+    if (!record.ParseFromString(std::string(command.body))) return forecast;
+    absl::string_view last;
+    for (const storage::v1::RecordedCell& cell : record.cells()) {
+      if (std::exchange(last, cell.series()) == cell.series()) continue;
+      forecast.engine_keys.push_back(DataKey(scope.collection_id, cell.series()));
+    }
+    return forecast;
+  }
+
+  absl::Status OnSplit(uint64_t parent_id, uint64_t child_id, IndexedBatch* batch) const override {
+    return InheritMetricCounts(parent_id, child_id, batch);
   }
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {

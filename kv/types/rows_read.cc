@@ -3,12 +3,12 @@
 #include "kv/types/rows_read.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "kv/etcd/keyspace_commands.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/window.h"
@@ -16,8 +16,8 @@
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
+#include "kv/types/table.h"
 #include "rasputin/storage/v1/history.pb.h"
-#include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::kv {
@@ -31,36 +31,25 @@ class RowLister {
         keeps_history_(scope.window != nullptr && scope.window->IsOpen(command.version)) {}
 
   RowsRead List() {
-    switch (command_.operation) {
-      case Operation::kSet:
-      case Operation::kCas:
-      case Operation::kDelete:
-      case Operation::kBatch:
+    const Operation operation = command_.operation;
+    switch (FamilyOf(operation)) {
+      case Family::kPairs:
         AddPairs();
         break;
-      case Operation::kCommit:
-        AddCommit();
+      case Family::kTransactions:
+        if (operation == Operation::kCommit) AddCommit();
+        if (operation == Operation::kPrepare) AddPrepare();
+        if (operation == Operation::kResolve) AddResolve();
         break;
-      case Operation::kPrepare:
-        AddPrepare();
-        break;
-      case Operation::kResolve:
-        AddResolve();
-        break;
-      case Operation::kClose:
+      case Family::kHistory:
         AddGarbage();
         break;
-      case Operation::kRecord:
-        AddRecord();
-        break;
-      case Operation::kClientLeaseGrant:
-      case Operation::kClientLeaseEnd:
-      case Operation::kSessionSweep:
+      case Family::kClientLeases:
+      case Family::kSessions:
         read_.finds_more = true;
         break;
       default:
-        read_.finds_more = IsOfItems(command_.operation);
-        if (IsOfKeyspaces(command_.operation)) AddKeyspace();
+        if (const CollectionType* type = FindOwner(operation)) AddItems(*type);
     }
     return std::move(read_);
   }
@@ -99,23 +88,12 @@ class RowLister {
     }
   }
 
-  void AddKeyspace() {
+  void AddItems(const CollectionType& type) {
+    std::optional<RowForecast> forecast = type.ForecastRows(scope_, command_);
+    read_.finds_more = !forecast.has_value() || forecast->finds_more;
+    if (!forecast.has_value()) return;
     if (command_.session) AddRequestId(*command_.session);
-    std::vector<std::string> keys;
-    read_.finds_more = ListKeyspaceRowsRead(scope_, command_, &keys);
-    for (std::string& key : keys) read_.rows.push_back({std::move(key)});
-  }
-
-  // Most cells read only the head of their series, and most commands are too large for a trial.
-  void AddRecord() {
-    if (command_.session) AddRequestId(*command_.session);
-    const auto record = Parse<storage::v1::RecordCommand>();
-    absl::string_view last;
-    for (const storage::v1::RecordedCell& cell : record.cells()) {
-      if (std::exchange(last, cell.series()) == cell.series()) continue;
-      read_.rows.push_back({DataKey(scope_.collection_id, cell.series())});
-    }
-    read_.finds_more = true;
+    for (std::string& key : forecast->engine_keys) read_.rows.push_back({std::move(key)});
   }
 
   void AddCommit() {

@@ -8,7 +8,6 @@
 
 #include "kv/changes/row_slice.h"
 #include "kv/collection_type.h"
-#include "kv/etcd/keyspace_type.h"
 #include "kv/format/item_key.h"
 #include "kv/types/table.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -46,13 +45,13 @@ absl::Status Count(KeySpan span, const Engine& engine, storage::v1::SurveyResult
 
 bool IsNeverSplit(int id) {
   const TypeEntry* entry = FindType(id);
-  return entry != nullptr && entry->is_never_split;
+  return entry != nullptr && entry->get().IsNeverSplit();
 }
 
 absl::StatusOr<std::string> NearestSplitKey(const RangeScope& scope, absl::string_view user_key,
                                             const IndexedBatch& rows) {
   if (scope.item_type == nullptr || user_key == scope.start) return std::string(user_key);
-  if (scope.item_type == &KeyspaceType()) return std::string(scope.start);  // [E-17]
+  if (scope.item_type->IsNeverSplit()) return std::string(scope.start);  // [E-17]
   const std::optional<ItemKeyParts> item = ParseItemKey(user_key);
   if (!item.has_value()) return ItemKey(NameAfter(user_key));
   if (item->position.empty()) return std::string(user_key);
@@ -75,10 +74,10 @@ absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& reques
     absl::StatusOr<std::string> key = NearestSplitKey(scope, read.key(), IndexedBatch(engine));
     if (!key.ok()) return key.status();
     result.set_key(*std::move(key));
-  } else if (scope.item_type == &KeyspaceType()) {
-    const absl::StatusOr<storage::v1::KeyspaceState> state = ReadKeyspaceState(scope, *engine);
-    if (!state.ok()) return state.status();
-    result.set_bytes(state->bytes());
+  } else if (const auto counted = TypeOf(scope).CountedBytes(scope, *engine); !counted.ok()) {
+    return counted.status();
+  } else if (const std::optional<uint64_t> bytes = *counted) {
+    result.set_bytes(*bytes);
   } else if (read.count()) {
     if (absl::Status status = Count(span, *engine, &result); !status.ok()) return status;
   } else {

@@ -25,8 +25,8 @@ bool IsNeverSplit(int id);
 absl::StatusOr<std::string> NearestSplitKey(const RangeScope& scope, absl::string_view user_key,
                                             const IndexedBatch& rows);
 
-// Answers an encoded storage.v1.SurveyRead. For a keyspace of etcd, an estimate and a count both
-// give the exact size of all its keys and values that are not swept.
+// Answers an encoded storage.v1.SurveyRead. If the type keeps count of its bytes, an estimate and a
+// count both give that number.
 absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& request, Engine* engine);
 
 }  // namespace rasputin::kv

@@ -16,14 +16,17 @@ namespace {
 using Keys = TypeEntry::Keys;
 
 constexpr TypeEntry kTypes[] = {
-    {type::v1::COLLECTION_TYPE_KV, "kv", Keys::kPlain, 1, PairsType},
+    {type::v1::COLLECTION_TYPE_KV, "kv", Keys::kPlain, 1, PairsType, /*cluster_version=*/1},
     // Leases are stored as pairs. Their commands reach ranges of all types, to delete leased rows.
-    {type::v1::COLLECTION_TYPE_CLIENT_LEASES, "client-leases", Keys::kPlain, 1, PairsType},
-    {type::v1::COLLECTION_TYPE_LOG, "log", Keys::kItems, 4, LogType},
-    {type::v1::COLLECTION_TYPE_OBJECT, "object", Keys::kItems, 4, ObjectType},
-    {type::v1::COLLECTION_TYPE_TIMESERIES, "timeseries", Keys::kItems, 4, TimeseriesType},
+    {type::v1::COLLECTION_TYPE_CLIENT_LEASES, "client-leases", Keys::kPlain, 1, PairsType,
+     /*cluster_version=*/3},
+    {type::v1::COLLECTION_TYPE_LOG, "log", Keys::kItems, 4, LogType, /*cluster_version=*/4},
+    {type::v1::COLLECTION_TYPE_OBJECT, "object", Keys::kItems, 4, ObjectType,
+     /*cluster_version=*/4},
+    {type::v1::COLLECTION_TYPE_TIMESERIES, "timeseries", Keys::kItems, 4, TimeseriesType,
+     /*cluster_version=*/4},
     {type::v1::COLLECTION_TYPE_ETCD, "etcd", Keys::kItems, 4, KeyspaceType,
-     /*is_never_split=*/true},
+     /*cluster_version=*/6, /*has_own_port=*/true},
 };
 
 }  // namespace
@@ -43,6 +46,18 @@ std::string NameOfType(type::v1::CollectionType id) {
 bool HasItems(type::v1::CollectionType id) {
   const TypeEntry* entry = FindType(id);
   return entry != nullptr && entry->keys == Keys::kItems;
+}
+
+bool HasOwnPort(type::v1::CollectionType id) {
+  const TypeEntry* entry = FindType(id);
+  return entry != nullptr && entry->has_own_port;
+}
+
+const CollectionType* FindOwner(Operation operation) {
+  for (const TypeEntry& entry : kTypes) {
+    if (entry.get().Owns(operation)) return &entry.get();
+  }
+  return nullptr;
 }
 
 const CollectionType& TypeOf(const RangeScope& scope) {

@@ -19,21 +19,24 @@ struct TypeEntry {
 
   type::v1::CollectionType id;
   const char* name;
-  // Types with items need cluster version 4, and the descriptors of their ranges name them.
+  // The descriptors of ranges name their type only if it has items.
   Keys keys;
   // By default its ranges split at so many times the store's size threshold. Bytes in bulk files
   // are not compacted, so larger ranges cost no more.
   uint64_t split_size_factor;
   const CollectionType& (*get)();
-  // One range holds the whole collection, however large or busy it is. That range still splits at
-  // its end, where the next collection begins.
-  bool is_never_split = false;
+  uint32_t cluster_version;  // Collections of the type can be created from this version on.
+  // Each collection takes a slot, which gives it a port of its own at every node.
+  bool has_own_port = false;
 };
 
 // Takes a CollectionType. Returns null if it is not set or not known.
 const TypeEntry* FindType(int id);
 std::string NameOfType(type::v1::CollectionType id);
 bool HasItems(type::v1::CollectionType id);
+bool HasOwnPort(type::v1::CollectionType id);
+// Returns the type that executes the operation, or null if no type does.
+const CollectionType* FindOwner(Operation operation);
 
 // Returns the type of a range.
 const CollectionType& TypeOf(const RangeScope& scope);

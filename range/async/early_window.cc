@@ -9,7 +9,6 @@
 
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
-#include "range/types/merge.h"
 
 namespace rasputin::range {
 namespace {
@@ -24,13 +23,7 @@ constexpr uint64_t kBoundSlot = kSessionSlots + 1;
 
 // Returns whether the operation may change the generation or lock keys.
 bool MayRefuseLaterCommands(Operation operation) {
-  return operation == Operation::kSplit || operation == Operation::kPrepare ||
-         IsMergeStep(operation);
-}
-
-bool HasOneSequence(Operation operation) {
-  return operation == Operation::kSet || operation == Operation::kCas ||
-         operation == Operation::kDelete;
+  return kv::HasTrait(operation, kv::Trait::kBarrier);
 }
 
 }  // namespace
@@ -110,7 +103,7 @@ void EarlyWindow::UseSlotsOf(const kv::Command& command,
   std::vector<kv::RequestId> ids;
   if (answer.has_value()) {
     ids = IdsUsedBy(command, *answer);
-  } else if (HasOneSequence(command.operation)) {
+  } else if (kv::HasTrait(command.operation, kv::Trait::kOneSequence)) {
     ids = {*command.session};
   } else if (kv::ParsedRequest batch;
              command.operation == Operation::kBatch &&

@@ -7,6 +7,7 @@
 
 #include "kv/client_leases/lease_keys.h"
 #include "kv/client_leases/lease_rows.h"
+#include "kv/etcd/keyspace_type.h"
 #include "kv/history/row_reader.h"
 #include "kv/range_state/range_scope.h"
 #include "range/client_leases/countdowns.h"
@@ -54,6 +55,10 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Apply(consensus::Instant now, con
                                                      const kv::RangeScope& scope,
                                                      const kv::Command& command,
                                                      kv::IndexedBatch* edits) {
+  if (kv::IsOfKeyspaces(command.operation)) {
+    OnKeyspaceCommand(now, term, command);
+    return kv::KeyspaceType().Apply(scope, command, edits);
+  }
   if (countdowns_ != nullptr && countdowns_->term() < term) countdowns_.reset();
   ClientLeaseResult result;
   if (command.operation == kv::Operation::kClientLeaseGrant) {
@@ -88,6 +93,15 @@ absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Apply(consensus::Instant now, con
     }
   }
   return ToOutcome(status, result);
+}
+
+absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Answer(const Moment& moment,
+                                                      const kv::RangeScope& scope,
+                                                      kv::Operation operation,
+                                                      const absl::Cord& request,
+                                                      const kv::Engine& engine) {
+  return kv::IsOfKeyspaces(operation) ? ReadKeyspace(moment, scope, request, engine)
+                                      : Read(moment, scope, request, engine);
 }
 
 absl::StatusOr<kv::Outcome> ClientLeaseKeeper::Read(const Moment& moment,

@@ -47,19 +47,23 @@ class ClientLeaseKeeper {
   ClientLeaseKeeper();
   ~ClientLeaseKeeper();
 
-  // Applies a kClientLeaseGrant or kClientLeaseEnd from a log entry of `term`. `now` affects only
-  // the counting. An error status stops the replica [H-18].
+  // Applies a command with Trait::kCountdowns from a log entry of `term`. `now` affects only the
+  // counting. An error status stops the replica [H-18].
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,
                                     const kv::RangeScope& scope, const kv::Command& command,
                                     kv::IndexedBatch* edits);
+  // Executes a read with Trait::kCountdowns, through Read or ReadKeyspace.
+  absl::StatusOr<kv::Outcome> Answer(const Moment& moment, const kv::RangeScope& scope,
+                                     kv::Operation operation, const absl::Cord& request,
+                                     const kv::Engine& engine);
   // Executes a kClientLeaseRead, which the caller treats as any linearizable read [H-10].
   absl::StatusOr<kv::Outcome> Read(const Moment& moment, const kv::RangeScope& scope,
                                    const absl::Cord& request, const kv::Engine& engine);
   // Call this after each split and each merge, with the new bounds.
   void OnBoundsChanged(const kv::RangeScope& scope);
 
-  // Call this for each grant, revocation and load of a keyspace that is applied from a log entry of
-  // `term`. Any other command only frees the countdowns of an earlier term.
+  // Apply calls this for the commands of a keyspace. All but grants, revocations and loads only
+  // free the countdowns of an earlier term.
   void OnKeyspaceCommand(consensus::Instant now, consensus::Term term, const kv::Command& command);
   // Executes a kKeyspaceLeaseRead, as Read does.
   absl::StatusOr<kv::Outcome> ReadKeyspace(const Moment& moment, const kv::RangeScope& scope,

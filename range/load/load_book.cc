@@ -18,8 +18,7 @@ constexpr uint32_t kAnswerStrideMax = 16;
 
 // The directory is served like any other range.
 bool IsLoad(kv::Operation operation) {
-  return kv::IsOfClients(operation) || operation == kv::Operation::kMeta ||
-         operation == kv::Operation::kMetaRead;
+  return kv::IsOfClients(operation) || kv::FamilyOf(operation) == kv::Family::kMeta;
 }
 
 // A batch is divided among the halves of a split, so its bounds say nothing about where to split.

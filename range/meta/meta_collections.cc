@@ -71,7 +71,7 @@ absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string
 // is taken or none is free, or else an empty string. A keyspace that is being dropped keeps its
 // slot, because nodes may still listen for it.
 absl::StatusOr<std::string> SettleSlot(const kv::IndexedBatch& batch, Collection* collection) {
-  if (collection->type() != type::v1::COLLECTION_TYPE_ETCD) return std::string();
+  if (!kv::HasOwnPort(collection->type())) return std::string();
   std::map<uint32_t, std::string> owners;
   absl::Status parsed;
   const absl::Status read =
@@ -160,10 +160,8 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   }
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  const uint32_t needed = wanted.type() == type::v1::COLLECTION_TYPE_ETCD
-                              ? kKeyspacesClusterVersion
-                              : kCollectionsClusterVersion;
-  const bool has_items = *version >= needed && kv::HasItems(wanted.type());
+  const bool has_items =
+      kv::HasItems(wanted.type()) && *version >= kv::FindType(wanted.type())->cluster_version;
   if (!is_for_leases && !has_items && wanted.type() != type::v1::COLLECTION_TYPE_KV) {
     return Refusal(
         kv::OutcomeCode::kInvalidArgument,
@@ -226,8 +224,7 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   if (quota == 0 || quota > collection.options().quota_bytes()) collection.clear_over_quota();
   *collection.mutable_options() = command.options();
   const uint32_t slot_number = (*found)->options().keyspace().slot_number();
-  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD &&
-      command.options().keyspace().slot_number() == 0) {
+  if (kv::HasOwnPort(collection.type()) && command.options().keyspace().slot_number() == 0) {
     collection.mutable_options()->mutable_keyspace()->set_slot_number(slot_number);
   }
   const absl::StatusOr<std::string> obstacle = SettleSlot(*batch, &collection);

@@ -13,8 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kv/client_leases/lease_keys.h"
-#include "kv/etcd/keyspace_rows.h"
-#include "kv/etcd/skipped_revisions.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "kv/types/table.h"
@@ -243,7 +241,12 @@ class LossPlanner {
     made->lost.set_collection(collection.name());
     if (kv::HasItems(collection.type())) range->set_collection_type(collection.type());
     if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) EndLeases(made);
-    if (collection.type() == type::v1::COLLECTION_TYPE_ETCD) ContinueRevisions(made);
+    if (const kv::TypeEntry* entry = kv::FindType(collection.type())) {
+      entry->get().ListRowsAfterLoss(version_,
+                                     [made](const std::string& key, const std::string& payload) {
+                                       PutRow(key, payload, made);
+                                     });
+    }
     ContinuePartition(made);
   }
 
@@ -270,14 +273,6 @@ class LossPlanner {
         PutRow(kv::AttachmentKey(leased.lease_id(), leased.key()), "", made);
       }
     }
-  }
-
-  // [E-16] Nobody knows the last revision of a lost keyspace. No keyspace makes a revision in each
-  // microsecond, so the time in that unit lies above it. It stays below 2^53 for two centuries.
-  void ContinueRevisions(NewRange* made) const {
-    kv::KeyspaceStateRow state;
-    state.JumpTo(kv::kSkippedRevisions + (version_ >> 16) * 1000);
-    PutRow(kv::KeyspaceStateKey(), state.Encode(), made);
   }
 
   // Without a head the partition would begin at offset 0 again, whose key lies in another range.

@@ -14,17 +14,6 @@
 #include "range/replica/refusals.h"
 
 namespace rasputin::range {
-namespace {
-
-// These leave a tombstone for each key. The others delete spans, or finish what was begun.
-bool DeletesSingleKeys(kv::Operation operation) {
-  using kv::Operation;
-  return operation == Operation::kDelete || operation == Operation::kBatch ||
-         operation == Operation::kCommit || operation == Operation::kPrepare ||
-         operation == Operation::kDeleteSeries;
-}
-
-}  // namespace
 
 bool HasFullDisk(const ReplicaContext& context) {
   const kv::BulkValues* bulk = context.ports->engine->bulk();
@@ -82,7 +71,8 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
   if (growth == kv::Growth::kNone) {
     kv::BulkValues* bulk = context.ports->engine->bulk();
-    if (bulk == nullptr || !DeletesSingleKeys(request.operation) || bulk->HasRoomForTombstones())
+    if (bulk == nullptr || !kv::HasTrait(request.operation, kv::Trait::kTombstones) ||
+        bulk->HasRoomForTombstones())
       return std::nullopt;
     Response refusal =
         refuse("is full, and its deletions have not freed their space yet: further ones",

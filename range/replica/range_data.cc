@@ -9,20 +9,17 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "kv/etcd/keyspace_type.h"
 #include "kv/history/close.h"
 #include "kv/history/rewind.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
 #include "kv/range_state/session_table.h"
 #include "kv/range_state/session_transfer.h"
-#include "kv/timeseries/series_counts.h"
 #include "kv/txn/txn_commands.h"
 #include "kv/types/range_rewind.h"
 #include "kv/types/table.h"
 #include "range/types/descriptor.h"
 #include "rasputin/storage/v1/history.pb.h"
-#include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::range {
 
@@ -93,36 +90,27 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
   scope_.unconfirmed_ms = command.unconfirmed_ms;
   scope_.lead_ms = kv::LeadMsOf(command.session.value_or(kv::RequestId()), command.version >> 16,
                                 command.unconfirmed_ms);
-  switch (command.operation) {
-    case kv::Operation::kPrepare:
-      if (locks_ == nullptr) SetLocks(std::make_unique<kv::LockTable>());
-      [[fallthrough]];
-    case kv::Operation::kCommit:
-    case kv::Operation::kCheck:
-    case kv::Operation::kResolve:
-    case kv::Operation::kEnd: {
+  switch (kv::FamilyOf(command.operation)) {
+    case kv::Family::kTransactions: {
+      if (command.operation == kv::Operation::kPrepare && locks_ == nullptr) {
+        SetLocks(std::make_unique<kv::LockTable>());
+      }
       absl::StatusOr<kv::Outcome> outcome = kv::ApplyTxn(scope_, command, batch);
       FreeLocksIfEmpty();
       return outcome;
     }
-    case kv::Operation::kKeyspaceGrant:
-    case kv::Operation::kKeyspaceRevoke:
-    case kv::Operation::kKeyspaceExpire:
-    case kv::Operation::kKeyspaceWrite:
-    case kv::Operation::kKeyspaceLoad:
-      client_leases_.OnKeyspaceCommand(now, term, command);
-      return kv::TypeOf(scope_).Apply(scope_, command, batch);
-    case kv::Operation::kClose:
+    case kv::Family::kHistory:
       return kv::ApplyClose(scope_, command, batch);
-    case kv::Operation::kClientLeaseGrant:
-    case kv::Operation::kClientLeaseEnd:
-      return client_leases_.Apply(now, term, scope_, command, batch);
-    case kv::Operation::kSessionSweep: {
+    case kv::Family::kSessions: {
       const absl::StatusOr<bool> more = kv::SessionTable(scope_, command.version, batch).Sweep();
       if (!more.ok()) return more.status();
       return kv::Outcome{kv::OutcomeCode::kOk, absl::Cord(*more ? "more" : ""), ""};
     }
     default:
+      if (kv::HasTrait(command.operation, kv::Trait::kCountdowns) &&
+          !kv::IsOfOtherType(scope_, command.operation)) {
+        return client_leases_.Apply(now, term, scope_, command, batch);
+      }
       return kv::TypeOf(scope_).Apply(scope_, command, batch);
   }
 }
@@ -130,8 +118,8 @@ absl::StatusOr<kv::Outcome> RangeData::Apply(consensus::Instant now, consensus::
 absl::Status RangeData::Split(const RangeDescriptor& child, kv::IndexedBatch* batch) {
   if (child.collection_id() != scope_.collection_id) return absl::OkStatus();
   window_.Split(child.range_id(), batch);
-  if (child.collection_type() == type::v1::COLLECTION_TYPE_TIMESERIES) {
-    absl::Status status = kv::InheritMetricCounts(scope_.range_id, child.range_id(), batch);
+  if (const kv::TypeEntry* type = kv::FindType(child.collection_type())) {
+    absl::Status status = type->get().OnSplit(scope_.range_id, child.range_id(), batch);
     if (!status.ok()) return status;
   }
   if (locks_ == nullptr) return absl::OkStatus();
@@ -158,8 +146,8 @@ void RangeData::Drop(kv::IndexedBatch* batch) {
 }
 
 absl::Status RangeData::SkipLostRevisions(kv::IndexedBatch* batch) {
-  if (scope_.item_type != &kv::KeyspaceType() || descriptor_->dropped()) return absl::OkStatus();
-  return kv::SkipKeyspaceRevisions(scope_, scope_.floor, kv::kSkippedRevisions, batch);
+  if (descriptor_->dropped()) return absl::OkStatus();
+  return kv::TypeOf(scope_).SkipLostRevisions(scope_, batch);
 }
 
 // The rows of the meta range have no versions, and a dropped range has none at all.

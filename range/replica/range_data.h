@@ -68,7 +68,7 @@ class RangeData {
   // Applies a command on rows, locks or the window, from a log entry of `term`.
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,
                                     const kv::Command& command, kv::IndexedBatch* batch);
-  // [E-16] Takes a keyspace past the revisions that lost members may have made.
+  // [E-16] Takes the collection past the revisions that lost members may have made.
   absl::Status SkipLostRevisions(kv::IndexedBatch* batch);
   // These prepare rows, sessions and window for a floor that falls to `version` [T-60]. The second
   // takes what the work of the first has carried.

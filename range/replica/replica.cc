@@ -172,8 +172,7 @@ void Replica::Submit(const ClockReading& now, Request request, std::vector<Answe
     answers->push_back(
         {request.completion, Refuse(Outcome::kDeadlineExceeded,
                                     "the deadline passed before the request was taken up")});
-  } else if (request.operation == kv::Operation::kChanges ||
-             request.operation == kv::Operation::kWatch) {
+  } else if (kv::HasTrait(request.operation, kv::Trait::kFeed)) {
     context_->changes->Submit(now, this, std::move(request));
   } else if (!kv::IsWrite(request.operation)) {
     SubmitRead(now, std::move(request), answers);
@@ -197,9 +196,9 @@ void Replica::QueryBindingIfDue(const ClockReading& now) {
 // Nobody waits for followers to apply a change of rows or locks, unless they have readers.
 consensus::Announce Replica::AnnouncementOf(const ClockReading& now,
                                             const kv::Command& command) const {
-  const bool on_rows = command.operation <= kv::Operation::kEnd || kv::IsOfItems(command.operation);
-  // The watches and serializable reads of a keyspace are served by its followers.
-  const bool has_readers = kv::IsOfKeyspaces(command.operation) ||
+  const bool on_items = kv::IsOfItems(command.operation);
+  const bool on_rows = on_items || kv::IsOfKeys(command.operation);
+  const bool has_readers = (on_items && kv::TypeOf(scope()).IsReadAtFollowers()) ||
                            now.boot < followers_read_until_ ||
                            data_.window().IsOpen(command.version);
   return on_rows && !has_readers ? consensus::Announce::kLazily : consensus::Announce::kAtOnce;
@@ -384,7 +383,7 @@ void Replica::RecordLoad(const ClockReading& now, const Request& request,
   work.writes = kv::IsWrite(request.operation);
   work.bytes = bytes;
   // Requests to the meta range have no keys.
-  if (request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead) {
+  if (kv::FamilyOf(request.operation) != kv::Family::kMeta) {
     work.first_key = request.first_key;
     work.last_key = last_key;
   }

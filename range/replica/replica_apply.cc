@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/engine/bulk_values.h"
-#include "kv/format/separation.h"
 #include "kv/range_state/session_transfer.h"
 #include "kv/txn/dead_runs.h"
 #include "kv/types/survey.h"
@@ -22,6 +21,7 @@
 #include "range/replica/refusals.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
+#include "range/types/merge.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -29,9 +29,7 @@ namespace {
 
 bool MayFillBulkFiles(const consensus::Entry& entry, const kv::RangeScope& scope,
                       const kv::BulkValues& bulk) {
-  const uint64_t bytes_min = bulk.value_bytes_min();
-  const bool is_keyspace = kv::TypeOf(scope).Owns(kv::Operation::kKeyspaceWrite);
-  return entry.payload.size() >= (is_keyspace ? kv::KeyspaceValueBytesMin(bytes_min) : bytes_min);
+  return entry.payload.size() >= kv::TypeOf(scope).BulkValueBytesMin(bulk.value_bytes_min());
 }
 
 bool MayChangeLocks(kv::Operation operation) {
@@ -143,7 +141,7 @@ absl::StatusOr<bool> Replica::TryApply(const kv::Command& command, const consens
 }
 
 void Replica::ReportApplied(const consensus::Entry& entry, kv::Operation operation) {
-  if (operation <= kv::Operation::kEnd) context_->keys_applied_at = context_->turn_began;
+  if (kv::IsOfKeys(operation)) context_->keys_applied_at = context_->turn_began;
   if (kv::IsOfItems(operation)) context_->item_bytes_applied += entry.payload.size();
   context_->ports->observer->OnApplied(range(), entry.index, entry.term, entry.payload);
   if (!Leads()) context_->loads->OnFollowed(entry.payload.size());
@@ -174,20 +172,13 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   const consensus::Entry& entry,
                                                   kv::IndexedBatch* batch, ApplyResults* results) {
   if (IsRewind(command.operation, command.body)) return ApplyRewind(command, batch);
+  if (IsMergeStep(command.operation)) return ApplyMergeStep(command, batch, results);
   switch (command.operation) {
     case kv::Operation::kSplit:
       return ApplySplit(command, ProposedHere(entry, command), batch, results);
     case kv::Operation::kMeta:
       CHECK_EQ(range().value(), kMetaRangeId) << "a meta command in another range";
       return ApplyMetaCommand(command.body, batch, (command.version >> 16) / 1000);
-    case kv::Operation::kMergeBegin:
-    case kv::Operation::kFreeze:
-    case kv::Operation::kMerge:
-    case kv::Operation::kMergeAbandon:
-    case kv::Operation::kThaw:
-    case kv::Operation::kMergeEnd:
-    case kv::Operation::kDropRange:
-      return ApplyMergeStep(command, batch, results);
     case kv::Operation::kCommit:
     case kv::Operation::kPrepare: {
       const auto plan = [&] {

@@ -61,8 +61,8 @@ Response Replica::RefuseForValue(const std::string& key) const {
 // a batch that is never written.
 std::optional<Response> Replica::RefuseByDamage(const kv::Command& command) {
   if (!context_->damaged->Touches(descriptor_)) return std::nullopt;
-  const bool reads_rows =
-      kv::IsOfClients(command.operation) || command.operation == kv::Operation::kClientLeaseEnd;
+  const bool reads_rows = kv::IsOfClients(command.operation) ||
+                          kv::FamilyOf(command.operation) == kv::Family::kClientLeases;
   // While the engine stalls, the store refuses all writes anyway.
   if (!reads_rows || !IsWritten()) return std::nullopt;
   RangeData data(&descriptor_, scope().floor);

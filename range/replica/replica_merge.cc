@@ -55,9 +55,8 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
   const bool other_collection =
       !absl::StartsWith(request.first_key, CollectionPrefix(descriptor_.collection_id()));
   // Checks, resolves and ends pass, because only the log can tell them that no lock is left.
-  const bool needs_rows = kv::IsOfClients(operation) || operation == Operation::kClose ||
-                          operation == Operation::kClientLeaseEnd ||
-                          operation == Operation::kSurvey;
+  const bool needs_rows =
+      kv::IsOfClients(operation) || kv::HasTrait(operation, kv::Trait::kNeedsRows);
   if (needs_rows && (descriptor_.dropped() || other_collection) &&
       !IsRewind(operation, request.body)) {
     // A replica that lags may only have missed the split or the claim that created the collection.

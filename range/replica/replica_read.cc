@@ -99,8 +99,7 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   scope.clock = read.clock;
   scope.scan_passes_max = context_->scan_passes_max;
   scope.empty_spans = context_->empty_spans;
-  if (read.request.operation != Operation::kClientLeaseRead &&
-      read.request.operation != Operation::kKeyspaceLeaseRead) {
+  if (!kv::HasTrait(read.request.operation, kv::Trait::kCountdowns)) {
     return ExecuteRead(scope, read.request.operation, body, engine);
   }
   ClientLeaseKeeper::Moment moment;
@@ -109,19 +108,13 @@ absl::StatusOr<kv::Outcome> Replica::Execute(const PendingRequest& read) {
   moment.generation = Generation(descriptor_.generation());
   moment.settled = Leads() && applied_.term == moment.term.value();
   moment.clock_rate_error_max = context_->clock_rate_error_max;
-  if (read.request.operation == Operation::kKeyspaceLeaseRead) {
-    return data_.client_leases().ReadKeyspace(moment, scope, body, engine);
-  }
-  return data_.client_leases().Read(moment, scope, body, engine);
+  return data_.client_leases().Answer(moment, scope, read.request.operation, body, engine);
 }
 
 std::optional<absl::StatusOr<kv::Outcome>> Replica::TryRead(
     const ClockReading& now, PendingRequest* read, std::shared_ptr<const RangeView>* view) {
   // These reads move the countdowns of leases, so they can be neither repeated nor copied.
-  if (read->request.operation == Operation::kClientLeaseRead ||
-      read->request.operation == Operation::kKeyspaceLeaseRead) {
-    return Execute(*read);
-  }
+  if (kv::HasTrait(read->request.operation, kv::Trait::kCountdowns)) return Execute(*read);
   const consensus::Term term = group_->core().term();
   if (read->cold != nullptr && read->cold->stage == ColdRead::Stage::kDone) {
     const std::shared_ptr<ColdRead> cold = std::exchange(read->cold, nullptr);
@@ -167,8 +160,7 @@ absl::StatusOr<bool> Replica::Serve(const ClockReading& now, PendingRequest* rea
   }
   const Request& request = read->request;
   // Reads of many rows are timed, because their cost depends on deleted entries.
-  const bool timed = request.operation == Operation::kScan ||
-                     request.operation == Operation::kTxnRead || kv::IsOfItems(request.operation);
+  const bool timed = kv::HasTrait(request.operation, kv::Trait::kManyRows);
   const Instant began = timed ? context_->ports->clock->Now().boot : Instant();
   // A job has read an older view than the replica has by now.
   const bool by_job = read->cold != nullptr && read->cold->stage == ColdRead::Stage::kDone;

@@ -88,30 +88,27 @@ bool WritesInto(const std::vector<Claim>& writer, const std::vector<Claim>& othe
 kv::Claims ClaimsOf(const PendingRequest& pending, const kv::LockTable* locks, uint64_t floor) {
   const Request& request = pending.request;
   kv::Claims claims;
-  switch (request.operation) {
-    case Operation::kGet:
-    case Operation::kSet:
-    case Operation::kCas:
-    case Operation::kDelete:
-    case Operation::kBatch:
-      claims.claims = ClaimsOfPairs(request);
+  switch (kv::FamilyOf(request.operation)) {
+    case kv::Family::kPairs:
+      if (request.operation != Operation::kScan) {
+        claims.claims = ClaimsOfPairs(request);
+      } else if (locks != nullptr) {
+        claims.claims = ClaimsOfScan(pending, *locks, floor);
+      }
       break;
-    case Operation::kClientLeaseEnd:
-      // A command with several keys does not wait, but leaves the locked ones out.
-      if (request.first_key == request.last_key) {
+    case kv::Family::kClientLeases:
+      // An end with several keys does not wait, but leaves the locked ones out.
+      if (request.operation == Operation::kClientLeaseEnd &&
+          request.first_key == request.last_key) {
         claims.claims.push_back({LockKind::kWrite, WithoutCollection(request.first_key), {}});
       }
       break;
-    case Operation::kLogAppend:
-    case Operation::kLogTrim:
-    case Operation::kLogRemove:
-      claims.claims.push_back({LockKind::kWrite, kv::HeadKeyOfLogCommand(request.body), {}});
-      break;
-    case Operation::kLogRead:
-      if (locks != nullptr) claims.claims = ClaimsOfLogRead(request, *locks);
-      break;
-    case Operation::kScan:
-      if (locks != nullptr) claims.claims = ClaimsOfScan(pending, *locks, floor);
+    case kv::Family::kLog:
+      if (kv::IsWrite(request.operation)) {
+        claims.claims.push_back({LockKind::kWrite, kv::HeadKeyOfLogCommand(request.body), {}});
+      } else if (locks != nullptr) {
+        claims.claims = ClaimsOfLogRead(request, *locks);
+      }
       break;
     default:
       claims = kv::ClaimsOf(request.operation, request.body, request.id);

@@ -20,7 +20,7 @@ constexpr uint64_t kLargeWritesMax = 32;
 
 void BulkGate::Submit(const ClockReading& now, Request&& request) {
   const auto is_large = [&] {
-    return request.operation != kv::Operation::kRecord &&
+    return !kv::HasTrait(request.operation, kv::Trait::kSmallRows) &&
            request.body.size() * kLargeWritesMax >= options_->bulk_beside_keys_bytes;
   };
   const auto same_range = [&](const Held& held) { return held.request.range == request.range; };

@@ -53,7 +53,7 @@ void PaceGate::Submit(const ClockReading& now, Request&& request) {
   const kv::Operation operation = request.operation;
   // A lease must not outlast its time [T-61].
   const bool may_wait = kv::IsWrite(operation) && kv::IsOfClients(operation) &&
-                        operation != kv::Operation::kKeyspaceExpire;
+                        !kv::HasTrait(operation, kv::Trait::kUrgent);
   const Replica* const replica = may_wait ? replicas_->Find(request.range) : nullptr;
   if (replica == nullptr) return next_->Submit(now, std::move(request));
   const uint64_t collection = replica->descriptor().collection_id();

@@ -8,6 +8,7 @@
 
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
+#include "kv/types/table.h"
 #include "range/types/read_permit.h"
 
 namespace rasputin::range {
@@ -19,15 +20,15 @@ void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaCont
   const consensus::Core& core = replica->group().core();
   kv::ParsedRequest parsed;
   const RangeDescriptor& descriptor = replica->descriptor();
-  const bool is_keyspace = descriptor.collection_type() == type::v1::COLLECTION_TYPE_ETCD;
-  if (!is_keyspace && !kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
+  const bool has_revisions = kv::TypeOf(replica->scope()).HasRevisions();
+  if (!has_revisions && !kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
 
   // With make_shared, the replica's weak pointer would keep the memory of an ended permit.
   const std::shared_ptr<ReadPermit> permit = std::make_unique<ReadPermit>();
   permit->engine = context.ports->engine;
   permit->range = replica->range();
   permit->generation = descriptor.generation();
-  if (is_keyspace) {
+  if (has_revisions) {
     auto& shown = context.shown_directly[descriptor.collection_id()];
     if (shown == nullptr) shown = std::make_shared<std::atomic<uint64_t>>(0);
     permit->keyspace = {context.cluster_id, context.store, core.term(), shown};

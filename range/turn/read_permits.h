@@ -13,8 +13,8 @@
 namespace rasputin::range {
 
 // Gives the observer a permit, unless the replica has one that holds. The replica must just have
-// served the encoded GetRequest `get` by lease, in the turn that began at `now`. For a keyspace,
-// any read by lease will do, and `get` is ignored.
+// served the encoded GetRequest `get` by lease, in the turn that began at `now`. For a type with
+// revisions, any read by lease will do, and `get` is ignored.
 void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaContext& context,
                      Replica* replica);
 // Revokes the permit unless the lease still covers it. Call it before the group's messages leave,

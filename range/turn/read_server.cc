@@ -55,12 +55,11 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
     const bool same_range = read.generation.value() == replica.descriptor().generation();
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
       replica.RecordRead(now, after, read);
-      if (read.by_lease && request.operation == kv::Operation::kGet) {
+      if (read.by_lease && kv::HasTrait(request.operation, kv::Trait::kEarnsPermit)) {
         GrantReadPermit(now, request.body, replicas_->context(), &replica);
-      } else if (read.by_lease && request.operation == kv::Operation::kKeyspaceRead) {
-        GrantReadPermit(now, /*get=*/{}, replicas_->context(), &replica);
       }
-      if (request.operation == kv::Operation::kKeyspaceChanges && held_.Hold(now, &read)) continue;
+      if (kv::HasTrait(request.operation, kv::Trait::kAwaitsNews) && held_.Hold(now, &read))
+        continue;
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
       replica.RequeueRead(std::move(read));

@@ -26,8 +26,7 @@ RequestIntake::RequestIntake(Observer* observer, VersionClock* versions, const W
 
 void RequestIntake::Submit(const ClockReading& now, Request request) {
   Replica* replica = replicas_->Find(request.range);
-  const bool bounded =
-      request.operation != kv::Operation::kMeta && request.operation != kv::Operation::kMetaRead;
+  const bool bounded = kv::FamilyOf(request.operation) != kv::Family::kMeta;
   const auto fits = [&](const RangeDescriptor& descriptor) {
     return descriptor.generation() == request.generation.value() &&
            (!bounded || (Contains(descriptor, request.first_key) &&

@@ -213,9 +213,7 @@ absl::StatusOr<RangeDescriptor> Decoded(
 
 }  // namespace
 
-bool IsMergeStep(kv::Operation operation) {
-  return operation >= kv::Operation::kMergeBegin && operation <= kv::Operation::kDropRange;
-}
+bool IsMergeStep(kv::Operation operation) { return kv::FamilyOf(operation) == kv::Family::kMerges; }
 
 std::set<uint64_t> StoresOf(const RangeDescriptor& descriptor) {
   std::set<uint64_t> stores;

@@ -19,7 +19,7 @@ namespace rasputin::range {
 
 using RangeDescriptor = type::v1::RangeDescriptor;
 
-// Returns true for the operations from kMergeBegin to kDropRange.
+// Returns true for the operations that merge or drop ranges.
 bool IsMergeStep(kv::Operation operation);
 
 // Returns the stores of all replicas. Only ranges on the same stores merge.

@@ -21,6 +21,7 @@
 #include "consensus/core/types.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
+#include "kv/types/table.h"
 #include "range/store.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
@@ -69,7 +70,7 @@ std::vector<type::v1::Collection> KeyspacesToSave(const Flags& flags,
   std::vector<type::v1::Collection> keyspaces;
   if (flags.etcd_port_first == 0) return keyspaces;
   router.VisitCollections([&keyspaces](const type::v1::Collection& collection) {
-    if (collection.type() == type::v1::COLLECTION_TYPE_ETCD) keyspaces.push_back(collection);
+    if (kv::HasOwnPort(collection.type())) keyspaces.push_back(collection);
   });
   return keyspaces;
 }

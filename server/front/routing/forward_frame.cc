@@ -1,10 +1,11 @@
 // See forward_frame.h.
 //
-// Operations and outcomes are numbered as in kv/format/command.h and range/types/request.h. The
+// Operations and outcomes are numbered as in kv/format/operation.h and range/types/request.h. The
 // numbers never change.
 
 #include "server/front/routing/forward_frame.h"
 
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -15,72 +16,11 @@ namespace wire = consensus::wire;
 namespace {
 
 bool IsKnownOperation(uint32_t number) {
-  switch (static_cast<kv::Operation>(number)) {
-    case kv::Operation::kNone:
-    case kv::Operation::kGet:
-    case kv::Operation::kScan:
-    case kv::Operation::kMetaRead:
-    case kv::Operation::kSurvey:
-    case kv::Operation::kComparisonRead:
-    case kv::Operation::kSet:
-    case kv::Operation::kCas:
-    case kv::Operation::kDelete:
-    case kv::Operation::kBatch:
-    case kv::Operation::kChanges:
-    case kv::Operation::kWatch:
-    case kv::Operation::kTxnRead:
-    case kv::Operation::kClientLeaseRead:
-    case kv::Operation::kCommit:
-    case kv::Operation::kPrepare:
-    case kv::Operation::kCheck:
-    case kv::Operation::kResolve:
-    case kv::Operation::kEnd:
-    case kv::Operation::kClose:
-    case kv::Operation::kClientLeaseGrant:
-    case kv::Operation::kClientLeaseEnd:
-    case kv::Operation::kSessionSweep:
-    case kv::Operation::kLogRead:
-    case kv::Operation::kLogAppend:
-    case kv::Operation::kLogTrim:
-    case kv::Operation::kLogRemove:
-    case kv::Operation::kObjectRead:
-    case kv::Operation::kObjectPut:
-    case kv::Operation::kObjectDelete:
-    case kv::Operation::kObjectBegin:
-    case kv::Operation::kObjectProlong:
-    case kv::Operation::kObjectPiece:
-    case kv::Operation::kObjectAbandon:
-    case kv::Operation::kObjectCollect:
-    case kv::Operation::kObjectForget:
-    case kv::Operation::kTimeseriesRead:
-    case kv::Operation::kRecord:
-    case kv::Operation::kRollUp:
-    case kv::Operation::kDeleteSeries:
-    case kv::Operation::kKeyspaceRead:
-    case kv::Operation::kKeyspaceChanges:
-    case kv::Operation::kKeyspaceLeaseRead:
-    case kv::Operation::kKeyspaceWrite:
-    case kv::Operation::kKeyspaceCompact:
-    case kv::Operation::kKeyspaceSweep:
-    case kv::Operation::kKeyspaceGrant:
-    case kv::Operation::kKeyspaceRevoke:
-    case kv::Operation::kKeyspaceExpire:
-    case kv::Operation::kKeyspaceLoad:
-    case kv::Operation::kSplit:
-    case kv::Operation::kMeta:
-    case kv::Operation::kMergeBegin:
-    case kv::Operation::kFreeze:
-    case kv::Operation::kMerge:
-    case kv::Operation::kMergeAbandon:
-    case kv::Operation::kThaw:
-    case kv::Operation::kMergeEnd:
-    case kv::Operation::kDropRange:
-      return number <= 255;
-    case kv::Operation::kHash:
-    case kv::Operation::kVerdict:
-      break;  // Only the leader's own store proposes these.
-  }
-  return false;
+  if (number > UINT8_MAX) return false;
+  const auto operation = static_cast<kv::Operation>(number);
+  if (operation == kv::Operation::kNone) return true;
+  return kv::FamilyOf(operation) != kv::Family::kNone &&
+         !kv::HasTrait(operation, kv::Trait::kLocal);
 }
 
 }  // namespace
