@@ -8,6 +8,8 @@
 
 #include <algorithm>
 
+#include "api/base/random/splitmix64.h"
+
 namespace rasputin::client {
 
 bool OutcomeIsUnknown(Failure failure) {
@@ -19,14 +21,7 @@ bool SafeToRetry(Failure failure, bool repeatable) {
   return repeatable || !OutcomeIsUnknown(failure);
 }
 
-uint64_t Backoff::NextRandom() {
-  // SplitMix64 (Steele, Lea, Flood 2014): one addition and three mixing steps per number.
-  random_ += 0x9e3779b97f4a7c15u;
-  uint64_t z = random_;
-  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-  z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-  return z ^ (z >> 31);
-}
+uint64_t Backoff::NextRandom() { return api::NextSplitMix64(&random_); }
 
 RetryDecision Backoff::Next(const AttemptResult& result) {
   CHECK_GT(options_.backoff_min.count(), 0);

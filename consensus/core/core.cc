@@ -7,20 +7,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/base/random/splitmix64.h"
 #include "consensus/core/core_impl.h"
 #include "consensus/core/prefetch.h"
 
 namespace rasputin::consensus {
-namespace {
-
-// One step of splitmix64: enough for timers and nonces, and the same everywhere.
-uint64_t Mix(uint64_t x) {
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ULL;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111ebULL;
-  return x ^ (x >> 31);
-}
-
-}  // namespace
 
 Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const LogView* log,
                  const LeaseView* leases, const ClockReading& now)
@@ -32,7 +23,7 @@ Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const 
       applied_(initial.applied),
       handed_out_(initial.applied),
       now_(now),
-      random_state_(Mix(options.seed) ^ Mix(options.self.value() + 0x9e3779b97f4a7c15ULL)),
+      random_state_(api::MixBits(options.seed) ^ api::SplitMix64(options.self.value())),
       written_term_(initial.hard_state.term),
       next_nonce_(0) {
   CHECK(options.self.IsSet() && options.self_store.IsSet());
@@ -42,7 +33,8 @@ Core::Impl::Impl(const CoreOptions& options, const InitialState& initial, const 
   CHECK(options.election_delay_min > Duration::zero() &&
         options.election_delay_min < options.election_delay_max);
   // Nonces and attempts of an earlier core must not be accepted: they start at a random place.
-  next_nonce_ = (Random() ^ Mix(static_cast<uint64_t>(now.boot.time_since_epoch().count()))) >> 1;
+  next_nonce_ =
+      (Random() ^ api::MixBits(static_cast<uint64_t>(now.boot.time_since_epoch().count()))) >> 1;
   attempt_ = next_nonce_;
   // A log that ends in a term above one's own could still be overwritten by a leader of a lower
   // one. Only a snapshot leaves such a log; whoever voted in that term has it on record already.
@@ -161,10 +153,7 @@ StoreId Core::Impl::LeaderStoreHint() const {
   return store;
 }
 
-uint64_t Core::Impl::Random() {
-  random_state_ += 0x9e3779b97f4a7c15ULL;
-  return Mix(random_state_);
-}
+uint64_t Core::Impl::Random() { return api::NextSplitMix64(&random_state_); }
 
 Duration Core::Impl::RandomBetween(Duration min, Duration max) {
   const uint64_t span = static_cast<uint64_t>(std::max<int64_t>(1, (max - min).count()));
@@ -172,8 +161,8 @@ Duration Core::Impl::RandomBetween(Duration min, Duration max) {
 }
 
 bool Core::Impl::GoesBefore(ReplicaId a, ReplicaId b) const {
-  const uint64_t range = Mix(options_.range.value());
-  return Mix(range + a.value()) < Mix(range + b.value());
+  const uint64_t range = api::MixBits(options_.range.value());
+  return api::MixBits(range + a.value()) < api::MixBits(range + b.value());
 }
 
 void Core::Impl::StopDamaged() {

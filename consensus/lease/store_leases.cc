@@ -17,6 +17,7 @@
 #include <set>
 #include <utility>
 
+#include "api/base/random/splitmix64.h"
 #include "consensus/lease/clock_watch.h"
 #include "consensus/lease/grantor.h"
 #include "consensus/lease/holder.h"
@@ -30,24 +31,16 @@ constexpr Instant kNever{Duration(int64_t{1} << 62)};
 // An epoch that a peer may ask us to exceed; higher ones are noise, not counters.
 constexpr Epoch kEpochMax{uint64_t{1} << 62};
 
-// Mixes bits well enough that nonces of different processes do not meet (splitmix64's finaliser).
-uint64_t Mix(uint64_t x) {
-  x += 0x9e3779b97f4a7c15;
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
-
 // Nonces prove that a peer heard *this* process, so their start depends on all that tells processes
 // of one store apart.
 uint64_t NonceSeed(const LeaseOptions& options, const DurableLeases& durable,
                    const ClockReading& now) {
-  uint64_t seed = Mix(options.seed);
+  uint64_t seed = api::SplitMix64(options.seed);
   for (uint64_t part : {options.self.value(), durable.epoch_counter.value(),
                         static_cast<uint64_t>(now.boot.time_since_epoch().count()),
                         static_cast<uint64_t>(now.raw.time_since_epoch().count()),
                         static_cast<uint64_t>(now.wall_us)}) {
-    seed = Mix(seed ^ part);
+    seed = api::SplitMix64(seed ^ part);
   }
   return seed;
 }
@@ -404,7 +397,7 @@ void StoreLeases::Impl::OnRequest(const ClockReading& now, StoreId from,
   Pair& pair = PairOf(from);
   const Epoch lowest_before = pair.grantor.lowest_accepted();
   uint64_t nonce = 0;
-  while (nonce == 0) nonce = Mix(next_nonce_++);
+  while (nonce == 0) nonce = api::SplitMix64(next_nonce_++);
   // Without peers of its own, a store proves its disk when it is asked: it may be about to become a
   // member of a range.
   if (!HasPeers()) AskForProbeIfDue(now);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/random/splitmix64.h"
 #include "range/types/formats.h"
 #include "range/types/rollback.h"
 
@@ -26,10 +27,7 @@ uint64_t SequenceNote(uint64_t store) { return 2 * store + 1; }
 
 // Adds `value` to a hash, with the finaliser of splitmix64. The result is never 0.
 uint64_t FoldIn(uint64_t hash, uint64_t value) {
-  uint64_t x = hash * 0x9e3779b97f4a7c15 + value;
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return (x ^ (x >> 31)) | 1;
+  return api::MixBits(hash * api::kSplitMix64Step + value) | 1;
 }
 
 uint64_t DrawIncarnation(uint64_t seed, const ClockReading& now, uint64_t sequence) {

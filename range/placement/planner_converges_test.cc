@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/base/random/splitmix64.h"
 #include "range/placement/planner.h"
 
 namespace rasputin::range {
@@ -17,16 +18,10 @@ namespace {
 using consensus::RangeId;
 using consensus::StoreId;
 
-// SplitMix64: the same on every machine.
 class Random {
  public:
-  explicit Random(uint64_t seed) : state_(seed * 0x9e3779b97f4a7c15) {}
-  uint64_t Below(uint64_t n) {
-    uint64_t x = state_ += 0x9e3779b97f4a7c15;
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-    return (x ^ (x >> 31)) % n;
-  }
+  explicit Random(uint64_t seed) : state_(seed * api::kSplitMix64Step) {}
+  uint64_t Below(uint64_t n) { return api::NextSplitMix64(&state_) % n; }
 
  private:
   uint64_t state_;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/random/splitmix64.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "range/meta/meta_rows.h"
@@ -59,14 +60,7 @@ class Run {
   }
 
  private:
-  // SplitMix64.
-  size_t Pick(size_t bound) {
-    random_ += 0x9e3779b97f4a7c15;
-    uint64_t bits = random_;
-    bits = (bits ^ (bits >> 30)) * 0xbf58476d1ce4e5b9;
-    bits = (bits ^ (bits >> 27)) * 0x94d049bb133111eb;
-    return static_cast<size_t>((bits ^ (bits >> 31)) % bound);
-  }
+  size_t Pick(size_t bound) { return static_cast<size_t>(api::NextSplitMix64(&random_) % bound); }
 
   void Wrong(std::string what) {
     if (wrong_.empty()) wrong_ = std::move(what);

@@ -7,7 +7,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "tests/sim/random.h"
+#include "api/base/random/splitmix64.h"
 
 namespace rasputin::sim {
 namespace {
@@ -25,7 +25,7 @@ constexpr Index kBirthIndex(1);
 uint64_t HashOf(const absl::Cord& bytes) {
   uint64_t hash = 0xcbf29ce484222325;
   for (const char c : bytes.Chars()) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return MixBits(hash);
+  return api::MixBits(hash);
 }
 
 }  // namespace

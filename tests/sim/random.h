@@ -9,20 +9,16 @@
 #include <cmath>
 #include <cstdint>
 
-namespace rasputin::sim {
+#include "api/base/random/splitmix64.h"
 
-inline uint64_t MixBits(uint64_t x) {
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
+namespace rasputin::sim {
 
 // SplitMix64.
 class Random {
  public:
-  explicit Random(uint64_t seed) : state_(MixBits(seed + 0x9e3779b97f4a7c15)) {}
+  explicit Random(uint64_t seed) : state_(api::SplitMix64(seed)) {}
 
-  uint64_t Next() { return MixBits(state_ += 0x9e3779b97f4a7c15); }
+  uint64_t Next() { return api::NextSplitMix64(&state_); }
   // Uniform in [0, n); n > 0. The bias is below n / 2^64.
   uint64_t Below(uint64_t n) { return Next() % n; }
   // Uniform in [low, high].
@@ -38,7 +34,9 @@ class Random {
     return static_cast<int64_t>(micros) * 1000;
   }
   // A generator of its own for `tag`; does not move this one.
-  Random Fork(uint64_t tag) const { return Random(state_ ^ MixBits(tag + 0x632be59bd9b4e019)); }
+  Random Fork(uint64_t tag) const {
+    return Random(state_ ^ api::MixBits(tag + 0x632be59bd9b4e019));
+  }
 
  private:
   uint64_t state_;

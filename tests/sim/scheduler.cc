@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "tests/sim/random.h"
+#include "api/base/random/splitmix64.h"
 
 namespace rasputin::sim {
 
@@ -46,7 +46,7 @@ void Scheduler::RunUntil(RealTime end) {
   if (!stopped_) now_ = std::max(now_, end);
 }
 
-void Scheduler::Hash(uint64_t value) { hash_ = MixBits(hash_ ^ value) + 0x9e3779b97f4a7c15; }
+void Scheduler::Hash(uint64_t value) { hash_ = api::MixBits(hash_ ^ value) + api::kSplitMix64Step; }
 
 void Scheduler::Hash(const std::string& text) {
   uint64_t word = text.size();

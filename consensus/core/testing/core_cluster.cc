@@ -6,6 +6,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/random/splitmix64.h"
 
 namespace rasputin::consensus {
 namespace {
@@ -18,7 +19,7 @@ StoreId StoreAt(int i) { return StoreId(static_cast<uint64_t>(i) + 101); }
 }  // namespace
 
 CoreCluster::CoreCluster(const ClusterOptions& options)
-    : options_(options), random_state_(options.seed * 0x9e3779b97f4a7c15ULL), loss_(options.loss) {
+    : options_(options), random_state_(options.seed * api::kSplitMix64Step), loss_(options.loss) {
   const auto n = static_cast<size_t>(std::max(options_.replicas, options_.stores));
   cut_.assign(n, std::vector<bool>(n, false));
   nodes_.resize(n);
@@ -59,13 +60,7 @@ Configuration CoreCluster::MakeConfiguration() const {
   return configuration;
 }
 
-uint64_t CoreCluster::Random(uint64_t below) {
-  random_state_ += 0x9e3779b97f4a7c15ULL;
-  uint64_t x = random_state_;
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ULL;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111ebULL;
-  return (x ^ (x >> 31)) % below;
-}
+uint64_t CoreCluster::Random(uint64_t below) { return api::NextSplitMix64(&random_state_) % below; }
 
 void CoreCluster::AddToHash(uint64_t value) { hash_ = (hash_ ^ value) * 1099511628211ULL; }
 

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/base/random/splitmix64.h"
 #include "consensus/lease/lease_table.h"
 #include "consensus/lease/store_leases.h"
 #include "consensus/lease/testing/lease_trace.h"
@@ -85,13 +86,7 @@ class LeaseModel::Impl {
     }
   };
 
-  // SplitMix64 gives the same numbers on every platform.
-  uint64_t Draw() {
-    uint64_t x = random_ += 0x9e3779b97f4a7c15;
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-    return x ^ (x >> 31);
-  }
+  uint64_t Draw() { return api::NextSplitMix64(&random_); }
   bool Chance(double p) { return static_cast<double>(Draw() >> 11) < p * 9007199254740992.0; }
   RealTime Between(RealTime low, RealTime high) {  // Both bounds are inclusive.
     return low + static_cast<RealTime>(Draw() % static_cast<uint64_t>(high - low + 1));

@@ -14,20 +14,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/random/splitmix64.h"
 
 namespace rasputin::consensus::log {
 namespace {
 
-// SplitMix64 (a public domain algorithm by S. Vigna) gives the same numbers on every platform.
 class Random {
  public:
   explicit Random(uint64_t seed) : state_(seed) {}
-  uint64_t Next() {
-    uint64_t z = (state_ += 0x9e3779b97f4a7c15u);
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-    z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-    return z ^ (z >> 31);
-  }
+  uint64_t Next() { return api::NextSplitMix64(&state_); }
   uint64_t Below(uint64_t n) { return Next() % n; }
   // Draws how many bytes of an unsynced sector reached the disk.
   uint64_t Kept(uint64_t size) {

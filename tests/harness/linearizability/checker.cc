@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "api/base/random/splitmix64.h"
 
 namespace rasputin::linearizability {
 namespace {
@@ -141,13 +142,6 @@ std::vector<Step> ToSteps(const std::vector<const Operation*>& operations) {
   return Decide(std::move(steps), values.size());
 }
 
-uint64_t Mix(uint64_t x) {
-  x += 0x9e3779b97f4a7c15;
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
-
 // Search over one key. A moment is a call or a return, in a doubly linked list in order of time.
 class Search {
  public:
@@ -238,9 +232,10 @@ void Search::Unlift(int at) {
 }
 
 bool Search::Remember(int step, int value) {
-  const uint64_t a = set_a_ ^ Mix(2 * static_cast<uint64_t>(step) + 1);
-  const uint64_t b = set_b_ ^ Mix(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
-  return seen_.emplace(a ^ Mix(static_cast<uint64_t>(value)), b + static_cast<uint64_t>(value))
+  const uint64_t a = set_a_ ^ api::SplitMix64(2 * static_cast<uint64_t>(step) + 1);
+  const uint64_t b = set_b_ ^ api::SplitMix64(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
+  return seen_
+      .emplace(a ^ api::SplitMix64(static_cast<uint64_t>(value)), b + static_cast<uint64_t>(value))
       .second;
 }
 
@@ -249,8 +244,8 @@ bool Search::Backtrack(int* moment) {
   const Choice last = chosen_.back();
   chosen_.pop_back();
   const int step = moments_[last.moment].step;
-  set_a_ ^= Mix(2 * static_cast<uint64_t>(step) + 1);
-  set_b_ ^= Mix(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
+  set_a_ ^= api::SplitMix64(2 * static_cast<uint64_t>(step) + 1);
+  set_b_ ^= api::SplitMix64(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
   value_ = last.value;
   if (steps_[step].required) ++required_left_;
   Unlift(last.moment);
@@ -285,8 +280,8 @@ Judgement Search::Run(uint64_t steps_max) {
       continue;
     }
     chosen_.push_back({at, value_});
-    set_a_ ^= Mix(2 * static_cast<uint64_t>(step) + 1);
-    set_b_ ^= Mix(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
+    set_a_ ^= api::SplitMix64(2 * static_cast<uint64_t>(step) + 1);
+    set_b_ ^= api::SplitMix64(~static_cast<uint64_t>(step) * 0x2545f4914f6cdd1d);
     value_ = next_value;
     if (steps_[step].required) --required_left_;
     Lift(at);

@@ -3,6 +3,7 @@
 # One target of each layer that its users may depend on.
 REPRESENTATIVES = {
     "api": "//api/rasputin/type/v1:type",
+    "api/base": "//api/base/random:random",
     "client": "//client/internal:internal",
     "client/console": "//client/console/http:http",
     "client/identity": "//client/identity:identity",

@@ -13,7 +13,9 @@ import cpp_text
 # A layer: the folder it lives in, the layers its code may include, and the system libraries it may.
 Layer = collections.namedtuple("Layer", ["folder", "may_include", "system"])
 
-_CORE = ("consensus/core", "consensus/lease")
+_BASE = ("api/base",)
+_API = _BASE + ("api",)
+_CORE = _BASE + ("consensus/core", "consensus/lease")
 _CONSENSUS = _CORE + ("consensus",)
 _RANGE = _CONSENSUS + ("consensus/wire", "kv", "range", "api")
 _PURE_CLIENT = ("client/route", "client/identity")
@@ -21,19 +23,20 @@ _FRONT = _RANGE + _PURE_CLIENT + ("server/front",)
 
 # The most specific folder wins. `api` stands for messages and stubs generated from protos.
 LAYERS = (
-    Layer("api", ("api",), ("protobuf", "grpc")),
+    Layer("api/base", _BASE, ()),
+    Layer("api", _API, ("protobuf", "grpc")),
     Layer("consensus/core", _CORE, ()),
     Layer("consensus/lease", _CORE, ()),
     Layer("consensus/wire", _CONSENSUS + ("consensus/wire", "api"), ("protobuf",)),
     Layer("consensus", _CONSENSUS + ("consensus/wire", "api"), ()),
-    Layer("kv", ("kv", "api"), ("protobuf",)),
+    Layer("kv", _API + ("kv",), ("protobuf",)),
     Layer("range", _RANGE, ("protobuf",)),
     Layer("server/front", _FRONT, ("protobuf",)),
     Layer("server", _FRONT + ("server", "client/console"), ("protobuf", "grpc", "rocksdb")),
-    Layer("client/route", ("client/route", "api"), ("protobuf",)),
-    Layer("client/identity", ("client/identity",), ()),
-    Layer("client/console", ("client/console", "api"), ("protobuf",)),
-    Layer("client", _PURE_CLIENT + ("client/console", "client", "api"), ("protobuf", "grpc")),
+    Layer("client/route", _API + ("client/route",), ("protobuf",)),
+    Layer("client/identity", _BASE + ("client/identity",), ()),
+    Layer("client/console", _API + ("client/console",), ("protobuf",)),
+    Layer("client", _API + _PURE_CLIENT + ("client/console", "client"), ("protobuf", "grpc")),
     Layer("third_party", ("api", "third_party"), ("protobuf", "grpc", "rocksdb")),
 )
 # May depend on everything, and nothing else depends on it.
@@ -56,6 +59,7 @@ _DEPENDENCY = re.compile(r'"((?://|@)[^"]*)"')
 
 # The package groups of the root BUILD.bazel, and the layer that each is the visibility of.
 GROUPS = {
+    "base_users": "api/base",
     "api_users": "api",
     "consensus_core_users": "consensus/core",
     "consensus_users": "consensus",
