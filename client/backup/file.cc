@@ -11,6 +11,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::client::backup {
 
@@ -69,18 +70,13 @@ absl::Status File::Write(absl::string_view bytes) {
 }
 
 absl::Status File::SyncAndClose() {
-  if (fsync(descriptor_) != 0 || close(std::exchange(descriptor_, -1)) != 0) {
-    return FileError("write", path_);
-  }
-  return absl::OkStatus();
+  errno = api::WriteSyncAndClose(std::exchange(descriptor_, -1), "");
+  return errno == 0 ? absl::OkStatus() : FileError("write", path_);
 }
 
 absl::Status SyncFolder(const std::string& path) {
-  File folder(path);
-  if (absl::Status opened = folder.Open(O_RDONLY | O_DIRECTORY); !opened.ok()) return opened;
-  // Some network file systems cannot sync a folder, and say so with EINVAL.
-  if (fsync(folder.descriptor()) != 0 && errno != EINVAL) return FileError("write", path);
-  return absl::OkStatus();
+  errno = api::SyncFolder(path);
+  return errno == 0 || errno == EINVAL ? absl::OkStatus() : FileError("write", path);
 }
 
 }  // namespace rasputin::client::backup

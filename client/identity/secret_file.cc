@@ -16,6 +16,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "api/base/files/durable_file.h"
 #include "client/identity/ascii_text.h"
 #include "client/identity/token.h"
 
@@ -113,24 +114,16 @@ absl::StatusOr<std::string> Read(const std::string& path, bool secret) {
 
 // Returns 0 or the errno of the first failure.
 int FillAndClose(int descriptor, absl::string_view content, mode_t mode) {
-  int error = fchmod(descriptor, mode) == 0 ? 0 : errno;
-  while (error == 0 && !content.empty()) {
-    const ssize_t count = write(descriptor, content.data(), content.size());
-    if (count < 0 && errno != EINTR) error = errno;
-    if (count > 0) content.remove_prefix(static_cast<size_t>(count));
-  }
-  if (error == 0 && fsync(descriptor) != 0) error = errno;
-  if (close(descriptor) != 0 && error == 0) error = errno;
+  if (fchmod(descriptor, mode) == 0) return api::WriteSyncAndClose(descriptor, content);
+  const int error = errno;
+  close(descriptor);
   return error;
 }
 
 // Makes the name of a file durable, where the file system allows that. It returns 0 or an errno.
 int SyncName(const std::string& path) {
-  const int descriptor = open(FolderOf(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (descriptor < 0) return errno == EACCES ? 0 : errno;
-  const int error = fsync(descriptor) == 0 || errno == EINVAL ? 0 : errno;
-  close(descriptor);
-  return error;
+  const int error = api::SyncFolder(FolderOf(path));
+  return error == EACCES || error == EINVAL ? 0 : error;
 }
 
 }  // namespace

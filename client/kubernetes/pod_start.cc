@@ -2,7 +2,6 @@
 
 #include "client/kubernetes/pod_start.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include <random>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::client::kubernetes {
 namespace {
@@ -29,15 +29,7 @@ std::string NewFounderToken() {
   return token;
 }
 
-bool IsSynced(const std::string& path) {
-  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool synced = file >= 0 && fsync(file) == 0;
-  if (file >= 0) close(file);
-  return synced;
-}
-
-absl::Status CannotWrite(const std::string& path) {
-  const int error = errno;
+absl::Status CannotWrite(const std::string& path, int error = errno) {
   return absl::FailedPreconditionError(
       absl::StrCat(path, " cannot be written (", std::strerror(error), "); check the volume"));
 }
@@ -52,7 +44,10 @@ absl::StatusOr<std::string> KeepToken(const std::string& folder, const std::stri
     std::ofstream file(path);
     if (!(file << token << std::flush)) return CannotWrite(path);
   }
-  if (!IsSynced(path) || !IsSynced(folder) || !IsSynced(folder + "/..")) return CannotWrite(path);
+  int error = api::SyncFile(path);
+  if (error == 0) error = api::SyncFolder(folder);
+  if (error == 0) error = api::SyncFolder(folder + "/..");
+  if (error != 0) return CannotWrite(path, error);
   return token;
 }
 
@@ -110,9 +105,8 @@ absl::StatusOr<std::string> PrepareStart(int64_t ordinal, const std::string& sto
       unlink(claim.c_str());
       return "This volume is empty, and another has founded the cluster, so its node only joins.";
     }
-    if (rename(claim.c_str(), permit.c_str()) != 0 || !IsSynced(storage_dir)) {
-      return CannotWrite(permit);
-    }
+    if (rename(claim.c_str(), permit.c_str()) != 0) return CannotWrite(permit);
+    if (const int error = api::SyncFolder(storage_dir)) return CannotWrite(permit, error);
   }
   return "This volume founds the cluster, as soon as all seeds answer.";
 }

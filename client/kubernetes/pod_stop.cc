@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::client::kubernetes {
 namespace {
@@ -142,14 +143,6 @@ void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience
   }
 }
 
-// Returns errno, or 0.
-int OpenAndSync(const std::string& path, int flags) {
-  const int file = open(path.c_str(), flags | O_CLOEXEC, 0600);
-  const int error = file >= 0 && fsync(file) == 0 ? 0 : errno;
-  if (file >= 0) close(file);
-  return error;
-}
-
 }  // namespace
 
 absl::Status AwaitStop(const StopPorts& ports, std::chrono::milliseconds patience) {
@@ -179,8 +172,8 @@ absl::Status AwaitStop(const StopPorts& ports, std::chrono::milliseconds patienc
 absl::Status MarkLeaving(const std::string& storage_dir) {
   // A file in any other folder would make the pod wait in vain.
   int error = access((storage_dir + "/LOCK").c_str(), F_OK) == 0 ? 0 : errno;
-  if (error == 0) error = OpenAndSync(storage_dir + "/LEAVING", O_WRONLY | O_CREAT);
-  if (error == 0) error = OpenAndSync(storage_dir, O_RDONLY | O_DIRECTORY);
+  if (error == 0) error = api::WriteAndSyncFile(storage_dir + "/LEAVING", O_CREAT, "");
+  if (error == 0) error = api::SyncFolder(storage_dir);
   if (error == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("the store in ", storage_dir, " cannot be marked (", std::strerror(error),

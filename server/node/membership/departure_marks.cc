@@ -2,7 +2,6 @@
 
 #include "server/node/membership/departure_marks.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -10,6 +9,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::server {
 namespace {
@@ -82,9 +82,7 @@ absl::Status DepartureMarks::Remove(const char* name) const {
 }
 
 absl::Status DepartureMarks::Sync() const {
-  const int folder = open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const int error = folder >= 0 && fsync(folder) == 0 ? 0 : errno;
-  if (folder >= 0) close(folder);
+  const int error = api::SyncFolder(path_);
   return MarkError("sync", path_, std::error_code(error, std::generic_category()));
 }
 

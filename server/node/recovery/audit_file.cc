@@ -13,22 +13,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::server {
-namespace {
-
-// Of the file, or of its folder so that its name is kept.
-bool Sync(const std::string& path, int flags) {
-  const int fd = open(path.c_str(), flags | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool synced = fsync(fd) == 0;
-  const int cause = errno;
-  close(fd);
-  errno = cause;
-  return synced;
-}
-
-}  // namespace
 
 AuditFile::AuditFile(const std::string& directory)
     : directory_(directory), path_(absl::StrCat(directory, "/", kAuditFileName)) {}
@@ -45,14 +32,10 @@ absl::Status AuditFile::Append(int64_t wall_us, absl::string_view text) const {
   char last = '\0';
   const off_t size = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
   if (size > 0 && (pread(fd, &last, 1, size - 1) != 1 || last != '\n')) line.insert(0, "\n");
-  const bool written = fd >= 0 &&
-                       write(fd, line.data(), line.size()) == static_cast<ssize_t>(line.size()) &&
-                       fsync(fd) == 0;
-  const int cause = errno;
-  if (fd >= 0) close(fd);
-  errno = cause;
-  if (written && Sync(directory_, O_RDONLY | O_DIRECTORY)) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(path_, " cannot be written: ", strerror(errno)));
+  int error = fd < 0 ? errno : api::WriteSyncAndClose(fd, line);
+  if (error == 0) error = api::SyncFolder(directory_);
+  if (error == 0) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(path_, " cannot be written: ", strerror(error)));
 }
 
 std::vector<std::string> AuditFile::Lines() const {

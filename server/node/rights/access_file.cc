@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/base/files/durable_file.h"
 #include "api/checksum/crc32c.h"
 
 namespace rasputin::server {
@@ -32,33 +33,20 @@ std::string ChecksumOf(absl::string_view bytes) {
   return encoded;
 }
 
-absl::Status LastError(const std::string& path) {
-  return absl::UnavailableError(absl::StrCat(path, ": ", std::strerror(errno)));
-}
-
-// Opens a file or folder, writes `bytes` to it, and syncs it.
-absl::Status WriteAndSync(const std::string& path, int flags, absl::string_view bytes) {
-  const int fd = open(path.c_str(), flags | O_CLOEXEC, 0600);
-  if (fd < 0) return LastError(path);
-  while (!bytes.empty()) {
-    const ssize_t written = write(fd, bytes.data(), bytes.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) break;
-    bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  absl::Status status = bytes.empty() && fsync(fd) == 0 ? absl::OkStatus() : LastError(path);
-  close(fd);
-  return status;
+absl::Status AccessFileStatus(const std::string& path, int error) {
+  if (error == 0) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(path, ": ", std::strerror(error)));
 }
 
 absl::Status SyncFolder(const std::string& folder) {
-  return WriteAndSync(folder, O_RDONLY | O_DIRECTORY, "");
+  return AccessFileStatus(folder, api::SyncFolder(folder));
 }
 
 absl::Status Rename(const std::string& folder, const char* from, const char* to) {
   const std::string source = folder + from;
   const std::string target = folder + to;
-  return std::rename(source.c_str(), target.c_str()) == 0 ? SyncFolder(folder) : LastError(target);
+  return std::rename(source.c_str(), target.c_str()) == 0 ? SyncFolder(folder)
+                                                          : AccessFileStatus(target, errno);
 }
 
 bool Exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
@@ -85,7 +73,8 @@ absl::Status WriteAccessFile(const std::string& folder, const storage::v1::Acces
   const std::string draft = folder + kDraft;
   const std::string body = file.SerializeAsString();
   unlink(draft.c_str());  // A draft that was left behind would keep its mode.
-  absl::Status status = WriteAndSync(draft, O_WRONLY | O_CREAT | O_EXCL, ChecksumOf(body) + body);
+  absl::Status status = AccessFileStatus(
+      draft, api::WriteAndSyncFile(draft, O_CREAT | O_EXCL, ChecksumOf(body) + body));
   if (status.ok()) status = Rename(folder, kDraft, kCurrent);
   unlink((status.ok() ? folder + kOutdated : draft).c_str());
   return status;

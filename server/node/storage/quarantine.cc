@@ -21,6 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
+#include "api/base/files/durable_file.h"
 #include "consensus/log/frame.h"
 
 namespace rasputin::server {
@@ -43,24 +44,11 @@ absl::Status Failed(const std::string& what, int error) {
 }
 
 absl::Status SyncFolder(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = fd >= 0 && fsync(fd) == 0;
-  const int error = errno;
-  if (fd >= 0) close(fd);
-  return synced ? absl::OkStatus() : Failed(absl::StrCat("sync ", path), error);
+  const int error = api::SyncFolder(path);
+  return error == 0 ? absl::OkStatus() : Failed(absl::StrCat("sync ", path), error);
 }
 
 bool Exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
-
-absl::Status WriteSynced(const std::string& path, const std::string& content) {
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  const bool written =
-      fd >= 0 && write(fd, content.data(), content.size()) == static_cast<ssize_t>(content.size());
-  const bool synced = fd >= 0 && fsync(fd) == 0;
-  const int error = errno;
-  if (fd >= 0) close(fd);
-  return written && synced ? absl::OkStatus() : Failed(absl::StrCat("write ", path), error);
-}
 
 absl::StatusOr<std::string> ReadAll(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
@@ -124,9 +112,10 @@ absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
   if (earlier.has_value() && (!ChecksumsCanRefute(*earlier) || ChecksumsCanRefute(reason))) {
     return absl::OkStatus();
   }
-  const absl::Status written = WriteSynced(path_ + kDamaged, absl::StrCat(reason, "\n"));
+  const std::string mark = path_ + kDamaged;
+  const int error = api::WriteAndSyncFile(mark, O_CREAT | O_TRUNC, absl::StrCat(reason, "\n"));
   // An empty file also counts as a mark.
-  if (!written.ok() && !Exists(path_ + kDamaged)) return written;
+  if (error != 0 && !Exists(mark)) return Failed(absl::StrCat("write ", mark), error);
   return SyncFolder(path_);
 }
 
@@ -192,11 +181,8 @@ absl::Status Quarantine::WriteReplacement(const Replacement& replacement) const 
   for (const uint64_t store : replacement.stores) absl::StrAppend(&content, "store ", store, "\n");
   content += ChecksumLine(content);
   const std::string path = path_ + kReplaces;
-  if (absl::Status status = WriteSynced(path + ".new", content); !status.ok()) return status;
-  if (rename((path + ".new").c_str(), path.c_str()) != 0) {
-    return Failed(absl::StrCat("rename ", path), errno);
-  }
-  return SyncFolder(path_);
+  const int error = api::ReplaceFileDurably(path, content);
+  return error == 0 ? absl::OkStatus() : Failed(absl::StrCat("write ", path), error);
 }
 
 absl::Status Quarantine::RemoveReplacement() const {

@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::server {
 namespace {
@@ -37,11 +38,8 @@ absl::Status Unwritable(const std::string& path, int cause) {
 }
 
 absl::Status SyncDirectory(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = fd >= 0 && fsync(fd) == 0;
-  const int cause = errno;
-  if (fd >= 0) close(fd);
-  return synced ? absl::OkStatus() : Unusable(path, strerror(cause));
+  const int error = api::SyncFolder(path);
+  return error == 0 ? absl::OkStatus() : Unusable(path, strerror(error));
 }
 
 // Returns whether the folder exists and has an entry whose name begins with `prefix`.
@@ -118,13 +116,8 @@ bool StorageDir::IsInitializationComplete() const {
 }
 
 absl::Status StorageDir::MarkInitializationComplete() {
-  const std::string marker = path_ + kMarker;
-  const int fd = open(marker.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  const bool synced = fd >= 0 && fsync(fd) == 0;
-  const int cause = errno;
-  if (fd >= 0) close(fd);
-  if (!synced) return Unusable(path_, strerror(cause));
-  return SyncDirectory(path_);
+  const int error = api::WriteAndSyncFile(path_ + kMarker, O_CREAT, "");
+  return error == 0 ? SyncDirectory(path_) : Unusable(path_, strerror(error));
 }
 
 std::string StorageDir::ReadStores() const {
@@ -134,17 +127,8 @@ std::string StorageDir::ReadStores() const {
 }
 
 absl::Status StorageDir::WriteStores(const std::string& book) {
-  const std::string path = path_ + kStores;
-  const std::string draft = path + ".new";
-  const int fd = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  const bool written = fd >= 0 &&
-                       write(fd, book.data(), book.size()) == static_cast<ssize_t>(book.size()) &&
-                       fsync(fd) == 0;
-  int cause = errno;
-  if (fd >= 0) close(fd);
-  if (written && rename(draft.c_str(), path.c_str()) == 0) return SyncDirectory(path_);
-  if (written) cause = errno;
-  return Unusable(path_, strerror(cause));
+  const int error = api::ReplaceFileDurably(path_ + kStores, book);
+  return error == 0 ? absl::OkStatus() : Unusable(path_, strerror(error));
 }
 
 }  // namespace rasputin::server

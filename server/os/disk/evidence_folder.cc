@@ -14,6 +14,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::server {
 namespace {
@@ -30,16 +31,14 @@ bool EvidenceFolder::Keep(const range::Halt& halt, absl::string_view rows, bool 
   const std::string partial = whole + ".partial";
   if (access(whole.c_str(), F_OK) == 0) return false;
   mkdir(path_.c_str(), 0700);
-  const int file =
-      open(partial.c_str(), O_WRONLY | O_CLOEXEC | (first ? O_CREAT | O_TRUNC : O_APPEND), 0600);
   std::error_code error;
   const std::filesystem::space_info disk = std::filesystem::space(path_, error);
-  const bool kept =
-      file >= 0 &&
-      disk.available >= rows.size() + std::min(disk.capacity / 5, kFreeBesideEvidenceBytes) &&
-      write(file, rows.data(), rows.size()) == static_cast<ssize_t>(rows.size()) &&
-      fsync(file) == 0 && (!last || std::rename(partial.c_str(), whole.c_str()) == 0);
-  if (file >= 0) close(file);
+  const bool fits =
+      disk.available >= rows.size() + std::min(disk.capacity / 5, kFreeBesideEvidenceBytes);
+  const int flags = first ? O_CREAT | O_TRUNC : O_APPEND;
+  // The file is made even if no rows fit, because the warning names it.
+  const bool written = api::WriteAndSyncFile(partial, flags, fits ? rows : "") == 0;
+  const bool kept = fits && written && (!last || std::rename(partial.c_str(), whole.c_str()) == 0);
   LOG_IF(WARNING, !kept) << "The file " << partial
                          << " lacks rows, because the disk is nearly full or "
                          << "fails. The replica is replaced all the same. event=evidence-partial";

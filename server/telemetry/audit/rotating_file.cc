@@ -9,9 +9,9 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::server {
 
@@ -19,8 +19,8 @@ namespace {
 
 constexpr int kOldFiles = 3;
 
-absl::Status Failure(const std::string& path) {
-  return absl::UnavailableError(absl::StrCat(path, ": ", strerror(errno)));
+absl::Status Failure(const std::string& path, int error = errno) {
+  return absl::UnavailableError(absl::StrCat(path, ": ", strerror(error)));
 }
 
 absl::Status Rotate(const std::string& path) {
@@ -34,35 +34,17 @@ absl::Status Rotate(const std::string& path) {
   return absl::OkStatus();
 }
 
-bool WriteAll(int fd, absl::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = write(fd, bytes.data(), bytes.size());
-    if (written < 0 && errno != EINTR) return false;
-    if (written > 0) bytes.remove_prefix(written);
-  }
-  return true;
-}
-
-bool SyncFolderOf(const std::string& path) {
-  const int fd =
-      open(std::filesystem::path(path).replace_filename(".").c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool synced = fsync(fd) == 0;
-  close(fd);
-  return synced;
-}
-
 absl::Status AppendTo(int fd, const std::string& path, absl::string_view lines) {
   const off_t size = lseek(fd, 0, SEEK_END);
   char last = '\n';
   if (size < 0 || (size > 0 && pread(fd, &last, 1, size - 1) < 0)) return Failure(path);
   // A crash may have left half a line, which must not spoil the next one.
-  if (WriteAll(fd, last == '\n' ? "" : "\n") && WriteAll(fd, lines) && fdatasync(fd) == 0 &&
-      (size > 0 || SyncFolderOf(path))) {
-    return absl::OkStatus();
-  }
-  const absl::Status failure = Failure(path);
-  return ftruncate(fd, size) == 0 ? failure : Failure(path);
+  int error = api::WriteFully(fd, last == '\n' ? "" : "\n");
+  if (error == 0) error = api::WriteFully(fd, lines);
+  if (error == 0 && fdatasync(fd) != 0) error = errno;
+  if (error == 0 && size == 0) error = api::SyncFolderOf(path);
+  if (error == 0) return absl::OkStatus();
+  return Failure(path, ftruncate(fd, size) == 0 ? error : errno);
 }
 
 }  // namespace

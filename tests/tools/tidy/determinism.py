@@ -30,7 +30,7 @@ _IMPURE = (
         r"(?<![\w])(?:D|P|V)?LOG(?:_IF|_EVERY_N|_FIRST_N)?\s*\((?!FATAL\))"
         r"|\bstd::(?:cout|cerr|clog)\b"
         r"|(?<![\w:.>])(?:std::)?f?printf\s*\(|<iostream>")),
-    ("environment", re.compile(r"\b(?:std::)?getenv\s*\(|/proc/")),
+    ("environment", re.compile(r"\b(?:std::)?getenv\s*\(|/proc/|api/base/files/")),
 )
 
 _MAY_USE = {
