@@ -35,7 +35,8 @@ const (
 	// UNAVAILABLE: the asked store does not lead the range, or nobody does yet. Not executed; try
 	// again.
 	ErrorReason_ERROR_REASON_NOT_LEADER ErrorReason = 1
-	// UNAVAILABLE: the call was routed by an old descriptor. Not executed; try again.
+	// UNAVAILABLE: the call was routed with outdated information about the range, for example after a
+	// split. It was not executed, so try again.
 	ErrorReason_ERROR_REASON_RANGE_MISMATCH ErrorReason = 2
 	// RESOURCE_EXHAUSTED: back-pressure or a full disk. Not executed; try again after retry_after.
 	ErrorReason_ERROR_REASON_OVERLOADED ErrorReason = 3
@@ -49,8 +50,8 @@ const (
 	ErrorReason_ERROR_REASON_ALREADY_EXISTS ErrorReason = 7
 	// FAILED_PRECONDITION: the state of the cluster does not allow it; the message says which part.
 	ErrorReason_ERROR_REASON_FAILED_PRECONDITION ErrorReason = 8
-	// UNKNOWN: the RequestId is older than what is remembered; the outcome of the request that first
-	// carried it is unknown.
+	// UNKNOWN: the range no longer remembers request ids as old as this one, so it cannot tell
+	// whether an earlier attempt was executed.
 	ErrorReason_ERROR_REASON_SESSION_EXPIRED ErrorReason = 9
 	// DEADLINE_EXCEEDED: the deadline passed before execution began. Not executed.
 	ErrorReason_ERROR_REASON_DEADLINE_EXCEEDED ErrorReason = 10
@@ -172,9 +173,10 @@ type ErrorDetail struct {
 	// The range concerned, as the answering node knows it; absent if none is, or if its two keys have
 	// more than 2 KiB together (an error must fit into the 8 KiB of trailers that clients accept).
 	Range *v1.RangeDescriptor `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
-	// The store to try next: its id, and its client address where known; absent without advice.
+	// The store to try next, with its id and, if known, its client address. It is absent if the node
+	// has no suggestion.
 	Hint *v1.StoreDescriptor `protobuf:"bytes,3,opt,name=hint,proto3" json:"hint,omitempty"`
-	// Do not try again sooner; absent without advice.
+	// Wait at least this long before you try again. It is absent if the node has no suggestion.
 	RetryAfter *durationpb.Duration `protobuf:"bytes,4,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	// With HISTORY_GONE, this is the lowest version at which the range can still be read.
 	OldestVersion uint64 `protobuf:"varint,5,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`

@@ -311,7 +311,7 @@ type Problem struct {
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// How soon an operator must act.
 	Severity Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=rasputin.admin.v1.Severity" json:"severity,omitempty"`
-	// The store concerned; 0: the whole cluster, or a node that has no store.
+	// The store concerned. A value of 0 means the whole cluster, or a node that has no store.
 	StoreId uint64 `protobuf:"varint,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// The first ten ranges concerned.
 	RangeIds []uint64 `protobuf:"varint,4,rep,packed,name=range_ids,json=rangeIds,proto3" json:"range_ids,omitempty"`
@@ -321,8 +321,8 @@ type Problem struct {
 	Advice string `protobuf:"bytes,6,opt,name=advice,proto3" json:"advice,omitempty"`
 	// A command that helps. It may be empty.
 	Command string `protobuf:"bytes,7,opt,name=command,proto3" json:"command,omitempty"`
-	// One line for each thing concerned. Only these may have names that users have chosen, because
-	// a console that hides keys leaves them out.
+	// One line for each thing concerned. Names that users have chosen appear only in this field, so a
+	// console that must hide such names leaves it out.
 	Details []string `protobuf:"bytes,8,rep,name=details,proto3" json:"details,omitempty"`
 }
 
@@ -481,8 +481,9 @@ func (x *ComparisonSummary) GetAgeSeconds() uint64 {
 	return 0
 }
 
-// What may fail now, beyond what is down already, so that each range still has a majority. Each
-// figure holds for the worst choice, and by itself.
+// How many more failures the cluster can survive while every range keeps a majority. Each figure
+// assumes that the failures hit where they do most harm. The figures are alternatives: "2 nodes, 1
+// zone" means either two nodes or one zone.
 type FaultTolerance struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -624,13 +625,13 @@ type ListProblemsResponse struct {
 
 	// The critical ones come first.
 	Problems []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
-	// The store of the node asked; 0: it has none.
+	// The store of the answering node. A value of 0 means that it has none.
 	StoreId uint64 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// The number of stores that were asked.
 	Stores uint32 `protobuf:"varint,3,opt,name=stores,proto3" json:"stores,omitempty"`
 	// The number of ranges that were checked.
 	Ranges uint64 `protobuf:"varint,4,opt,name=ranges,proto3" json:"ranges,omitempty"`
-	// What all collections survive. It is absent if the node asked knows no range.
+	// What all collections survive. It is absent if the answering node knows no range.
 	Tolerance *FaultTolerance `protobuf:"bytes,80,opt,name=tolerance,proto3" json:"tolerance,omitempty"`
 	// The same for each collection, the weakest first.
 	ToleranceGroups []*ToleranceGroup `protobuf:"bytes,81,rep,name=tolerance_groups,json=toleranceGroups,proto3" json:"tolerance_groups,omitempty"`
@@ -873,13 +874,14 @@ type Wait struct {
 	Count uint64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	// What they wait for, such as "the votes of range 7". It contains no keys.
 	WaitsFor string `protobuf:"bytes,3,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
-	// The collection concerned; 0: several, or not known.
+	// The collection concerned. A value of 0 means that there are several, or that it is not known.
 	CollectionId uint64 `protobuf:"varint,4,opt,name=collection_id,json=collectionId,proto3" json:"collection_id,omitempty"`
-	// The range concerned; 0: several, or none.
+	// The range concerned. A value of 0 means that there are several, or none.
 	RangeId uint64 `protobuf:"varint,5,opt,name=range_id,json=rangeId,proto3" json:"range_id,omitempty"`
-	// For how long the first of them has waited; 0: that is not measured.
+	// For how long the first of them has waited. A value of 0 means that this is not measured.
 	LongestMs uint64 `protobuf:"varint,6,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
-	// They have nothing to do, as a subscription that has all changes. Nothing hinders them.
+	// True if the calls only wait for new data, like a subscription that has received all changes so
+	// far.
 	Idle bool `protobuf:"varint,7,opt,name=idle,proto3" json:"idle,omitempty"`
 }
 
@@ -974,12 +976,12 @@ type StoreOverview struct {
 	Store *v1.StoreDescriptor `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
 	// Its node answered within a second. If not, the other fields are not set.
 	Reachable bool `protobuf:"varint,2,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	// The version of its program. It is empty if that is too old to answer this call, and the later
-	// fields are not set then.
+	// The version of the node's program. If the program is too old to answer this call, this field
+	// and the following ones are not set.
 	Program string `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
 	// For how long its process has run.
 	UptimeSeconds uint64 `protobuf:"varint,4,opt,name=uptime_seconds,json=uptimeSeconds,proto3" json:"uptime_seconds,omitempty"`
-	// What its page /readyz says if it is not ready; empty: it is ready.
+	// What its page /readyz says if it is not ready. An empty value means that it is ready.
 	NotReady string `protobuf:"bytes,5,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"`
 	// The replicas that it holds.
 	Replicas uint64 `protobuf:"varint,6,opt,name=replicas,proto3" json:"replicas,omitempty"`
@@ -987,7 +989,7 @@ type StoreOverview struct {
 	Leaders uint64 `protobuf:"varint,7,opt,name=leaders,proto3" json:"leaders,omitempty"`
 	// The sum of the loads of those ranges.
 	Load *v1.RangeLoad `protobuf:"bytes,8,opt,name=load,proto3" json:"load,omitempty"`
-	// The size of its disk; 0: not known.
+	// The size of its disk. A value of 0 means that it is not known.
 	DiskBytes uint64 `protobuf:"varint,9,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	// The free space on its disk.
 	DiskFreeBytes uint64 `protobuf:"varint,10,opt,name=disk_free_bytes,json=diskFreeBytes,proto3" json:"disk_free_bytes,omitempty"`
@@ -1128,7 +1130,7 @@ type KeyspaceUse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The current revision; 0: no leader has reported.
+	// The current revision. A value of 0 means that no leader has reported.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Reads and watches below this revision are refused.
 	CompactedRevision uint64 `protobuf:"varint,2,opt,name=compacted_revision,json=compactedRevision,proto3" json:"compacted_revision,omitempty"`
@@ -1142,7 +1144,7 @@ type KeyspaceUse struct {
 	Leases uint64 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`
 	// The number of watches at all nodes that have answered.
 	Watches uint64 `protobuf:"varint,7,opt,name=watches,proto3" json:"watches,omitempty"`
-	// The slowest of them is so many revisions behind.
+	// The number of revisions by which the slowest watch lags.
 	WatchLag uint64 `protobuf:"varint,8,opt,name=watch_lag,json=watchLag,proto3" json:"watch_lag,omitempty"`
 	// A restore or an import has begun and not ended, so etcd's calls are refused.
 	Loading bool `protobuf:"varint,9,opt,name=loading,proto3" json:"loading,omitempty"`
@@ -1343,17 +1345,17 @@ type GetOverviewResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The id of the cluster; 0: the node asked has no store.
+	// The id of the cluster. A value of 0 means that the answering node has no store.
 	ClusterId uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The store of the node asked.
+	// The store of the answering node.
 	StoreId uint64 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// The wall clock of the node asked, in milliseconds since 1970-01-01 UTC.
+	// The wall clock of the answering node, in milliseconds since 1970-01-01 UTC.
 	NowMs uint64 `protobuf:"varint,3,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// The number of ranges in that node's copy of the directory.
 	Ranges uint64 `protobuf:"varint,4,opt,name=ranges,proto3" json:"ranges,omitempty"`
-	// By id.
+	// The list is ordered by id.
 	Stores []*StoreOverview `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty"`
-	// By id.
+	// The list is ordered by id.
 	Collections []*CollectionUse `protobuf:"bytes,6,rep,name=collections,proto3" json:"collections,omitempty"`
 	// The 50 newest decisions of all stores, the newest first.
 	Decisions []*v1.Decision `protobuf:"bytes,7,rep,name=decisions,proto3" json:"decisions,omitempty"`
@@ -1446,16 +1448,16 @@ type GetHeatMapRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The map covers so much time before now, at most a week; 0: 15 minutes.
+	// The map covers this much time before now, at most a week. A value of 0 means 15 minutes.
 	SpanSeconds uint32 `protobuf:"varint,1,opt,name=span_seconds,json=spanSeconds,proto3" json:"span_seconds,omitempty"`
-	// At most so many columns; 0: 120; more than 360 is taken as 360. A column covers a multiple of
-	// ten seconds.
+	// The maximum number of columns. The default is 120, and a value above 360 counts as 360. A
+	// column covers a multiple of ten seconds.
 	Columns uint32 `protobuf:"varint,2,opt,name=columns,proto3" json:"columns,omitempty"`
-	// At most so many rows; 0: 32; more than 128 is taken as 128.
+	// The maximum number of rows. The default is 32, and a value above 128 counts as 128.
 	Rows uint32 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
 	// What the cells count.
 	Measure HeatMeasure `protobuf:"varint,4,opt,name=measure,proto3,enum=rasputin.admin.v1.HeatMeasure" json:"measure,omitempty"`
-	// Only this collection is shown; 0: all but the meta range.
+	// Only this collection is shown. A value of 0 means all but the meta range.
 	CollectionId uint64 `protobuf:"varint,5,opt,name=collection_id,json=collectionId,proto3" json:"collection_id,omitempty"`
 }
 
@@ -1537,8 +1539,9 @@ type CallFigures struct {
 	PerSecond float64 `protobuf:"fixed64,1,opt,name=per_second,json=perSecond,proto3" json:"per_second,omitempty"`
 	// Those of them that ended with another code than OK.
 	ErrorsPerSecond float64 `protobuf:"fixed64,2,opt,name=errors_per_second,json=errorsPerSecond,proto3" json:"errors_per_second,omitempty"`
-	// The median time from request to answer; 0: there was no call. It is interpolated within a
-	// bucket of `rasputin_request_seconds`, so it is right within a factor of two.
+	// The median time from request to answer. A value of 0 means that there was no call. It is
+	// interpolated within a bucket of `rasputin_request_seconds`, so it is right within a factor of
+	// two.
 	P50Us uint64 `protobuf:"varint,3,opt,name=p50_us,json=p50Us,proto3" json:"p50_us,omitempty"`
 	// The same for the 99th percentile.
 	P99Us uint64 `protobuf:"varint,4,opt,name=p99_us,json=p99Us,proto3" json:"p99_us,omitempty"`
@@ -1697,8 +1700,8 @@ type HeatColumn struct {
 
 	// Its beginning, in milliseconds since 1970-01-01 UTC.
 	StartMs uint64 `protobuf:"varint,1,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
-	// These stores do not know what they did then, or have not answered. The load of the ranges that
-	// they led is missing from the cells, so a 0 may not mean that nothing happened.
+	// The stores that have no figures for this time, or have not answered. The load of the ranges
+	// that they led is missing, so a cell can show 0 although its keys were in use.
 	UnknownStoreIds []uint64 `protobuf:"varint,2,rep,packed,name=unknown_store_ids,json=unknownStoreIds,proto3" json:"unknown_store_ids,omitempty"`
 	// The calls of all collections. It is absent if no store has a record of them.
 	Calls *CallFigures `protobuf:"bytes,3,opt,name=calls,proto3" json:"calls,omitempty"`
@@ -1767,9 +1770,10 @@ type HeatRow struct {
 	CollectionId uint64 `protobuf:"varint,1,opt,name=collection_id,json=collectionId,proto3" json:"collection_id,omitempty"`
 	// The first 64 bytes of its first key, without the collection's id.
 	StartKey []byte `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// The same of the first key beyond it; empty: the end of the collection.
+	// The first 64 bytes of the key at which the interval ends, exclusive. An empty key means the end
+	// of the collection.
 	EndKey []byte `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// The range that now holds its first key; 0: not known.
+	// The range that now holds its first key. A value of 0 means that it is not known.
 	RangeId uint64 `protobuf:"varint,4,opt,name=range_id,json=rangeId,proto3" json:"range_id,omitempty"`
 	// The number of ranges that now overlap it.
 	Ranges uint32 `protobuf:"varint,5,opt,name=ranges,proto3" json:"ranges,omitempty"`
@@ -1851,7 +1855,7 @@ func (x *HeatRow) GetPerSecond() []uint32 {
 	return nil
 }
 
-// A mark on a heat map.
+// A split, merge or change of leader that a heat map shows.
 type HeatEvent struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1867,7 +1871,8 @@ type HeatEvent struct {
 	OtherRangeId uint64 `protobuf:"varint,4,opt,name=other_range_id,json=otherRangeId,proto3" json:"other_range_id,omitempty"`
 	// The store that led the range then.
 	StoreId uint64 `protobuf:"varint,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// The index of the row that holds the first key of the right half, or else of the range.
+	// The index of the row in which to draw the event. For a split or merge, that row holds the first
+	// key of the right half. Otherwise it holds the first key of the range.
 	Row uint32 `protobuf:"varint,6,opt,name=row,proto3" json:"row,omitempty"`
 }
 
@@ -1959,10 +1964,10 @@ type GetHeatMapResponse struct {
 	Rows []*HeatRow `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The newest 500 events, the oldest first.
 	Events []*HeatEvent `protobuf:"bytes,4,rep,name=events,proto3" json:"events,omitempty"`
-	// So many more events were left out.
+	// The number of further events that were left out.
 	EventsOmitted uint64 `protobuf:"varint,5,opt,name=events_omitted,json=eventsOmitted,proto3" json:"events_omitted,omitempty"`
-	// Up to 20 of the calls in `columns`, the slowest first. A store keeps five for each ten seconds,
-	// and for longer times further back.
+	// Up to 20 of the calls in `columns`, the slowest first. A store keeps its five slowest calls for
+	// every ten seconds. Further in the past, it keeps five for each longer period.
 	SlowestCalls []*SlowCall `protobuf:"bytes,6,rep,name=slowest_calls,json=slowestCalls,proto3" json:"slowest_calls,omitempty"`
 }
 

@@ -27,21 +27,22 @@ type SubscribeRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// First key, inclusive; empty: the first of the collection.
+	// First key, inclusive. An empty value means the start of the collection.
 	Start []byte `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
-	// Where to stop, exclusive; empty: the end of the collection.
+	// Where to stop, exclusive. An empty value means the end of the collection.
 	End []byte `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
-	// Delivers the changes above this version; 0: from now on.
+	// Delivers the changes above this version. With 0, only changes from now on count.
 	After uint64 `protobuf:"varint,4,opt,name=after,proto3" json:"after,omitempty"`
-	// Orders only the changes of each key, so that no range waits for another. Changes may then lie
-	// above `complete_to`, and those come again after resuming.
+	// Keeps the changes of each key in order, but not those of different keys, so that a slow range
+	// does not delay the others. A response may then have changes newer than its `complete_to`. Those
+	// are delivered again if you resume.
 	ByKey bool `protobuf:"varint,5,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	// Leaves the values out.
 	KeysOnly bool `protobuf:"varint,6,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
-	// The `history` that came with the mark `after`; optional. If it names another cluster or an
-	// earlier collection, the call fails with HISTORY_GONE.
+	// The `history` that came with the mark `after`. It is optional. If it names another cluster or
+	// an earlier collection, the call fails with HISTORY_GONE.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -126,7 +127,7 @@ func (x *SubscribeRequest) GetHistory() string {
 	return ""
 }
 
-// Some changes, or only a new mark.
+// A batch of changes. It may have none, and only advance `complete_to`.
 type SubscribeResponse struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -134,13 +135,15 @@ type SubscribeResponse struct {
 
 	// The changes. Those of one transaction have the same version.
 	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// The mark: every change at or below this version has been delivered. It never falls.
+	// Every change at or below this version has been delivered. This version is called the mark, and
+	// it never decreases.
 	CompleteTo uint64 `protobuf:"varint,2,opt,name=complete_to,json=completeTo,proto3" json:"complete_to,omitempty"`
 	// The changes of one version are too large for one response, and the next one continues them.
 	// Keep these changes back until a response comes that is not partial.
 	Partial bool `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`
-	// Names the history to which the marks belong. It begins with the cluster's id and a slash. Only
-	// the first response has it, and only from cluster version 5 on.
+	// Save this identifier, and pass it when you resume. It lets the node detect that your mark is
+	// from another cluster or an earlier collection. It begins with the cluster's id and a slash.
+	// Only the first response has it, and only from cluster version 5 on.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -218,9 +221,10 @@ type Change struct {
 	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// The new value. For other types than kv it is an encoded message, which their service names.
 	Value []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
-	// The key is absent from this version on, without a further change; 0: it does not expire.
+	// When the key expires, given as a version, or 0 if it does not expire. The expiry itself is not
+	// delivered as a change.
 	Expires uint64 `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
-	// The client lease of the key; 0: it has none.
+	// The client lease of the key. A value of 0 means that it has none.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// Which part of a stream, object or metric has changed, as its service defines. Changes of one
 	// version and key are ordered by it. It is empty for kv.
@@ -314,17 +318,19 @@ type WatchRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The key, or the first key of the interval. Only the latter may be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// Where the interval ends, exclusive. If it is empty, only `key` is watched, unless `to_end`.
+	// Where the interval ends, exclusive. If it is empty and `to_end` is false, only `key` is
+	// watched.
 	End []byte `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
-	// Waits for a change above this version, such as the `read_version` of a get; 0: from now on.
+	// Waits for a change above this version, such as the `read_version` of a get. With 0, only
+	// changes from now on count.
 	After uint64 `protobuf:"varint,4,opt,name=after,proto3" json:"after,omitempty"`
 	// The interval reaches to the end of the collection. `end` must be empty.
 	ToEnd bool `protobuf:"varint,5,opt,name=to_end,json=toEnd,proto3" json:"to_end,omitempty"`
-	// The `history` that came with `after`; optional. If it names another cluster or an earlier
+	// The `history` that came with `after`. It is optional. If it names another cluster or an earlier
 	// collection, the answer is `changed`.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
@@ -412,7 +418,7 @@ type WatchResponse struct {
 	// Something may have changed, so read again. It is false if the deadline of the call came first,
 	// or a minute passed in a call without one.
 	Changed bool `protobuf:"varint,1,opt,name=changed,proto3" json:"changed,omitempty"`
-	// Pass this as `after` to wait on.
+	// Pass this as `after` in the next call, to continue watching.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Pass this together with `version`; see SubscribeResponse.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`

@@ -27,7 +27,7 @@ type AcquireRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The key of the lock.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
@@ -35,7 +35,8 @@ type AcquireRequest struct {
 	LeaseId uint64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The key gets this value, such as the address of a candidate; at most 64 KiB.
 	Holder []byte `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`
-	// Answers at once, and takes no place, if another holds the lock or waits for it.
+	// If somebody else holds the lock or waits for it, the call answers at once and does not join the
+	// queue.
 	NoWait bool `protobuf:"varint,5,opt,name=no_wait,json=noWait,proto3" json:"no_wait,omitempty"`
 }
 
@@ -172,7 +173,7 @@ type ReleaseRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The key of the lock.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`

@@ -30,7 +30,8 @@ type Record struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The key is optional. Producers choose the partition as its CRC-32 modulo their number.
+	// The key is optional. A producer chooses the partition by taking the key's CRC-32 modulo the
+	// number of partitions.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The value may be empty.
 	Value []byte `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
@@ -157,9 +158,11 @@ type Batch struct {
 
 	// The offset of the first record. The others follow without gaps.
 	FirstOffset uint64 `protobuf:"varint,1,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
-	// The version of the append. It never falls within a partition, but batches may share it.
+	// The version of the append. A later batch of the same partition has the same or a higher
+	// version.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The time of the records, in milliseconds since 1970-01-01 UTC. It never falls either.
+	// The time of the records, in milliseconds since 1970-01-01 UTC. It never decreases from one
+	// batch of a partition to the next.
 	TimeMs uint64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// There is at least one record.
 	Records []*Record `protobuf:"bytes,5,rep,name=records,proto3" json:"records,omitempty"`
@@ -235,7 +238,7 @@ type AppendRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional. An append takes one sequence number.
+	// An optional id that makes the request safe to send again. An append takes one sequence number.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -249,8 +252,9 @@ type AppendRequest struct {
 	Expected isAppendRequest_Expected `protobuf_oneof:"expected"`
 	// Says when the answer may come. An append with a condition always waits for the quorum.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
-	// Gives copied records their original time; 0: the time of the version. It is lowered to that
-	// time, and raised to the time of the batch before.
+	// Lets copied records keep their original time. With 0, they get the time of the append's
+	// version. A time later than that version is lowered to it, and a time earlier than the previous
+	// batch is raised to that batch's time.
 	TimeMs uint64 `protobuf:"varint,8,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 }
 
@@ -366,7 +370,7 @@ type AppendResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The records were appended. False: `expected_offset` was not the next offset.
+	// The records were appended. If it is false, `expected_offset` was not the next offset.
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
 	// The offset of the first record. Without `success`, this is the partition's next offset.
 	FirstOffset uint64 `protobuf:"varint,2,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
@@ -446,7 +450,8 @@ type ProduceRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional. It takes one sequence number for each record.
+	// An optional id that makes the request safe to send again. It takes one sequence number for each
+	// record.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// There are 1 to 1,024 records. Their keys, values and encoded headers have at most 1 MiB.
 	Records []*Record `protobuf:"bytes,5,rep,name=records,proto3" json:"records,omitempty"`
@@ -594,19 +599,22 @@ type ReadRequest struct {
 	// Waits for new records instead of stopping at the end that the first response names. An idle
 	// call gets a response without records about every two seconds.
 	Follow bool `protobuf:"varint,9,opt,name=follow,proto3" json:"follow,omitempty"`
-	// Stops after so many offsets, including skipped ones; 0: no limit.
+	// Stops after this many offsets, including skipped ones. A value of 0 means no limit.
 	Limit uint64 `protobuf:"varint,10,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Lets any replica answer from a state that is at most this old; 0: the read is linearizable.
+	// Lets any replica answer from a state that is at most this old. A value of 0 means that the read
+	// is linearizable.
 	StalenessMaxMs uint64 `protobuf:"varint,11,opt,name=staleness_max_ms,json=stalenessMaxMs,proto3" json:"staleness_max_ms,omitempty"`
-	// Takes bounds and position as they were at this version, which a snapshot holds; 0: the newest
-	// ones. A snapshot keeps no trimmed records. It excludes `follow` and `staleness_max_ms`.
+	// Uses the partition's bounds and the group's position as they were at this version, which a
+	// snapshot must hold. 0 means the newest state. Records that were trimmed since then cannot be
+	// read. It cannot be combined with `follow` or `staleness_max_ms`.
 	At uint64 `protobuf:"varint,12,opt,name=at,proto3" json:"at,omitempty"`
 	// Goes on at the oldest record if the next one is trimmed, instead of failing.
 	SkipTrimmed bool `protobuf:"varint,13,opt,name=skip_trimmed,json=skipTrimmed,proto3" json:"skip_trimmed,omitempty"`
-	// Waits until the partition has passed this version, such as that of an early answer.
+	// Waits until the partition has caught up to this version. To read your own asynchronous append,
+	// pass its version.
 	AtLeastVersion uint64 `protobuf:"varint,14,opt,name=at_least_version,json=atLeastVersion,proto3" json:"at_least_version,omitempty"`
-	// The `history` that came with `from_offset`; optional. The call fails with HISTORY_GONE if the
-	// offsets may have been given to other records since, by a recovery or in another cluster.
+	// The `history` that came with `from_offset`. It is optional. The call fails with HISTORY_GONE if
+	// the offsets may have been given to other records since, by a recovery or in another cluster.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -762,7 +770,7 @@ type ReadRequest_FromTimeMs struct {
 }
 
 type ReadRequest_FromEnd struct {
-	// Begins behind the newest record. It must be true.
+	// Begins after the newest record. It must be true.
 	FromEnd bool `protobuf:"varint,7,opt,name=from_end,json=fromEnd,proto3,oneof"`
 }
 
@@ -791,7 +799,9 @@ type ReadResponse struct {
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// The end of the partition, as far as the read knows it.
 	EndOffset uint64 `protobuf:"varint,3,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// Names the history to which `next_offset` belongs. It is empty before cluster version 5.
+	// Save this identifier with `next_offset`, and pass both when you resume. It lets the node detect
+	// that the offset is from another cluster or from before a recovery. It is empty before cluster
+	// version 5.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -867,7 +877,8 @@ type TrimRequest struct {
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Removes the records below this offset. OUT_OF_RANGE if it lies beyond the end.
+	// Removes the records below this offset. The call fails with OUT_OF_RANGE if it lies beyond the
+	// end.
 	Before uint64 `protobuf:"varint,5,opt,name=before,proto3" json:"before,omitempty"`
 	// Lets `before` lie beyond the end, up to 2^62. The next record then gets that offset, so a copy
 	// can keep the offsets of its original.
@@ -1000,11 +1011,13 @@ type DescribeRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Shows only this group; empty: all groups.
+	// Shows only this group. An empty value means all groups.
 	Group string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
-	// Shows the state at this version, which a snapshot holds; 0: the newest of each partition.
+	// Shows the state at this version, which a snapshot holds. A value of 0 means the newest state of
+	// each partition.
 	At uint64 `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
-	// The `next_page_token` of the previous response; empty: from the beginning.
+	// The `next_page_token` of the previous response. An empty value means that the list starts at
+	// the beginning.
 	PageToken []byte `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 }
 
@@ -1081,7 +1094,7 @@ type DescribeResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The stream has so many partitions.
+	// The stream has this many partitions.
 	PartitionCount uint32 `protobuf:"varint,1,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
 	// Partitions whose end is 0 are left out.
 	Partitions []*Partition `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"`
@@ -1181,10 +1194,11 @@ type Partition struct {
 	OldestOffset uint64 `protobuf:"varint,2,opt,name=oldest_offset,json=oldestOffset,proto3" json:"oldest_offset,omitempty"`
 	// The next record gets this offset.
 	EndOffset uint64 `protobuf:"varint,3,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// The size of the encoded batches, by which `retention_bytes` judges.
+	// The size of the encoded batches. The option `retention_bytes` limits this size.
 	SizeBytes uint64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// The records below this offset have used up 80% of a retention, so a group that has not read
-	// them is about to lose them. It may be 0 if no group is behind, with `at`, or during an outage.
+	// The records below this offset are 80% of the way to being trimmed for age or size, so a group
+	// that has not read them is about to lose them. The field may be 0 if no group is behind, if the
+	// request has `at`, or during an outage.
 	ExpiringBefore uint64 `protobuf:"varint,5,opt,name=expiring_before,json=expiringBefore,proto3" json:"expiring_before,omitempty"`
 }
 
@@ -1265,8 +1279,9 @@ type Position struct {
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
-	// The group reads on at this offset; 0: it has no position. Below `oldest_offset`, the group has
-	// lost the records in between, and its members fail unless they have `skip_trimmed`.
+	// The offset of the next record that the group will read, or 0 if it has no position. If this is
+	// below `oldest_offset`, records were trimmed before the group read them. Its members then fail
+	// unless they set `skip_trimmed`.
 	NextOffset uint64 `protobuf:"varint,3,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 }
 
@@ -1467,9 +1482,9 @@ type ListRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The names begin with this.
 	Prefix []byte `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// The names lie above this one; empty: from the first.
+	// The names lie above this one. An empty value means that the list starts at the beginning.
 	After []byte `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
-	// The most names in the response; 0 or more than 1,000: 1,000.
+	// The most names in the response. The default is 1,000, which is also the limit.
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 }
 
@@ -1601,15 +1616,16 @@ type SetPositionRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The group reads on at this offset. 0 removes the position.
+	// The group continues at this offset. 0 removes the position.
 	NextOffset uint64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The partition's claim must have this number; 0: it must be free.
+	// The position is set only if the partition's current claim has this number. With 0, it is set
+	// only if no member has claimed the partition.
 	Claim uint64 `protobuf:"varint,7,opt,name=claim,proto3" json:"claim,omitempty"`
 	// A further condition is optional.
 	//
@@ -1719,7 +1735,7 @@ type isSetPositionRequest_Expected interface {
 }
 
 type SetPositionRequest_ExpectedOffset struct {
-	// The position must be this one; 0: there must be none.
+	// The position must be this one. A value of 0 means that there must be none.
 	ExpectedOffset uint64 `protobuf:"varint,8,opt,name=expected_offset,json=expectedOffset,proto3,oneof"`
 }
 
@@ -1735,7 +1751,7 @@ type SetPositionResponse struct {
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
 	// The position.
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The number of the claim; 0: the partition is free.
+	// The number of the claim. A value of 0 means that the partition is free.
 	Claim uint64 `protobuf:"varint,3,opt,name=claim,proto3" json:"claim,omitempty"`
 	// The version of the change.
 	Version uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
@@ -1811,11 +1827,11 @@ type JoinRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The client lease of the member. NOT_FOUND if it has ended.
+	// The client lease of the member. The call fails with NOT_FOUND if it has ended.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 }
 
@@ -1935,13 +1951,13 @@ type ClaimRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The client lease of the member. NOT_FOUND if it has ended.
+	// The client lease of the member. The call fails with NOT_FOUND if it has ended.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 }
 
@@ -2027,7 +2043,7 @@ type ClaimResponse struct {
 
 	// The lease of the request has the partition, perhaps from an earlier call.
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
-	// The position of the group; 0: it has none.
+	// The position of the group. A value of 0 means that it has none.
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// The number of the claim.
 	Claim uint64 `protobuf:"varint,3,opt,name=claim,proto3" json:"claim,omitempty"`
@@ -2105,7 +2121,7 @@ type ReleaseRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the stream.
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -2240,16 +2256,17 @@ type PollRequest struct {
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The client lease of the member, who has to keep it alive. Its end leaves the group.
+	// The client lease of the member, which has to keep it alive. When the lease ends, the member
+	// leaves the group.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The `progress` of the deliveries that were processed. Each sets the position of the group,
 	// unless the claim has ended or a commit has already moved the position.
 	Processed []*Progress `protobuf:"bytes,7,rep,name=processed,proto3" json:"processed,omitempty"`
-	// The `cursor` of the previous response; optional. It saves the node work.
+	// The `cursor` of the previous response. It is optional. It saves the node work.
 	Cursor []byte `protobuf:"bytes,8,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Goes on at the oldest record if a position is trimmed, instead of failing.
 	SkipTrimmed bool `protobuf:"varint,9,opt,name=skip_trimmed,json=skipTrimmed,proto3" json:"skip_trimmed,omitempty"`
-	// The most records in one delivery; 0: as many as fit.
+	// The most records in one delivery. A value of 0 means as many as fit.
 	Limit uint32 `protobuf:"varint,10,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Only notes `processed`, and answers at once. A member does that before it leaves.
 	Leaving bool `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"`
@@ -2350,7 +2367,8 @@ func (x *PollRequest) GetLeaving() bool {
 	return false
 }
 
-// The next records behind the positions of the group. They come again until these have moved.
+// The next records for the member. The same records are delivered again until the group's positions
+// have moved past them.
 type PollResponse struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2416,11 +2434,13 @@ type Delivery struct {
 
 	// The batches follow each other without gaps. There is at least one.
 	Batches []*Batch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
-	// A commit that sets this position together with its writes makes them happen exactly once.
+	// The position after these records. To process them exactly once, set this position in the same
+	// commit that writes your results.
 	Progress *Progress `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
-	// So many members have ended while this record was the only one that they had. If it is not 0,
-	// the delivery has one record, which the member may move to a dead-letter stream. The two or
-	// three ends that single the record out do not count. It is 0 before cluster version 8.
+	// How often a member has stopped, for example by crashing, while it was processing only this
+	// record. If this is above 0, the delivery has just that record, which you may move to a
+	// dead-letter stream. The first two or three stops are not counted, because the cluster needs
+	// them to find the record. The field is 0 before cluster version 8.
 	Failures uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 }
 
@@ -2477,7 +2497,7 @@ func (x *Delivery) GetFailures() uint32 {
 	return 0
 }
 
-// The position behind a delivery, with the conditions for setting it, as in txn.v1.LogPosition.
+// The position after a delivery, with the conditions for setting it, as in txn.v1.LogPosition.
 type Progress struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2487,9 +2507,9 @@ type Progress struct {
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The number of the claim.
 	Claim uint64 `protobuf:"varint,2,opt,name=claim,proto3" json:"claim,omitempty"`
-	// The position before the delivery; 0: there was none.
+	// The position before the delivery. A value of 0 means that there was none.
 	ExpectedOffset uint64 `protobuf:"varint,3,opt,name=expected_offset,json=expectedOffset,proto3" json:"expected_offset,omitempty"`
-	// The position behind the delivery.
+	// The position after the delivery.
 	NextOffset uint64 `protobuf:"varint,4,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 }
 

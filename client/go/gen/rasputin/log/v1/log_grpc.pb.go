@@ -40,9 +40,10 @@ const (
 type LogServiceClient interface {
 	// Adds records to the end of a partition, all or none.
 	Append(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
-	// Divides records among the partitions, and appends them in their order. Records with one key
-	// share a partition, and those without a key are spread. Each partition gets all of its records
-	// or none. An error whose outcome is not unknown means that no partition got any.
+	// Divides records among the partitions, and appends them in order. Records with the same key go
+	// to the same partition, and those without a key are spread. Each partition gets all of its
+	// records or none. After an error, nothing was appended, unless the error says that the outcome
+	// is unknown.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
 	// Delivers the records of a partition in order. The first response has none, and says where they
 	// begin. If the call breaks, read on at any node from the last `next_offset`. OUT_OF_RANGE means
@@ -54,19 +55,24 @@ type LogServiceClient interface {
 	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeResponse, error)
 	// Lists the streams that are in use, ordered by name.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
-	// Notes how far a group has read. TxnService.Commit can do that together with writes of keys.
+	// Stores a consumer group's position, which is the offset of the next record to process.
+	// TxnService.Commit can do that together with writes of keys.
 	SetPosition(ctx context.Context, in *SetPositionRequest, opts ...grpc.CallOption) (*SetPositionResponse, error)
-	// Makes a client lease a member of a group until it ends. Members count each other with Describe,
-	// to learn their share of the partitions.
+	// Adds a member to a consumer group. The member is identified by its client lease, and leaves
+	// when that lease ends. To work out its share of the partitions, it can count the members with
+	// Describe.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
 	// Takes a free partition for one member of a group, until Release or the end of its lease.
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*ClaimResponse, error)
 	// Gives a claim up. A claim that has ended is not an error.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
-	// Does all the work of a member of a group: it notes what the member has processed, joins, claims
-	// and releases partitions to reach its share, and waits up to a second for records. A member has
-	// one such call under way, and none while it processes records. It is safe to send again, at any
-	// node. NOT_FOUND means that the lease has ended, and OUT_OF_RANGE that a position is trimmed.
+	// Fetches the next records for a member of a consumer group, and waits up to a second for them.
+	// Before that, the call stores the member's progress, joins the group, and claims or releases
+	// partitions until the member has its share.
+	//
+	// Make one call at a time, and process its records before you make the next. The call is safe to
+	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
+	// records at the group's position were trimmed.
 	Poll(ctx context.Context, in *PollRequest, opts ...grpc.CallOption) (*PollResponse, error)
 }
 
@@ -206,9 +212,10 @@ func (c *logServiceClient) Poll(ctx context.Context, in *PollRequest, opts ...gr
 type LogServiceServer interface {
 	// Adds records to the end of a partition, all or none.
 	Append(context.Context, *AppendRequest) (*AppendResponse, error)
-	// Divides records among the partitions, and appends them in their order. Records with one key
-	// share a partition, and those without a key are spread. Each partition gets all of its records
-	// or none. An error whose outcome is not unknown means that no partition got any.
+	// Divides records among the partitions, and appends them in order. Records with the same key go
+	// to the same partition, and those without a key are spread. Each partition gets all of its
+	// records or none. After an error, nothing was appended, unless the error says that the outcome
+	// is unknown.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
 	// Delivers the records of a partition in order. The first response has none, and says where they
 	// begin. If the call breaks, read on at any node from the last `next_offset`. OUT_OF_RANGE means
@@ -220,19 +227,24 @@ type LogServiceServer interface {
 	Describe(context.Context, *DescribeRequest) (*DescribeResponse, error)
 	// Lists the streams that are in use, ordered by name.
 	List(context.Context, *ListRequest) (*ListResponse, error)
-	// Notes how far a group has read. TxnService.Commit can do that together with writes of keys.
+	// Stores a consumer group's position, which is the offset of the next record to process.
+	// TxnService.Commit can do that together with writes of keys.
 	SetPosition(context.Context, *SetPositionRequest) (*SetPositionResponse, error)
-	// Makes a client lease a member of a group until it ends. Members count each other with Describe,
-	// to learn their share of the partitions.
+	// Adds a member to a consumer group. The member is identified by its client lease, and leaves
+	// when that lease ends. To work out its share of the partitions, it can count the members with
+	// Describe.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
 	// Takes a free partition for one member of a group, until Release or the end of its lease.
 	Claim(context.Context, *ClaimRequest) (*ClaimResponse, error)
 	// Gives a claim up. A claim that has ended is not an error.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
-	// Does all the work of a member of a group: it notes what the member has processed, joins, claims
-	// and releases partitions to reach its share, and waits up to a second for records. A member has
-	// one such call under way, and none while it processes records. It is safe to send again, at any
-	// node. NOT_FOUND means that the lease has ended, and OUT_OF_RANGE that a position is trimmed.
+	// Fetches the next records for a member of a consumer group, and waits up to a second for them.
+	// Before that, the call stores the member's progress, joins the group, and claims or releases
+	// partitions until the member has its share.
+	//
+	// Make one call at a time, and process its records before you make the next. The call is safe to
+	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
+	// records at the group's position were trimmed.
 	Poll(context.Context, *PollRequest) (*PollResponse, error)
 	mustEmbedUnimplementedLogServiceServer()
 }

@@ -97,7 +97,8 @@ type ObjectInfo struct {
 	Crc32C uint32 `protobuf:"varint,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	// What the writer said about it.
 	Attributes *Attributes `protobuf:"bytes,5,opt,name=attributes,proto3" json:"attributes,omitempty"`
-	// The object is absent from this version on; 0: it does not expire.
+	// When the object expires, given as a version, whose upper 48 bits are milliseconds since 1970.
+	// It is 0 if the object does not expire.
 	Expires uint64 `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"`
 }
 
@@ -183,16 +184,18 @@ type PutOptions struct {
 
 	// They replace those of the former object.
 	Attributes *Attributes `protobuf:"bytes,1,opt,name=attributes,proto3" json:"attributes,omitempty"`
-	// The condition, which is judged when all bytes have arrived; optional.
+	// The condition, which is judged when all bytes have arrived. It is optional.
 	//
 	// Types that are assignable to Expected:
 	//
 	//	*PutOptions_ExpectedVersion
 	//	*PutOptions_ExpectedAbsent
 	Expected isPutOptions_Expected `protobuf_oneof:"expected"`
-	// The object expires this long after it appears, at most 100 years; 0: never.
+	// The object expires this long after it appears, at most 100 years. A value of 0 means that it
+	// never expires.
 	ExpiresAfterMs uint64 `protobuf:"varint,4,opt,name=expires_after_ms,json=expiresAfterMs,proto3" json:"expires_after_ms,omitempty"`
-	// Sets ObjectInfo.expires directly, for exact copies. It excludes `expires_after_ms`.
+	// Sets ObjectInfo.expires directly, for exact copies. It cannot be combined with
+	// `expires_after_ms`.
 	Expires uint64 `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`
 }
 
@@ -275,7 +278,7 @@ type isPutOptions_Expected interface {
 }
 
 type PutOptions_ExpectedVersion struct {
-	// The object exists and has this version; not 0.
+	// The object exists and has this version. It must not be 0.
 	ExpectedVersion uint64 `protobuf:"varint,2,opt,name=expected_version,json=expectedVersion,proto3,oneof"`
 }
 
@@ -298,13 +301,14 @@ type PutRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the object.
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Makes the whole stream safe to send again; optional.
+	// An optional id that makes the whole stream safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The next bytes. Messages of 64 KiB to 1 MiB are fastest.
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	// Attributes, condition and expiry.
 	Options *PutOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
-	// The object is refused unless it has this size in the end; 0: not known.
+	// The object is refused unless it has this size in the end. A value of 0 means that it is not
+	// known.
 	Size uint64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
 	// Optional.
 	//
@@ -419,9 +423,11 @@ type PutResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The object is durable on a quorum. False: the condition failed, and nothing was changed.
+	// The object is durable on a quorum. If it is false, the condition failed, and nothing was
+	// changed.
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
-	// The version of the new object, or else of the present one; 0: there is none.
+	// With `success`, the version of the new object. Otherwise the version of the existing object, or
+	// 0 if there is none.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// With `success`, the size of the object.
 	Size uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
@@ -501,14 +507,15 @@ type GetRequest struct {
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// How the read is ordered with writes.
 	Consistency v1.Consistency `protobuf:"varint,3,opt,name=consistency,proto3,enum=rasputin.type.v1.Consistency" json:"consistency,omitempty"`
-	// Reads the state at this version, as in KvService; 0: the newest state.
+	// Reads the state at this version, as in KvService. A value of 0 means the newest state.
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	// The first byte. At or beyond the end of the object, no bytes are returned.
 	Offset uint64 `protobuf:"varint,5,opt,name=offset,proto3" json:"offset,omitempty"`
-	// At most so many bytes; 0: all up to the end.
+	// The maximum number of bytes. A value of 0 means all up to the end.
 	Length uint64 `protobuf:"varint,6,opt,name=length,proto3" json:"length,omitempty"`
-	// Reads only the object with this ObjectInfo.version, to continue an earlier Get. An object that
-	// was written in pieces can be read so for the collection's `keep` after its end. Excludes `at`.
+	// Reads only the object with this ObjectInfo.version, to continue an earlier Get. If the object
+	// was written in pieces, this still works for the collection's `keep_ms` after it was replaced or
+	// deleted. It cannot be combined with `at`.
 	Version uint64 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
 }
 
@@ -599,7 +606,8 @@ type GetResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Only the first response has it. If that lacks it, the object does not exist.
+	// Describes the object, in the first response only. If the first response lacks this field, the
+	// object does not exist.
 	Info *ObjectInfo `protobuf:"bytes,1,opt,name=info,proto3" json:"info,omitempty"`
 	// Where `data` lies in the object.
 	Offset uint64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
@@ -681,7 +689,7 @@ type StatRequest struct {
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// How the read is ordered with writes.
 	Consistency v1.Consistency `protobuf:"varint,3,opt,name=consistency,proto3,enum=rasputin.type.v1.Consistency" json:"consistency,omitempty"`
-	// Reads the state at this version, as in KvService; 0: the newest state.
+	// Reads the state at this version, as in KvService. A value of 0 means the newest state.
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 }
 
@@ -813,9 +821,9 @@ type DeleteRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the object.
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Removes the object only if it has this version; 0: whatever it has.
+	// Removes the object only if it has this version. With 0, any version is removed.
 	ExpectedVersion uint64 `protobuf:"varint,4,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"`
 }
 
@@ -885,9 +893,9 @@ type DeleteResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// It was removed. False: there was none, or it has another version than expected.
+	// It was removed. If it is false, there was none, or it has another version than expected.
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
-	// The version of the object that was found; 0: there was none.
+	// The version of the object that was found. A value of 0 means that there was none.
 	PreviousVersion uint64 `protobuf:"varint,2,opt,name=previous_version,json=previousVersion,proto3" json:"previous_version,omitempty"`
 	// With `success`, the version of the removal.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
@@ -962,10 +970,11 @@ type ListRequest struct {
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	// Only names from this one on.
 	Start []byte `protobuf:"bytes,5,opt,name=start,proto3" json:"start,omitempty"`
-	// At most so many objects and folders; 0: 1,000, which is also the most.
+	// The maximum number of objects and folders. The default is 1,000, which is also the limit.
 	Limit uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Lists by folder, usually with `/`. All objects whose names agree up to the first delimiter
-	// behind the prefix give one entry of `folders`, at the cost of one. It needs cluster version 7.
+	// Groups names into folders, usually at `/`. For example, with the prefix `a/`, the objects
+	// `a/b/1` and `a/b/2` give the single entry `a/b/` in `folders`. Listing a folder costs as much
+	// as listing one object. It needs cluster version 7.
 	Delimiter []byte `protobuf:"bytes,7,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
 }
 
@@ -1058,7 +1067,7 @@ type ListResponse struct {
 
 	// The objects, in ascending order of their names.
 	Objects []*ObjectInfo `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
-	// The `start` of the next page; empty: this is the last one.
+	// The `start` of the next page. An empty value means that this is the last one.
 	NextStart []byte `protobuf:"bytes,2,opt,name=next_start,json=nextStart,proto3" json:"next_start,omitempty"`
 	// With `delimiter`, the folders in ascending order. Each includes the prefix and the delimiter.
 	Folders [][]byte `protobuf:"bytes,3,rep,name=folders,proto3" json:"folders,omitempty"`
@@ -1128,13 +1137,16 @@ type BeginUploadRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the object.
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// What Publish will say; optional. It is only checked, so that a mistake shows at once.
+	// The options that you will pass to Publish. They are optional here, and are only checked, so
+	// that you learn of a mistake before you send the data.
 	Options *PutOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
-	// The size of the object; 0: not known. From cluster version 7 on, Publish refuses any other.
+	// The size of the object. A value of 0 means that it is not known. From cluster version 7 on,
+	// Publish refuses any other.
 	Size uint64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
-	// Names the content and the options in at most 256 bytes; optional. If the object has an open
-	// upload with this key and size, that one goes on, which takes as long as Publish. Callers with
-	// equal keys share the upload and its result. The key is ignored before cluster version 7.
+	// An optional key of at most 256 bytes that identifies the content and the options, such as a
+	// hash of both. If the object has an open upload with this key and size, the call resumes that
+	// upload, and takes as long as Publish does. Callers with equal keys share the upload and its
+	// result. The key is ignored before cluster version 7.
 	ResumeKey []byte `protobuf:"bytes,7,opt,name=resume_key,json=resumeKey,proto3" json:"resume_key,omitempty"`
 }
 
@@ -1215,11 +1227,13 @@ type BeginUploadResponse struct {
 	UploadId uint64 `protobuf:"varint,1,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	// The size of all pieces but the last, which may be shorter.
 	PieceBytes uint32 `protobuf:"varint,2,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
-	// Send a piece or ProlongUpload this often. The upload ends after about ten times as long.
+	// Send a piece or ProlongUpload this often. The upload expires after a silence of about ten times
+	// this interval.
 	ProlongEveryMs uint64 `protobuf:"varint,3,opt,name=prolong_every_ms,json=prolongEveryMs,proto3" json:"prolong_every_ms,omitempty"`
-	// An upload that goes on has so many bytes from its beginning, which need not be sent again.
+	// For a resumed upload, the number of bytes at the start of the object that are already stored.
+	// You need not send them again.
 	PresentBytes uint64 `protobuf:"varint,4,opt,name=present_bytes,json=presentBytes,proto3" json:"present_bytes,omitempty"`
-	// Their checksum. If the source has another one, abort the upload and begin anew.
+	// The checksum of those bytes. If it does not match your data, abort the upload and begin again.
 	PresentCrc32C uint32 `protobuf:"varint,5,opt,name=present_crc32c,json=presentCrc32c,proto3" json:"present_crc32c,omitempty"`
 }
 
@@ -1561,7 +1575,7 @@ type PublishRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Name of the object.
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Makes the request safe to send again; optional.
+	// An optional id that makes the request safe to send again.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// See BeginUploadResponse.
 	UploadId uint64 `protobuf:"varint,4,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`

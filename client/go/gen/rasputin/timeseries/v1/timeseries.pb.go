@@ -93,27 +93,31 @@ type Histogram struct {
 	Count uint64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	// The sum of the values.
 	Sum float64 `protobuf:"fixed64,2,opt,name=sum,proto3" json:"sum,omitempty"`
-	// The least value. It belongs into the first of `buckets`. If a sender has not told it, no value
-	// is below it.
+	// The least value, which must lie in the first of `buckets`. If the sender gave no minimum, this
+	// is a lower bound.
 	Min float64 `protobuf:"fixed64,3,opt,name=min,proto3" json:"min,omitempty"`
-	// The greatest value, or likewise a bound. It belongs into the last of `buckets`.
+	// The greatest value, which must lie in the last of `buckets`. If the sender gave no maximum,
+	// this is an upper bound.
 	Max float64 `protobuf:"fixed64,4,opt,name=max,proto3" json:"max,omitempty"`
 	// The value with the latest time. Of several in one cell, it is the one that was recorded last.
 	Last float64 `protobuf:"fixed64,5,opt,name=last,proto3" json:"last,omitempty"`
 	// The time of `last`. Record reads it only with `replace`, and otherwise takes the cell's time.
 	LastTimeMs uint64 `protobuf:"varint,6,opt,name=last_time_ms,json=lastTimeMs,proto3" json:"last_time_ms,omitempty"`
-	// The buckets that have values, in ascending order. A value v has the number
-	// round(100 ln(1 + |v|)) with the sign of v. Its bucket is floor(number / buckets_joined).
-	// These buckets are coarse below 1, and have the values of a sender's bucket in its middle. So
-	// record small numbers as `values`, and read `intervals`.
+	// The buckets that have values, in ascending order. A value v has the number round(100 ln(1 +
+	// |v|)) with the sign of v. Its bucket is floor(number / buckets_joined). These buckets are
+	// coarse for values below 1. And if a sender used buckets of its own, all values of such a bucket
+	// are counted at its midpoint. For more precision, record small numbers in Cell.values, and read
+	// `intervals`.
 	Buckets []int32 `protobuf:"zigzag32,7,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
 	// The number of values in each of `buckets`.
 	Counts []uint64 `protobuf:"varint,8,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	// See `buckets`. 0 means 1, and Record takes more only with `replace`.
+	// How many adjacent buckets are merged into one. 0 counts as 1. Record accepts a value above 1
+	// only with `replace`.
 	BucketsJoined uint32 `protobuf:"varint,9,opt,name=buckets_joined,json=bucketsJoined,proto3" json:"buckets_joined,omitempty"`
-	// The cell in the server's encoding, if the fields above do not say all. Scan and changes give
-	// it. Record prefers it to `buckets` if it has the same count, sum, min, max and last. The state
-	// of cumulative senders and the times of Prometheus's samples are taken only with `replace`.
+	// The cell in the server's own encoding, for exact copies. Scan and subscriptions set it if the
+	// other fields would lose information. Record uses it instead of `buckets` if its count, sum,
+	// min, max and last match those fields. It can also hold senders' running totals and the times of
+	// Prometheus's samples, which Record stores only with `replace`.
 	Exact []byte `protobuf:"bytes,10,opt,name=exact,proto3" json:"exact,omitempty"`
 	// All that is known of where the values lie, ordered by `low`. Each value counts in one interval,
 	// but intervals may overlap. Query gives them with `with_buckets`, and Record ignores them.
@@ -302,16 +306,16 @@ type Cell struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The name of the metric. It must not be empty, and has at most 1 KiB together with the labels.
+	// The name of the metric. It has 1 byte to 1 KiB. Name and labels together may have 2 KiB.
 	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
 	// At most 64 labels. One with an empty value is the same as none.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 	// In Record, this is the time of the values, and 0 means now. With `replace` and in answers, it
 	// is the beginning of the cell's interval.
 	TimeMs uint64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	// Single values to record. They count after `histogram`.
+	// Single values to record. They are treated as newer than the values in `histogram`.
 	Values []float64 `protobuf:"fixed64,4,rep,packed,name=values,proto3" json:"values,omitempty"`
-	// Values that are already counted.
+	// Values that are already sorted into buckets.
 	Histogram *Histogram `protobuf:"bytes,5,opt,name=histogram,proto3" json:"histogram,omitempty"`
 	// The level of a stored cell, from 0. Record takes it only with `replace`.
 	Level uint32 `protobuf:"varint,6,opt,name=level,proto3" json:"level,omitempty"`
@@ -406,7 +410,8 @@ type RecordRequest struct {
 	// When the answer may come.
 	Durability v1.Durability `protobuf:"varint,4,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// Each cell replaces the stored one of its time and level, and a cell without values deletes it.
-	// This writes back what Scan has read, so neither ages nor the limit of series apply.
+	// This is meant for writing back what Scan has read, so no cell is refused for its age or for the
+	// limit of series.
 	Replace bool `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`
 }
 
@@ -699,12 +704,13 @@ type QueryRequest struct {
 	Metric string `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"`
 	// A series counts if it meets all of these, which are at most 64.
 	Conditions []*Condition `protobuf:"bytes,4,rep,name=conditions,proto3" json:"conditions,omitempty"`
-	// Cells count if they end after this time. It is rounded down to the interval of the
-	// level that holds values of its age.
+	// The start of the queried span: cells count if they end after it. It is rounded down to the
+	// resolution at which data of that age is kept, such as a full hour.
 	FromMs uint64 `protobuf:"varint,5,opt,name=from_ms,json=fromMs,proto3" json:"from_ms,omitempty"`
 	// Cells count if they begin before this time. 0 means no end.
 	ToMs uint64 `protobuf:"varint,6,opt,name=to_ms,json=toMs,proto3" json:"to_ms,omitempty"`
-	// The length of a step, which is rounded up to a multiple of that interval. 0 means one step.
+	// The length of a step. It is rounded up to a multiple of the resolution at `from_ms`. With 0,
+	// the whole span is one step.
 	StepMs uint64 `protobuf:"varint,7,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
 	// At most 64 quantiles to compute, each from 0 to 1.
 	Quantiles []float64 `protobuf:"fixed64,8,rep,packed,name=quantiles,proto3" json:"quantiles,omitempty"`
@@ -714,7 +720,8 @@ type QueryRequest struct {
 	WithBuckets bool `protobuf:"varint,10,opt,name=with_buckets,json=withBuckets,proto3" json:"with_buckets,omitempty"`
 	// Reads the state at this version, which a snapshot must hold. 0 means the newest state.
 	At uint64 `protobuf:"varint,11,opt,name=at,proto3" json:"at,omitempty"`
-	// Waits until the ranges have passed this version, such as that of an early answer.
+	// Waits until the ranges have caught up to this version. To read your own asynchronous write,
+	// pass its version.
 	AtLeastVersion uint64 `protobuf:"varint,12,opt,name=at_least_version,json=atLeastVersion,proto3" json:"at_least_version,omitempty"`
 }
 
@@ -841,15 +848,16 @@ type Point struct {
 	Histogram *Histogram `protobuf:"bytes,3,opt,name=histogram,proto3" json:"histogram,omitempty"`
 	// The quantiles of the request, in its order.
 	Quantiles []float64 `protobuf:"fixed64,4,rep,packed,name=quantiles,proto3" json:"quantiles,omitempty"`
-	// Each of `quantiles` with the true value v is off by at most error x |v|.
+	// The greatest relative error of `quantiles`. At 0.01, a true value of 200 is off by at most 2.
 	Error float64 `protobuf:"fixed64,5,opt,name=error,proto3" json:"error,omitempty"`
-	// For each of `quantiles`, a number that its true value is not below.
+	// A lower bound for the true value of each of `quantiles`.
 	QuantileLows []float64 `protobuf:"fixed64,6,rep,packed,name=quantile_lows,json=quantileLows,proto3" json:"quantile_lows,omitempty"`
-	// For each of `quantiles`, a number that its true value is not above.
+	// An upper bound for the true value of each of `quantiles`.
 	QuantileHighs []float64 `protobuf:"fixed64,7,rep,packed,name=quantile_highs,json=quantileHighs,proto3" json:"quantile_highs,omitempty"`
-	// The sum of the last values of the group's series, which is the figure for a gauge. A value
-	// counts for 5 minutes, or the first level's interval if that is longer, also from an earlier
-	// step. The total is that at the time of the group's last value.
+	// The sum of the last values of the group's series. Use it for gauges, such as the memory in use
+	// on all hosts. The sum is taken at the time of the group's last value. A series' value stays in
+	// the sum for 5 minutes, even in later steps, or for the first level's interval if that is
+	// longer.
 	Total float64 `protobuf:"fixed64,8,opt,name=total,proto3" json:"total,omitempty"`
 	// The number of series in `total`. It is 0 if there is no total: for the counters and histograms
 	// of OpenTelemetry, and from older nodes.
@@ -1054,7 +1062,7 @@ type ScanRequest struct {
 
 	// The name of the collection.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// Selects the metrics whose names begin so.
+	// Selects the metrics whose names begin with this text.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Reads the state at this version, which a snapshot must hold. With 0, each page is of the newest
 	// state, so the scan can miss values that a roll-up moves between two pages.
@@ -1189,7 +1197,7 @@ type ListMetricsRequest struct {
 
 	// The name of the collection.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// Selects the metrics whose names begin so.
+	// Selects the metrics whose names begin with this text.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 }
 
@@ -1441,7 +1449,8 @@ type DeleteSeriesRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The name of the metric.
 	Metric string `protobuf:"bytes,2,opt,name=metric,proto3" json:"metric,omitempty"`
-	// A series is deleted if it meets all of these, which are at most 64. None selects all series.
+	// A series is deleted if it meets all of these conditions, of which there may be 64. An empty
+	// list deletes all series of the metric.
 	Conditions []*Condition `protobuf:"bytes,4,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	// The `next_page_token` of the call before, or empty.
 	PageToken []byte `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`

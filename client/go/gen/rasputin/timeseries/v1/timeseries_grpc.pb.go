@@ -37,8 +37,8 @@ type TimeseriesServiceClient interface {
 	// Adds values to cells. The call is not atomic: after an error, repeat it with the same
 	// `request_id`, and each cell counts once.
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
-	// Adds up the cells of one metric by group and step. It counts each value once that was
-	// acknowledged before the call.
+	// Adds up the cells of one metric, for each group of series and each step of time. Every value
+	// that was acknowledged before the call is counted once.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (TimeseriesService_QueryClient, error)
 	// Reads one page of cells as they are stored.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
@@ -133,8 +133,8 @@ type TimeseriesServiceServer interface {
 	// Adds values to cells. The call is not atomic: after an error, repeat it with the same
 	// `request_id`, and each cell counts once.
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
-	// Adds up the cells of one metric by group and step. It counts each value once that was
-	// acknowledged before the call.
+	// Adds up the cells of one metric, for each group of series and each step of time. Every value
+	// that was acknowledged before the call is counted once.
 	Query(*QueryRequest, TimeseriesService_QueryServer) error
 	// Reads one page of cells as they are stored.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)

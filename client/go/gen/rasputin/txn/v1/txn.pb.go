@@ -24,15 +24,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// One transaction, with at most 1,024 different keys and intervals, 1 MiB of keys and 16 MiB in
-// all. Gets see the state before its writes. Each branch may write a key once. Each list has at
-// most 2,048 entries, all intervals have at most 64,000 rows, and the gets may return 16 MiB.
+// One transaction. Its two branches are `operations` and `otherwise`, and each may write a key only
+// once. Gets see the state before the writes.
+//
+// A transaction may name 1,024 different keys and intervals. Its keys may have 1 MiB together, and
+// the whole request 16 MiB. Each list may have 2,048 entries, and all intervals together 64,000
+// rows. The gets may return 16 MiB.
 type CommitRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Makes the request safe to send again; optional. A commit takes one sequence number.
+	// An optional id that makes the request safe to send again. A commit takes one sequence number.
 	RequestId *v1.RequestId `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The conditions. There may be none.
 	Comparisons []*Comparison `protobuf:"bytes,2,rep,name=comparisons,proto3" json:"comparisons,omitempty"`
@@ -40,13 +43,15 @@ type CommitRequest struct {
 	Operations []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
 	// These run if a comparison fails.
 	Otherwise []*Operation `protobuf:"bytes,4,rep,name=otherwise,proto3" json:"otherwise,omitempty"`
-	// These are set together with `operations`. Their conditions count as one further comparison
-	// each, behind `comparisons`. Each takes two of the 1,024 keys, and has no result.
+	// Positions of consumer groups, which are set together with `operations`. The conditions of each
+	// position count as one comparison, numbered after those in `comparisons`. Each position counts
+	// as two of the 1,024 keys, and has no entry in `results`.
 	Positions []*LogPosition `protobuf:"bytes,5,rep,name=positions,proto3" json:"positions,omitempty"`
 	// These are appended together with `operations`. They have at most 65,536 records for at most
 	// 1,024 partitions, and 4 MiB for each.
 	Appends []*LogAppend `protobuf:"bytes,6,rep,name=appends,proto3" json:"appends,omitempty"`
-	// The turn that AwaitTurn has given; optional. It passes on when this call ends.
+	// The `turn` from AwaitTurn, if you have one. When this call ends, the next waiting transaction
+	// gets its turn.
 	Turn []byte `protobuf:"bytes,7,opt,name=turn,proto3" json:"turn,omitempty"`
 }
 
@@ -319,9 +324,10 @@ type LogPosition struct {
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The group reads on at this offset. 0 removes the position.
+	// The group continues at this offset. 0 removes the position.
 	NextOffset uint64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The partition's claim must have this number; 0: it must be free.
+	// The position is set only if the partition's current claim has this number. With 0, it is set
+	// only if no member has claimed the partition.
 	Claim uint64 `protobuf:"varint,7,opt,name=claim,proto3" json:"claim,omitempty"`
 	// A further condition is optional.
 	//
@@ -424,7 +430,7 @@ type isLogPosition_Expected interface {
 }
 
 type LogPosition_ExpectedOffset struct {
-	// The position must be this one; 0: there must be none.
+	// The position must be this one. A value of 0 means that there must be none.
 	ExpectedOffset uint64 `protobuf:"varint,8,opt,name=expected_offset,json=expectedOffset,proto3,oneof"`
 }
 
@@ -436,11 +442,11 @@ type Comparison struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The key, or the first key of the interval. Only the latter may be empty.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// The condition; INVALID_ARGUMENT if none is given.
+	// The condition. The call fails with INVALID_ARGUMENT if none is given.
 	//
 	// Types that are assignable to Expected:
 	//
@@ -550,7 +556,7 @@ type Comparison_Value struct {
 }
 
 type Comparison_Version struct {
-	// The key exists and has this version; not 0.
+	// The key exists and has this version. It must not be 0.
 	Version uint64 `protobuf:"varint,4,opt,name=version,proto3,oneof"`
 }
 
@@ -585,7 +591,7 @@ type IntervalContent struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Where the interval ends, exclusive; empty: the end of the collection.
+	// Where the interval ends, exclusive. An empty value means the end of the collection.
 	End []byte `protobuf:"bytes,1,opt,name=end,proto3" json:"end,omitempty"`
 	// All keys of the interval in ascending order, at most 1,000.
 	Rows []*KeyVersion `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
@@ -701,9 +707,9 @@ type Operation struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// What to do; INVALID_ARGUMENT if nothing is set.
+	// What to do. The call fails with INVALID_ARGUMENT if nothing is set.
 	//
 	// Types that are assignable to Operation:
 	//
@@ -826,10 +832,10 @@ type CommitResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// All comparisons held, and `operations` ran. False: `otherwise` ran.
+	// All comparisons held, and `operations` ran. If it is false, `otherwise` ran.
 	Success bool `protobuf:"varint,1,opt,name=success,proto3" json:"success,omitempty"`
-	// All writes have this version, and the gets saw the state before it. Without writes, the gets
-	// saw the state at it.
+	// The version of all the writes. The gets saw the state just before this version. If the
+	// transaction wrote nothing, they saw the state at this version.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// There is one result for each operation of the branch that ran, in the same order.
 	Results []*v11.BatchResult `protobuf:"bytes,3,rep,name=results,proto3" json:"results,omitempty"`
@@ -924,7 +930,7 @@ type AwaitTurnRequest struct {
 
 	// The `queue` of a CommitResponse.
 	Queue []byte `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	// The transaction began so long ago. The oldest one goes first.
+	// The time since the transaction began. The oldest transaction goes first.
 	WaitedMs uint64 `protobuf:"varint,2,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
 }
 
@@ -980,7 +986,8 @@ type AwaitTurnResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Pass this with the next commit; empty: ask again. An unused turn ends after a second.
+	// Pass this with the next commit. If it is empty, your turn has not come yet, so call again. An
+	// unused turn ends after a second.
 	Turn []byte `protobuf:"bytes,1,opt,name=turn,proto3" json:"turn,omitempty"`
 }
 
@@ -1031,9 +1038,10 @@ type SnapshotRequest struct {
 
 	// There are 1 to 1,024 intervals.
 	Intervals []*Interval `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`
-	// Prolongs the snapshot of this version, at any node; 0: takes a new one.
+	// To prolong a snapshot, pass its version, at any node. With 0, the call takes a new snapshot.
 	At uint64 `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
-	// The version stays readable for this long; 0: one minute. The most is 10 minutes.
+	// The version stays readable for this long. A value of 0 means one minute. The most is 10
+	// minutes.
 	HoldMs uint64 `protobuf:"varint,3,opt,name=hold_ms,json=holdMs,proto3" json:"hold_ms,omitempty"`
 }
 
@@ -1096,11 +1104,11 @@ type Interval struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Name of the collection; empty: `default`.
+	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// First key, inclusive; empty: the first of the collection.
+	// First key, inclusive. An empty value means the start of the collection.
 	Start []byte `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
-	// Where to stop, exclusive; empty: the end of the collection.
+	// Where to stop, exclusive. An empty value means the end of the collection.
 	End []byte `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
 }
 
@@ -1207,8 +1215,9 @@ func (x *SnapshotResponse) GetVersion() uint64 {
 	return 0
 }
 
-// It is encoded like rasputin.log.v1.Record. An import of that would declare the namespace
-// rasputin::log in each C++ program, where it collides with the logarithm.
+// One record, encoded like rasputin.log.v1.Record. It is defined again here because importing
+// that message would declare the C++ namespace rasputin::log, which collides with the function
+// log().
 type LogAppend_Record struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

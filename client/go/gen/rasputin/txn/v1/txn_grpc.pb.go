@@ -35,8 +35,8 @@ type TxnServiceClient interface {
 	// Chooses one version for several intervals, and keeps it readable for a while. Pass it to Get
 	// and Scan as `at`, and to Subscribe as `after`.
 	Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (*SnapshotResponse, error)
-	// Waits among the transactions that have lost a race for one key, so that they run again one
-	// after another. This only saves work, and a client may go on after any error.
+	// Queues a transaction that has lost a conflict on a key, so that the losers run again one after
+	// another. The call only avoids wasted attempts. If it fails, you may run the transaction anyway.
 	AwaitTurn(ctx context.Context, in *AwaitTurnRequest, opts ...grpc.CallOption) (*AwaitTurnResponse, error)
 }
 
@@ -85,8 +85,8 @@ type TxnServiceServer interface {
 	// Chooses one version for several intervals, and keeps it readable for a while. Pass it to Get
 	// and Scan as `at`, and to Subscribe as `after`.
 	Snapshot(context.Context, *SnapshotRequest) (*SnapshotResponse, error)
-	// Waits among the transactions that have lost a race for one key, so that they run again one
-	// after another. This only saves work, and a client may go on after any error.
+	// Queues a transaction that has lost a conflict on a key, so that the losers run again one after
+	// another. The call only avoids wasted attempts. If it fails, you may run the transaction anyway.
 	AwaitTurn(context.Context, *AwaitTurnRequest) (*AwaitTurnResponse, error)
 	mustEmbedUnimplementedTxnServiceServer()
 }

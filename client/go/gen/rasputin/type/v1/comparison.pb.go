@@ -96,7 +96,7 @@ type ReplicaDigest struct {
 	Hash uint64 `protobuf:"fixed64,3,opt,name=hash,proto3" json:"hash,omitempty"`
 	// The number of rows that it has hashed, including old values and internal rows.
 	Rows uint64 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
-	// It did not take part to the end, so the two figures mean nothing.
+	// True if the replica did not finish the comparison. Ignore `hash` and `rows` then.
 	Absent bool `protobuf:"varint,5,opt,name=absent,proto3" json:"absent,omitempty"`
 	// It is replaced.
 	Outvoted bool `protobuf:"varint,6,opt,name=outvoted,proto3" json:"outvoted,omitempty"`
@@ -182,17 +182,19 @@ type RangeComparison struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The number that the caller has chosen; 0: it ran in the background.
+	// The number that the caller has chosen. A value of 0 means that it ran in the background.
 	RunId uint64 `protobuf:"varint,1,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`
 	// What it has found.
 	Outcome ComparisonOutcome `protobuf:"varint,2,opt,name=outcome,proto3,enum=rasputin.type.v1.ComparisonOutcome" json:"outcome,omitempty"`
 	// When it ended.
 	TimeMs uint64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	// When all replicas were last found equal; 0: never, or they have differed since.
+	// When all replicas were last found equal. A value of 0 means that they never were, or that they
+	// have differed since.
 	EqualAtMs uint64 `protobuf:"varint,4,opt,name=equal_at_ms,json=equalAtMs,proto3" json:"equal_at_ms,omitempty"`
 	// The voters, and the learners that have their copy.
 	Replicas []*ReplicaDigest `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	// The store whose rows an operator has declared right; 0: the majority decides.
+	// The store whose rows an operator has declared right. A value of 0 means that the majority
+	// decides.
 	TrustedStoreId uint64 `protobuf:"varint,6,opt,name=trusted_store_id,json=trustedStoreId,proto3" json:"trusted_store_id,omitempty"`
 }
 

@@ -21,22 +21,22 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What a replica is in its range. While the voters change there are two halves, the old voters and
-// the new ones, and each decision needs a majority of both.
+// The role of a replica in its range. While the voters change, each decision needs a majority of
+// the old voters and a majority of the new ones (joint consensus).
 type ReplicaRole int32
 
 const (
 	// As VOTER.
 	ReplicaRole_REPLICA_ROLE_UNSPECIFIED ReplicaRole = 0
-	// Votes: in both halves while a change is under way.
+	// The replica votes. During a change, it is among both the old and the new voters.
 	ReplicaRole_REPLICA_ROLE_VOTER ReplicaRole = 1
-	// Votes in the new half only.
+	// The replica is among the new voters only.
 	ReplicaRole_REPLICA_ROLE_INCOMING ReplicaRole = 2
-	// Votes in the old half only; gone when the change is complete.
+	// The replica is among the old voters only, and is removed when the change is complete.
 	ReplicaRole_REPLICA_ROLE_OUTGOING ReplicaRole = 3
 	// Receives everything and does not vote.
 	ReplicaRole_REPLICA_ROLE_LEARNER ReplicaRole = 4
-	// Votes in the old half only; a learner when the change is complete.
+	// The replica is among the old voters only, and becomes a learner when the change is complete.
 	ReplicaRole_REPLICA_ROLE_DEMOTING ReplicaRole = 5
 )
 
@@ -97,7 +97,8 @@ const (
 	StoreState_STORE_STATE_ACTIVE StoreState = 1
 	// Its leaderships go to other stores, and it is given neither leaderships nor replicas.
 	StoreState_STORE_STATE_DRAINING StoreState = 2
-	// Its replicas go to other stores too; without any it is taken off the list for good.
+	// Its leaderships and replicas go to other stores. Once it is empty, it is removed from the
+	// cluster for good.
 	StoreState_STORE_STATE_DECOMMISSIONING StoreState = 3
 )
 
@@ -211,8 +212,9 @@ func (x *ReplicaDescriptor) GetRole() ReplicaRole {
 	return ReplicaRole_REPLICA_ROLE_UNSPECIFIED
 }
 
-// At the left side of a merge: which right neighbour may be frozen for it. While it stands, and the
-// merge is not abandoned, the range is not split and its members do not change.
+// Records in the left range that a merge has begun. It allows the right neighbour to be frozen,
+// which means that it stops serving. Until the merge is finished or abandoned, the left range
+// neither splits nor changes its replicas.
 type MergeRecord struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -220,7 +222,8 @@ type MergeRecord struct {
 
 	// The right neighbour.
 	RightRangeId uint64 `protobuf:"varint,1,opt,name=right_range_id,json=rightRangeId,proto3" json:"right_range_id,omitempty"`
-	// The generation that the right neighbour had when the merge began: only this one may be frozen.
+	// The generation that the right neighbour had when the merge began. The neighbour may be frozen
+	// only if it still has this generation.
 	RightGeneration uint64 `protobuf:"varint,2,opt,name=right_generation,json=rightGeneration,proto3" json:"right_generation,omitempty"`
 	// The merge will not happen any more. The record stays until the right neighbour is known to
 	// serve again.
@@ -280,7 +283,8 @@ func (x *MergeRecord) GetAbandoned() bool {
 	return false
 }
 
-// At the right side of a merge: the range serves nothing until it is absorbed or thawed.
+// Records in the right range of a merge that it serves nothing until the merge is finished or
+// called off.
 type Freeze struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -329,8 +333,9 @@ func (x *Freeze) GetLeftRangeId() uint64 {
 	return 0
 }
 
-// A contiguous part of the keyspace and who holds it. The replicated state of the range itself is
-// the truth; the directory and every cache follow it, the higher generation winning.
+// Describes a range: its interval of keys and its replicas. The range itself keeps the
+// authoritative descriptor, and copies in the directory or in caches can be older. Of two
+// descriptors, the one with the higher generation is the newer.
 type RangeDescriptor struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -344,13 +349,13 @@ type RangeDescriptor struct {
 	CollectionId uint64 `protobuf:"varint,3,opt,name=collection_id,json=collectionId,proto3" json:"collection_id,omitempty"`
 	// First key: the collection id as 8 bytes big-endian, then the user key.
 	StartKey []byte `protobuf:"bytes,4,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// First key beyond the range, in the same form; empty: the end of the keyspace.
+	// First key beyond the range, in the same form. An empty value means the end of the keyspace.
 	EndKey []byte `protobuf:"bytes,5,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
 	// Members, sorted by replica id.
 	Replicas []*ReplicaDescriptor `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// The next replica id to be given out in this range.
 	NextReplicaId uint64 `protobuf:"varint,7,opt,name=next_replica_id,json=nextReplicaId,proto3" json:"next_replica_id,omitempty"`
-	// A merge with the right neighbour is under way, or its end is.
+	// It is set while a merge with the right neighbour is under way or is being called off.
 	Merge *MergeRecord `protobuf:"bytes,8,opt,name=merge,proto3" json:"merge,omitempty"`
 	// The range is about to be absorbed by its left neighbour; it serves nothing meanwhile.
 	FrozenBy *Freeze `protobuf:"bytes,9,opt,name=frozen_by,json=frozenBy,proto3" json:"frozen_by,omitempty"`
@@ -495,7 +500,8 @@ type StoreDescriptor struct {
 	Locality map[string]string `protobuf:"bytes,4,rep,name=locality,proto3" json:"locality,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 	// What the operator wants of it.
 	State StoreState `protobuf:"varint,5,opt,name=state,proto3,enum=rasputin.type.v1.StoreState" json:"state,omitempty"`
-	// The first of the ports at which its node serves keyspaces of etcd; 0: it serves none.
+	// The first of the ports at which its node serves keyspaces of etcd. A value of 0 means that it
+	// serves none.
 	EtcdPort uint32 `protobuf:"varint,6,opt,name=etcd_port,json=etcdPort,proto3" json:"etcd_port,omitempty"`
 }
 

@@ -79,13 +79,14 @@ func (Consistency) EnumDescriptor() ([]byte, []int) {
 type Durability int32
 
 const (
-	// Not set: a request follows its collection, and a collection has DURABILITY_QUORUM.
+	// In a request, this means the collection's setting. In a collection's options, it means
+	// DURABILITY_QUORUM.
 	Durability_DURABILITY_UNSPECIFIED Durability = 0
 	// When it is durable on a quorum.
 	Durability_DURABILITY_QUORUM Durability = 1
-	// Perhaps as soon as it is durable at the leader. The response then says `early`, and the write
-	// is lost if that leader fails before a quorum has it. Only a collection can allow this: in any
-	// other collection, a request with this value waits for the quorum.
+	// The write may be answered as soon as it is durable at the leader. The response then says
+	// `early`, and the write is lost if that leader fails before a quorum has it. If the collection's
+	// options do not allow this, the write waits for the quorum anyway.
 	Durability_DURABILITY_ASYNC Durability = 2
 )
 
@@ -130,25 +131,29 @@ func (Durability) EnumDescriptor() ([]byte, []int) {
 	return file_rasputin_type_v1_request_proto_rawDescGZIP(), []int{1}
 }
 
-// Makes a mutating request safe to send again: a repeat gets the result of the first execution and
-// changes nothing. Outcomes, failed conditions included, are kept until `acked_below` passes them
-// or the client was idle for 10 minutes, at most 1,024 per client and range. A request that was
-// issued before what is still remembered is answered SESSION_EXPIRED: its outcome is unknown.
+// Makes a write safe to send again: a repeat gets the result of the first execution and changes
+// nothing. That also holds if the result was a failed condition.
+//
+// Each range keeps up to 1,024 results for each client. It forgets them when the client confirms
+// them with `acked_below`, or has been idle for 10 minutes. A request that is older than what the
+// range remembers fails with SESSION_EXPIRED, and its outcome is unknown.
 type RequestId struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Random number that the client chose once, when it started; not 0.
+	// Random number that the client chose once, when it started. It must not be 0.
 	ClientId uint64 `protobuf:"varint,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	// Number of the request, from 1, never used twice for different requests of the client. Operation
 	// i of a batch (from 0) uses sequence + i, so a batch of n operations takes n numbers.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The client has the results of all its requests below this number and will not repeat them:
-	// their outcomes may be forgotten. At most `sequence`; 0: nothing acknowledged yet.
+	// their outcomes may be forgotten. At most `sequence`. A value of 0 means that nothing is
+	// acknowledged yet.
 	AckedBelow uint64 `protobuf:"varint,3,opt,name=acked_below,json=ackedBelow,proto3" json:"acked_below,omitempty"`
-	// Wall time of the client when it first sent the request, in milliseconds since 1970-01-01 UTC;
-	// the same in every repeat. Compared with what the cluster still remembers; not 0.
+	// The client's time when it first sent the request, in milliseconds since 1970-01-01 UTC. It must
+	// not be 0, and must be the same in every repeat. A range uses it to tell whether it may have
+	// forgotten the request.
 	IssuedAtMs uint64 `protobuf:"varint,4,opt,name=issued_at_ms,json=issuedAtMs,proto3" json:"issued_at_ms,omitempty"`
 }
 

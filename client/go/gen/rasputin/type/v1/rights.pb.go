@@ -90,7 +90,7 @@ func (Action) EnumDescriptor() ([]byte, []int) {
 	return file_rasputin_type_v1_rights_proto_rawDescGZIP(), []int{0}
 }
 
-// Allows one action. Grants only add up.
+// Allows one action. A user may do whatever any grant allows, and no grant forbids anything.
 type Grant struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
