@@ -245,9 +245,9 @@ absl::Status CheckLossFits(const ClientOptions& cluster, const Manifest& manifes
   }
   for (const storage::v1::LostRange& lost : loss.ranges()) {
     if (mark < lost.version()) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("the mark lies behind the loss; choose a backup or a mark from before ",
-                     MarkText(lost.version())));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the restore point is after the loss; choose a backup or a restore point from before ",
+        MarkText(lost.version())));
   }
   return absl::OkStatus();
 }
@@ -295,7 +295,7 @@ absl::Status Fill(const ClientOptions& cluster, const RestoreOptions& options,
     if (saved == manifest->collections.end() || *mark < saved->version ||
         *mark > saved->complete_to) {
       result->left_out.push_back(
-          absl::StrCat("the backup lacks ", name, " at this mark; use another"));
+          absl::StrCat("the backup lacks ", name, " at this restore point; use another"));
       result->incomplete = true;
       continue;
     }

@@ -45,7 +45,7 @@ absl::StatusOr<Manifest> Follower::Run() {
   }
   if (status.ok()) return manifest_;
   options_->on_note(absl::StrCat(
-      "the backup is good up to mark ", MarkText(manifest_.last_mark),
+      "the backup is good up to restore point ", MarkText(manifest_.last_mark),
       absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
                                  : "; the same command continues it"));
   return status;
@@ -133,7 +133,7 @@ absl::Status Follower::TakePositions(const Positions& positions) {
         saved.complete_to = position.complete_to;
       }
       options_->on_note(absl::StrCat("the collection '", saved.collection.name(),
-                                     "' was dropped; it can be restored up to mark ",
+                                     "' was dropped; it can be restored up to restore point ",
                                      MarkText(saved.complete_to)));
       continue;
     }
@@ -151,7 +151,7 @@ absl::Status Follower::AddNewCollections() {
     recorders_[saved.collection.id()] = std::make_unique<ChangeRecorder>(
         source_->client(), options_->folder, saved, copy->snapshot);
     options_->on_note(absl::StrCat("the new collection '", saved.collection.name(),
-                                   "' is saved from mark ", MarkText(saved.version)));
+                                   "' is saved from restore point ", MarkText(saved.version)));
   }
   return absl::OkStatus();
 }

@@ -72,10 +72,10 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
       continue;
     }
     if (at < saved.version) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("the collection '", name,
-                       "' was created about then, and was not saved yet; choose a mark up to ",
-                       MarkText(saved.absent_at), " or from ", MarkText(saved.version)));
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the collection '", name,
+          "' was created about then, and was not saved yet; choose a restore point up to ",
+          MarkText(saved.absent_at), " or from ", MarkText(saved.version)));
     }
     targets[name].saved = &saved;
     dropped->erase(name);
@@ -86,12 +86,12 @@ absl::StatusOr<Targets> Choose(const Manifest& manifest, const RestoreOptions& o
       return absl::FailedPreconditionError(DroppedText(name, dropped->at(name)));
     }
     return absl::FailedPreconditionError(
-        absl::StrCat("the backup has no collection '", absl::CEscape(name), "' at mark ",
+        absl::StrCat("the backup has no collection '", absl::CEscape(name), "' at restore point ",
                      MarkText(at), "; `rasputin verify-backup` lists what it has"));
   }
   if (targets.empty()) {
     return absl::FailedPreconditionError(
-        "all collections were dropped by then; choose an earlier mark with --at");
+        "all collections were dropped by then; choose an earlier restore point with --at");
   }
   if (options.into.empty()) return targets;
   if (targets.size() == 1 && dropped->empty()) {
@@ -207,10 +207,10 @@ class Restorer {
       resumes_ = true;
       // A later mark writes or deletes every key that an earlier one has written.
       if (mark <= result_->mark) return absl::OkStatus();
-      return absl::FailedPreconditionError(
-          absl::StrCat("the collection '", name,
-                       "' holds an unfinished restore of a later mark; finish it with --at ", mark,
-                       ", or restore elsewhere"));
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the collection '", name,
+          "' holds an unfinished restore of a later restore point; finish it with --at ", mark,
+          ", or restore elsewhere"));
     }
     const absl::StatusOr<bool> empty =
         target->copier == nullptr ? HasNoKeys(name) : target->copier->IsEmpty();
@@ -492,9 +492,9 @@ absl::StatusOr<uint64_t> ChooseMark(const Manifest& manifest, uint64_t at) {
     if (at == VersionAtMs(MsOfVersion(mark))) return mark;
   }
   if (at < manifest.first_mark || at > manifest.last_mark) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a mark from ",
-                     MarkText(manifest.first_mark), " to ", MarkText(manifest.last_mark)));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the backup does not reach to ", MarkText(at), "; choose a restore point from ",
+        MarkText(manifest.first_mark), " to ", MarkText(manifest.last_mark)));
   }
   return at;
 }

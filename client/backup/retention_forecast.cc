@@ -81,7 +81,7 @@ std::string RetentionForecast::Describe() const {
   } else if (!removed_.empty()) {
     parts.push_back(absl::StrCat(removed_.size(),
                                  type_ == type::v1::COLLECTION_TYPE_OBJECT ? " objects" : " keys",
-                                 " that have expired since the mark"));
+                                 " that have expired since the restore point"));
   }
   if (!coarsened_.empty()) {
     parts.push_back(

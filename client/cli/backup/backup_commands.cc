@@ -96,8 +96,8 @@ int Describe(const Context& context, const std::string& folder, const Manifest& 
   SetMark(&json, "first_", manifest.first_mark);
   SetMark(&json, "last_", manifest.last_mark);
   std::vector<std::vector<std::string>> table = {{"COLLECTION", "ROWS", "CHANGES", "BYTES"}};
-  std::string marks = absl::StrCat("first mark ", MarkText(manifest.first_mark), "\nlast mark  ",
-                                   MarkText(manifest.last_mark), "\n");
+  std::string marks = absl::StrCat("first restore point ", MarkText(manifest.first_mark),
+                                   "\nlast restore point  ", MarkText(manifest.last_mark), "\n");
   for (const backup::SavedCollection& saved : manifest.collections) {
     const std::string& name = saved.collection.name();
     const uint64_t bytes = saved.rows.bytes + saved.changes.bytes;
@@ -195,10 +195,11 @@ int RestoreCollections(const Context& context, backup::RestoreOptions options, J
     (*json)["dropped"].push_back(name);
     context.Note(backup::DroppedText(name, last_mark));
   }
-  *text = absl::StrCat(
-      options.dry_run ? "nothing was changed; would restore " : "restored ",
-      fills ? "the lost ranges of " : "", restored.collections.empty() ? "no collection" : "",
-      absl::StrJoin(restored.collections, ", "), " at mark ", MarkText(restored.mark), "\n");
+  *text = absl::StrCat(options.dry_run ? "nothing was changed; would restore " : "restored ",
+                       fills ? "the lost ranges of " : "",
+                       restored.collections.empty() ? "no collection" : "",
+                       absl::StrJoin(restored.collections, ", "), " at restore point ",
+                       MarkText(restored.mark), "\n");
   if (!options.dry_run) {
     absl::StrAppend(text, restored.written,
                     " rows and changes written; left out: ", restored.expired, " expired, ",

@@ -162,8 +162,8 @@ std::vector<CommandRow> BackupCommands() {
         {"without-rights", "", "", "Leaves out users, roles and tokens."}}},
       {"verify-backup",
        "FOLDER",
-       "Reads a whole backup, and shows its collections and its first and last restore points "
-       "(`mark`). It needs no cluster. Exit code 1 if it is damaged or incomplete.",
+       "Reads a whole backup, and shows its collections and its first and last restore points. "
+       "It needs no cluster. Exit code 1 if it is damaged or incomplete.",
        {}},
       {"restore",
        "FOLDER",

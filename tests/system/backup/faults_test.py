@@ -156,7 +156,7 @@ class FaultsTest(Test):
         empty.fails(5, "the restore is unfinished", "restore", self.backup)
         self.assertIn(UNFINISHED, empty.rows())
         empty.fails(4, "overwrites nothing", "restore", self.folder / "older")
-        empty.fails(4, "of a later mark", "restore", self.backup, "--at", first)
+        empty.fails(4, "of a later restore point", "restore", self.backup, "--at", first)
         self.cluster.call("KvService/Delete", key=b"0001")
         await_mark(follower, self.cluster.set(b"last"))
         empty.restart(0, "--message-bytes-max=20MiB")
@@ -210,7 +210,8 @@ class FaultsTest(Test):
             self.cluster.run("restore", self.backup, "--into", name, "--at", at)
             self.assertEqual(list(self.cluster.rows(name)), keys)
         for outside in ("2002-01-01T00:00:00Z", "2200-01-01T00:00:00Z"):
-            self.cluster.fails(4, "choose a mark from", "restore", self.backup, "--at", outside)
+            self.cluster.fails(4, "choose a restore point from",
+                               "restore", self.backup, "--at", outside)
 
     def test_a_slow_backup_outlasts_its_hold_but_an_absent_one_does_not(self):
         self.cluster = Cluster(self, flags=["--subscription-hold-seconds=3"])

@@ -107,8 +107,8 @@ class RetentionTest(harness.Test):
         self.ends(process, 0, "--without-retention")
         aged = json.loads(process.out.read_text())["aged"]
         self.assertEqual(aged, {
-            "default": "1 keys that have expired since the mark",
-            "files": "1 objects that have expired since the mark",
+            "default": "1 keys that have expired since the restore point",
+            "files": "1 objects that have expired since the restore point",
             "events": "2 records that are older than its retention of 1h",
             "metrics": "1 cells that are older than the 4h of its last level, and the detail of 1 "
                        "cells that move to a coarser level"})
