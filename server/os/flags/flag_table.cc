@@ -106,7 +106,7 @@ bool IsHostPort(absl::string_view text) {
 
 Flag SkipEntries() {
   return {"skip-entries", "RANGE:INDEX,...",
-          "Skips log entries before which replicas have halted. Their commands are lost; follow "
+          "Skips log entries that halted replicas could not apply. Their commands are lost; follow "
           "docs/operate/integrity.md.",
           [](const Flags& flags) {
             return absl::StrJoin(flags.skip_entries, ",", absl::PairFormatter(":"));
@@ -126,8 +126,9 @@ Flag SkipEntries() {
 
 Flag SeedPeers() {
   return {"seed-peers", "HOST:PORT,...",
-          "Peer addresses of the first nodes, the same list on each of them; a node that is not "
-          "among them joins their cluster. A node that has a store finds the others without it.",
+          "Peer addresses of the first nodes. Give each of them the same list. A node that is not "
+          "on the list joins their cluster. A node that already has a store does not need this "
+          "flag.",
           [](const Flags& flags) { return absl::StrJoin(flags.seed_peers, ","); },
           [](const std::string& text, Flags* flags) -> std::string {
             flags->seed_peers.clear();
@@ -288,8 +289,8 @@ std::vector<Flag> SecurityFlags() {
              "With any, a client shows a certificate or a token (default). With certificate, "
              "nobody connects without a certificate."),
       Number("rights-age-max-seconds", "SECONDS", &Flags::rights_age_max_seconds, 0, 86400 * 365,
-             "A node that could not refresh its copy of the rights for so long admits only root; "
-             "0: no limit."),
+             "If a node cannot refresh its copy of the rights for this long, it admits only root. "
+             "0 means no limit."),
   };
 }
 
@@ -333,7 +334,8 @@ std::vector<Flag> SizeFlags() {
              "Size of each of the two memtables, which hold recent writes in memory. With 0, it is "
              "the node's memory divided by 24, from 8 to 256 MiB."),
       Number("compaction-threads", "COUNT", &Flags::compaction_threads, 0, 256,
-             "Compactions at once; 0: half of the usable cores, and at least 2."),
+             "Most compactions that run at once. With 0, it is half of the usable cores, and at "
+             "least 2."),
       Number("bulk-free-bytes-min", "BYTES", &Flags::bulk_free_bytes_min, 0, uint64_t{1} << 60,
              "Large writes of logs and objects are refused when less disk space than this is free. "
              "The default is capped at a tenth of the disk."),
@@ -345,12 +347,12 @@ std::vector<Flag> SizeFlags() {
       Number("async-window-bytes", "BYTES", &Flags::async_window_bytes, 0, uint64_t{1} << 32,
              "Most bytes of asynchronous writes that this store has answered before a quorum has "
              "them. With 0, every write waits for its quorum."),
-      Number("scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0,
-             uint64_t{1} << 36,
-             "How fast tables and bulk files are read to find damage before it matters; 0: never."),
+      Number(
+          "scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0, uint64_t{1} << 36,
+          "How fast tables and bulk files are read to find damage early. 0 turns this check off."),
       Number("compare-interval-seconds", "S", &Flags::compare_interval_seconds, 0, 86400 * 365ull,
-             "How often the replicas of each range that this node leads are compared; 0: only on "
-             "command."),
+             "How often the replicas of each range that this node leads are compared. With 0, they "
+             "are compared only on command."),
       Number("compare-bytes-per-second", "BYTES", &Flags::compare_bytes_per_second, 1024,
              uint64_t{1} << 36,
              "How fast the ranges that this node leads are compared in the background."),
@@ -468,11 +470,11 @@ std::vector<Flag> ObjectFlags() {
              "An upload is given up when its client has been away for so long."),
       Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
              "Size of the pieces into which new uploads are cut. It also limits the bytes of large "
-             "writes that are under way while keys are written. A smaller size lets keys wait "
-             "less, but slows uploads and large appends."),
+             "writes that are under way while keys are written. A smaller size delays writes of "
+             "keys less, but slows uploads and large appends."),
       Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
              uint64_t{1} << 40,
-             "Most bytes that the streams which put and get objects hold together."),
+             "Memory that all uploads and downloads of objects may take together."),
   };
 }
 
@@ -493,8 +495,8 @@ Flag ConfirmDate() {
 std::vector<Flag> HistoryFlags() {
   return {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
-             "A subscriber may be away for so long and still resume. A subscription or a snapshot "
-             "scan may stall for as long."),
+             "A subscriber may be disconnected for this long and still resume. A subscription or a "
+             "snapshot scan may stall for as long."),
       Number("group-stall-seconds", "S", &Flags::group_stall_seconds, 1, 604800,
              "`rasputin doctor` reports a member of a consumer group that has unread records and "
              "moves no position for this long."),
@@ -507,7 +509,7 @@ std::vector<Flag> HistoryFlags() {
       Number(
           "downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
           "If its clock says that a node was off for longer than this, the node doubts the clock. "
-          "It deletes nothing for its age until most nodes or --confirm-date confirm the time."),
+          "It suspends expiry and retention until most nodes or --confirm-date confirm the time."),
       ConfirmDate(),
       Switch("rewind-versions", &Flags::rewind_versions,
              "Repairs ranges whose versions lie in the future because a clock was wrong. It needs "
@@ -558,7 +560,7 @@ std::vector<Flag> QueueFlags() {
           "queue-wait-ms-max", "MS", &Flags::queue_wait_ms_max, 10, 600000,
           "A request is refused if it would have to wait longer than this in its range's queue."),
       Number("calls-max", "COUNT", &Flags::calls_max, 1, kRequestsMax,
-             "Calls of clients without an answer at this node, for whatever range; more are "
+             "Most client calls that may be under way at this node, over all ranges. More are "
              "refused."),
       Number("call-bytes-max", "BYTES", &Flags::call_bytes_max, 1, kBytesMax,
              "Like --calls-max, but limits the total size of the requests."),
@@ -610,8 +612,8 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1,
                          65536, "Calls in flight on one connection of a client; more wait."));
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
-                         "Threads that serve the connections of clients; 0: half of the usable "
-                         "cores, at least 1 and at most 8."));
+                         "Threads that serve the connections of clients. With 0, it is half of the "
+                         "usable cores, at least 1 and at most 8."));
   flags.push_back(
       Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
              "Has no effect. It is accepted so that existing command lines keep working."));

@@ -25,7 +25,7 @@ inline void AddBulkMetrics(const DiskEngine* disk, MetricsRegistry* registry) {
                      "Space of the large values, including dead ones that are not freed yet.",
                      count(&kv::BulkCounts::held_bytes));
   registry->AddGauge("rasputin_bulk_live_bytes",
-                     "Estimated size of the large values that rows name.",
+                     "Estimated size of the large values that are still in use.",
                      count(&kv::BulkCounts::live_bytes));
   registry->AddCounterSource("rasputin_bulk_written_bytes_total", "Bytes appended to bulk files.",
                              count(&kv::BulkCounts::written_bytes));

@@ -32,7 +32,7 @@ class AsyncMetrics {
     registry->AddGauge("rasputin_async_window_bytes",
                        "Size of the early writes that are not applied yet.", read(&bytes_));
     registry->AddGauge("rasputin_async_in_doubt",
-                       "Early writes of ended leaderships whose fate is not known yet.",
+                       "Early writes that may or may not have survived a change of leader.",
                        read(&in_doubt_));
     registry->AddCounterSource("rasputin_async_lost_total",
                                "Early writes that were lost, over the whole life of this store.",

@@ -47,9 +47,10 @@ class ChangeMetrics {
           &store_.catch_up_bytes);
     gauge("rasputin_change_requests_waiting", "Requests that wait for a change at this store.",
           &store_.waiting);
-    counter("rasputin_change_ring_reads_total", "Answers with changes from memory.",
-            &store_.ring_reads);
-    counter("rasputin_change_history_reads_total", "Answers with changes from the engine.",
+    counter("rasputin_change_ring_reads_total",
+            "Requests for changes that were answered from memory.", &store_.ring_reads);
+    counter("rasputin_change_history_reads_total",
+            "Requests for changes that were answered from the storage engine.",
             &store_.history_reads);
     counter("rasputin_change_search_steps_total",
             "Steps through the engine for older changes and for watches.", &store_.rows_searched);

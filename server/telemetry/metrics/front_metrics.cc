@@ -18,7 +18,8 @@ constexpr const char* kNames[kFairLimits] = {"",
 
 constexpr char kAttemptsHelp[] =
     "Attempts of this node to commit a transaction across several ranges.";
-constexpr char kReadsHelp[] = "Attempts of this node to run a branch without writes.";
+constexpr char kReadsHelp[] =
+    "Attempts of this node to run a transaction whose chosen branch only reads.";
 constexpr char kFinishedHelp[] =
     "Attempts to commit that their coordinator left unfinished and this node completed.";
 constexpr struct {
@@ -38,7 +39,7 @@ constexpr struct {
     {&TransactionCounters::ordered_attempts, "rasputin_txn_ordered_attempts_total",
      "Attempts to commit that waited for their locks, in an order that rules out deadlocks.", ""},
     {&TransactionCounters::queued, "rasputin_txn_queued_total",
-     "Waits for another transaction of this node.", ""},
+     "Times that a transaction had to wait for another one at this node.", ""},
     {&TransactionCounters::lock_free_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"no\""},
     {&TransactionCounters::locked_reads, "rasputin_txn_reads_total", kReadsHelp, "locks=\"yes\""},
     {&TransactionCounters::finished_committed, "rasputin_txn_finished_total", kFinishedHelp,
@@ -63,7 +64,8 @@ constexpr struct {
     {&ObjectCounters::uploads_timed_out, "rasputin_object_uploads_timed_out_total",
      "Uploads that this node gave up because nobody prolonged them."},
     {&ObjectCounters::uploads_collected, "rasputin_object_uploads_collected_total",
-     "Uploads and ended objects whose pieces this node has removed for good."},
+     "Uploads and deleted, replaced or expired objects whose pieces this node has removed for "
+     "good."},
 };
 
 Counter* AddMovesCounter(MetricsRegistry* registry, const char* outcome) {
@@ -99,7 +101,8 @@ FrontMetrics::FrontMetrics(MetricsRegistry* registry)
   gauge("rasputin_requests_waiting", "Requests of clients that wait for their turn at this store.",
         &waiting_);
   gauge("rasputin_requests_held", "Requests that wait or run here.", &held_);
-  gauge("rasputin_requests_held_bytes", "Bytes of held requests.", &held_bytes_);
+  gauge("rasputin_requests_held_bytes", "Size of the requests that wait or run here.",
+        &held_bytes_);
   for (const auto& metric : kObjectMetrics) {
     objects_.push_back(registry->AddCounter(metric.name, metric.help));
   }

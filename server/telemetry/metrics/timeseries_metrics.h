@@ -28,13 +28,16 @@ class TimeseriesMetrics {
     add("rasputin_timeseries_cells_queried_total",
         "Cells that were added up for this node's queries.", &queried_);
     add("rasputin_timeseries_cells_rolled_up_total",
-        "Cells that this store has moved to a later level as their leader.", &rolled_up_);
+        "Cells that were merged into a coarser level in the ranges that this store leads.",
+        &rolled_up_);
     add("rasputin_timeseries_cells_expired_total",
-        "Cells that this store has removed for their age as their leader.", &expired_);
+        "Cells that expired and were removed in the ranges that this store leads.", &expired_);
     add("rasputin_timeseries_series_deleted_total", "Series that calls to this node have deleted.",
         &deleted_);
     add("rasputin_timeseries_records_divided_again_total",
-        "Parts of Record requests that met a split or an unknown route.", &divided_);
+        "Parts of Record requests that were routed again, because a range had split or was "
+        "unknown.",
+        &divided_);
   }
 
   void Update(const FrontCounters& counters) {
