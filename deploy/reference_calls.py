@@ -23,6 +23,12 @@ _TITLES = {
     "keyspace": "Keyspaces of etcd", "admin": "Administration", "auth": "Users and rights",
     "type": "Shared messages", "error": "Details of errors",
 }
+# These replace the files' own head comments where those do not add up to an introduction.
+_INTRODUCTIONS = {
+    "type": "Several services share these messages. They describe collections, ranges, stores and "
+            "their load,\nconsistency checks, users and their rights, and the common parts of "
+            "requests.",
+}
 # A path leads to an element of a file, as SourceCodeInfo in descriptor.proto defines it.
 _Path = tuple[int, ...]
 
@@ -104,7 +110,9 @@ class _File:
             members = [f"`{field.name}`" for field in message.field if not field.proto3_optional
                        and field.HasField("oneof_index") and field.oneof_index == i]
             if members:
-                yield (f"The oneof `{oneof.name}` holds at most one of {', '.join(members)}.\n"
+                rule = (f"holds at most one of {', '.join(members)}" if members[1:]
+                        else f"has only the field {members[0]}, which is either set or absent")
+                yield (f"The oneof `{oneof.name}` {rule}.\n"
                        + self._comment((*path, message.ONEOF_DECL_FIELD_NUMBER, i)))
         for i, nested in enumerate(message.nested_type):
             if not nested.options.map_entry:
@@ -155,7 +163,8 @@ def main() -> None:
         package = f"`{own[0].proto.package}`"
         _write(folder / f"calls/{page}.md", [
             f"# API: {title}", f"This is the package {package} of the [gRPC API](../calls.md).",
-            *(file.summary() for file in own),
+            *([_INTRODUCTIONS[page]] if page in _INTRODUCTIONS
+              else [file.summary() for file in own]),
             *(paragraph for file in own for paragraph in file.services()),
             "## Messages", *(paragraph for file in own for paragraph in file.types())])
         calls = [f"[{call.name}](calls/{page}.md#{(service.name + call.name).lower()})"

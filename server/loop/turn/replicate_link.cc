@@ -52,7 +52,7 @@ ReplicateLink::Sent::Sent(MetricsRegistry* registry)
           "Batches of messages sent to other stores. Renewals of leader leases do not count.")),
       messages(registry->AddCounter(
           "rasputin_peer_messages_sent_total",
-          "Group messages, forwarded requests and replies sent to other stores.")),
+          "Consensus messages, forwarded requests and replies sent to other stores.")),
       bytes(registry->AddCounter(
           "rasputin_peer_sent_bytes_total",
           "Bytes sent to other stores. Renewals of leader leases do not count.")) {}

@@ -329,7 +329,7 @@ std::vector<Flag> SizeFlags() {
       Number("flush-bytes", "BYTES", &Flags::flush_bytes, 1 << 20, uint64_t{1} << 36,
              "The node flushes its state to disk after this many bytes of changes. Overwriting a "
              "key counts less than adding one. If the flag is left at its default, the threshold "
-             "grows to two thirds of a memtable."),
+             "is 32 MiB or two thirds of a memtable, whichever is more."),
       Number("memtable-bytes", "BYTES", &Flags::memtable_bytes, 0, uint64_t{1} << 32,
              "Size of each of the two memtables, which hold recent writes in memory. With 0, it is "
              "the node's memory divided by 24, from 8 to 256 MiB."),
@@ -470,8 +470,8 @@ std::vector<Flag> ObjectFlags() {
              "An upload is given up when its client has been away for so long."),
       Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
              "Size of the pieces into which new uploads are cut. It also limits the bytes of large "
-             "writes that are under way while keys are written. A smaller size delays writes of "
-             "keys less, but slows uploads and large appends."),
+             "uploads and appends in flight while clients also write keys. A smaller size delays "
+             "writes of keys less, but slows uploads and large appends."),
       Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
              uint64_t{1} << 40,
              "Memory that all uploads and downloads of objects may take together."),
@@ -583,8 +583,9 @@ std::vector<Flag> AllFlags() {
              "Lets a seed that has lost its directory for good join its cluster again, as a new "
              "store. It has no effect once there is a store in --storage-dir."));
   flags.push_back(Switch("replace-lost-store", &Flags::replace_lost_store,
-                         "Implies --join-as-new-store. The new store then replaces those that were "
-                         "listed at its address. Keep the flag until they are replaced."));
+                         "Implies --join-as-new-store. The new store then replaces all earlier "
+                         "stores that had the same address. Keep the flag until they are "
+                         "replaced."));
   flags.push_back(Path("init-permit", "FILE", &Flags::init_permit,
                        "If this file exists, the first seed creates the cluster by itself and "
                        "deletes the file. If it is missing, that seed refuses `cluster init`."));

@@ -43,7 +43,7 @@ void MetricsPage::AddStoreMetrics() {
   registry_->AddGauge("rasputin_log_live_bytes", "Bytes of the shared log that are still needed.",
                       [log] { return static_cast<double>(log->stats().bytes_live); });
   registry_->AddGauge(
-      "rasputin_disk_full", "1 while the disk is full, so that writes led here are refused.",
+      "rasputin_disk_full", "1 while the disk is full. Ranges that this store leads refuse writes.",
       [this, log] {
         const kv::Engine& engine = *runtime_->engine();
         const bool spent = engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
@@ -119,7 +119,7 @@ void MetricsPage::AddReplicaCounters() {
                               [this] { return static_cast<double>(lock_waits_.load()); });
   registry_->AddCounterSource(
       "rasputin_closes_on_demand_total",
-      "Log entries that this store proposed so that reads could be answered.",
+      "Log entries proposed to rule out further writes at a version that a read needs.",
       [this] { return static_cast<double>(closes_on_demand_.load()); });
   registry_->AddCounterSource("rasputin_follower_reads_total",
                               "Gets and pages of scans that this store answered as a follower.",

@@ -21,7 +21,7 @@ constexpr char kAttemptsHelp[] =
 constexpr char kReadsHelp[] =
     "Attempts of this node to run a transaction whose chosen branch only reads.";
 constexpr char kFinishedHelp[] =
-    "Attempts to commit that their coordinator left unfinished and this node completed.";
+    "Commit attempts that this node completed because their coordinator had not.";
 constexpr struct {
   uint64_t TransactionCounters::*count;
   const char* name;

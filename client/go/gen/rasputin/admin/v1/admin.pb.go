@@ -1,4 +1,4 @@
-// Services that manage collections and the cluster, and that tell clients where each range is.
+// These services manage collections and the cluster, and tell clients where each range is.
 //
 // Every node answers every call, and forwards it if necessary. Errors carry a
 // rasputin.v1.ErrorDetail. Besides the errors that its description names, any call can fail with
@@ -1773,7 +1773,7 @@ type UpgradeStatus struct {
 
 	// The cluster version, which says which commands and formats the stores may use.
 	ClusterVersion uint32 `protobuf:"varint,1,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
-	// The newest version that any store knows. If that is higher, an upgrade is unfinished.
+	// An upgrade is unfinished if this, the newest version any store knows, exceeds cluster_version.
 	NewestVersion uint32 `protobuf:"varint,2,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	// Why it cannot be finished now, a sentence for each store.
 	Obstacles []string `protobuf:"bytes,3,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
@@ -2562,7 +2562,7 @@ type MemberStatus struct {
 	StoreId uint64 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// The replica is known to have the leader's log on its disk up to this index.
 	MatchIndex uint64 `protobuf:"varint,3,opt,name=match_index,json=matchIndex,proto3" json:"match_index,omitempty"`
-	// The replica has promised to vote for nobody else while its store supports the leader's lease.
+	// The replica will vote for nobody else while its store keeps renewing the leader's lease.
 	Bound bool `protobuf:"varint,4,opt,name=bound,proto3" json:"bound,omitempty"`
 	// Its store supports the leader's lease.
 	Supported bool `protobuf:"varint,5,opt,name=supported,proto3" json:"supported,omitempty"`
@@ -2682,7 +2682,7 @@ type DescribeRangeResponse struct {
 	Thresholds *v1.SplitThresholds `protobuf:"bytes,15,opt,name=thresholds,proto3" json:"thresholds,omitempty"`
 	// The highest version that the answering replica has applied.
 	FloorVersion uint64 `protobuf:"varint,16,opt,name=floor_version,json=floorVersion,proto3" json:"floor_version,omitempty"`
-	// The number of locks of transactions, including the records of their outcomes.
+	// The number of transactions' locks plus the number of stored records of their outcomes.
 	Locks uint64 `protobuf:"varint,17,opt,name=locks,proto3" json:"locks,omitempty"`
 	// The version of the oldest of them. A value of 0 means that there is none.
 	OldestLockVersion uint64 `protobuf:"varint,18,opt,name=oldest_lock_version,json=oldestLockVersion,proto3" json:"oldest_lock_version,omitempty"`

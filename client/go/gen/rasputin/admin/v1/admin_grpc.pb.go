@@ -1,4 +1,4 @@
-// Services that manage collections and the cluster, and that tell clients where each range is.
+// These services manage collections and the cluster, and tell clients where each range is.
 //
 // Every node answers every call, and forwards it if necessary. Errors carry a
 // rasputin.v1.ErrorDetail. Besides the errors that its description names, any call can fail with
@@ -42,7 +42,7 @@ type CollectionServiceClient interface {
 	// Repeating the call with the same name and type succeeds, and finishes an interrupted creation.
 	// It fails with ALREADY_EXISTS if a collection of another type has the name.
 	CreateCollection(ctx context.Context, in *CreateCollectionRequest, opts ...grpc.CallOption) (*CreateCollectionResponse, error)
-	// Finds the range that holds a key. It fails with NOT_FOUND if the collection does not exist.
+	// Describes one collection. It fails with NOT_FOUND if the collection does not exist.
 	GetCollection(ctx context.Context, in *GetCollectionRequest, opts ...grpc.CallOption) (*GetCollectionResponse, error)
 	// Lists the collections, ordered by id. The collection `default` always exists.
 	ListCollections(ctx context.Context, in *ListCollectionsRequest, opts ...grpc.CallOption) (*ListCollectionsResponse, error)
@@ -142,7 +142,7 @@ type CollectionServiceServer interface {
 	// Repeating the call with the same name and type succeeds, and finishes an interrupted creation.
 	// It fails with ALREADY_EXISTS if a collection of another type has the name.
 	CreateCollection(context.Context, *CreateCollectionRequest) (*CreateCollectionResponse, error)
-	// Finds the range that holds a key. It fails with NOT_FOUND if the collection does not exist.
+	// Describes one collection. It fails with NOT_FOUND if the collection does not exist.
 	GetCollection(context.Context, *GetCollectionRequest) (*GetCollectionResponse, error)
 	// Lists the collections, ordered by id. The collection `default` always exists.
 	ListCollections(context.Context, *ListCollectionsRequest) (*ListCollectionsResponse, error)

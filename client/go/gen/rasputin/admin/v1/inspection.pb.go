@@ -1,5 +1,4 @@
-// What the calls ListProblems, GetOverview and GetHeatMap of ClusterService take and return.
-//
+// The calls ListProblems, GetOverview and GetHeatMap of ClusterService report on the whole cluster.
 // The node that is asked collects these answers from all stores that it knows. It needs neither a
 // quorum nor the meta range for that, so the calls also work during an outage.
 

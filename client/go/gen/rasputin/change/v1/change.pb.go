@@ -219,7 +219,8 @@ type Change struct {
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The key was deleted.
 	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// The new value. For other types than kv it is an encoded message, which their service names.
+	// The new value. In a collection of another type than kv, it is an encoded message, such as
+	// log.v1.Event for a log.
 	Value []byte `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
 	// When the key expires, given as a version, or 0 if it does not expire. The expiry itself is not
 	// delivered as a change.
@@ -320,7 +321,7 @@ type WatchRequest struct {
 
 	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// The key, or the first key of the interval. Only the latter may be empty.
+	// The single key, or the first key of the interval. This field may be empty only for an interval.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// Where the interval ends, exclusive. If it is empty and `to_end` is false, only `key` is
 	// watched.

@@ -31,7 +31,8 @@ type ChangeServiceClient interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
 	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
 	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
-	// history does not reach back so far, or that a recovery or another cluster has replaced it.
+	// requested changes are no longer kept, that the cluster has been through a recovery, or that a
+	// different cluster is answering.
 	Subscribe(ctx context.Context, in *SubscribeRequest, opts ...grpc.CallOption) (ChangeService_SubscribeClient, error)
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.
@@ -94,7 +95,8 @@ type ChangeServiceServer interface {
 	// Delivers every change of an interval once, ordered by version and key. The first response has
 	// no changes, and says where the stream begins. If the stream breaks, subscribe at any node after
 	// the last `complete_to`, with the `history` of the first response. OUT_OF_RANGE means that the
-	// history does not reach back so far, or that a recovery or another cluster has replaced it.
+	// requested changes are no longer kept, that the cluster has been through a recovery, or that a
+	// different cluster is answering.
 	Subscribe(*SubscribeRequest, ChangeService_SubscribeServer) error
 	// Answers once when a key or an interval has changed. It needs no history and misses no change,
 	// but it may report one where there was none.

@@ -346,8 +346,8 @@ type SetResponse struct {
 
 	// Version of the write: greater than that of any earlier write of the key.
 	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The write is durable at the leader only, as a collection with DURABILITY_ASYNC allows. It is
-	// lost if the leader fails before a quorum has it, and until then reads do not see it.
+	// The write is durable at the leader only, as a collection with DURABILITY_ASYNC allows. Until a
+	// quorum has the write, reads do not see it, and it is lost if the leader fails.
 	Early bool `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`
 }
 
@@ -1056,8 +1056,8 @@ type ScanResponse struct {
 	ResumeKey []byte `protobuf:"bytes,3,opt,name=resume_key,json=resumeKey,proto3" json:"resume_key,omitempty"`
 	// The interval of keys that this response covers. It was read at one instant, so a key without a
 	// row did not exist then. If there is a gap between the intervals of two responses, that gap was
-	// found empty at some time between them. Nodes of the first version do not set this field. Their
-	// responses show one instant from the first row on.
+	// found empty at some time between them. Nodes of the first version do not set this field. Such a
+	// response covers only the keys from its first row onwards.
 	Covered *KeySpan `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
 	// The response includes every change of its keys up to this version. With `at` or `snapshot` it
 	// is the same in all responses, and Subscribe continues from it without a gap.
@@ -1466,7 +1466,7 @@ type SetOperation struct {
 	// The value expires after this time, which is at most 100 years. A value of 0 means that it never
 	// expires.
 	ExpiresAfterMs uint64 `protobuf:"varint,5,opt,name=expires_after_ms,json=expiresAfterMs,proto3" json:"expires_after_ms,omitempty"`
-	// See SetRequest. A commit takes a client lease, but a batch refuses it.
+	// See SetRequest. This field is allowed in a commit, but refused in a batch.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 }
 

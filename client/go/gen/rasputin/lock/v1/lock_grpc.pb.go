@@ -29,11 +29,11 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type LockServiceClient interface {
 	// Takes the lock for a lease, or waits for it behind those who asked earlier. It is safe to send
-	// again, at any node, and the lease keeps its place until Release or its own end. NOT_FOUND means
-	// that the lease has ended.
+	// again, at any node, and the lease keeps its place in the lock's queue until you call Release or
+	// the lease ends. NOT_FOUND means that the lease has ended.
 	Acquire(ctx context.Context, in *AcquireRequest, opts ...grpc.CallOption) (*AcquireResponse, error)
-	// Frees the lock if the lease holds it, and gives up its place if it waits. It is safe to send
-	// again. The end of the lease has the same effect.
+	// Frees the lock if the lease is the holder. If the lease is still waiting, the call removes it
+	// from the queue. It is safe to send again. The end of the lease has the same effect.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
 }
 
@@ -68,11 +68,11 @@ func (c *lockServiceClient) Release(ctx context.Context, in *ReleaseRequest, opt
 // for forward compatibility
 type LockServiceServer interface {
 	// Takes the lock for a lease, or waits for it behind those who asked earlier. It is safe to send
-	// again, at any node, and the lease keeps its place until Release or its own end. NOT_FOUND means
-	// that the lease has ended.
+	// again, at any node, and the lease keeps its place in the lock's queue until you call Release or
+	// the lease ends. NOT_FOUND means that the lease has ended.
 	Acquire(context.Context, *AcquireRequest) (*AcquireResponse, error)
-	// Frees the lock if the lease holds it, and gives up its place if it waits. It is safe to send
-	// again. The end of the lease has the same effect.
+	// Frees the lock if the lease is the holder. If the lease is still waiting, the call removes it
+	// from the queue. It is safe to send again. The end of the lease has the same effect.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
 	mustEmbedUnimplementedLockServiceServer()
 }

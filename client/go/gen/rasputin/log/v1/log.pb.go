@@ -253,8 +253,8 @@ type AppendRequest struct {
 	// Says when the answer may come. An append with a condition always waits for the quorum.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// Lets copied records keep their original time. With 0, they get the time of the append's
-	// version. A time later than that version is lowered to it, and a time earlier than the previous
-	// batch is raised to that batch's time.
+	// version. The stored time is never later than the time of the append, and never earlier than the
+	// time of the previous batch. A value outside these bounds is moved to the nearer one.
 	TimeMs uint64 `protobuf:"varint,8,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 }
 
@@ -614,7 +614,8 @@ type ReadRequest struct {
 	// pass its version.
 	AtLeastVersion uint64 `protobuf:"varint,14,opt,name=at_least_version,json=atLeastVersion,proto3" json:"at_least_version,omitempty"`
 	// The `history` that came with `from_offset`. It is optional. The call fails with HISTORY_GONE if
-	// the offsets may have been given to other records since, by a recovery or in another cluster.
+	// the offsets may now belong to other records, as they can after a recovery or in another
+	// cluster.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -1735,7 +1736,8 @@ type isSetPositionRequest_Expected interface {
 }
 
 type SetPositionRequest_ExpectedOffset struct {
-	// The position must be this one. A value of 0 means that there must be none.
+	// The group's stored position must equal this offset. A value of 0 means that there must be
+	// none.
 	ExpectedOffset uint64 `protobuf:"varint,8,opt,name=expected_offset,json=expectedOffset,proto3,oneof"`
 }
 
@@ -2268,7 +2270,8 @@ type PollRequest struct {
 	SkipTrimmed bool `protobuf:"varint,9,opt,name=skip_trimmed,json=skipTrimmed,proto3" json:"skip_trimmed,omitempty"`
 	// The most records in one delivery. A value of 0 means as many as fit.
 	Limit uint32 `protobuf:"varint,10,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Only notes `processed`, and answers at once. A member does that before it leaves.
+	// If set, the call only stores the progress given in `processed`, and answers at once. A member
+	// does that before it leaves.
 	Leaving bool `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"`
 }
 
@@ -2574,8 +2577,9 @@ func (x *Progress) GetNextOffset() uint64 {
 }
 
 // The value of a change.v1.Change in a log collection. Claims and members are not reported. The
-// only deletion is that of a group's position. Its Change has no value, and its `position` holds
-// the partition (2 bytes, big-endian), 9 further bytes, the group's name, and 2 zero bytes.
+// only deletion is that of a group's position. Such a Change has no value. The field
+// Change.position identifies what was deleted: it holds the partition (2 bytes, big-endian), 9
+// further bytes, the group's name, and 2 zero bytes.
 type Event struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

@@ -1145,8 +1145,8 @@ type BeginUploadRequest struct {
 	Size uint64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
 	// An optional key of at most 256 bytes that identifies the content and the options, such as a
 	// hash of both. If the object has an open upload with this key and size, the call resumes that
-	// upload, and takes as long as Publish does. Callers with equal keys share the upload and its
-	// result. The key is ignored before cluster version 7.
+	// upload. Give it the same deadline as Publish, because it can take equally long. Callers with
+	// equal keys share the upload and its result. The key is ignored before cluster version 7.
 	ResumeKey []byte `protobuf:"bytes,7,opt,name=resume_key,json=resumeKey,proto3" json:"resume_key,omitempty"`
 }
 

@@ -50,7 +50,8 @@ type ObjectServiceClient interface {
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 	// Begins an upload that does not depend on one node or connection. Each of the following calls
 	// may go to any node. If the upload has ended, they fail with ABORTED and the reason OBJECT_GONE,
-	// though PutPiece may take `prolong_every_ms` to notice.
+	// though PutPiece may still succeed for a while (up to `prolong_every_ms` of this call's
+	// response).
 	BeginUpload(ctx context.Context, in *BeginUploadRequest, opts ...grpc.CallOption) (*BeginUploadResponse, error)
 	// Writes one piece of an upload. Pieces may be sent in any order, and again with the same bytes.
 	PutPiece(ctx context.Context, in *PutPieceRequest, opts ...grpc.CallOption) (*PutPieceResponse, error)
@@ -227,7 +228,8 @@ type ObjectServiceServer interface {
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	// Begins an upload that does not depend on one node or connection. Each of the following calls
 	// may go to any node. If the upload has ended, they fail with ABORTED and the reason OBJECT_GONE,
-	// though PutPiece may take `prolong_every_ms` to notice.
+	// though PutPiece may still succeed for a while (up to `prolong_every_ms` of this call's
+	// response).
 	BeginUpload(context.Context, *BeginUploadRequest) (*BeginUploadResponse, error)
 	// Writes one piece of an upload. Pieces may be sent in any order, and again with the same bytes.
 	PutPiece(context.Context, *PutPieceRequest) (*PutPieceResponse, error)

@@ -105,9 +105,9 @@ type Histogram struct {
 	LastTimeMs uint64 `protobuf:"varint,6,opt,name=last_time_ms,json=lastTimeMs,proto3" json:"last_time_ms,omitempty"`
 	// The buckets that have values, in ascending order. A value v has the number round(100 ln(1 +
 	// |v|)) with the sign of v. Its bucket is floor(number / buckets_joined). These buckets are
-	// coarse for values below 1. And if a sender used buckets of its own, all values of such a bucket
-	// are counted at its midpoint. For more precision, record small numbers in Cell.values, and read
-	// `intervals`.
+	// coarse for values below 1. Precision is also lost if a sender supplied a histogram with other
+	// bounds: each value then counts as the midpoint of the sender's bucket. For more precision,
+	// record small numbers in Cell.values, and read `intervals`.
 	Buckets []int32 `protobuf:"zigzag32,7,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
 	// The number of values in each of `buckets`.
 	Counts []uint64 `protobuf:"varint,8,rep,packed,name=counts,proto3" json:"counts,omitempty"`
@@ -115,9 +115,9 @@ type Histogram struct {
 	// only with `replace`.
 	BucketsJoined uint32 `protobuf:"varint,9,opt,name=buckets_joined,json=bucketsJoined,proto3" json:"buckets_joined,omitempty"`
 	// The cell in the server's own encoding, for exact copies. Scan and subscriptions set it if the
-	// other fields would lose information. Record uses it instead of `buckets` if its count, sum,
-	// min, max and last match those fields. It can also hold senders' running totals and the times of
-	// Prometheus's samples, which Record stores only with `replace`.
+	// other fields would lose information. Record uses it instead of `buckets` if it agrees with the
+	// fields `count`, `sum`, `min`, `max` and `last` of this message. It can also hold senders'
+	// running totals and the times of Prometheus's samples, which Record stores only with `replace`.
 	Exact []byte `protobuf:"bytes,10,opt,name=exact,proto3" json:"exact,omitempty"`
 	// All that is known of where the values lie, ordered by `low`. Each value counts in one interval,
 	// but intervals may overlap. Query gives them with `with_buckets`, and Record ignores them.
@@ -856,8 +856,8 @@ type Point struct {
 	QuantileHighs []float64 `protobuf:"fixed64,7,rep,packed,name=quantile_highs,json=quantileHighs,proto3" json:"quantile_highs,omitempty"`
 	// The sum of the last values of the group's series. Use it for gauges, such as the memory in use
 	// on all hosts. The sum is taken at the time of the group's last value. A series' value stays in
-	// the sum for 5 minutes, even in later steps, or for the first level's interval if that is
-	// longer.
+	// the sum for 5 minutes or for the first level's interval, whichever is longer. So it can also
+	// count in later steps.
 	Total float64 `protobuf:"fixed64,8,opt,name=total,proto3" json:"total,omitempty"`
 	// The number of series in `total`. It is 0 if there is no total: for the counters and histograms
 	// of OpenTelemetry, and from older nodes.

@@ -45,8 +45,8 @@ type TimeseriesServiceClient interface {
 	// Counts the series of metrics, and the values of their labels.
 	ListMetrics(ctx context.Context, in *ListMetricsRequest, opts ...grpc.CallOption) (*ListMetricsResponse, error)
 	// Deletes series of one metric with all their cells, in portions. The call is not atomic, and may
-	// be repeated after an error. A sender that goes on makes its series anew, with the values that
-	// it counts from then on.
+	// be repeated after an error. If a sender keeps reporting a deleted series, the series is created
+	// again. It then holds only the values counted after the deletion.
 	DeleteSeries(ctx context.Context, in *DeleteSeriesRequest, opts ...grpc.CallOption) (*DeleteSeriesResponse, error)
 }
 
@@ -141,8 +141,8 @@ type TimeseriesServiceServer interface {
 	// Counts the series of metrics, and the values of their labels.
 	ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error)
 	// Deletes series of one metric with all their cells, in portions. The call is not atomic, and may
-	// be repeated after an error. A sender that goes on makes its series anew, with the values that
-	// it counts from then on.
+	// be repeated after an error. If a sender keeps reporting a deleted series, the series is created
+	// again. It then holds only the values counted after the deletion.
 	DeleteSeries(context.Context, *DeleteSeriesRequest) (*DeleteSeriesResponse, error)
 	mustEmbedUnimplementedTimeseriesServiceServer()
 }

@@ -43,12 +43,13 @@ type CommitRequest struct {
 	Operations []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
 	// These run if a comparison fails.
 	Otherwise []*Operation `protobuf:"bytes,4,rep,name=otherwise,proto3" json:"otherwise,omitempty"`
-	// Positions of consumer groups, which are set together with `operations`. The conditions of each
-	// position count as one comparison, numbered after those in `comparisons`. Each position counts
-	// as two of the 1,024 keys, and has no entry in `results`.
+	// Positions of consumer groups, which are set together with `operations`. In the response's
+	// `failed_comparison`, each position counts as one comparison. For example, after two
+	// `comparisons`, the first position counts as the third. Each position counts as two of the 1,024
+	// keys, and has no entry in `results`.
 	Positions []*LogPosition `protobuf:"bytes,5,rep,name=positions,proto3" json:"positions,omitempty"`
-	// These are appended together with `operations`. They have at most 65,536 records for at most
-	// 1,024 partitions, and 4 MiB for each.
+	// These are appended together with `operations`. A commit may append at most 65,536 records in
+	// all, to at most 1,024 partitions. Each partition may get at most 4 MiB.
 	Appends []*LogAppend `protobuf:"bytes,6,rep,name=appends,proto3" json:"appends,omitempty"`
 	// The `turn` from AwaitTurn, if you have one. When this call ends, the next waiting transaction
 	// gets its turn.
@@ -430,7 +431,8 @@ type isLogPosition_Expected interface {
 }
 
 type LogPosition_ExpectedOffset struct {
-	// The position must be this one. A value of 0 means that there must be none.
+	// The group's stored position must equal this offset. A value of 0 means that there must be
+	// none.
 	ExpectedOffset uint64 `protobuf:"varint,8,opt,name=expected_offset,json=expectedOffset,proto3,oneof"`
 }
 
@@ -444,7 +446,7 @@ type Comparison struct {
 
 	// The name of the collection. An empty name means `default`.
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// The key, or the first key of the interval. Only the latter may be empty.
+	// The single key, or the first key of the interval. This field may be empty only for an interval.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The condition. The call fails with INVALID_ARGUMENT if none is given.
 	//

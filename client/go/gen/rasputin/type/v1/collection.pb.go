@@ -183,8 +183,8 @@ type PlacementConstraints struct {
 	unknownFields protoimpl.UnknownFields
 
 	// Labels (see StoreDescriptor.locality) that a store must have to hold a replica. A new
-	// collection takes no write on another store. If too few stores have them after an update, the
-	// replicas stay where they are, and ListProblems says so.
+	// collection accepts no writes on a store that lacks these labels. If too few stores have them
+	// after an update, the replicas stay where they are, and ListProblems says so.
 	RequiredLabels map[string]string `protobuf:"bytes,1,rep,name=required_labels,json=requiredLabels,proto3" json:"required_labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 }
 
@@ -297,7 +297,8 @@ func (x *Level) GetBucketsJoined() uint32 {
 	return 0
 }
 
-// The settings of a collection of the type etcd. A creation stores the defaults.
+// The settings of a collection of the type etcd. Settings that you omit when you create the
+// collection are stored with their default values.
 type KeyspaceOptions struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -307,7 +308,8 @@ type KeyspaceOptions struct {
 	// with 2 at the second, and so on. With 0, a new keyspace takes the lowest free slot, and an
 	// update keeps the present one.
 	SlotNumber uint32 `protobuf:"varint,1,opt,name=slot_number,json=slotNumber,proto3" json:"slot_number,omitempty"`
-	// The list of members names these URLs instead of the nodes' own, for example a balancer's.
+	// URLs that etcd's MemberList returns, such as that of a load balancer. They replace the URLs of
+	// the nodes.
 	ClientUrls []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
 	// The size of a request, up to 4 MiB. The default is 1.5 MiB.
 	RequestBytesMax uint64 `protobuf:"varint,3,opt,name=request_bytes_max,json=requestBytesMax,proto3" json:"request_bytes_max,omitempty"`
@@ -398,9 +400,9 @@ type CollectionOptions struct {
 	RealTimeOrder bool `protobuf:"varint,5,opt,name=real_time_order,json=realTimeOrder,proto3" json:"real_time_order,omitempty"`
 	// When writes are answered, for the types kv, log and timeseries. The default is the quorum.
 	Durability Durability `protobuf:"varint,6,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
-	// Writes that add data are refused while one copy of the data is larger. A value of 0 means that
-	// there is no limit. The size is measured every few seconds, so a collection can overshoot. A
-	// keyspace of etcd that is created with 0 gets 64 GiB.
+	// Writes that add data are refused while the collection's size, before replication, exceeds this
+	// quota. A value of 0 means that there is no limit. The size is measured every few seconds, so a
+	// collection can overshoot. A keyspace of etcd that is created with 0 gets 64 GiB.
 	QuotaBytes uint64 `protobuf:"varint,7,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
 	// The age at which a log trims its records, or a keyspace of etcd compacts its changes. With 0,
 	// nothing is removed for its age.

@@ -169,9 +169,9 @@ type RangeLoad struct {
 	PeakRequestsPerSecond float64 `protobuf:"fixed64,8,opt,name=peak_requests_per_second,json=peakRequestsPerSecond,proto3" json:"peak_requests_per_second,omitempty"`
 	// For how long this leader has measured it, in seconds, at most 300.
 	ObservedSeconds uint64 `protobuf:"varint,9,opt,name=observed_seconds,json=observedSeconds,proto3" json:"observed_seconds,omitempty"`
-	// For how many seconds the leader's store has known the range with its present bounds. After an
-	// automatic merge that was based on measurements, the range keeps the age of the younger half.
-	// After any other merge, the age starts at 0.
+	// For how many seconds the leader's store has known the range with its present bounds. If the
+	// cluster merged two ranges because of their measured load, the result keeps the age of the
+	// younger one. After any other merge, the age starts at 0.
 	AgeSeconds uint64 `protobuf:"varint,10,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
 	// The most bytes a second that reads returned in any 10 seconds of the last five minutes; 0 from
 	// a leader of an older version.
@@ -180,8 +180,8 @@ type RangeLoad struct {
 	PeakWrittenBytesPerSecond float64 `protobuf:"fixed64,12,opt,name=peak_written_bytes_per_second,json=peakWrittenBytesPerSecond,proto3" json:"peak_written_bytes_per_second,omitempty"`
 	// The peak of `cpu_cores`, measured in the same way.
 	PeakCpuCores float64 `protobuf:"fixed64,13,opt,name=peak_cpu_cores,json=peakCpuCores,proto3" json:"peak_cpu_cores,omitempty"`
-	// The range's share of its store's load, from 0 to 1. The share is computed for requests and for
-	// processor time, both now and at the peak, and this is the largest result.
+	// The range's share of its store's load, from 0 to 1. It is the largest of four shares: of
+	// current requests, peak requests, current processor time and peak processor time.
 	StoreShare float64 `protobuf:"fixed64,14,opt,name=store_share,json=storeShare,proto3" json:"store_share,omitempty"`
 	// The part of `cpu_cores` that was spent in the node's event loop. It is set only in the total of
 	// a store. The loop uses one core at a time, so this cannot exceed 1.
@@ -816,7 +816,7 @@ type StoreLoad struct {
 	// The node's use of processors, averaged over the last five seconds. It is absent if it is not
 	// known, or if the node runs an older version.
 	Processor *ProcessorLoad `protobuf:"bytes,17,opt,name=processor,proto3" json:"processor,omitempty"`
-	// The busiest such mean of the last minute.
+	// The value that `processor` had when the node was busiest in the last minute.
 	PeakProcessor *ProcessorLoad `protobuf:"bytes,18,opt,name=peak_processor,json=peakProcessor,proto3" json:"peak_processor,omitempty"`
 	// The most requests a second of any 10 seconds in the last five minutes.
 	PeakRequestsPerSecond float64 `protobuf:"fixed64,19,opt,name=peak_requests_per_second,json=peakRequestsPerSecond,proto3" json:"peak_requests_per_second,omitempty"`

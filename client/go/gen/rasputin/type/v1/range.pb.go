@@ -212,9 +212,9 @@ func (x *ReplicaDescriptor) GetRole() ReplicaRole {
 	return ReplicaRole_REPLICA_ROLE_UNSPECIFIED
 }
 
-// Records in the left range that a merge has begun. It allows the right neighbour to be frozen,
-// which means that it stops serving. Until the merge is finished or abandoned, the left range
-// neither splits nor changes its replicas.
+// The left range of a merge stores this record when the merge begins. It allows the right neighbour
+// to be frozen, which means that it stops serving. Until the merge is finished or abandoned, the
+// left range neither splits nor changes its replicas.
 type MergeRecord struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -283,8 +283,8 @@ func (x *MergeRecord) GetAbandoned() bool {
 	return false
 }
 
-// Records in the right range of a merge that it serves nothing until the merge is finished or
-// called off.
+// The right range of a merge stores this record. That range then serves nothing until the merge is
+// finished or called off.
 type Freeze struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -362,7 +362,8 @@ type RangeDescriptor struct {
 	// The collection was dropped: the range is empty, serves nothing, and will be absorbed.
 	Dropped bool `protobuf:"varint,10,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	// The CollectionType of the collection. It is not set for kv, client leases and the meta range.
-	// It is a number, so that programs which link only the stubs of KvService need no further file.
+	// It is an integer instead of the enum, so that the stubs of KvService do not depend on the file
+	// that defines the enum.
 	CollectionType int32 `protobuf:"varint,11,opt,name=collection_type,json=collectionType,proto3" json:"collection_type,omitempty"`
 	// The range is kept for a collection that is still to be created. It also counts as `dropped`.
 	Vacant bool `protobuf:"varint,80,opt,name=vacant,proto3" json:"vacant,omitempty"`
