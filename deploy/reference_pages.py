@@ -34,7 +34,8 @@ _FLAG_SECTIONS = (
     ("Clocks and leases", "lease-|clock-|downtime-|confirm-|rewind-", ""),
     ("Memory and threads", ".*(memory|cache|ring|threads)|memtable-|executors", ""),
     ("Disk", "log-|flush-|bulk-|table-",
-     "All ranges of a store write to one shared log. Their state is the resulting data."),
+     "All ranges of a store write to one shared log. Their state, which is the data that results "
+     "from it, lies in the storage engine."),
     ("Damage and repair", "quarantine-|scrub-|compare-|skip-",
      "See [integrity](../operate/integrity.md)."),
     ("Splits and merges", "autopilot|merge-|split-", ""),

@@ -40,6 +40,7 @@ struct FrontLoad {
   uint64_t waiting_requests = 0;
   uint64_t held_requests = 0;  // Counts both waiting and running requests.
   uint64_t held_bytes = 0;
+  uint64_t tasks = 0;  // Counts the front end's tasks, also those that serve no client.
 };
 
 class FrontEnd {
@@ -50,9 +51,9 @@ class FrontEnd {
   // Starts a client's call. Its completion is called from Run, never from here.
   CallId Start(const ClockReading& now, ClientCall call);
   // Reports that the call's completion is ready for the next page.
-  void Resume(const ClockReading& now, CallId call);
-  // Forgets a call whose client has gone. Requests that were already submitted may still be
-  // executed.
+  void Resume(CallId call);
+  // Forgets a call whose client has gone, and cancels its tasks. Requests that were already sent
+  // may still be executed.
   void Cancel(CallId call);
 
   // These two take the requests and replies that arrive from other stores.

@@ -43,7 +43,7 @@ kv::v1::GetRequest Get(const std::string& key) {
 }
 
 std::string Value(FakeCluster* cluster, uint64_t store, const std::string& key) {
-  const FakeCall call = cluster->Call(store, Method::kGet, Get(key));
+  const FakeCall call = cluster->Call(store, Rpc::kKvGet, Get(key));
   EXPECT_TRUE(call.ok()) << call.result->message;
   const auto response = call.Body<kv::v1::GetResponse>();
   return response.found() ? response.value() : "(none)";
@@ -53,7 +53,7 @@ TEST(FrontEnd, EveryNodeServesAClientWhereverTheLeaderIs) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);
   for (uint64_t store = 1; store <= 3; ++store) {
-    ASSERT_TRUE(cluster.Call(store, Method::kSet, Set("k", "v" + std::to_string(store))).ok());
+    ASSERT_TRUE(cluster.Call(store, Rpc::kKvSet, Set("k", "v" + std::to_string(store))).ok());
     EXPECT_EQ(Value(&cluster, 4 - store, "k"), "v" + std::to_string(store));
   }
 }
@@ -103,11 +103,11 @@ TEST(FrontEnd, RepeatsWhatWasHeldUpAndStaysHonestAtTheDeadline) {
   using range::Outcome;
   FakeCluster cluster;
   cluster.intercept = RefuseSets(Outcome::kClocksDiffer, Outcome::kLocked, 20);
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, Set("k", "v")).ok());
   cluster.intercept = RefuseSets(Outcome::kLocked, Outcome::kLocked, 1000);
-  EXPECT_EQ(cluster.Call(1, Method::kSet, Set("k", "v")).result->code, absl::StatusCode::kAborted);
+  EXPECT_EQ(cluster.Call(1, Rpc::kKvSet, Set("k", "v")).result->code, absl::StatusCode::kAborted);
   cluster.intercept = RefuseSets(Outcome::kOutcomeUnknown, Outcome::kLocked, 1000);
-  EXPECT_EQ(cluster.Call(1, Method::kSet, SetWithId("k", "v")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kKvSet, SetWithId("k", "v")).result->code,
             absl::StatusCode::kUnknown);
 }
 
@@ -132,18 +132,18 @@ TEST(FrontEnd, AsksItsOwnFollowerFirstForAStaleReadAndLearnsNoLeaderFromIt) {
   };
   kv::v1::GetRequest stale = Get("k");
   stale.set_staleness_max_ms(1000);
-  EXPECT_TRUE(cluster.Call(1, Method::kGet, stale).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvGet, stale).ok());
   EXPECT_EQ(std::exchange(asked, ""), "1");
   for (const auto refusal : {range::Outcome::kNotLeader, range::Outcome::kRangeMismatch}) {
     local.outcome = refusal;
-    EXPECT_TRUE(cluster.Call(1, Method::kGet, stale).ok());
+    EXPECT_TRUE(cluster.Call(1, Rpc::kKvGet, stale).ok());
     EXPECT_EQ(std::exchange(asked, ""), "13");
   }
 }
 
 TEST(FrontEnd, HealsARouteThatASplitHasMadeStale) {
   FakeCluster cluster;
-  ASSERT_TRUE(cluster.Call(3, Method::kSet, Set("x", "1")).ok());
+  ASSERT_TRUE(cluster.Call(3, Rpc::kKvSet, Set("x", "1")).ok());
   cluster.SplitSilently(client::FullKey(2, "m"), 50);
   cluster.SetLeader(50, 2);
   EXPECT_EQ(Value(&cluster, 3, "x"), "1");
@@ -186,7 +186,7 @@ TEST(FrontEnd, ManyCallsWithoutARouteShareOneDirectoryRead) {
     return answer;
   };
   FakeCall calls[20];
-  for (auto& call : calls) cluster.Start(2, Method::kGet, Get("k").SerializeAsString(), &call);
+  for (auto& call : calls) cluster.Start(2, Rpc::kKvGet, Get("k").SerializeAsString(), &call);
   refuse = false;
   for (auto& call : calls) cluster.RunUntilDone(call);
   for (auto& call : calls) EXPECT_TRUE(call.ok());
@@ -197,7 +197,7 @@ TEST(FrontEnd, WaitsOutAnElectionWithinTheDeadline) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 0);
   FakeCall call;
-  cluster.Start(2, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(2, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   cluster.Advance(milliseconds(300));
   EXPECT_FALSE(call.result.has_value());
   cluster.SetLeader(kDefaultRange, 3);
@@ -208,7 +208,7 @@ TEST(FrontEnd, WaitsOutAnElectionWithinTheDeadline) {
 TEST(FrontEnd, SaysNotExecutedWhenNobodyLedUntilTheDeadline) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 0);
-  const FakeCall call = cluster.Call(2, Method::kSet, Set("k", "v"));
+  const FakeCall call = cluster.Call(2, Rpc::kKvSet, Set("k", "v"));
   EXPECT_EQ(call.result->code, absl::StatusCode::kUnavailable);
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_NOT_LEADER);
   EXPECT_EQ(call.Detail().range().range_id(), kDefaultRange);
@@ -219,10 +219,10 @@ TEST(FrontEnd, RepeatsNothingAtAStop) {
   cluster.SetLeader(kDefaultRange, 0);
   FakeCall early;
   FakeCall late;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &early);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &early);
   cluster.Advance(seconds(2));
   cluster.front(1).StopRepeating(cluster.now);
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &late);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &late);
   cluster.Settle();
   cluster.Advance(milliseconds(5));
   for (const FakeCall* call : {&early, &late}) {
@@ -240,7 +240,7 @@ TEST(FrontEnd, AStopDoesNotHideThatACallMayHaveBeenExecuted) {
     return answer;
   };
   FakeCall call;
-  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, SetWithId("k", "v").SerializeAsString(), &call);
   cluster.Advance(seconds(2));
   cluster.front(1).StopRepeating(cluster.now);
   cluster.Advance(milliseconds(5));
@@ -254,7 +254,7 @@ TEST(FrontEnd, AnswersBeforeTheDeadlineCutsTheCallOff) {
     cluster.SetLeader(kDefaultRange, 0);
     const auto deadline = cluster.now.boot + milliseconds(timeout_ms);
     FakeCall call;
-    cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call,
+    cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call,
                   milliseconds(timeout_ms));
     cluster.RunUntilDone(call);
     EXPECT_LT(cluster.now.boot, deadline);
@@ -268,7 +268,7 @@ TEST(FrontEnd, AMutationThatWaitsForItsLeaderIsUnknownBeforeItsDeadline) {
   cluster.held.insert({2, 1});
   const auto deadline = cluster.now.boot + milliseconds(1000);
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call, milliseconds(1000));
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call, milliseconds(1000));
   cluster.RunUntilDone(call);
   EXPECT_LT(cluster.now.boot, deadline);
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
@@ -287,7 +287,7 @@ TEST(FrontEnd, NeverSendsARequestOverMoreThanTwoHops) {
     return answer;
   };
   FakeCall call;
-  cluster.Start(1, Method::kGet, Get("k").SerializeAsString(), &call, milliseconds(200));
+  cluster.Start(1, Rpc::kKvGet, Get("k").SerializeAsString(), &call, milliseconds(200));
   cluster.RunUntilDone(call);
   EXPECT_FALSE(call.ok());
   EXPECT_EQ(cluster.hops_seen_max, 2u);
@@ -299,7 +299,7 @@ TEST(FrontEnd, ARelayBringsTheRequestToTheLeaderOnTheSecondHop) {
   Value(&cluster, 1, "k");
   cluster.SetLeader(kDefaultRange, 3);
   cluster.forwards.clear();
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, Set("k", "v")).ok());
   EXPECT_EQ((cluster.forwards[{1, 2}]), 1);
   EXPECT_EQ((cluster.forwards[{2, 3}]), 1);
   Value(&cluster, 1, "k");
@@ -313,7 +313,7 @@ class LostAnswer : public ::testing::Test {
     cluster_.SetLeader(kDefaultRange, 2);
     Value(&cluster_, 1, "other");
     cluster_.held.insert({2, 1});
-    cluster_.Start(1, Method::kSet, request.SerializeAsString(), &call_);
+    cluster_.Start(1, Rpc::kKvSet, request.SerializeAsString(), &call_);
     cluster_.Settle();
     cluster_.held.clear();
     cluster_.BreakConnectionsOf(2);
@@ -343,7 +343,7 @@ TEST(FrontEnd, ARequestThatWasNeverWrittenIsSentElsewhereWithoutRequestId) {
   Value(&cluster, 1, "other");
   cluster.disconnected = {{1, 2}, {3, 2}};
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   cluster.Advance(milliseconds(50));
   EXPECT_FALSE(call.result.has_value());
   cluster.SetLeader(kDefaultRange, 3);
@@ -358,7 +358,7 @@ TEST(FrontEnd, ARequestThatWaitedWhenItsConnectionBrokeIsSentElsewhereWithoutReq
   Value(&cluster, 1, "other");
   cluster.held.insert({1, 2});
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   cluster.Settle();
   cluster.SetLeader(kDefaultRange, 3);
   cluster.BreakConnectionsOf(2, /*not_sent=*/true);
@@ -374,7 +374,7 @@ TEST(FrontEnd, AReadIsSentElsewhereWhenItsConnectionBreaks) {
   Value(&cluster, 1, "other");
   cluster.held.insert({1, 2});
   FakeCall call;
-  cluster.Start(1, Method::kGet, Get("k").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvGet, Get("k").SerializeAsString(), &call);
   cluster.Settle();
   cluster.SetLeader(kDefaultRange, 3);
   cluster.held.clear();
@@ -389,7 +389,7 @@ TEST(FrontEnd, AReadLeavesASilentPeerAfterAWhile) {
   Value(&cluster, 1, "other");
   cluster.held.insert({1, 2});
   FakeCall call;
-  cluster.Start(1, Method::kGet, Get("k").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvGet, Get("k").SerializeAsString(), &call);
   cluster.Settle();
   cluster.SetLeader(kDefaultRange, 3);
   cluster.RunUntilDone(call);
@@ -401,7 +401,7 @@ TEST(FrontEnd, ANewLeaderEndsTheBackoffOfItsRangesCalls) {
   Value(&cluster, 1, "k");
   cluster.SetLeader(kDefaultRange, 0);
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   for (int step = 0; step < 200; ++step) cluster.Advance(milliseconds(10));
   cluster.Settle();
   ASSERT_FALSE(call.result.has_value());
@@ -418,10 +418,10 @@ TEST(FrontEnd, ANewLeaderGetsOnlyTheRepeatableCallsThatWaitForASilentOne) {
   cluster.held.insert({1, 2});
   FakeCall with_id;
   FakeCall without_id;
-  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &with_id);
+  cluster.Start(1, Rpc::kKvSet, SetWithId("k", "v").SerializeAsString(), &with_id);
   cluster.Settle();
   cluster.Advance(milliseconds(100));
-  cluster.Start(1, Method::kSet, Set("l", "v").SerializeAsString(), &without_id);
+  cluster.Start(1, Rpc::kKvSet, Set("l", "v").SerializeAsString(), &without_id);
   cluster.Settle();
   cluster.Advance(milliseconds(200));
   cluster.SetLeader(kDefaultRange, 3);
@@ -437,7 +437,7 @@ TEST(FrontEnd, ACallThatHasGoneToTheNewLeaderAlreadyIsNotSentAgain) {
   Value(&cluster, 1, "other");
   cluster.held.insert({1, 2});
   FakeCall call;
-  cluster.Start(1, Method::kSet, SetWithId("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, SetWithId("k", "v").SerializeAsString(), &call);
   cluster.Settle();
   const uint64_t retries = cluster.front(1).counters().retries;
   cluster.front(1).OnLeader(RangeId(kDefaultRange), StoreId(2));
@@ -455,10 +455,10 @@ TEST(FrontEnd, ALeaderThatDoesNotAnswerThisNodeIsReachedThroughAnother) {
   cluster.SetLeader(kDefaultRange, 2);
   Value(&cluster, 1, "k");
   cluster.held = {{1, 2}, {2, 1}};
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, SetWithId("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, SetWithId("k", "v")).ok());
   const Instant known = cluster.now.boot;
   EXPECT_EQ(Value(&cluster, 1, "k"), "v");
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "w")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, Set("k", "w")).ok());
   EXPECT_LT(cluster.now.boot - known, milliseconds(20)) << "only the first request may wait";
 }
 
@@ -467,7 +467,7 @@ TEST(FrontEnd, ALeaderWithoutAConnectionIsReachedThroughAnother) {
   cluster.SetLeader(kDefaultRange, 2);
   Value(&cluster, 1, "k");
   cluster.disconnected = {{1, 2}, {2, 1}};
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, Set("k", "v")).ok());
   cluster.forwards.clear();
   EXPECT_EQ(Value(&cluster, 1, "k"), "v");
   EXPECT_EQ((cluster.forwards[{1, 3}]), 1);
@@ -478,7 +478,7 @@ TEST(FrontEnd, ARelayThatCannotReachTheLeaderEitherIsLeftForAnother) {
   cluster.SetLeader(kDefaultRange, 2);
   for (uint64_t store : {1, 3, 4}) Value(&cluster, store, "k");
   cluster.disconnected = {{1, 2}, {3, 2}, {4, 2}};
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, Set("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, Set("k", "v")).ok());
   cluster.forwards.clear();
   EXPECT_EQ(Value(&cluster, 1, "k"), "v");
   EXPECT_EQ((cluster.forwards[{1, 5}]), 1);
@@ -499,7 +499,7 @@ TEST(FrontEnd, ALeaderThatAnswersAgainIsAskedDirectlyAgain) {
   cluster.SetLeader(kDefaultRange, 2);
   Value(&cluster, 1, "k");
   cluster.held = {{1, 2}, {2, 1}};
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, SetWithId("k", "v")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, SetWithId("k", "v")).ok());
   cluster.held.clear();
   cluster.Advance(seconds(1));
   Value(&cluster, 1, "k");
@@ -514,7 +514,7 @@ TEST(FrontEnd, AMutationAtASilentPeerHasAnUnknownOutcomeAtItsDeadline) {
   cluster.SetLeader(kDefaultRange, 2);
   Value(&cluster, 1, "other");
   cluster.held.insert({1, 2});
-  const FakeCall call = cluster.Call(1, Method::kSet, Set("k", "v"));
+  const FakeCall call = cluster.Call(1, Rpc::kKvSet, Set("k", "v"));
   EXPECT_EQ(call.result->code, absl::StatusCode::kUnknown);
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
 }
@@ -529,7 +529,7 @@ TEST(FrontEnd, OnceMaybeExecutedIsNeverReportedAsNotExecuted) {
     answer->outcome = ++attempts == 1 ? Outcome::kOutcomeUnknown : Outcome::kOverloaded;
     return answer;
   };
-  const FakeCall call = cluster.Call(1, Method::kSet, SetWithId("k", "v"));
+  const FakeCall call = cluster.Call(1, Rpc::kKvSet, SetWithId("k", "v"));
   EXPECT_GT(attempts, 1);
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
 }
@@ -541,7 +541,7 @@ TEST(FrontEnd, ARelayThatLosesTheLeaderReportsAnUnknownOutcome) {
   cluster.SetLeader(kDefaultRange, 3);
   cluster.held.insert({3, 2});
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   cluster.Settle();
   cluster.held.clear();
   cluster.BreakConnectionsOf(3);
@@ -557,7 +557,7 @@ TEST(FrontEnd, ARelayWhoseRequestNeverLeftLetsItsOriginTryAgain) {
   cluster.SetLeader(kDefaultRange, 3);
   cluster.held.insert({2, 3});
   FakeCall call;
-  cluster.Start(1, Method::kSet, Set("k", "v").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvSet, Set("k", "v").SerializeAsString(), &call);
   cluster.Settle();
   cluster.SetLeader(kDefaultRange, 2);
   cluster.BreakConnectionsOf(3, /*not_sent=*/true);
@@ -602,7 +602,7 @@ TEST(FrontEnd, MapsEveryOutcomeToItsCodeAndReason) {
       answer->outcome = c.outcome;
       return answer;
     };
-    const FakeCall call = cluster.Call(1, Method::kSet, Set("k", "v"));
+    const FakeCall call = cluster.Call(1, Rpc::kKvSet, Set("k", "v"));
     EXPECT_EQ(call.result->code, c.code) << static_cast<int>(c.outcome);
     EXPECT_EQ(call.Detail().reason(), c.reason) << static_cast<int>(c.outcome);
     EXPECT_FALSE(call.result->message.empty());
@@ -622,13 +622,13 @@ TEST(FrontEnd, RefusesBadRequestsWithTheLimitAndTheActualSize) {
       {Set("k", std::string(5 << 20, 'v')), "4194304", "5242880"},
   };
   for (const auto& c : kCases) {
-    const FakeCall call = cluster.Call(1, Method::kSet, c.request);
+    const FakeCall call = cluster.Call(1, Rpc::kKvSet, c.request);
     EXPECT_EQ(call.result->code, absl::StatusCode::kInvalidArgument);
     EXPECT_NE(call.result->message.find(c.limit), std::string::npos) << call.result->message;
     EXPECT_NE(call.result->message.find(c.actual), std::string::npos) << call.result->message;
   }
   FakeCall garbage;
-  cluster.Start(1, Method::kSet, "\xff\xff\xff garbage", &garbage);
+  cluster.Start(1, Rpc::kKvSet, "\xff\xff\xff garbage", &garbage);
   EXPECT_FALSE(garbage.result.has_value()) << "no completion is called from within Start";
   cluster.RunUntilDone(garbage);
   EXPECT_EQ(garbage.result->code, absl::StatusCode::kInvalidArgument);
@@ -638,7 +638,7 @@ TEST(FrontEnd, AnUnknownCollectionIsNotFound) {
   FakeCluster cluster;
   kv::v1::GetRequest request = Get("k");
   request.set_collection("nowhere");
-  const FakeCall call = cluster.Call(2, Method::kGet, request);
+  const FakeCall call = cluster.Call(2, Rpc::kKvGet, request);
   EXPECT_EQ(call.result->code, absl::StatusCode::kNotFound);
 }
 
@@ -646,17 +646,17 @@ TEST(FrontEnd, AnUnknownCollectionIsNotFound) {
 TEST(FrontEnd, AReplyToTheProcessBeforeIsNoAnswerToARequestOfThisOne) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);
-  ASSERT_TRUE(cluster.Call(2, Method::kSet, Set("a", "of a")).ok());
-  ASSERT_TRUE(cluster.Call(2, Method::kSet, Set("b", "of b")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kKvSet, Set("a", "of a")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kKvSet, Set("b", "of b")).ok());
   cluster.RestartFront(1);
   cluster.held.insert({2, 1});
   FakeCall before;
-  cluster.Start(1, Method::kGet, Get("a").SerializeAsString(), &before);
+  cluster.Start(1, Rpc::kKvGet, Get("a").SerializeAsString(), &before);
   cluster.Settle();
   cluster.RestartFront(1);
   cluster.held = {{1, 2}};
   FakeCall after;
-  cluster.Start(1, Method::kGet, Get("b").SerializeAsString(), &after);
+  cluster.Start(1, Rpc::kKvGet, Get("b").SerializeAsString(), &after);
   cluster.Settle();
   EXPECT_EQ((cluster.forwards[{1, 2}]), 2);
   EXPECT_FALSE(after.result.has_value());
@@ -670,7 +670,7 @@ TEST(FrontEnd, ACancelledCallIsNeverAnswered) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 0);
   FakeCall call;
-  cluster.Start(1, Method::kGet, Get("k").SerializeAsString(), &call);
+  cluster.Start(1, Rpc::kKvGet, Get("k").SerializeAsString(), &call);
   cluster.front(1).Cancel(call.id);
   cluster.SetLeader(kDefaultRange, 1);
   for (int i = 0; i < 20; ++i) cluster.Advance(seconds(1));
@@ -687,7 +687,7 @@ TEST(FrontEnd, GivesTheAddressOfTheLeaderAsAHint) {
     answer->leader_store = StoreId(store.value() == 3 ? 2 : 3);
     return answer;
   };
-  const FakeCall call = cluster.Call(1, Method::kSet, Set("k", "v"));
+  const FakeCall call = cluster.Call(1, Rpc::kKvSet, Set("k", "v"));
   EXPECT_NE(call.Detail().hint().client_address(), "");
 }
 

@@ -68,7 +68,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kAttemptStatus:
       return coordinator_->DescribeAttempt(request.body);
     case ForwardKind::kCollectionChanged:
-      return order_->OnAnnounced(now, request.body);
+      return order_->OnAnnounced(request.body);
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
     case ForwardKind::kTurn:

@@ -79,7 +79,19 @@ class StoreResponderTest : public ::testing::Test {
   DecisionLog decisions_{1};
   std::optional<GetPlanResponse> plan_;
   std::vector<type::v1::MergeWish> colocations_;
-  ClusterVersion version_{&options_, FrontPorts{cluster_.store_port(1)}, /*meta=*/nullptr};
+  Scheduler scheduler_;
+  std::vector<FrontPart*> parts_;
+  const FrontContext context_{&options_,
+                              cluster_.store_port(1),
+                              /*counters=*/nullptr,
+                              /*router=*/nullptr,
+                              &scheduler_,
+                              /*dispatcher=*/nullptr,
+                              /*meta=*/nullptr,
+                              /*version=*/nullptr,
+                              /*calls=*/nullptr,
+                              &parts_};
+  ClusterVersion version_{context_, /*versions=*/nullptr};
   StoreResponder responder_{&options_,
                             cluster_.store_port(1),
                             &decisions_,

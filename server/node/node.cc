@@ -99,7 +99,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       membership_(info_, &store_, &slow_work_, MembershipPorts()),
       rejoiner_(info_, flags.quarantine_rejoin, &store_, &slow_work_, RejoinPorts()),
       replacement_(&store_.quarantine(), &slow_work_,
-                   [this](Method method, const auto& request, consensus::Duration timeout) {
+                   [this](Rpc method, const auto& request, consensus::Duration timeout) {
                      return runtime_.access()->Call(method, request, timeout);
                    }),
       scrubber_(flags.scrub_bytes_per_second, &slow_work_,
@@ -298,7 +298,7 @@ BootstrapService::Ports Node::BootstrapPorts() {
     });
   };
   ports.start_join = [this](const auto& request, consensus::Duration timeout, const auto& done) {
-    runtime_.access()->StartCall(Method::kJoin, request, timeout, done);
+    runtime_.access()->StartCall(Rpc::kPeerJoin, request, timeout, done);
   };
   return ports;
 }
@@ -336,7 +336,7 @@ MembershipWatch::Ports Node::MembershipPorts() {
 Departure::Ports Node::DeparturePorts() {
   Departure::Ports ports;
   ports.call_peer = tls_.caller();
-  ports.call = [this](Method method, const auto& request, consensus::Duration timeout) {
+  ports.call = [this](Rpc method, const auto& request, consensus::Duration timeout) {
     return runtime_.access()->Call(method, request, timeout);
   };
   ports.is_ready = [this] { return readiness_.NotReadyText().empty(); };
@@ -451,8 +451,9 @@ KeyspacePorts::Ports Node::KeyspaceListeners() {
   };
   ports.close = [this](uint64_t keyspace) { listeners_.client_port()->CloseKeyspace(keyspace); };
   ports.create = [this](const auto& request, const auto& done) {
-    runtime_.access()->StartCall(Method::kCreateCollection, absl::Cord(request.SerializeAsString()),
-                                 kKeyspaceCreationTimeout, done);
+    runtime_.access()->StartCall(Rpc::kCollectionCreateCollection,
+                                 absl::Cord(request.SerializeAsString()), kKeyspaceCreationTimeout,
+                                 done);
   };
   return ports;
 }

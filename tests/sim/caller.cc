@@ -156,11 +156,12 @@ void Caller::AttemptByFrontEnd(uint64_t attempt, RealTime time_left) {
                                OnFrontAnswer(attempt, call, answered);
                              });
   };
-  cluster_->network().Send(
-      endpoint_, target, "call", false,
-      [this, target, time_left, answer, method = *call_.method, body = call_.body] {
-        cluster_->node(target).Call(method, body, time_left, answer);
-      });
+  cluster_->network().Send(endpoint_, target, "call", false,
+                           [this, target, time_left, answer, method = *call_.method,
+                            body = call_.body, turns = cluster_->DrawPatience()] {
+                             cluster_->node(target).Call(method, body, time_left, answer, nullptr,
+                                                         nullptr, 0, turns);
+                           });
 }
 
 void Caller::OnFrontAnswer(uint64_t attempt, uint64_t call, const FrontAnswer& answer) {

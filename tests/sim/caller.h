@@ -29,7 +29,7 @@ namespace rasputin::sim {
 struct Call {
   // Set: goes to the front end of any store, as `body`; only `id` (which the body carries as well)
   // and `is_read` matter beside it.
-  std::optional<server::Method> method;
+  std::optional<server::Rpc> method;
   kv::Operation operation = kv::Operation::kNone;
   absl::Cord body;
   std::string first_key;  // Full keys.

@@ -27,7 +27,7 @@ using absl::StatusCode;
 using change::v1::SubscribeRequest;
 using change::v1::WatchRequest;
 using change::v1::WatchResponse;
-using server::Method;
+using server::Rpc;
 using Positions = std::vector<std::pair<uint64_t, std::string>>;
 
 // Receives one call. For a subscription it checks the marks.
@@ -84,7 +84,7 @@ class ChangeCalls : public testing::Test {
   }
   void Run(RealTime length = 100 * kMillisecond) { cluster_->RunFor(length); }
 
-  Receiver& Start(int node, Method method, const google::protobuf::Message& request,
+  Receiver& Start(int node, Rpc method, const google::protobuf::Message& request,
                   RealTime time_left = 10 * kSecond) {
     Receiver& call = calls_.emplace_back();
     call.stream->page = [&call](const absl::Cord& page) { return call.Take(page); };
@@ -98,11 +98,11 @@ class ChangeCalls : public testing::Test {
     while (!call.result.has_value() && call.mark == 0) Run(kMillisecond);
     return call;
   }
-  Receiver& Call(Method method, const google::protobuf::Message& request) {
+  Receiver& Call(Rpc method, const google::protobuf::Message& request) {
     return Await(Start(leader_, method, request));
   }
   Receiver& Subscribe(const SubscribeRequest& request = {}) {
-    Receiver& call = Start(node_, Method::kSubscribe, request, 3600 * kSecond);
+    Receiver& call = Start(node_, Rpc::kChangeSubscribe, request, 3600 * kSecond);
     call.wanted = request;
     return Await(call);
   }
@@ -122,7 +122,7 @@ class ChangeCalls : public testing::Test {
     request.set_key(key);
     request.set_to_end(key.empty());
     request.set_after(after);
-    return Start(node_, Method::kWatch, request);
+    return Start(node_, Rpc::kChangeWatch, request);
   }
   // Sets the key of each letter, in one transaction. The letters must be in order.
   uint64_t Write(const std::string& letters, uint64_t expires_after_ms = 0) {
@@ -133,14 +133,14 @@ class ChangeCalls : public testing::Test {
       set->set_value(std::string(100, 'v'));
       set->set_expires_after_ms(expires_after_ms);
     }
-    const uint64_t version = Call(Method::kCommit, request).As<txn::v1::CommitResponse>().version();
+    const uint64_t version = Call(Rpc::kTxnCommit, request).As<txn::v1::CommitResponse>().version();
     for (const char letter : letters) written_.emplace_back(version, std::string(1, letter));
     return version;
   }
   void Split(const std::string& key) {
     admin::v1::SplitRangeRequest request;
     request.set_split_key(key);
-    ASSERT_EQ(Call(Method::kSplitRange, request).code(), StatusCode::kOk);
+    ASSERT_EQ(Call(Rpc::kClusterSplitRange, request).code(), StatusCode::kOk);
   }
   const server::SubscriptionCounters& counters() {
     return cluster_->node(node_).front_desk()->counters().subscriptions;
@@ -191,20 +191,20 @@ class HoldsOfReaders : public ChangeCalls {
 
   admin::v1::ListHoldsResponse List() {
     Run(2 * kSecond);
-    return Call(Method::kListHolds, admin::v1::ListHoldsRequest())
+    return Call(Rpc::kCollectionListHolds, admin::v1::ListHoldsRequest())
         .As<admin::v1::ListHoldsResponse>();
   }
   uint64_t Snapshot(uint64_t hold_ms) {
     txn::v1::SnapshotRequest request;
     request.add_intervals();
     request.set_hold_ms(hold_ms);
-    return Call(Method::kSnapshot, request).As<txn::v1::SnapshotResponse>().version();
+    return Call(Rpc::kTxnSnapshot, request).As<txn::v1::SnapshotResponse>().version();
   }
   bool IsReadable(uint64_t version) {
     kv::v1::GetRequest request;
     request.set_key("a");
     request.set_at(version);
-    return Call(Method::kGet, request).code() == StatusCode::kOk;
+    return Call(Rpc::kKvGet, request).code() == StatusCode::kOk;
   }
   void FillEngines() {
     for (int node = 0; node < 3; ++node) cluster_->node(node).mutable_engine()->SetOutOfSpace(true);
@@ -239,7 +239,7 @@ TEST_F(HoldsOfReaders, ThoseInUseOutlastAFullDisk) {
 TEST_F(HoldsOfReaders, ALaterReaderDoesNotBringAnEndedHoldBack) {
   Split("m");
   const uint64_t version = Snapshot(600'000);
-  ASSERT_EQ(Call(Method::kEndHolds, admin::v1::EndHoldsRequest()).code(), StatusCode::kOk);
+  ASSERT_EQ(Call(Rpc::kCollectionEndHolds, admin::v1::EndHoldsRequest()).code(), StatusCode::kOk);
   EXPECT_FALSE(IsReadable(version));
   const uint64_t later = Snapshot(3000);
   EXPECT_EQ(List().holds_size(), 1);
@@ -253,14 +253,14 @@ TEST_F(HoldsOfReaders, OnlyLargeDeletionsOnFullDisksCostTheHistory) {
     kv::v1::DeleteRequest request;
     for (int i = from; i < to; ++i) {
       request.set_key(std::to_string(i));
-      ASSERT_EQ(Call(Method::kDelete, request).code(), StatusCode::kOk);
+      ASSERT_EQ(Call(Rpc::kKvDelete, request).code(), StatusCode::kOk);
     }
   };
   kv::v1::SetRequest set;
   set.set_value(std::string(100'000, 'v'));
   for (int i = 0; i < 31; ++i) {
     set.set_key(std::to_string(i));
-    ASSERT_EQ(Call(Method::kSet, set).code(), StatusCode::kOk);
+    ASSERT_EQ(Call(Rpc::kKvSet, set).code(), StatusCode::kOk);
   }
   const uint64_t version = Snapshot(600'000);
   remove(0, 20);
@@ -289,7 +289,7 @@ TEST_F(ChangeCalls, AStreamClosesSilentRangesAndFollowsSplitsAndMerges) {
   EXPECT_EQ(cluster_->node(node_).store_counters().changes.history_reads, 0u);
   admin::v1::MergeRangesRequest merge;
   merge.set_range_id(2);
-  ASSERT_EQ(Call(Method::kMergeRanges, merge).code(), StatusCode::kOk);
+  ASSERT_EQ(Call(Rpc::kClusterMergeRanges, merge).code(), StatusCode::kOk);
   Write("az");
   Run(3 * kSecond);
   EXPECT_EQ(all.seen, written_);
@@ -377,18 +377,18 @@ TEST_F(ChangeCalls, ADropEndsSubscriptionsAndWatches) {
   admin::v1::CreateCollectionRequest create;
   create.set_name("jobs");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
-  ASSERT_EQ(Call(Method::kCreateCollection, create).code(), StatusCode::kOk);
+  ASSERT_EQ(Call(Rpc::kCollectionCreateCollection, create).code(), StatusCode::kOk);
   SubscribeRequest subscribe;
   subscribe.set_collection("jobs");
   const Receiver& stream = Subscribe(subscribe);
   WatchRequest watch;
   watch.set_collection("jobs");
   watch.set_key("k");
-  const Receiver& waiting = Start(node_, Method::kWatch, watch);
+  const Receiver& waiting = Start(node_, Rpc::kChangeWatch, watch);
   Run();
   admin::v1::DropCollectionRequest drop;
   drop.set_name("jobs");
-  ASSERT_EQ(Call(Method::kDropCollection, drop).code(), StatusCode::kOk);
+  ASSERT_EQ(Call(Rpc::kCollectionDropCollection, drop).code(), StatusCode::kOk);
   Run(3 * kSecond);
   EXPECT_EQ(stream.code(), StatusCode::kNotFound);
   EXPECT_EQ(waiting.code(), StatusCode::kNotFound);
@@ -482,10 +482,10 @@ TEST_F(ChangeCalls, BadAndSurplusRequestsAreRefused) {
   EXPECT_EQ(SubscribeAfter(~uint64_t{0}).code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(Await(Watch(std::string(8193, 'k'), 0)).code(), StatusCode::kInvalidArgument);
   WatchRequest watch;
-  EXPECT_EQ(Call(Method::kWatch, watch).code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Call(Rpc::kChangeWatch, watch).code(), StatusCode::kInvalidArgument);
   watch.set_end("z");
   watch.set_to_end(true);
-  EXPECT_EQ(Call(Method::kWatch, watch).code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Call(Rpc::kChangeWatch, watch).code(), StatusCode::kInvalidArgument);
   EXPECT_NE(Subscribe().mark, 0u);
   EXPECT_EQ(Subscribe().code(), StatusCode::kResourceExhausted);
   Watch(std::string(8192, 'k'), 0);

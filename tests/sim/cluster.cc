@@ -87,6 +87,11 @@ void Cluster::AddNode(const ClockErrors& clock) {
                                           static_cast<NodeListener*>(this)));
 }
 
+int Cluster::DrawPatience() {
+  if (!patience_.Chance(options_.leave_chance)) return 0;
+  return 1 + static_cast<int>(patience_.Below(uint64_t{2} << patience_.Below(6)));
+}
+
 bool Cluster::AddStore(uint64_t id, int machine) {
   storage::v1::StoreManifest manifest;
   *manifest.mutable_bootstrap() = MakeBootstrapRecord();

@@ -37,6 +37,7 @@ struct ClusterOptions {
   std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
   MachineSpeed speed;
   uint32_t cold_one_in = 0;   // See NodeOptions.
+  double leave_chance = 0;    // See Cluster::DrawPatience.
   bool hashes_bytes = false;  // See NodeOptions.
   LinkBehaviour link;
   bool encode = false;                 // Messages travel encoded, as between real stores.
@@ -85,6 +86,8 @@ class Cluster : private NodeListener, private StoreView {
   // All that there ever were.
   int stores() const { return static_cast<int>(nodes_.size()); }
   int ClientEndpoint(int client) const { return options_.stores + options_.replacements + client; }
+  // Returns after how many turns a client leaves its call, or 0 if it waits for the answer.
+  int DrawPatience();
   // A store that joins, with empty disks, on the machine of store `machine`; `id` is above all so
   // far. False: there is no room.
   bool AddStore(uint64_t id, int machine);
@@ -154,6 +157,7 @@ class Cluster : private NodeListener, private StoreView {
   void OnDecision(int node, const type::v1::Decision& decision) override;
   void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) override;
   void OnDirectGets(uint64_t gets) override { coverage_.Hit(Situation::kDirectGet, gets); }
+  void OnClientLeft() override { coverage_.Hit(Situation::kClientLeft); }
   void OnProcessFailed(int node, const absl::Status& status, bool made) override;
   void OnProcessStarted(int node) override;
   void OnProcessEnded(int node) override;
@@ -175,6 +179,7 @@ class Cluster : private NodeListener, private StoreView {
   Network network_;
   Checkers checkers_;
   Coverage coverage_;
+  Random patience_ = Random(options_.seed).Fork(58);
   BitFlips flips_{options_.flip_chance, Random(options_.seed).Fork(41)};
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<range::RangeDescriptor> first_ranges_;

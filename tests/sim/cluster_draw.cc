@@ -59,6 +59,12 @@ void DrawJobs(uint64_t seed, ClusterOptions* cluster) {
   if (random.Chance(0.25)) cluster->speed.job_wait_mean = random.Between(300, 4000) * kMicrosecond;
 }
 
+// In half of the seeds some clients leave their calls, so that tasks are cancelled at every step.
+void DrawImpatience(const SimulationOptions& options, ClusterOptions* cluster) {
+  Random random = Random(options.seed).Fork(59);
+  if (!options.liveness && random.Chance(0.5)) cluster->leave_chance = 0.05 * random.Between(1, 4);
+}
+
 // So eager that ranges merge again within a run, and split again under its load.
 void DrawAutopilot(ClusterOptions* cluster, Random random) {
   cluster->autopilot.enabled = cluster->front_ends && random.Chance(0.5);
@@ -174,6 +180,7 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   cluster.trace = options.trace;
   cluster.hashes_bytes = options.hashes_bytes;
   DrawJobs(options.seed, &cluster);
+  DrawImpatience(options, &cluster);
   int members = random->Chance(0.6) ? 3 : 5;
   if (options.stores_max != 0) members = std::min(members, options.stores_max);
   cluster.replicas = members == 5 && random->Chance(0.5) ? 5 : 3;

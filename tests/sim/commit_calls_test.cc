@@ -45,26 +45,26 @@ class CommitCalls : public testing::Test {
   CommitCalls() {
     cluster_.Start();
     cluster_.RunFor(5 * kSecond);
-    Call(Method::kCreateCollection,
+    Call(Rpc::kCollectionCreateCollection,
          MessageFrom<admin::v1::CreateCollectionRequest>(
              "name: 'events' type: COLLECTION_TYPE_LOG options {partitions: 7}"));
   }
 
   // Each call goes to another node than the one before.
-  Pending& Start(Method method, const google::protobuf::Message& request) {
+  Pending& Start(Rpc method, const google::protobuf::Message& request) {
     Pending& call = calls_.emplace_back();
     cluster_.node(static_cast<int>(calls_.size() % 3))
         .Call(method, absl::Cord(request.SerializeAsString()), 60 * kSecond,
               [&call](FrontAnswer answer) { call = std::move(answer); });
     return call;
   }
-  const FrontAnswer& Call(Method method, const google::protobuf::Message& request) {
+  const FrontAnswer& Call(Rpc method, const google::protobuf::Message& request) {
     const Pending& call = Start(method, request);
     while (!call.has_value()) cluster_.RunFor(kMillisecond);
     return *call;
   }
   const server::CallResult& Try(const std::string& text) {
-    return Call(Method::kCommit, MessageFrom<txn::v1::CommitRequest>(text)).result;
+    return Call(Rpc::kTxnCommit, MessageFrom<txn::v1::CommitRequest>(text)).result;
   }
   txn::v1::CommitResponse Commit(const std::string& text) {
     const server::CallResult& result = Try(text);
@@ -88,7 +88,7 @@ class CommitCalls : public testing::Test {
           Commit("comparisons {key: 'k' version: 1} operations {set {key: 'k'}}").queue());
     }
     request.set_waited_ms(waited_ms);
-    Pending& call = Start(Method::kAwaitTurn, request);
+    Pending& call = Start(Rpc::kTxnAwaitTurn, request);
     cluster_.RunFor(50 * kMillisecond);
     return call;
   }
@@ -96,7 +96,7 @@ class CommitCalls : public testing::Test {
     return call.has_value() ? Parse<txn::v1::AwaitTurnResponse>(call->result.body).turn() : "";
   }
 
-  void KeepWriting(int node, Method method, const google::protobuf::Message& write) {
+  void KeepWriting(int node, Rpc method, const google::protobuf::Message& write) {
     if (!writing_) return;
     cluster_.node(node).Call(method, absl::Cord(write.SerializeAsString()), 5 * kSecond,
                              [this, node, method, &write](const FrontAnswer& answer) {
@@ -114,11 +114,11 @@ class CommitCalls : public testing::Test {
       commit.mutable_comparisons(0)->set_version(
           Commit("operations {get {key: 'hot'}}").results(0).get().version());
       cluster_.RunFor(40 * kMillisecond);
-      const auto done = Parse<txn::v1::CommitResponse>(Call(Method::kCommit, commit).result.body);
+      const auto done = Parse<txn::v1::CommitResponse>(Call(Rpc::kTxnCommit, commit).result.body);
       if (done.success()) break;
       txn::v1::AwaitTurnRequest request;
       request.set_queue(done.queue());
-      commit.set_turn(TurnIn(Call(Method::kAwaitTurn, request)));
+      commit.set_turn(TurnIn(Call(Rpc::kTxnAwaitTurn, request)));
     }
     return runs;
   }
@@ -164,11 +164,10 @@ TEST_F(CommitCalls, RecordsGoByTheirKeysAndFillSeveralBatches) {
   ASSERT_EQ(done.appended_size(), 2);
   EXPECT_EQ(done.appended(0).partition(), 0xcbf43926u % 7);
   const auto list = MessageFrom<log::v1::ListRequest>("collection: 'events'");
-  EXPECT_EQ(Parse<log::v1::ListResponse>(Call(Method::kLogList, list).result.body).streams_size(),
-            1);
+  EXPECT_EQ(Parse<log::v1::ListResponse>(Call(Rpc::kLogList, list).result.body).streams_size(), 1);
   std::vector<int> sizes;
   const auto read = MessageFrom<log::v1::ReadRequest>("collection: 'events' stream: 's'");
-  for (const absl::Cord& bytes : Call(Method::kLogRead, read).pages) {
+  for (const absl::Cord& bytes : Call(Rpc::kLogRead, read).pages) {
     const auto page = Parse<log::v1::ReadResponse>(bytes);
     for (const log::v1::Batch& batch : page.batches()) {
       sizes.push_back(batch.records_size());
@@ -201,8 +200,8 @@ TEST_F(CommitCalls, TheOldestLoserAtAnyNodeGetsTheNextTurn) {
   const Pending& old = AwaitTurn(5000);
   const Pending& youngest = AwaitTurn(0);
   EXPECT_FALSE(old.has_value());
-  Call(Method::kCommit, commit);
-  Call(Method::kCommit, commit);  // A turn ends only once.
+  Call(Rpc::kTxnCommit, commit);
+  Call(Rpc::kTxnCommit, commit);  // A turn ends only once.
   cluster_.RunFor(50 * kMillisecond);
   EXPECT_NE(TurnIn(old), "");
   EXPECT_FALSE(young.has_value());
@@ -217,8 +216,8 @@ TEST_F(CommitCalls, AReaderAndBlindWritersOfOneKeyAllMakeProgress) {
   const auto alone = MessageFrom<txn::v1::CommitRequest>(add);
   const auto wide = MessageFrom<txn::v1::CommitRequest>(add + Append("records {}"));
   const auto set = MessageFrom<kv::v1::SetRequest>("key: 'hot' value: '1'");
-  const std::pair<Method, const google::protobuf::Message*> writes[] = {
-      {Method::kCommit, &alone}, {Method::kCommit, &wide}, {Method::kSet, &set}};
+  const std::pair<Rpc, const google::protobuf::Message*> writes[] = {
+      {Rpc::kTxnCommit, &alone}, {Rpc::kTxnCommit, &wide}, {Rpc::kKvSet, &set}};
   for (const auto& [method, write] : writes) {
     writing_ = true;
     for (int writer = 0; writer < 12; ++writer) KeepWriting(writer % 3, method, *write);

@@ -99,6 +99,7 @@ constexpr const char* kNames[] = {
     "[R-10] replicas compared",
     "[R-11] a replica outvoted",
     "[R-6] a get answered under a read permit",
+    "a call cancelled while it was under way",
     "sets that a front end combined into one entry",
     "an answered operation of a pipeline repeated in another message",
     "[H-17] a repetition answered from the session table",

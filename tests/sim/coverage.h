@@ -104,6 +104,7 @@ enum class Situation : uint8_t {
   kReplicasCompared,
   kReplicaOutvoted,
   kDirectGet,
+  kClientLeft,
   kSetsCombined,
   kPipelineRepeated,
   kRepeatAnswered,

@@ -145,7 +145,7 @@ class FoundingRun {
       }
       tried(reply.ok());
     };
-    stage_.Call(Method::kCreateCollection, one->request, replied);
+    stage_.Call(Rpc::kCollectionCreateCollection, one->request, replied);
   }
 
   void Create(FoundedCollection* one) {
@@ -164,12 +164,12 @@ class FoundingRun {
       append.set_collection(one->request.name());
       append.set_stream("s");
       append.add_records()->set_value("v");
-      return stage_.Call(Method::kLogAppend, append, replied);
+      return stage_.Call(Rpc::kLogAppend, append, replied);
     }
     kv::v1::SetRequest set;
     set.set_collection(one->request.name());
     set.set_key("k");
-    stage_.Call(Method::kSet, set, replied);
+    stage_.Call(Rpc::kKvSet, set, replied);
   }
 
   void CheckReplicas(const FoundedCollection& one) {
@@ -189,7 +189,7 @@ class FoundingRun {
     one->dropping = true;
     admin::v1::DropCollectionRequest request;
     request.set_name(one->request.name());
-    stage_.Call(Method::kDropCollection, request, [this, one](const Reply& reply) {
+    stage_.Call(Rpc::kCollectionDropCollection, request, [this, one](const Reply& reply) {
       one->dropped = reply.ok() || reply.code == absl::StatusCode::kNotFound;
       if (!one->dropped) return stage_.After(kSecond, [this, one] { Drop(one); });
       ++stage_.totals["drops"];
@@ -200,7 +200,7 @@ class FoundingRun {
     const auto& ranges = cluster_.checkers().ranges();
     admin::v1::MergeRangesRequest request;
     request.set_range_id(std::next(ranges.begin(), random_.Below(ranges.size()))->first.value());
-    stage_.Call(Method::kMergeRanges, request,
+    stage_.Call(Rpc::kClusterMergeRanges, request,
                 [this](const Reply& reply) { stage_.totals["merges"] += reply.ok(); });
   }
 
@@ -253,7 +253,7 @@ class FoundingRun {
     request.set_type(type::v1::COLLECTION_TYPE_KV);
     stage_.Insist("a creation with a majority of the meta range",
                   [&](const FrontStage::Tried& tried) {
-                    stage_.Call(Method::kCreateCollection, request,
+                    stage_.Call(Rpc::kCollectionCreateCollection, request,
                                 [tried](const Reply& reply) { tried(reply.ok()); });
                   });
   }

@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <optional>
 
 #include "client/route/retry_policy.h"
 
@@ -19,6 +20,7 @@ struct FrontDesk::Completion final : server::CallCompletion {
   Admitted caller;
   std::shared_ptr<FrontStream> stream;
   server::CallId id = 0;
+  std::optional<int> turns_left;
 
   // All pipelines at a node count as one stream, so that their messages share its windows.
   uint64_t stream_number() const override { return 1; }
@@ -57,13 +59,13 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
 
 FrontDesk::~FrontDesk() = default;
 
-bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Instant deadline,
+bool FrontDesk::Call(server::Rpc method, absl::Cord request, consensus::Instant deadline,
                      bool direct, Answered answered, Admitted caller,
-                     std::shared_ptr<FrontStream> stream, uint64_t keyspace) {
+                     std::shared_ptr<FrontStream> stream, uint64_t keyspace, int turns) {
   using server::DirectReader;
   FrontAnswer answer;
-  const bool single = method == server::Method::kGet;
-  if (direct && (single || method == server::Method::kPipeline)) {
+  const bool single = method == server::Rpc::kKvGet;
+  if (direct && (single || method == server::Rpc::kKvPipeline)) {
     absl::Cord response;
     reader_.BeginRound();
     const bool whole = reader_.Serve(single ? DirectReader::kGetPath : DirectReader::kPipelinePath,
@@ -80,7 +82,7 @@ bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Insta
       return false;
     }
   }
-  if (direct && method == server::Method::kEtcdRange && caller == nullptr) {
+  if (direct && method == server::Rpc::kEtcdRange && caller == nullptr) {
     reader_.BeginRound();
     const bool served = reader_.ServeKeyspace(
         DirectReader::kRangePath, keyspace, [](absl::string_view) { return true; }, &request,
@@ -92,7 +94,7 @@ bool FrontDesk::Call(server::Method method, absl::Cord request, consensus::Insta
     }
   }
   new_calls_.push_back({method, std::move(request), deadline, std::move(answered),
-                        std::move(answer), std::move(caller), std::move(stream), keyspace});
+                        std::move(answer), std::move(caller), std::move(stream), keyspace, turns});
   return true;
 }
 
@@ -134,6 +136,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     completion->answer = std::move(call.so_far);
     completion->caller = std::move(call.caller);
     completion->stream = std::move(call.stream);
+    if (call.turns > 0) completion->turns_left = call.turns;
     server::ClientCall client_call;
     client_call.method = call.method;
     client_call.request = std::move(call.request);
@@ -145,17 +148,23 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     completions_.back()->id = front_.Start(now, std::move(client_call));
   }
   new_calls_.clear();
-  SteerStreams(now);
+  SteerCalls();
 }
 
-void FrontDesk::SteerStreams(const consensus::ClockReading& now) {
+void FrontDesk::SteerCalls() {
   for (const auto& completion : completions_) {
-    if (completion->stream == nullptr || completion->answered == nullptr) continue;
+    if (completion->answered == nullptr) continue;
+    if (completion->turns_left.has_value() && (*completion->turns_left)-- == 0) {
+      front_.Cancel(completion->id);
+      hooks_.left();
+      completion->Done({absl::StatusCode::kDeadlineExceeded, "the client has left", {}, {}});
+    }
+    if (completion->stream == nullptr) continue;
     if (completion->stream->cancelled) {
       front_.Cancel(completion->id);
       completion->answered = nullptr;
     } else if (std::exchange(completion->stream->resumed, false)) {
-      front_.Resume(now, completion->id);
+      front_.Resume(completion->id);
     }
   }
 }

@@ -55,6 +55,7 @@ class FrontDesk : private server::PeerPort,
     // Calls CheckConnection(to) in a while.
     std::function<void(int to)> watch;
     std::function<void(const type::v1::Decision&)> decided;
+    std::function<void()> left;  // A client has left a call that was under way.
     std::function<RealTime()> now;
     range::Clock* clock = nullptr;
     server::VersionPort* versions = nullptr;  // It may be null.
@@ -69,10 +70,11 @@ class FrontDesk : private server::PeerPort,
   ~FrontDesk() override;
 
   // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
-  // for the next turn.
-  bool Call(server::Method method, absl::Cord request, consensus::Instant deadline, bool direct,
+  // for the next turn. Unless `turns` is 0, the client leaves after the call has had so many turns,
+  // and sees a timeout.
+  bool Call(server::Rpc method, absl::Cord request, consensus::Instant deadline, bool direct,
             Answered answered, Admitted caller, std::shared_ptr<FrontStream> stream,
-            uint64_t keyspace);
+            uint64_t keyspace, int turns);
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
     if (front_.AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
   }
@@ -100,7 +102,7 @@ class FrontDesk : private server::PeerPort,
  private:
   struct Completion;
   struct NewCall {
-    server::Method method;
+    server::Rpc method;
     absl::Cord request;
     consensus::Instant deadline;
     Answered answered;
@@ -108,12 +110,13 @@ class FrontDesk : private server::PeerPort,
     Admitted caller;
     std::shared_ptr<FrontStream> stream;
     uint64_t keyspace;
+    int turns;
   };
 
   void OnDecision(const type::v1::Decision& decision) override { hooks_.decided(decision); }
   void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                 const range::RangeDescriptor& meta_range) override;
-  void SteerStreams(const consensus::ClockReading& now);
+  void SteerCalls();
   bool Forward(range::StoreId to, server::ForwardRequest request) override;
   void Reply(range::StoreId to, server::ForwardReply reply) override;
 

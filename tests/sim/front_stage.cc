@@ -11,6 +11,7 @@
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/ports/otlp_envelope.h"
+#include "server/front/rpc_table.h"
 
 namespace rasputin::sim {
 
@@ -18,6 +19,15 @@ namespace {
 
 // Without faults, each step of the beginning and the ending must succeed within this time.
 constexpr RealTime kStepMax = 60 * kSecond;
+
+// The clients send only valid requests to the services of keys, transactions, changes and leases.
+bool IsAlwaysValid(Rpc method) {
+  for (const char* package : {"kv", "txn", "change", "lease"}) {
+    if (absl::StartsWith(server::PathOf(method), absl::StrCat("/rasputin.", package, ".")))
+      return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -55,7 +65,7 @@ Reply FrontStage::ReplyOf(FrontAnswer answer) {
   return reply;
 }
 
-void FrontStage::Call(Method method, const google::protobuf::Message& request, Replied replied,
+void FrontStage::Call(Rpc method, const google::protobuf::Message& request, Replied replied,
                       RealTime patience, int node) {
   if (patience == 0) patience = (ending ? 1000 : random.Between(30, 900)) * kMillisecond;
   if (node < 0) node = SomeNode();
@@ -72,8 +82,7 @@ void FrontStage::Call(Method method, const google::protobuf::Message& request, R
     if (*once == nullptr) return;
     if (!name.empty()) cluster.scheduler().Note(name + " has ended: " + answer.result.message);
     cluster.scheduler().Hash(std::string(answer.result.body));
-    if (answer.result.code == absl::StatusCode::kInvalidArgument &&
-        method < Method::kCreateCollection)
+    if (answer.result.code == absl::StatusCode::kInvalidArgument && IsAlwaysValid(method))
       Violate("Errors", answer.result.message);
     std::exchange(*once, nullptr)(ReplyOf(answer));
   };
@@ -82,14 +91,16 @@ void FrontStage::Call(Method method, const google::protobuf::Message& request, R
                            [finish, answer = std::move(answer)] { finish(answer); });
   };
   absl::Cord body(request.SerializeAsString());
-  if (method == Method::kOtlpExport || method == Method::kPrometheusWrite ||
-      method == Method::kPrometheusRead) {
+  if (method == Rpc::kMetricsExport || method == Rpc::kRemoteStorageWritePrometheus ||
+      method == Rpc::kRemoteStorageReadPrometheus) {
     body = server::SealOtlp(metrics_collection, std::move(body));
   }
-  cluster.network().Send(
-      client, node, "call", false, [this, node, method, patience, answered, body] {
-        cluster.node(node).Call(method, body, patience, answered, nullptr, nullptr, keyspace);
-      });
+  const int turns = ending ? 0 : cluster.DrawPatience();
+  cluster.network().Send(client, node, "call", false,
+                         [this, node, method, patience, answered, body, turns] {
+                           cluster.node(node).Call(method, body, patience, answered, nullptr,
+                                                   nullptr, keyspace, turns);
+                         });
   After(patience + 20 * kMillisecond, [finish] {
     finish({{absl::StatusCode::kDeadlineExceeded, "no answer in time", {}, {}}, {}, {}});
   });
@@ -107,7 +118,7 @@ void FrontStage::Move(const range::RangeDescriptor& range) {
   }
   ++totals["moves asked for"];
   Call(
-      Method::kChangeReplicas, request,
+      Rpc::kClusterChangeReplicas, request,
       [this](const Reply& reply) {
         if (reply.ok()) ++totals["moves done"];
       },

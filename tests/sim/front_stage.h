@@ -25,7 +25,7 @@
 
 namespace rasputin::sim {
 
-using server::Method;
+using server::Rpc;
 using Then = std::function<void()>;
 
 template <typename Message>
@@ -76,7 +76,7 @@ struct FrontStage {
   // Prefers nodes that run.
   int SomeNode();
   // Makes one call, and replies exactly once. With 0 the patience is drawn, and with -1 the node.
-  void Call(Method method, const google::protobuf::Message& request, Replied replied,
+  void Call(Rpc method, const google::protobuf::Message& request, Replied replied,
             RealTime patience = 0, int node = -1);
   // Also reports errors that no call of these clients may get.
   Reply ReplyOf(FrontAnswer answer);

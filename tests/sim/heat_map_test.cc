@@ -36,10 +36,10 @@ class SimulatedHeatMap : public testing::Test {
     kv::v1::GetRequest get;
     get.set_key("melon");
     stage_.Call(
-        Method::kGet, get, [](const Reply& reply) { EXPECT_TRUE(reply.ok()); }, 5 * kSecond);
+        Rpc::kKvGet, get, [](const Reply& reply) { EXPECT_TRUE(reply.ok()); }, 5 * kSecond);
     stage_.After(20 * kMillisecond, [this] { GetForever(); });
   }
-  absl::Cord Call(Method method, const google::protobuf::Message& request) {
+  absl::Cord Call(Rpc method, const google::protobuf::Message& request) {
     absl::Cord body;
     stage_.Insist("a change", [&](const FrontStage::Tried& tried) {
       const auto replied = [&body, tried](const Reply& reply) {
@@ -53,7 +53,7 @@ class SimulatedHeatMap : public testing::Test {
   uint64_t Split(const std::string& key) {
     admin::v1::SplitRangeRequest split;
     split.set_split_key(key);
-    return Parse<admin::v1::SplitRangeResponse>(Call(Method::kSplitRange, split))
+    return Parse<admin::v1::SplitRangeResponse>(Call(Rpc::kClusterSplitRange, split))
         .right()
         .range_id();
   }
@@ -88,11 +88,11 @@ TEST_F(SimulatedHeatMap, ASplitANewLeaderAndAMergeLeaveTheSumOfTheLoadAsItIs) {
   admin::v1::TransferLeaseRequest transfer;
   transfer.set_range_id(right);
   transfer.set_target_store_id(next);
-  Call(Method::kTransferLease, transfer);
+  Call(Rpc::kClusterTransferLease, transfer);
   RunUntilSecond(65);
   admin::v1::MergeRangesRequest merge;
   merge.set_range_id(hot);
-  Call(Method::kMergeRanges, merge);
+  Call(Rpc::kClusterMergeRanges, merge);
   RunUntilSecond(79);
 
   const admin::v1::GetHeatMapResponse map = LastMinute();

@@ -524,7 +524,7 @@ void Nemesis::MergeSome() {
     if (is_next && !descriptor.start_key().empty()) request.set_right_range_id(id.value());
   }
   Call call;
-  call.method = server::Method::kMergeRanges;
+  call.method = server::Rpc::kClusterMergeRanges;
   call.body = absl::Cord(request.SerializeAsString());
   call.repeatable = true;
   member_caller_.Start(std::move(call), [this](const CallResult& result) {
@@ -589,7 +589,7 @@ void Nemesis::ChangeByFrontEnd(const range::RangeDescriptor& descriptor) {
   if (request.add_store_id() == 0 && request.remove_store_id() == 0) return;
   ++counters_.changes_asked;
   Call call;
-  call.method = server::Method::kChangeReplicas;
+  call.method = server::Rpc::kClusterChangeReplicas;
   call.body = absl::Cord(request.SerializeAsString());
   call.repeatable = true;
   member_caller_.Start(std::move(call), [this](const CallResult& result) {
@@ -667,7 +667,7 @@ void Nemesis::SplitByFrontEnd(const std::string& user_key) {
   admin::v1::SplitRangeRequest request;
   request.set_split_key(user_key);
   Call call;
-  call.method = server::Method::kSplitRange;
+  call.method = server::Rpc::kClusterSplitRange;
   call.body = absl::Cord(request.SerializeAsString());
   caller_.Start(std::move(call), [this](const CallResult& result) {
     if (result.outcome == CallOutcome::kAnswered) ++counters_.splits_done;

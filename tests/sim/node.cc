@@ -178,6 +178,7 @@ void Node::OpenFrontDesk() {
   hooks.served_directly = [this](const server::DirectReader::Round& round) {
     listener_->OnDirectGets(round.gets.count);
   };
+  hooks.left = [this] { listener_->OnClientLeft(); };
   hooks.watch = [this](int peer) { WatchConnection(peer); };
   hooks.decided = [this](const type::v1::Decision& decision) {
     listener_->OnDecision(options_.number, decision);
@@ -699,15 +700,15 @@ void Node::Submit(range::Request request, RealTime time_left, Reply reply) {
   RequestTurn();
 }
 
-void Node::Call(server::Method method, absl::Cord request, RealTime time_left,
+void Node::Call(server::Rpc method, absl::Cord request, RealTime time_left,
                 FrontDesk::Answered answered, FrontDesk::Admitted caller,
-                std::shared_ptr<FrontStream> stream, uint64_t keyspace) {
+                std::shared_ptr<FrontStream> stream, uint64_t keyspace, int turns) {
   if (!alive()) return;
   // Other executors go on while the event loop hangs. Some gets take a turn, as large ones would.
   const bool direct = !paused() && random_.Chance(0.8);
   if (front_desk_->Call(method, std::move(request), Now().boot + consensus::Duration(time_left),
-                        direct, std::move(answered), std::move(caller), std::move(stream),
-                        keyspace)) {
+                        direct, std::move(answered), std::move(caller), std::move(stream), keyspace,
+                        turns)) {
     RequestTurn();
   }
 }

@@ -163,10 +163,10 @@ class Node : private range::Transport, private range::Observer, private range::C
   // `request.completion` and `request.deadline` are set here. `reply` is called at most once, never
   // after a kill.
   void Submit(range::Request request, RealTime time_left, Reply reply);
-  // A client's call to the front end; as Submit.
-  void Call(server::Method method, absl::Cord request, RealTime time_left,
+  // A client's call to the front end; as Submit. FrontDesk::Call explains `turns`.
+  void Call(server::Rpc method, absl::Cord request, RealTime time_left,
             FrontDesk::Answered answered, FrontDesk::Admitted caller = nullptr,
-            std::shared_ptr<FrontStream> stream = nullptr, uint64_t keyspace = 0);
+            std::shared_ptr<FrontStream> stream = nullptr, uint64_t keyspace = 0, int turns = 0);
   // Has the front end look at the flags of its streams.
   void WakeStreams() {
     if (alive()) RequestTurn();

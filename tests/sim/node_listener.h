@@ -41,6 +41,7 @@ class NodeListener {
   // the next turn; `empty_pages`: see server::FrontCounters.
   virtual void OnFrontEndRan(uint64_t refused, bool held_back, uint64_t empty_pages) = 0;
   virtual void OnDirectGets(uint64_t gets) = 0;
+  virtual void OnClientLeft() = 0;
   // The process ended by itself [H-18], or could not start: an error of the store or its log;
   // `made`: it met a fault of its disk or engine that was made.
   virtual void OnProcessFailed(int node, const absl::Status& status, bool made) = 0;

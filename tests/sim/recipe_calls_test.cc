@@ -51,7 +51,7 @@ class RecipeCalls : public testing::Test {
   void Run(RealTime length = 200 * kMillisecond) { cluster_->RunFor(length); }
 
   // Each call goes to another node than the one before.
-  Pending& Start(Method method, const google::protobuf::Message& request,
+  Pending& Start(Rpc method, const google::protobuf::Message& request,
                  RealTime time_left = 60 * kSecond) {
     Pending& call = calls_.emplace_back();
     cluster_->node(static_cast<int>(calls_.size() % 3))
@@ -69,7 +69,7 @@ class RecipeCalls : public testing::Test {
     CHECK(result.code == StatusCode::kOk) << result.message;
     return Parse<Response>(result.body);
   }
-  StatusCode CodeOf(Method method, const google::protobuf::Message& request) {
+  StatusCode CodeOf(Rpc method, const google::protobuf::Message& request) {
     return Await(Start(method, request)).result.code;
   }
   // It includes the inner calls.
@@ -83,12 +83,12 @@ class RecipeCalls : public testing::Test {
   uint64_t Grant() {
     lease::v1::GrantRequest grant;
     grant.set_ttl_ms(600'000);
-    return As<lease::v1::GrantResponse>(Start(Method::kGrantClientLease, grant)).lease_id();
+    return As<lease::v1::GrantResponse>(Start(Rpc::kLeaseGrant, grant)).lease_id();
   }
   void Revoke(uint64_t lease) {
     lease::v1::RevokeRequest revoke;
     revoke.set_lease_id(lease);
-    ASSERT_EQ(CodeOf(Method::kRevokeClientLease, revoke), StatusCode::kOk);
+    ASSERT_EQ(CodeOf(Rpc::kLeaseRevoke, revoke), StatusCode::kOk);
   }
   template <typename Request = lock::v1::AcquireRequest>
   static Request Door(uint64_t lease) {
@@ -98,19 +98,19 @@ class RecipeCalls : public testing::Test {
     return request;
   }
   Pending& Acquire(uint64_t lease, RealTime time_left = 60 * kSecond) {
-    Pending& call = Start(Method::kLockAcquire, Door(lease), time_left);
+    Pending& call = Start(Rpc::kLockAcquire, Door(lease), time_left);
     Run();
     return call;
   }
   void Release(uint64_t lease) {
-    ASSERT_EQ(CodeOf(Method::kLockRelease, Door<lock::v1::ReleaseRequest>(lease)), StatusCode::kOk);
+    ASSERT_EQ(CodeOf(Rpc::kLockRelease, Door<lock::v1::ReleaseRequest>(lease)), StatusCode::kOk);
     Run();
   }
   int CountKeys() {
     int keys = 0;
     kv::v1::ScanRequest scan;
     scan.set_end(std::string("door\0queue0", 11));  // This end shows the waiters too [T-29].
-    for (const absl::Cord& page : Await(Start(Method::kScan, scan)).pages)
+    for (const absl::Cord& page : Await(Start(Rpc::kKvScan, scan)).pages)
       keys += Parse<kv::v1::ScanResponse>(page).rows_size();
     return keys;
   }
@@ -120,7 +120,7 @@ class RecipeCalls : public testing::Test {
     create.set_name("jobs");
     create.set_type(type::v1::COLLECTION_TYPE_LOG);
     create.mutable_options()->set_partitions(partitions);
-    ASSERT_EQ(CodeOf(Method::kCreateCollection, create), StatusCode::kOk);
+    ASSERT_EQ(CodeOf(Rpc::kCollectionCreateCollection, create), StatusCode::kOk);
   }
   template <typename Request>
   static Request Jobs() {
@@ -133,11 +133,11 @@ class RecipeCalls : public testing::Test {
     auto append = Jobs<log::v1::AppendRequest>();
     append.set_partition(partition);
     for (int i = 0; i < records; ++i) append.add_records()->set_value("job");
-    ASSERT_EQ(CodeOf(Method::kLogAppend, append), StatusCode::kOk);
+    ASSERT_EQ(CodeOf(Rpc::kLogAppend, append), StatusCode::kOk);
   }
   log::v1::DescribeResponse Describe() {
     return As<log::v1::DescribeResponse>(
-        Start(Method::kLogDescribe, Jobs<log::v1::DescribeRequest>()));
+        Start(Rpc::kLogDescribe, Jobs<log::v1::DescribeRequest>()));
   }
   PollRequest NewMember() {
     auto member = Jobs<PollRequest>();
@@ -158,7 +158,7 @@ class RecipeCalls : public testing::Test {
     return partitions;
   }
   std::vector<uint32_t> Poll(PollRequest* member) {
-    return Take(Start(Method::kLogPoll, *member), member);
+    return Take(Start(Rpc::kLogPoll, *member), member);
   }
 
   std::unique_ptr<Cluster> cluster_;
@@ -203,18 +203,18 @@ TEST_F(RecipeCalls, ACasWithALeaseAndALockExcludeEachOther) {
   auto cas = Door<kv::v1::CasRequest>(Grant());
   cas.set_value("old client");
   cas.set_expected_absent(true);
-  const auto taken = As<kv::v1::CasResponse>(Start(Method::kCas, cas));
+  const auto taken = As<kv::v1::CasResponse>(Start(Rpc::kKvCas, cas));
   EXPECT_TRUE(taken.success() && taken.found() && taken.value() == "old client");
   auto acquire = Door(Grant());
   acquire.set_holder("new client");
   acquire.set_no_wait(true);
-  EXPECT_FALSE(As<AcquireResponse>(Start(Method::kLockAcquire, acquire)).acquired());
+  EXPECT_FALSE(As<AcquireResponse>(Start(Rpc::kLockAcquire, acquire)).acquired());
   EXPECT_EQ(CountKeys(), 1);
   Revoke(cas.lease_id());
-  EXPECT_EQ(CodeOf(Method::kCas, cas), StatusCode::kNotFound);
-  const uint64_t token = As<AcquireResponse>(Start(Method::kLockAcquire, acquire)).token();
+  EXPECT_EQ(CodeOf(Rpc::kKvCas, cas), StatusCode::kNotFound);
+  const uint64_t token = As<AcquireResponse>(Start(Rpc::kLockAcquire, acquire)).token();
   cas.set_lease_id(Grant());
-  const auto refused = As<kv::v1::CasResponse>(Start(Method::kCas, cas));
+  const auto refused = As<kv::v1::CasResponse>(Start(Rpc::kKvCas, cas));
   EXPECT_TRUE(!refused.success() && refused.found() && refused.value() == "new client");
   EXPECT_EQ(refused.version(), token);
 }
@@ -223,7 +223,7 @@ TEST_F(RecipeCalls, TheListHasTheLivingLeasesBehindAnId) {
   const auto list = [this](uint64_t after) {
     lease::v1::ListRequest request;
     request.set_after(after);
-    const auto page = As<lease::v1::ListResponse>(Start(Method::kListClientLeases, request));
+    const auto page = As<lease::v1::ListResponse>(Start(Rpc::kLeaseList, request));
     EXPECT_EQ(page.next_after(), 0u);
     std::vector<uint64_t> ids;
     for (const lease::v1::ListedLease& listed : page.leases()) ids.push_back(listed.lease_id());
@@ -247,7 +247,7 @@ TEST_F(RecipeCalls, ARepeatedProduceAppendsNothingTwice) {
   produce.mutable_request_id()->set_issued_at_ms(Grant() / 1024);  // Ids follow the clock.
   for (int i = 0; i < 8; ++i) produce.add_records()->set_value("job");
   produce.add_records()->set_key("123456789");  // Its CRC-32 is cbf43926.
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(CodeOf(Method::kLogProduce, produce), StatusCode::kOk);
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(CodeOf(Rpc::kLogProduce, produce), StatusCode::kOk);
   const log::v1::DescribeResponse stream = Describe();
   std::vector<uint64_t> ends;
   for (const log::v1::Partition& one : stream.partitions()) ends.push_back(one.end_offset());
@@ -266,7 +266,7 @@ TEST_F(RecipeCalls, MembersShareThePartitionsAndTheFirstTakesTheRemainder) {
   };
   EXPECT_EQ(std::count_if(group.claims().begin(), group.claims().end(), is_first), 3);
   Revoke(a.lease_id());
-  EXPECT_EQ(CodeOf(Method::kLogPoll, a), StatusCode::kNotFound);
+  EXPECT_EQ(CodeOf(Rpc::kLogPoll, a), StatusCode::kNotFound);
   Append(0);
   b.set_cursor("no cursor");
   EXPECT_EQ(Poll(&b), std::vector<uint32_t>{0});
@@ -277,7 +277,7 @@ TEST_F(RecipeCalls, APollOfManyPartitionsWakesAtOnceAndServesThemInTurn) {
   PollRequest member = NewMember();
   member.set_limit(1);
   Poll(&member);
-  const Pending& waiting = Start(Method::kLogPoll, member);
+  const Pending& waiting = Start(Rpc::kLogPoll, member);
   Run();
   Append(700);
   Run();
@@ -300,8 +300,8 @@ TEST_F(RecipeCalls, ATrimmedPositionFailsAPollUnlessItSkips) {
   Poll(&member);
   auto trim = Jobs<log::v1::TrimRequest>();
   trim.set_before(2);
-  ASSERT_EQ(CodeOf(Method::kLogTrim, trim), StatusCode::kOk);
-  EXPECT_EQ(CodeOf(Method::kLogPoll, member), StatusCode::kOutOfRange);
+  ASSERT_EQ(CodeOf(Rpc::kLogTrim, trim), StatusCode::kOk);
+  EXPECT_EQ(CodeOf(Rpc::kLogPoll, member), StatusCode::kOutOfRange);
   member.set_skip_trimmed(true);
   ASSERT_EQ(Poll(&member).size(), 1u);
   EXPECT_EQ(member.processed(0).expected_offset(), 1u);
@@ -318,7 +318,7 @@ class FailingMembers : public RecipeCalls {
   PollResponse Receive(PollRequest* member) {
     for (int polls = 0;; ++polls) {
       CHECK_LT(polls, 300);
-      auto response = As<PollResponse>(Start(Method::kLogPoll, *member));
+      auto response = As<PollResponse>(Start(Rpc::kLogPoll, *member));
       member->set_cursor(response.cursor());
       member->clear_processed();
       if (!response.deliveries().empty()) return response;
@@ -349,7 +349,7 @@ class FailingMembers : public RecipeCalls {
     for (int polls = 0; SumOfPositions() < sum; ++polls) {
       ASSERT_LT(polls, 300);
       member.set_limit(10);
-      const Pending& call = Start(Method::kLogPoll, member);
+      const Pending& call = Start(Rpc::kLogPoll, member);
       Take(call, &member);
       const auto response = As<PollResponse>(call);
       for (const log::v1::Delivery& delivery : response.deliveries()) {
@@ -370,7 +370,7 @@ class FailingMembers : public RecipeCalls {
     auto set = Jobs<log::v1::SetPositionRequest>();
     set.set_group(group);
     set.set_next_offset(offset);
-    ASSERT_TRUE(As<log::v1::SetPositionResponse>(Start(Method::kLogSetPosition, set)).success());
+    ASSERT_TRUE(As<log::v1::SetPositionResponse>(Start(Rpc::kLogSetPosition, set)).success());
   }
   inspection::v1::StoreHealth HealthAfter(RealTime length) {
     Run(length);
@@ -440,7 +440,7 @@ TEST_F(FailingMembers, HandOversAndMembersThatGotNothingCountNoFailure) {
   Receive(&member);
   for (int i = 0; i < 2; ++i) {
     Revoke(std::exchange(member, NewMember()).lease_id());
-    EXPECT_TRUE(Take(Start(Method::kLogPoll, member, 200 * kMillisecond), &member).empty());
+    EXPECT_TRUE(Take(Start(Rpc::kLogPoll, member, 200 * kMillisecond), &member).empty());
   }
   EXPECT_EQ(Receive(&member).deliveries(0).failures(), 1u);
 }
@@ -534,17 +534,17 @@ TEST_F(FailingMembersBeforeTheUpgrade, NothingIsCounted) {
 TEST_F(RecipeCalls, BadRequestsAreRefused) {
   CreateJobs(2);
   auto acquire = Door(0);
-  EXPECT_EQ(CodeOf(Method::kLockAcquire, acquire), StatusCode::kInvalidArgument);
+  EXPECT_EQ(CodeOf(Rpc::kLockAcquire, acquire), StatusCode::kInvalidArgument);
   acquire = Door(Grant());
   acquire.set_key(std::string(8154, 'k'));
-  EXPECT_EQ(CodeOf(Method::kLockAcquire, acquire), StatusCode::kInvalidArgument);
+  EXPECT_EQ(CodeOf(Rpc::kLockAcquire, acquire), StatusCode::kInvalidArgument);
   auto append = Jobs<log::v1::AppendRequest>();
   append.add_records();
   append.set_partition(1);
-  EXPECT_EQ(CodeOf(Method::kLogProduce, append), StatusCode::kInvalidArgument);
+  EXPECT_EQ(CodeOf(Rpc::kLogProduce, append), StatusCode::kInvalidArgument);
   PollRequest member = NewMember();
   member.add_processed()->set_next_offset(1);
-  EXPECT_EQ(CodeOf(Method::kLogPoll, member), StatusCode::kInvalidArgument);
+  EXPECT_EQ(CodeOf(Rpc::kLogPoll, member), StatusCode::kInvalidArgument);
 }
 
 }  // namespace

@@ -59,7 +59,7 @@ class Copier {
     request.set_start(start_);
     request.set_end(end_);
     request.set_snapshot(true);
-    stage_->Call(Method::kScan, request, [this](const Reply& reply) {
+    stage_->Call(Rpc::kKvScan, request, [this](const Reply& reply) {
       if (!reply.ok()) return Later([this] { Load(); });
       position_ = TakeRows(reply, &rows_);
       Follow();
@@ -86,7 +86,7 @@ class Copier {
     request.set_key(start_);
     request.set_end(end_);
     request.set_after(position_);
-    stage_->Call(Method::kWatch, request, [this](const Reply& reply) {
+    stage_->Call(Rpc::kChangeWatch, request, [this](const Reply& reply) {
       if (!reply.ok()) return Later([this] { Watch(); });
       const auto response = Parse<change::v1::WatchResponse>(reply.body);
       if (response.changed()) return Load();
@@ -118,8 +118,8 @@ class Copier {
       stage_->totals["marks refused"] += gone;
       Later([this, gone] { gone ? Load() : Subscribe(); });
     };
-    node->Call(Method::kSubscribe, absl::Cord(request.SerializeAsString()), 3600 * kSecond, ended,
-               nullptr, stream);
+    node->Call(Rpc::kChangeSubscribe, absl::Cord(request.SerializeAsString()), 3600 * kSecond,
+               ended, nullptr, stream);
     NoticeKill(stream, node, node->counters().kills);
   }
 
@@ -209,7 +209,7 @@ class RecoveryRun {
       }
       if (random_.Chance(0.7)) break;
     }
-    stage_.Call(Method::kCommit, request, [](const Reply&) {});
+    stage_.Call(Rpc::kTxnCommit, request, [](const Reply&) {});
     // Few writes follow the recovery, or they would replace what a client has got wrong.
     const RealTime mean = (recovered_ ? 700 : 60) * kMillisecond;
     stage_.After(random_.ExponentialNs(mean), [this] { KeepWriting(); });
@@ -220,7 +220,7 @@ class RecoveryRun {
     request.set_name("keyspace");
     request.set_type(type::v1::COLLECTION_TYPE_ETCD);
     stage_.Insist("the creation of a keyspace", [&](const FrontStage::Tried& tried) {
-      stage_.Call(Method::kCreateCollection, request, [this, tried](const Reply& reply) {
+      stage_.Call(Rpc::kCollectionCreateCollection, request, [this, tried](const Reply& reply) {
         stage_.keyspace = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
         tried(reply.ok());
       });
@@ -237,7 +237,7 @@ class RecoveryRun {
   void Put(const FrontStage::Tried& tried) {
     etcdserverpb::PutRequest request;
     request.set_key("a");
-    stage_.Call(Method::kEtcdPut, request, [this, tried, known = revision_](const Reply& reply) {
+    stage_.Call(Rpc::kEtcdPut, request, [this, tried, known = revision_](const Reply& reply) {
       const int64_t made = Parse<etcdserverpb::PutResponse>(reply.body).header().revision();
       if (reply.ok() && made <= known)
         stage_.Violate("Revisions", absl::StrCat("a put made revision ", made, " after ", known));
@@ -251,7 +251,7 @@ class RecoveryRun {
     admin::v1::SplitRangeRequest request;
     request.set_split_key(LetterKey(random_.Between(1, kRecoveryKeys - 1)));
     stage_.Call(
-        Method::kSplitRange, request, [tried](const Reply& reply) { tried(reply.ok()); },
+        Rpc::kClusterSplitRange, request, [tried](const Reply& reply) { tried(reply.ok()); },
         2 * kSecond);
   }
 
@@ -308,7 +308,7 @@ class RecoveryRun {
     admin::v1::MergeRangesRequest request;
     request.set_range_id(2);
     const auto count = [this](const Reply& reply) { stage_.totals["later merges"] += reply.ok(); };
-    stage_.Call(Method::kMergeRanges, request, count, 2 * kSecond);
+    stage_.Call(Rpc::kClusterMergeRanges, request, count, 2 * kSecond);
   }
 
   void Judge() {
@@ -318,7 +318,7 @@ class RecoveryRun {
     stage_.Insist("the last scan", [&](const FrontStage::Tried& tried) {
       kv::v1::ScanRequest request;
       request.set_snapshot(true);
-      stage_.Call(Method::kScan, request, [&rows, tried](const Reply& reply) {
+      stage_.Call(Rpc::kKvScan, request, [&rows, tried](const Reply& reply) {
         TakeRows(reply, &rows);
         tried(reply.ok());
       });

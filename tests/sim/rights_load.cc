@@ -24,7 +24,7 @@ namespace {
 
 namespace auth_v1 = auth::v1;
 using Code = absl::StatusCode;
-using server::Method;
+using server::Rpc;
 
 constexpr RealTime kTickMean = 300 * kMillisecond;
 constexpr uint64_t kSharedClientId = 7777;
@@ -154,7 +154,7 @@ RightsLoad::Credential RightsLoad::SomeCredential() {
 }
 
 template <typename Response, typename Message>
-void RightsLoad::Change(Method method, const Message& message, const std::string& key,
+void RightsLoad::Change(Rpc method, const Message& message, const std::string& key,
                         const Credential& by) {
   ++possible_changes_[key];
   const auto answered = [this, key](const server::CallResult& result) {
@@ -204,7 +204,7 @@ void RightsLoad::ChangeRole() {
   if (random_.Chance(0.15)) {
     auth_v1::DeleteRoleRequest request;
     request.set_name(name);
-    return Change<auth_v1::DeleteRoleResponse>(Method::kDeleteRole, request, "r" + name, root);
+    return Change<auth_v1::DeleteRoleResponse>(Rpc::kAuthDeleteRole, request, "r" + name, root);
   }
   auth_v1::PutRoleRequest request;
   request.mutable_role()->set_name(name);
@@ -216,7 +216,7 @@ void RightsLoad::ChangeRole() {
     grant->set_start(key);
     grant->set_end(absl::StrCat(key, "z"));
   }
-  Change<auth_v1::PutRoleResponse>(Method::kPutRole, request, "r" + name, root);
+  Change<auth_v1::PutRoleResponse>(Rpc::kAuthPutRole, request, "r" + name, root);
 }
 
 void RightsLoad::ChangeUser() {
@@ -226,13 +226,13 @@ void RightsLoad::ChangeUser() {
     auth_v1::DeleteUserRequest request;
     request.set_name(name);
     request.set_wait(true);
-    return Change<auth_v1::DeleteUserResponse>(Method::kDeleteUser, request, "u" + name, root);
+    return Change<auth_v1::DeleteUserResponse>(Rpc::kAuthDeleteUser, request, "u" + name, root);
   }
   auth_v1::PutUserRequest request;
   request.mutable_user()->set_name(name);
   request.mutable_user()->add_roles(absl::StrCat("role", random_.Below(2)));
   if (random_.Chance(0.3)) request.set_expected_revision(0);
-  Change<auth_v1::PutUserResponse>(Method::kPutUser, request, "u" + name, root);
+  Change<auth_v1::PutUserResponse>(Rpc::kAuthPutUser, request, "u" + name, root);
 }
 
 void RightsLoad::ChangeToken() {
@@ -242,11 +242,12 @@ void RightsLoad::ChangeToken() {
   if (!victim.token.empty() && random_.Chance(0.5)) {
     auth_v1::DeleteTokenRequest request;
     request.set_id(victim.id);
-    return Change<auth_v1::DeleteTokenResponse>(Method::kDeleteToken, request, "t" + victim.id, by);
+    return Change<auth_v1::DeleteTokenResponse>(Rpc::kAuthDeleteToken, request, "t" + victim.id,
+                                                by);
   }
   auth_v1::CreateTokenRequest request;
   request.set_user(own.user);
-  Change<auth_v1::CreateTokenResponse>(Method::kCreateToken, request, "", by);
+  Change<auth_v1::CreateTokenResponse>(Rpc::kAuthCreateToken, request, "", by);
 }
 
 void RightsLoad::ChangeRefusal() {
@@ -254,7 +255,7 @@ void RightsLoad::ChangeRefusal() {
   auth_v1::RefuseCertificateRequest request;
   request.mutable_certificate()->set_key_id(key_id);
   request.set_undo(random_.Chance(0.6));
-  Change<auth_v1::RefuseCertificateResponse>(Method::kRefuseCertificate, request, "k" + key_id,
+  Change<auth_v1::RefuseCertificateResponse>(Rpc::kAuthRefuseCertificate, request, "k" + key_id,
                                              CertificateOf(client::kRootUser));
 }
 
@@ -284,7 +285,7 @@ void RightsLoad::Write() {
     if (first != user)
       cluster_->checkers().Report("Own Answers", user + " got the answer of " + first);
   };
-  Send({by, Method::kSet, server::Demand::kSet, request.SerializeAsString(), key, answered});
+  Send({by, Rpc::kKvSet, server::Demand::kSet, request.SerializeAsString(), key, answered});
 }
 
 void RightsLoad::Send(Request request) {

@@ -18,8 +18,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
-#include "server/front/access/rules.h"
 #include "server/front/ports/ports.h"
+#include "server/front/rpc_table.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node_rights.h"
@@ -46,7 +46,7 @@ class RightsLoad {
   };
   struct Request {
     Credential credential;
-    server::Method method;
+    server::Rpc method;
     server::Demand demand;
     std::string body;
     std::string key;  // The key of a set.
@@ -63,7 +63,7 @@ class RightsLoad {
   void Write();
   // `key` names the entry, and is empty for a new token.
   template <typename Response, typename Message>
-  void Change(server::Method method, const Message& message, const std::string& key,
+  void Change(server::Rpc method, const Message& message, const std::string& key,
               const Credential& by);
   void OnRefused(const std::string& key, absl::StatusCode code);
   void CheckChangesOf(const std::string& key);

@@ -105,7 +105,7 @@ void SicknessRun::Write(int client, uint64_t sequence) {
     stage_.After(stage_.random.ExponentialNs(200 * kMillisecond),
                  [this, client, sequence] { Write(client, sequence + 1); });
   };
-  stage_.Call(Method::kSet, set, replied, 10 * kSecond, (leader_ + 1) % cluster_.stores());
+  stage_.Call(Rpc::kKvSet, set, replied, 10 * kSecond, (leader_ + 1) % cluster_.stores());
 }
 
 void SicknessRun::Afflict(int number, bool is_on) {

@@ -77,7 +77,7 @@ void StoreFates::Ask(uint64_t store, StoreState state) {
   request.set_store_id(store);
   request.set_state(state);
   Call call;
-  call.method = server::Method::kDrainStore;
+  call.method = server::Rpc::kClusterDrainStore;
   call.body = absl::Cord(request.SerializeAsString());
   call.repeatable = true;
   caller_.Start(std::move(call), [this, store, state](const CallResult& result) {
@@ -279,7 +279,7 @@ std::string StoreFates::ProblemOf(const RangeDescriptor& range) {
 void StoreFates::AskPlan(std::function<void(std::string)> done) {
   if (caller_.busy()) return done("");
   Call call;
-  call.method = server::Method::kGetPlan;
+  call.method = server::Rpc::kClusterGetPlan;
   call.is_read = true;
   caller_.Start(std::move(call), [done = std::move(done)](const CallResult& result) {
     admin::v1::GetPlanResponse plan;

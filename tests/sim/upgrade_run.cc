@@ -146,7 +146,7 @@ class UpgradeRun {
   }
 
   void Race() {
-    cluster_.node(AnyNode()).Call(server::Method::kFinishUpgrade, {}, 7 * kSecond,
+    cluster_.node(AnyNode()).Call(server::Rpc::kClusterFinishUpgrade, {}, 7 * kSecond,
                                   [this](const FrontAnswer& answer) { Succeeded(answer); });
     for (int faults = 0; faults < 2; ++faults) {
       Run(random_.Between(0, 300) * kMillisecond);
@@ -164,7 +164,7 @@ class UpgradeRun {
     hold_ended_ = false;
     hold_answer_.reset();
     cluster_.node(0).Call(
-        server::Method::kHoldUpgrade, absl::Cord(request.SerializeAsString()), 7 * kSecond,
+        server::Rpc::kClusterHoldUpgrade, absl::Cord(request.SerializeAsString()), 7 * kSecond,
         [this](const FrontAnswer& answer) {
           hold_ended_ = true;
           if (!Succeeded(answer)) return;
@@ -219,7 +219,7 @@ class UpgradeRun {
 
   void Override() {
     for (int tries = 0; tries < 10 && CountAt(kNew) < kFirstStores; ++tries) {
-      cluster_.node(AnyNode()).Call(server::Method::kFinishUpgrade, {}, 7 * kSecond,
+      cluster_.node(AnyNode()).Call(server::Rpc::kClusterFinishUpgrade, {}, 7 * kSecond,
                                     [this](const FrontAnswer& answer) { Succeeded(answer); });
       Run(7 * kSecond);
       Heal(/*upgrade_chance=*/1);
@@ -289,7 +289,7 @@ class UpgradeRun {
     request.set_join_token(1);
     request.set_known_version(programs_.back().options.known_version);
     cluster_.node(AnyNode()).Call(
-        server::Method::kJoin, absl::Cord(request.SerializeAsString()), 3 * kSecond,
+        server::Rpc::kPeerJoin, absl::Cord(request.SerializeAsString()), 3 * kSecond,
         [this](const FrontAnswer& answer) {
           if (Succeeded(answer)) CHECK(joined_.ParseFromString(std::string(answer.result.body)));
         });

@@ -42,20 +42,20 @@ Message Decode(const absl::Cord& body) {
   return message;
 }
 
-server::Method MethodOf(kv::Operation operation) {
+server::Rpc MethodOf(kv::Operation operation) {
   switch (operation) {
     case kv::Operation::kGet:
-      return server::Method::kGet;
+      return server::Rpc::kKvGet;
     case kv::Operation::kScan:
-      return server::Method::kScan;
+      return server::Rpc::kKvScan;
     case kv::Operation::kSet:
-      return server::Method::kSet;
+      return server::Rpc::kKvSet;
     case kv::Operation::kCas:
-      return server::Method::kCas;
+      return server::Rpc::kKvCas;
     case kv::Operation::kDelete:
-      return server::Method::kDelete;
+      return server::Rpc::kKvDelete;
     default:
-      return server::Method::kBatch;
+      return server::Rpc::kKvBatch;
   }
 }
 
@@ -607,7 +607,7 @@ void Client::BeginPipeline() {
 
 void Client::SendPipeline(std::vector<Pipelined> operations, bool first) {
   Call call;
-  call.method = server::Method::kPipeline;
+  call.method = server::Rpc::kKvPipeline;
   call.patience = workload_->options_.patience / 2;
   call.repeatable = true;
   kv::v1::PipelineRequest request;

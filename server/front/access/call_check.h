@@ -22,8 +22,8 @@ namespace rasputin::server {
 class CallCheck {
  public:
   // The authenticator, and what `credentials` points to, must outlive this object.
-  CallCheck(Authenticator* authenticator, const CallCredentials& credentials, Rpc rpc)
-      : authenticator_(authenticator), credentials_(credentials), rule_(RuleOf(rpc)) {}
+  CallCheck(Authenticator* authenticator, const CallCredentials& credentials, Rule rule)
+      : authenticator_(authenticator), credentials_(credentials), rule_(rule) {}
 
   const Rule& rule() const { return rule_; }
   const CallCredentials& credentials() const { return credentials_; }

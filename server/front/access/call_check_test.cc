@@ -10,6 +10,7 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/access/authenticator.h"
 #include "server/front/access/testing/test_book.h"
+#include "server/front/rpc_table.h"
 
 namespace rasputin::server {
 namespace {
@@ -34,7 +35,7 @@ class CallCheckTest : public ::testing::Test {
   Code After(Rpc rpc, const std::string& bytes, const storage::v1::AccessBook& first,
              const storage::v1::AccessBook& second) {
     Set(first);
-    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc);
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule);
     absl::Cord request(bytes);
     EXPECT_EQ(check.Check(now_, &request, &results_, &denials_), absl::OkStatus());
     if (rpc != Rpc::kKvPipeline) check.KeepRequest(request);
@@ -57,7 +58,7 @@ TEST_F(CallCheckTest, ALargeRequestOutsideKvServiceIsRefusedUnparsed) {
   Set(BookOf({}));
   for (const Rpc rpc : {Rpc::kAuthWhoAmI, Rpc::kHealthCheck, Rpc::kCollectionDropCollection}) {
     absl::Cord request(std::string(65537, 'x'));
-    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc);
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule);
     const absl::Status status = check.Check(now_, &request, &results_, &denials_);
     EXPECT_TRUE(absl::StrContains(status.message(), "at most 65536")) << status;
   }

@@ -37,7 +37,7 @@ class PrincipalTest : public ::testing::Test {
     for (const char* key : {"b-secret", "m", "x-secret"}) {
       admin::v1::SplitRangeRequest split;
       split.set_split_key(key);
-      EXPECT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
+      EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
     }
     Create("secret");
     for (const char* key : {"c", "n", "o"}) {
@@ -55,15 +55,15 @@ class PrincipalTest : public ::testing::Test {
     admin::v1::CreateCollectionRequest request;
     request.set_name(name);
     request.set_type(type::v1::COLLECTION_TYPE_KV);
-    EXPECT_TRUE(cluster_.Call(1, Method::kCreateCollection, request).ok());
+    EXPECT_TRUE(cluster_.Call(1, Rpc::kCollectionCreateCollection, request).ok());
     cluster_.Advance(seconds(6));
   }
-  void Start(Method method, const std::string& request, FakeCall* call) {
+  void Start(Rpc method, const std::string& request, FakeCall* call) {
     call->id = cluster_.front(3).Start(
         cluster_.now,
         {method, absl::Cord(request), cluster_.now.boot + seconds(5), call, &user_->caller()});
   }
-  FakeCall Call(Method method, const google::protobuf::Message& request) {
+  FakeCall Call(Rpc method, const google::protobuf::Message& request) {
     FakeCall call;
     Start(method, request.SerializeAsString(), &call);
     cluster_.RunUntilDone(call);
@@ -97,13 +97,14 @@ class PrincipalTest : public ::testing::Test {
 TEST_F(PrincipalTest, OneLookupRoutesAllOwnKeysOfARange) {
   admin::v1::LookupRangeRequest request;
   request.set_key("k");
-  const auto found = Call(Method::kLookupRange, request).Body<admin::v1::LookupRangeResponse>();
+  const auto found =
+      Call(Rpc::kDirectoryLookupRange, request).Body<admin::v1::LookupRangeResponse>();
   EXPECT_EQ(found.route().range().start_key(), FullKey(2, "c"));
   EXPECT_EQ(found.route().range().end_key(), FullKey(2, "m"));
 }
 
 TEST_F(PrincipalTest, TheListLeavesOtherCollectionsOut) {
-  const auto list = Call(Method::kListCollections, admin::v1::ListCollectionsRequest())
+  const auto list = Call(Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest())
                         .Body<admin::v1::ListCollectionsResponse>();
   ASSERT_EQ(list.collections_size(), 1);
   EXPECT_EQ(list.collections(0).name(), "default");
@@ -113,7 +114,7 @@ TEST_F(PrincipalTest, AFollowerGetsOwnRangesEvenIfTheirNamesComeLater) {
   Create("own1");
   cluster_.RestartFront(3);  // It reads all ranges first, and then the collections.
   FakeCall call;
-  Start(Method::kFollowRanges, "", &call);
+  Start(Rpc::kDirectoryFollowRanges, "", &call);
   cluster_.Advance(seconds(3));
   EXPECT_EQ(RoutesOf(call).RangeCount(), 3u);
   Create("own2");
@@ -123,7 +124,7 @@ TEST_F(PrincipalTest, AFollowerGetsOwnRangesEvenIfTheirNamesComeLater) {
 
 TEST_F(PrincipalTest, ManyFollowersAreServedWithPauses) {
   std::vector<FakeCall> calls(2000);
-  for (FakeCall& call : calls) Start(Method::kFollowRanges, "", &call);
+  for (FakeCall& call : calls) Start(Rpc::kDirectoryFollowRanges, "", &call);
   cluster_.Settle();
   EXPECT_TRUE(calls.back().encoded_pages.empty());
   for (int pause = 0; pause < 10; ++pause) cluster_.Advance(std::chrono::milliseconds(10));
@@ -133,11 +134,11 @@ TEST_F(PrincipalTest, ManyFollowersAreServedWithPauses) {
 TEST_F(PrincipalTest, ErrorsOfCallsAndOfOperationsHaveCutBounds) {
   for (const char* key : {"c", "n"})
     cluster_.SetLeader(cluster_.RangeOf(FullKey(2, key))->range_id(), 0);
-  EXPECT_TRUE(absl::StrContains(AllBytes(cluster_.Call(3, Method::kSet, set_)), "secret"));
+  EXPECT_TRUE(absl::StrContains(AllBytes(cluster_.Call(3, Rpc::kKvSet, set_)), "secret"));
   kv::v1::ScanRequest scan;
   scan.set_start("n");
-  for (const FakeCall& call : {Call(Method::kSet, set_), Call(Method::kBatch, batch_),
-                               Call(Method::kPipeline, pipeline_), Call(Method::kScan, scan)}) {
+  for (const FakeCall& call : {Call(Rpc::kKvSet, set_), Call(Rpc::kKvBatch, batch_),
+                               Call(Rpc::kKvPipeline, pipeline_), Call(Rpc::kKvScan, scan)}) {
     EXPECT_TRUE(absl::StrContains(AllBytes(call), FullKey(2, "p")));
     EXPECT_FALSE(absl::StrContains(AllBytes(call), "secret"));
   }
@@ -145,11 +146,11 @@ TEST_F(PrincipalTest, ErrorsOfCallsAndOfOperationsHaveCutBounds) {
 
 TEST_F(PrincipalTest, AScanNamesNoKeyBeyondItsEnd) {
   set_.set_key("p-secret");
-  ASSERT_TRUE(cluster_.Call(1, Method::kSet, set_).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kKvSet, set_).ok());
   kv::v1::ScanRequest scan;
   scan.set_start("k");
   scan.set_end("p");
-  const FakeCall call = Call(Method::kScan, scan);
+  const FakeCall call = Call(Rpc::kKvScan, scan);
   EXPECT_TRUE(call.ok());
   EXPECT_FALSE(absl::StrContains(AllBytes(call), "secret"));
 }
@@ -160,20 +161,20 @@ TEST_F(PrincipalTest, RangesGetOnlyMaskedClientIdsAndNeverZero) {
     if (request.id.has_value()) ids.insert(request.id->client_id);
     return std::optional<range::Response>();
   };
-  const auto expect = [&](Method method, const google::protobuf::Message& request, uint64_t id) {
+  const auto expect = [&](Rpc method, const google::protobuf::Message& request, uint64_t id) {
     ids.clear();
     EXPECT_TRUE(Call(method, request).ok());
     EXPECT_FALSE(ids.empty());
     EXPECT_EQ(ids.count(id), ids.size()) << static_cast<int>(method);
   };
   cluster_.SplitSilently(FullKey(2, "o"), 900);  // Combined sets are then grouped a second time.
-  expect(Method::kPipeline, pipeline_, 0x0ff0);
-  expect(Method::kBatch, batch_, 0x0ff0);
-  expect(Method::kSet, set_, 0x0ff0);
+  expect(Rpc::kKvPipeline, pipeline_, 0x0ff0);
+  expect(Rpc::kKvBatch, batch_, 0x0ff0);
+  expect(Rpc::kKvSet, set_, 0x0ff0);
   set_.set_value(std::string(20'000, 'v'));  // This one is too large to be combined.
-  expect(Method::kSet, set_, 0x0ff0);
+  expect(Rpc::kKvSet, set_, 0x0ff0);
   set_.mutable_request_id()->set_client_id(0xff00);
-  expect(Method::kSet, set_, 0xff00);
+  expect(Rpc::kKvSet, set_, 0xff00);
 }
 
 }  // namespace

@@ -1,16 +1,11 @@
-// Says what each RPC demands of its caller.
+// Names what a call demands of its caller, and what it may change.
 //
-// The build generates the enum of all RPCs from the protos, and an RPC without a rule does not
-// compile. The functions are pure.
+// server/front/rpc_table.cc gives each RPC its rule. The types are plain values, and thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ACCESS_RULES_H_
 #define RASPUTIN_SERVER_FRONT_ACCESS_RULES_H_
 
 #include <cstdint>
-#include <optional>
-
-#include "absl/strings/string_view.h"
-#include "server/front/access/rpc.h"
 
 namespace rasputin::server {
 
@@ -74,11 +69,6 @@ struct Rule {
   Demand demand;
   Effect effect;
 };
-
-Rule RuleOf(Rpc rpc);
-// `path` is like "/rasputin.kv.v1.KvService/Get". The search is linear.
-std::optional<Rpc> FindRpc(absl::string_view path);
-inline const char* PathOf(Rpc rpc) { return kRpcPaths[static_cast<int>(rpc)]; }
 
 }  // namespace rasputin::server
 

@@ -14,6 +14,7 @@
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/descriptor.pb.h"
 #include "gtest/gtest.h"
+#include "server/front/rpc_table.h"
 #include "server/net/services/catalog.h"
 
 namespace rasputin::server {
@@ -199,7 +200,7 @@ TEST(Rules, KnowEveryFieldOfEveryRequest) {
     // The front end judges these on the messages that it executes.
     if (std::find(of_etcd.begin(), of_etcd.end(), path) != of_etcd.end()) continue;
     // OTLP and Prometheus need a right to a whole collection, which a header names.
-    const Demand demand = RuleOf(*FindRpc(path)).demand;
+    const Demand demand = RowOf(*FindRpc(path)).rule.demand;
     if (demand == Demand::kExport || demand == Demand::kReadMetrics) continue;
     const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
         absl::StrReplaceAll(path + 1, {{"/", "."}}));

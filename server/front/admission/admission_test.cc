@@ -41,13 +41,13 @@ class AdmissionTest : public testing::Test {
     kv::v1::GetRequest get;
     get.set_key("k");
     for (uint64_t store = 1; store <= 3; ++store) {  // Every node learns the route.
-      ASSERT_TRUE(cluster_->Call(store, Method::kGet, get).ok());
+      ASSERT_TRUE(cluster_->Call(store, Rpc::kKvGet, get).ok());
     }
     cluster_->stores_that_hold.insert(1);
     for (int i = 0; i < sets; ++i) StartSet(1, &calls_.emplace_back());
   }
   void StartSet(uint64_t store, FakeCall* call, Duration timeout = seconds(10)) {
-    cluster_->Start(store, Method::kSet, Set("k"), call, timeout);
+    cluster_->Start(store, Rpc::kKvSet, Set("k"), call, timeout);
     cluster_->Settle();
   }
   uint64_t Executed() { return cluster_->requests_executed(kv::Operation::kSet); }
@@ -176,12 +176,12 @@ TEST_F(AdmissionTest, AReadIsUnderWayUntilTheNetworkHasTakenItsLargeAnswer) {
   kv::v1::SetRequest set;
   set.set_key("k");
   set.set_value(std::string(32 << 10, 'v'));
-  ASSERT_TRUE(cluster_->Call(1, Method::kSet, set).ok());
+  ASSERT_TRUE(cluster_->Call(1, Rpc::kKvSet, set).ok());
   kv::v1::GetRequest get;
   get.set_key("k");
   FakeCall first, second, third;
   for (FakeCall* call : {&first, &second, &third}) {
-    cluster_->Start(1, Method::kGet, get.SerializeAsString(), call, seconds(10));
+    cluster_->Start(1, Rpc::kKvGet, get.SerializeAsString(), call, seconds(10));
     cluster_->Settle();
   }
   ASSERT_TRUE(first.ok());
@@ -207,11 +207,11 @@ TEST_F(AdmissionTest, AScanThatTookLongLetsOthersGoFirst) {
   admin::v1::CreateCollectionRequest create;
   create.set_name("other");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
-  ASSERT_TRUE(cluster_->Call(1, Method::kCreateCollection, create).ok());
+  ASSERT_TRUE(cluster_->Call(1, Rpc::kCollectionCreateCollection, create).ok());
   kv::v1::GetRequest get;
   get.set_collection("other");
   get.set_key("k");
-  ASSERT_TRUE(cluster_->Call(1, Method::kGet, get).ok());
+  ASSERT_TRUE(cluster_->Call(1, Rpc::kKvGet, get).ok());
   for (const auto took : {milliseconds(0), milliseconds(5)}) {
     int gets = 0;
     std::vector<int> gets_before;  // Counts the gets that ran before each scan.
@@ -227,9 +227,9 @@ TEST_F(AdmissionTest, AScanThatTookLongLetsOthersGoFirst) {
     std::deque<FakeCall> calls(202);
     for (size_t i = 0; i < calls.size(); ++i) {
       if (i < 2) {
-        cluster_->Start(1, Method::kScan, "", &calls[i]);
+        cluster_->Start(1, Rpc::kKvScan, "", &calls[i]);
       } else {
-        cluster_->Start(1, Method::kGet, get.SerializeAsString(), &calls[i]);
+        cluster_->Start(1, Rpc::kKvGet, get.SerializeAsString(), &calls[i]);
       }
     }
     cluster_->Settle();
@@ -250,7 +250,7 @@ TEST_F(AdmissionTest, WhatKeepsTheClusterGoingIsNeverRefused) {
   Open(options, 1);
   cluster_->SetLeader(1, 2);
   FakeCall list;
-  cluster_->Start(2, Method::kListCollections, "", &list);
+  cluster_->Start(2, Rpc::kCollectionListCollections, "", &list);
   cluster_->RunUntilDone(list);
   EXPECT_TRUE(list.ok()) << list.result->message;
 }

@@ -11,9 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "range/load/merge_decider.h"
-#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/ports/replica_report.h"
 
 namespace rasputin::server {
@@ -82,143 +83,120 @@ std::string DescribeAbsentMember(const char* which, const admin::v1::DescribeRan
 
 }  // namespace
 
-struct Autopilot::MergeCandidate {
-  // Asks the store next, if it is one that is still to be asked.
-  void Prefer(StoreId store) {
-    const auto at = std::find(stores.begin(), stores.end(), store);
-    if (at != stores.end()) std::rotate(stores.begin(), at, at + 1);
-  }
-
-  RangeReview left;
-  RangeDescriptor right;
-  std::vector<StoreId> stores;  // The members of the right range that were not yet asked.
-};
-
-Autopilot::Autopilot(const AutopilotOptions& options, StorePort* store, DecisionsPort* port,
-                     MetaClient* meta, Dispatcher* dispatcher, RangeSplitter* splitter,
-                     RangeMerger* merger, client::Router* router, DecisionLog* log,
-                     HeadroomWatch* headroom)
-    : options_(options),
-      store_(store),
+Autopilot::Autopilot(const FrontContext& context, DecisionsPort* port, DecisionLog* log,
+                     RangeSplitter* splitter, RangeMerger* merger, HeadroomWatch* headroom)
+    : FrontPart(context),
       port_(port),
-      meta_(meta),
-      dispatcher_(dispatcher),
+      log_(log),
       splitter_(splitter),
       merger_(merger),
-      router_(router),
-      log_(log),
-      headroom_(headroom),
-      next_review_(options.enabled ? Instant::min() : Instant::max()) {}
-
-bool Autopilot::Run(const ClockReading& now) {
-  if (now.boot < next_review_) return false;
-  if (!reviewing_) BeginReview(now);
-  Review(now);
-  next_review_ = now.boot + kPauseInReview;
-  ++review_batches_;
-  if (reviewing_) return true;
-  const Duration stretched = std::min(kPeriodMax, kPeriodPerBatch * review_batches_);
-  next_review_ = std::max(next_review_, review_began_ + std::max(options_.period, stretched));
-  return true;
+      headroom_(headroom) {
+  if (options_->autopilot.enabled) tasks_.Spawn(ReviewPeriodically());
 }
 
-void Autopilot::BeginReview(const ClockReading& now) {
-  reviewing_ = true;
-  review_began_ = now.boot;
-  review_batches_ = 0;
-  review_options_.strain = headroom_->Strain();
-  for (auto it = failures_.begin(); it != failures_.end();) {
-    const bool forgotten = now.boot >= it->second.not_before + kPauseAfterFailureMax;
-    it = forgotten ? failures_.erase(it) : std::next(it);
+Task<> Autopilot::ReviewPeriodically() {
+  while (true) {
+    const Instant began = now().boot;
+    std::erase_if(failures_, [began](const auto& failed) {
+      return began >= failed.second.not_before + kPauseAfterFailureMax;
+    });
+    range::ReviewOptions options = OptionsOfReview();
+    int64_t batches = 1;
+    for (; ReviewBatch(&options); ++batches) co_await Sleep(kPauseInReview);
+    const Duration stretched = std::min(kPeriodMax, kPeriodPerBatch * batches);
+    const Instant next = began + std::max(options_->autopilot.period, stretched);
+    co_await SleepUntil(std::max(next, now().boot + kPauseInReview));
   }
-  review_options_.ranges_max = options_.ranges_max;
-  review_options_.quiet_max = options_.quiet_max;
-  review_options_.refuse_growth = options_.splits_max != 0;
-  review_options_.thresholds.clear();
+}
+
+range::ReviewOptions Autopilot::OptionsOfReview() const {
+  range::ReviewOptions options;
+  options.strain = headroom_->Strain();
+  options.ranges_max = options_->autopilot.ranges_max;
+  options.quiet_max = options_->autopilot.quiet_max;
+  options.refuse_growth = options_->autopilot.splits_max != 0;
   for (const type::v1::Collection& collection : router_->Collections()) {
     if (collection.options().has_split()) {
-      review_options_.thresholds[collection.id()] = collection.options().split();
+      options.thresholds[collection.id()] = collection.options().split();
     }
   }
+  return options;
 }
 
-void Autopilot::Review(const ClockReading& now) {
-  const size_t splits_max = options_.splits_max;
-  review_options_.splits_max = splits_max - std::min(splits_max, splitting_.size());
-  for (const RangeReview& review : store_->ReviewRanges(now, review_options_, &reviewing_)) {
-    if (!review.split.reason.empty()) ConsiderSplit(now, review);
-    if (!RulesOutMerge(review.split)) ConsiderMerge(now, review);
+bool Autopilot::ReviewBatch(range::ReviewOptions* options) {
+  const size_t splits_max = options_->autopilot.splits_max;
+  options->splits_max = splits_max - std::min(splits_max, splitting_.size());
+  bool more = true;
+  for (const RangeReview& review : store_->ReviewRanges(now(), *options, &more)) {
+    if (!review.split.reason.empty()) ConsiderSplit(review);
+    if (!RulesOutMerge(review.split)) ConsiderMerge(review);
   }
-  for (const uint64_t left : colocations_.TakeDue(now.boot)) {
+  for (const uint64_t left : colocations_.TakeDue(now().boot)) {
     const std::optional<RangeReview> review =
-        store_->DescribeLoad(now, RangeId(left), /*briefly=*/false);
+        store_->DescribeLoad(now(), RangeId(left), /*briefly=*/false);
     if (!review.has_value() || RulesOutMerge(review->split)) {
       colocations_.Drop(left);
     } else {
-      ConsiderMerge(now, *review);
+      ConsiderMerge(*review);
     }
   }
+  return more;
 }
 
-void Autopilot::ConsiderSplit(const ClockReading& now, const RangeReview& review) {
+void Autopilot::ConsiderSplit(const RangeReview& review) {
   const uint64_t id = review.descriptor.range_id();
   const std::string& reason = review.split.reason;
   if (!review.split.split) {
-    return Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id, reason);
+    return Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id, reason);
   }
   if (splitting_.count(id) != 0) return;
   if (review.descriptor.has_merge() || review.descriptor.has_frozen_by()) {
-    return Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id,
+    return Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_NOT_TAKEN, id,
                     absl::StrCat(reason, "; it waits for the end of a merge"));
   }
   splitting_.insert(id);
-  Announce(now, DECISION_KIND_SPLIT, DECISION_OUTCOME_BEGUN, id, reason);
-  splitter_->Split(now, review.split.split_key, review.descriptor.collection_id(),
-                   now.boot + kSplitDuration,
-                   [this, id, reason, for_relief = review.split.for_relief](
-                       const ClockReading& when, RangeAnswer answer, const SplitRanges& ranges) {
-                     splitting_.erase(id);
-                     // The split has happened even if the directory was not updated.
-                     // DescriptorPublisher makes up for that.
-                     const bool split = ranges.right.range_id() != 0;
-                     if (answer.response.outcome != Outcome::kOk && !split) {
-                       return Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id,
-                                       FailureOf(reason, answer));
-                     }
-                     const uint64_t right = ranges.right.range_id();
-                     if (for_relief) headroom_->NoteReliefSplit(right);
-                     Announce(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
-                              absl::StrCat(reason, "; the right half is range ", right));
-                     // An operator who wonders about the new range looks at that range's decisions.
-                     log_->AddToRangeOnly(
-                         MakeDecision(when, DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
-                                      absl::StrCat("it was split off range ", id, ": ", reason)));
-                   });
+  Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_BEGUN, id, reason);
+  tasks_.Spawn(Split(review));
 }
 
-void Autopilot::ConsiderMerge(const ClockReading& now, const RangeReview& review) {
+Task<> Autopilot::Split(RangeReview review) {
   const uint64_t id = review.descriptor.range_id();
-  if (options_.merges_max == 0 || review.descriptor.end_key().empty()) return;
+  const std::string& reason = review.split.reason;
+  const auto halves = co_await splitter_->Split(
+      review.split.split_key, review.descriptor.collection_id(), now().boot + kSplitDuration);
+  splitting_.erase(id);
+  // The split has happened even if the directory was not updated. DescriptorPublisher makes up for
+  // that.
+  const uint64_t right = halves->right.range_id();
+  if (!halves.ok() && right == 0) {
+    Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_FAILED, id, FailureOf(reason, halves));
+    co_return;
+  }
+  if (review.split.for_relief) headroom_->NoteReliefSplit(right);
+  Announce(DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, id,
+           absl::StrCat(reason, "; the right half is range ", right));
+  // An operator who wonders about the new range looks at that range's decisions.
+  log_->AddToRangeOnly(MakeDecision(now(), DECISION_KIND_SPLIT, DECISION_OUTCOME_DONE, right,
+                                    absl::StrCat("it was split off range ", id, ": ", reason)));
+}
+
+void Autopilot::ConsiderMerge(const RangeReview& review) {
+  const uint64_t id = review.descriptor.range_id();
+  if (options_->autopilot.merges_max == 0 || review.descriptor.end_key().empty()) return;
   if (merging_.count(id) != 0 || merging_.size() >= kQuestionsMax) return;
   if (splitting_.count(id) != 0) return;
   const auto failed = failures_.find(id);
-  if (failed != failures_.end() && now.boot < failed->second.not_before) return;
+  if (failed != failures_.end() && now().boot < failed->second.not_before) return;
   // The reason is not logged here. WhyNotMerged computes it on demand.
   if (!BestCaseVerdict(review).merge) {
     colocations_.Drop(id);
     return;
   }
-  const std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(id));
+  const std::optional<ReplicaSummary> replica = store_->FindReplica(now(), RangeId(id));
   if (!replica.has_value()) return;
-  if (const std::string away =
-          DescribeAbsentMember("left", ReportReplica(dispatcher_->self(), *replica));
-      !away.empty()) {
-    return RecordRoutineRefusal(now, id, away);
-  }
-  auto candidate = std::make_shared<MergeCandidate>();
-  candidate->left = review;
+  if (NoteObstacle(id, DescribeAbsentMember("left", ReportReplica(self_, *replica)))) return;
   merging_.insert(id);
-  FindNeighbour(now, std::move(candidate));
+  tasks_.Spawn(TryMerge(review));
 }
 
 range::MergeVerdict Autopilot::BestCaseVerdict(const RangeReview& review) const {
@@ -230,14 +208,14 @@ range::MergeVerdict Autopilot::BestCaseVerdict(const RangeReview& review) const 
   const RangeDescriptor* right = router_->Locate(review.descriptor.end_key());
   range::MergeContext context;
   context.split_for_relief = right != nullptr && headroom_->WasSplitForRelief(right->range_id());
-  context.left_store = context.right_store = headroom_->PeakOf(dispatcher_->self());
+  context.left_store = context.right_store = headroom_->PeakOf(self_);
   return range::DecideMerge(review, best, EmptyIdleAndOld(), review.thresholds,
-                            options_.merge_rules, context);
+                            options_->autopilot.merge_rules, context);
 }
 
 std::optional<type::v1::Decision> Autopilot::WhyNotMerged(const ClockReading& now,
                                                           const RangeReview& review) const {
-  const bool considered = options_.enabled && options_.merges_max != 0 &&
+  const bool considered = options_->autopilot.enabled && options_->autopilot.merges_max != 0 &&
                           !RulesOutMerge(review.split) && !review.descriptor.end_key().empty();
   if (!considered) return std::nullopt;
   const range::MergeVerdict best_case = BestCaseVerdict(review);
@@ -246,148 +224,123 @@ std::optional<type::v1::Decision> Autopilot::WhyNotMerged(const ClockReading& no
                       review.descriptor.range_id(), best_case.reason);
 }
 
-void Autopilot::FindNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate) {
-  const uint64_t id = candidate->left.descriptor.range_id();
-  meta_->FindRange(
-      now, candidate->left.descriptor.end_key(), now.boot + kQuestionDuration,
-      [this, id, candidate](const ClockReading& when, const RangeAnswer& answer,
-                            RangeDescriptor right) {
-        merging_.erase(id);
-        if (answer.response.outcome != Outcome::kOk) return;  // A later review tries again.
-        const std::string obstacle = range::MergeObstacle(candidate->left.descriptor, right);
-        if (!obstacle.empty()) return RecordRoutineRefusal(when, id, obstacle);
-        const std::string apart = range::StoresObstacle(candidate->left.descriptor, right);
-        if (!apart.empty() && !colocations_.HasRoom(when.boot, id))
-          return RecordRoutineRefusal(when, id, apart);
-        merging_.insert(id);
-        for (const auto& replica : right.replicas()) {
-          candidate->stores.push_back(StoreId(replica.store_id()));
-        }
-        candidate->Prefer(dispatcher_->self());
-        candidate->Prefer(StoreId(router_->Leader(right.range_id())));
-        candidate->right = std::move(right);
-        AskNeighbour(when, candidate);
-      });
-}
+Task<> Autopilot::TryMerge(RangeReview left) {
+  const uint64_t id = left.descriptor.range_id();
+  const absl::Cleanup leave = [this, id] { merging_.erase(id); };
+  const auto cached =
+      co_await meta_->FindRange(left.descriptor.end_key(), now().boot + kQuestionDuration);
+  if (!cached.ok() || NoteObstacle(id, range::MergeObstacle(left.descriptor, *cached))) co_return;
+  const std::string apart = range::StoresObstacle(left.descriptor, *cached);
+  if (!colocations_.HasRoom(now().boot, id) && NoteObstacle(id, apart)) co_return;
 
-void Autopilot::AskNeighbour(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate) {
-  if (candidate->stores.empty()) {
-    merging_.erase(candidate->left.descriptor.range_id());  // A later review tries again.
-    return;
-  }
-  RangeCall call;
-  call.kind = ForwardKind::kDescribeRange;
-  call.range = RangeId(candidate->right.range_id());
-  call.body = absl::Cord(kBriefly);
-  call.store = candidate->stores.front();
-  call.repeatable = true;
-  call.deadline = now.boot + kQuestionDuration;
-  candidate->stores.erase(candidate->stores.begin());
-  dispatcher_->Send(
-      now, std::move(call), [this, candidate](const ClockReading& when, const RangeAnswer& answer) {
-        admin::v1::DescribeRangeResponse report;
-        const bool answered = answer.response.outcome == Outcome::kOk &&
-                              report.ParseFromString(std::string(answer.response.body));
-        if (answered) router_->Learn(report.range());
-        if (answered && report.serving()) {
-          router_->LearnLeader(report.range().range_id(), report.store_id());
-          if (const std::string away = DescribeAbsentMember("right", report); !away.empty()) {
-            const uint64_t id = candidate->left.descriptor.range_id();
-            merging_.erase(id);
-            return RecordRoutineRefusal(when, id, away);
-          }
-          return Decide(when, candidate, report.range(), report.load(), StoreId(report.store_id()));
-        }
-        if (answered) candidate->Prefer(StoreId(report.leader_store_id()));
-        AskNeighbour(when, candidate);
-      });
-}
-
-void Autopilot::Decide(const ClockReading& now, std::shared_ptr<MergeCandidate> candidate,
-                       const RangeDescriptor& right, const type::v1::RangeLoad& right_load,
-                       StoreId right_leader) {
-  const RangeDescriptor& left = candidate->left.descriptor;
-  const uint64_t id = left.range_id();
-  merging_.erase(id);
+  const std::optional<Report> right = co_await AskNeighbour(*cached);
+  if (!right.has_value() || NoteObstacle(id, DescribeAbsentMember("right", *right))) co_return;
   // Such an obstacle is temporary, and may be the colocation itself. So the request is kept.
-  if (const std::string obstacle = range::MergeObstacle(left, right); !obstacle.empty()) {
-    return RecordRoutineRefusal(now, id, obstacle);
-  }
-  range::MergeRules rules = options_.merge_rules;
-  const bool active = colocations_.IsActive(now.boot, left, right);
-  if (active) rules.age_min = rules.observed_min = rules.relief_age_min = Duration::zero();
-  headroom_->AskSoon(right_leader);
-  const range::MergeContext context = {headroom_->WasSplitForRelief(right.range_id()),
-                                       headroom_->PeakOf(dispatcher_->self()),
-                                       headroom_->PeakOf(right_leader)};
-  const range::MergeVerdict verdict = range::DecideMerge(
-      candidate->left, right, right_load, candidate->left.thresholds, rules, context);
-  const uint64_t right_age = right_load.age_seconds();
-  if (verdict.align) return RequestColocation(now, left, right, right_age, verdict.reason);
-  if (!verdict.merge) {
-    colocations_.Drop(id);
-    return RecordRoutineRefusal(now, id, verdict.reason);
-  }
-  // The ranges share their stores now. The request keeps placement from parting them before the
-  // merge.
-  if (active) colocations_.AddOrRenew(now.boot, left, right, right_age, verdict.reason);
+  if (NoteObstacle(id, range::MergeObstacle(left.descriptor, right->range()))) co_return;
+  const std::optional<std::string> reason = Decide(left, *right);
+  if (!reason.has_value()) co_return;
+
   size_t under_way = 0;
   for (const uint64_t one : merging_) under_way += merger_->IsBusy(one);
-  // If too many merges are running, a later review tries again.
-  if (under_way >= options_.merges_max || merger_->IsBusy(id)) return;
-  type::v1::RangeLoad both = range::LoadOfBoth(candidate->left, right, right_load);
-  // The colocation may have given the right range a new leader, which reports too low an age.
-  if (active) {
-    both.set_age_seconds(
-        std::min(candidate->left.load.age_seconds(), colocations_.RightAgeSeconds(now.boot, id)));
-    both.set_observed_seconds(candidate->left.load.observed_seconds());
-  }
-  Merge(now, right, both, verdict.reason);
+  if (under_way >= options_->autopilot.merges_max || merger_->IsBusy(id)) co_return;
+  co_await Merge(std::move(left), *right, *reason);
 }
 
-void Autopilot::RequestColocation(const ClockReading& now, const RangeDescriptor& left,
-                                  const RangeDescriptor& right, uint64_t right_age_seconds,
-                                  const std::string& reason) {
-  const std::string text = absl::StrCat(reason, "; ", range::StoresObstacle(left, right));
-  if (colocations_.AddOrRenew(now.boot, left, right, right_age_seconds, reason)) {
-    return Announce(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, left.range_id(), text);
+Task<std::optional<Autopilot::Report>> Autopilot::AskNeighbour(RangeDescriptor right) {
+  std::vector<StoreId> remaining;
+  for (const auto& replica : right.replicas()) remaining.emplace_back(replica.store_id());
+  const auto ask_next = [&remaining](StoreId store) {
+    const auto at = std::find(remaining.begin(), remaining.end(), store);
+    if (at != remaining.end()) std::rotate(remaining.begin(), at, at + 1);
+  };
+  ask_next(self_);
+  ask_next(StoreId(router_->Leader(right.range_id())));
+  while (!remaining.empty()) {
+    RangeCall call;
+    call.kind = ForwardKind::kDescribeRange;
+    call.range = RangeId(right.range_id());
+    call.body = absl::Cord(kBriefly);
+    call.store = remaining.front();
+    call.repeatable = true;
+    call.deadline = now().boot + kQuestionDuration;
+    remaining.erase(remaining.begin());
+    const auto report = co_await dispatcher_->Ask<Report>(std::move(call));
+    if (!report.ok()) continue;
+    router_->Learn(report->range());
+    if (report->serving()) {
+      router_->LearnLeader(report->range().range_id(), report->store_id());
+      co_return *report;
+    }
+    ask_next(StoreId(report->leader_store_id()));
   }
-  RecordRoutineRefusal(now, left.range_id(), text);
+  co_return std::nullopt;
+}
+
+std::optional<std::string> Autopilot::Decide(const RangeReview& left, const Report& right) {
+  const uint64_t id = left.descriptor.range_id();
+  range::MergeRules rules = options_->autopilot.merge_rules;
+  const bool active = colocations_.IsActive(now().boot, left.descriptor, right.range());
+  if (active) rules.age_min = rules.observed_min = rules.relief_age_min = Duration::zero();
+  const StoreId right_leader(right.store_id());
+  headroom_->AskSoon(right_leader);
+  const range::MergeContext context = {headroom_->WasSplitForRelief(right.range().range_id()),
+                                       headroom_->PeakOf(self_), headroom_->PeakOf(right_leader)};
+  const range::MergeVerdict verdict =
+      range::DecideMerge(left, right.range(), right.load(), left.thresholds, rules, context);
+  if (!verdict.merge && !verdict.align) {
+    colocations_.Drop(id);
+    NoteObstacle(id, verdict.reason);
+    return std::nullopt;
+  }
+  // Once the ranges share their stores, the request keeps placement from parting them before the
+  // merge.
+  const bool is_new = (verdict.align || active) &&
+                      colocations_.AddOrRenew(now().boot, left.descriptor, right.range(),
+                                              right.load().age_seconds(), verdict.reason);
+  if (!verdict.align) return verdict.reason;
+  const std::string text =
+      absl::StrCat(verdict.reason, "; ", range::StoresObstacle(left.descriptor, right.range()));
+  if (is_new) {
+    Announce(DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, id, text);
+  } else {
+    NoteObstacle(id, text);
+  }
+  return std::nullopt;
 }
 
 // The merge names both ranges, because the verdict applies only to them. If somebody else has
 // merged them meanwhile, the next neighbour is not absorbed instead. Their load and age are carried
 // over only if the merged range has exactly their bounds.
-void Autopilot::Merge(const ClockReading& now, const RangeDescriptor& right,
-                      const type::v1::RangeLoad& load, const std::string& reason) {
-  const uint64_t id = load.range_id();
-  merging_.insert(id);
-  Announce(now, DECISION_KIND_MERGE, DECISION_OUTCOME_BEGUN, id, reason);
-  merger_->Merge(
-      now, {id, right.range_id(), /*waits=*/false}, now.boot + kMergeDuration,
-      [this, id, end = right.end_key(), load, reason](
-          const ClockReading& when, const RangeAnswer& answer, const RangeDescriptor& merged) {
-        merging_.erase(id);
-        if (answer.response.outcome == Outcome::kOk) {
-          failures_.erase(id);
-          colocations_.Drop(id);
-          if (merged.end_key() == end) store_->CarryLoad(when, merged, load);
-          return Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
-        }
-        // A merge that waits for a hold must come back while MergeGuard keeps the window open.
-        if (answer.response.outcome == Outcome::kFailedPrecondition &&
-            answer.response.retry_after > Duration::zero()) {
-          failures_.erase(id);
-        }
-        BackOff(when, &failures_[id]);
-        Announce(when, DECISION_KIND_MERGE, DECISION_OUTCOME_FAILED, id, FailureOf(reason, answer));
-      });
-}
+Task<> Autopilot::Merge(RangeReview left, Report right, std::string reason) {
+  const uint64_t id = left.descriptor.range_id();
+  type::v1::RangeLoad both = range::LoadOfBoth(left, right.range(), right.load());
+  // The colocation may have given the right range a new leader, which reports too low an age.
+  if (colocations_.IsActive(now().boot, left.descriptor, right.range())) {
+    both.set_age_seconds(
+        std::min(left.load.age_seconds(), colocations_.RightAgeSeconds(now().boot, id)));
+    both.set_observed_seconds(left.load.observed_seconds());
+  }
 
-void Autopilot::BackOff(const ClockReading& now, Failures* failures) {
-  const Duration pause = kPauseAfterFailure * (1 << std::min(failures->count, 6));
-  failures->not_before = now.boot + std::min(kPauseAfterFailureMax, pause);
-  ++failures->count;
+  Announce(DECISION_KIND_MERGE, DECISION_OUTCOME_BEGUN, id, reason);
+  const RangeMerger::Request request = {id, right.range().range_id(), /*waits=*/false};
+  const auto merged = co_await merger_->Merge(request, now().boot + kMergeDuration);
+  if (merged.ok()) {
+    failures_.erase(id);
+    colocations_.Drop(id);
+    if (merged->end_key() == right.range().end_key()) store_->CarryLoad(now(), *merged, both);
+    Announce(DECISION_KIND_MERGE, DECISION_OUTCOME_DONE, id, reason);
+    co_return;
+  }
+
+  // A merge that waits for a hold must come back while MergeGuard keeps the window open.
+  if (merged.outcome() == Outcome::kFailedPrecondition &&
+      merged.response.retry_after > Duration::zero()) {
+    failures_.erase(id);
+  }
+  Failures& failures = failures_[id];
+  const Duration pause = kPauseAfterFailure * (1 << std::min(failures.count++, 6));
+  failures.not_before = now().boot + std::min(kPauseAfterFailureMax, pause);
+  Announce(DECISION_KIND_MERGE, DECISION_OUTCOME_FAILED, id, FailureOf(reason, merged));
 }
 
 type::v1::Decision Autopilot::MakeDecision(const ClockReading& now, type::v1::DecisionKind kind,
@@ -399,21 +352,21 @@ type::v1::Decision Autopilot::MakeDecision(const ClockReading& now, type::v1::De
   decision.set_outcome(outcome);
   decision.set_range_id(range_id);
   decision.set_reason(reason);
-  decision.set_store_id(dispatcher_->self().value());
+  decision.set_store_id(self_.value());
   return decision;
 }
 
-void Autopilot::Announce(const ClockReading& now, type::v1::DecisionKind kind,
-                         type::v1::DecisionOutcome outcome, uint64_t range_id,
-                         const std::string& reason) {
-  const type::v1::Decision decision = MakeDecision(now, kind, outcome, range_id, reason);
+void Autopilot::Announce(type::v1::DecisionKind kind, type::v1::DecisionOutcome outcome,
+                         uint64_t range_id, const std::string& reason) {
+  const type::v1::Decision decision = MakeDecision(now(), kind, outcome, range_id, reason);
   if (log_->Add(decision) && port_ != nullptr) port_->OnDecision(decision);
 }
 
-void Autopilot::RecordRoutineRefusal(const ClockReading& now, uint64_t range_id,
-                                     const std::string& reason) {
+bool Autopilot::NoteObstacle(uint64_t range_id, const std::string& obstacle) {
+  if (obstacle.empty()) return false;
   log_->AddRoutine(
-      MakeDecision(now, DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, range_id, reason));
+      MakeDecision(now(), DECISION_KIND_MERGE, DECISION_OUTCOME_NOT_TAKEN, range_id, obstacle));
+  return true;
 }
 
 }  // namespace rasputin::server

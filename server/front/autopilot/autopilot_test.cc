@@ -62,7 +62,7 @@ range::RangeReview Busy(const std::string& split_key) {
 admin::v1::DescribeRangeResponse Describe(FakeCluster* cluster, uint64_t range) {
   admin::v1::DescribeRangeRequest request;
   request.set_range_id(range);
-  const FakeCall call = cluster->Call(1, Method::kDescribeRange, request);
+  const FakeCall call = cluster->Call(1, Rpc::kClusterDescribeRange, request);
   EXPECT_TRUE(call.ok()) << call.result->message;
   return call.Body<admin::v1::DescribeRangeResponse>();
 }
@@ -80,7 +80,7 @@ std::vector<type::v1::DecisionOutcome> OutcomesOf(const admin::v1::DescribeRange
 uint64_t SplitInTwo(FakeCluster* cluster) {
   admin::v1::SplitRangeRequest split;
   split.set_split_key("m");
-  EXPECT_TRUE(cluster->Call(1, Method::kSplitRange, split).ok());
+  EXPECT_TRUE(cluster->Call(1, Rpc::kClusterSplitRange, split).ok());
   const uint64_t right = cluster->RangeOf(Full("m"))->range_id();
   cluster->SetLeader(right, 2);
   return right;
@@ -229,7 +229,7 @@ TEST(Autopilot, WhatSomebodyElseHasMergedMeanwhileIsNotFollowedByOneMore) {
   const uint64_t right = SplitInTwo(&cluster);
   admin::v1::SplitRangeRequest split;
   split.set_split_key("t");
-  ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, split).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, split).ok());
   const uint64_t next = cluster.RangeOf(Full("t"))->range_id();
   cluster.reviews[2] = Quiet();
   cluster.reviews[right] = Quiet();
@@ -375,7 +375,7 @@ uint64_t SplitApart(FakeCluster* cluster) {
   change.set_range_id(right);
   change.set_add_store_id(4);
   change.set_remove_store_id(1);
-  EXPECT_TRUE(cluster->Call(1, Method::kChangeReplicas, change).ok());
+  EXPECT_TRUE(cluster->Call(1, Rpc::kClusterChangeReplicas, change).ok());
   cluster->SetLeader(right, 4);
   cluster->SetLeader(2, 3);  // The leases are spread evenly, so balancing moves none.
   for (uint64_t node = 1; node <= 4; ++node) {
@@ -403,7 +403,7 @@ TEST(Autopilot, NeighboursOnDifferentStoresAreBroughtTogetherByPlacementAndMerge
     cluster.Advance(milliseconds(100));
   }
   EXPECT_EQ(cluster.RangeCount(), 2u);
-  const FakeCall call = cluster.Call(2, Method::kGetPlan, admin::v1::GetPlanRequest());
+  const FakeCall call = cluster.Call(2, Rpc::kClusterGetPlan, admin::v1::GetPlanRequest());
   const auto plan = call.Body<admin::v1::GetPlanResponse>();
   int aligned = 0;
   for (const auto& one : plan.done()) {
@@ -455,7 +455,7 @@ TEST(ListLoads, GathersRangesAndDecisionsOfAllStoresThatAnswer) {
   cluster.Advance(seconds(1));
   admin::v1::ListLoadsRequest request;
   request.set_limit(2);
-  FakeCall call = cluster.Call(3, Method::kListLoads, request);
+  FakeCall call = cluster.Call(3, Rpc::kClusterListLoads, request);
   auto response = call.Body<admin::v1::ListLoadsResponse>();
   ASSERT_EQ(response.ranges_size(), 2);
   EXPECT_EQ(response.ranges(0).load().range_id(), right);
@@ -468,7 +468,7 @@ TEST(ListLoads, GathersRangesAndDecisionsOfAllStoresThatAnswer) {
   EXPECT_EQ(response.stores(1).load().leaders(), 1u);
 
   cluster.disconnected = {{3, 2}};
-  call = cluster.Call(3, Method::kListLoads, request);
+  call = cluster.Call(3, Rpc::kClusterListLoads, request);
   response = call.Body<admin::v1::ListLoadsResponse>();
   EXPECT_FALSE(response.stores(1).reachable());
   EXPECT_EQ(response.ranges(0).load().range_id(), 2u);

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -46,27 +45,24 @@ ProcessorLoad MeanOf(const std::deque<ProcessorLoad>& samples) {
 
 }  // namespace
 
-HeadroomWatch::HeadroomWatch(const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
-                             const client::Router* router)
-    : options_(options),
-      store_(store),
-      dispatcher_(dispatcher),
-      router_(router),
-      next_(options->processor_load == nullptr ? Instant::max() : Instant::min()) {}
-
-bool HeadroomWatch::Run(const ClockReading& now) {
-  if (now.boot < next_) return false;
-  next_ = now.boot + kPeriod;
-  Measure(now);
-  ForgetOutdated(now);
-  const bool works = !means_.empty() && range::Saturation(means_.back()) > 0;
-  if (works && options_->autopilot.enabled) ChoosePeers();
-  for (const StoreId store : std::exchange(to_ask_, {})) Ask(now, store);
-  return true;
+HeadroomWatch::HeadroomWatch(const FrontContext& context) : FrontPart(context) {
+  if (options_->processor_load != nullptr) tasks_.Spawn(Watch());
 }
 
-void HeadroomWatch::Measure(const ClockReading& now) {
-  std::optional<ProcessorLoad> load = options_->processor_load(now.boot);
+Task<> HeadroomWatch::Watch() {
+  while (true) {
+    Measure();
+    ForgetOutdated();
+    const bool works = !means_.empty() && range::Saturation(means_.back()) > 0;
+    if (works && options_->autopilot.enabled) ChoosePeers();
+    for (const StoreId store : to_ask_) tasks_.Spawn(Ask(store));
+    to_ask_.clear();
+    co_await Sleep(kPeriod);
+  }
+}
+
+void HeadroomWatch::Measure() {
+  std::optional<ProcessorLoad> load = options_->processor_load(now().boot);
   if (!load.has_value()) {
     samples_.clear();
     means_.clear();
@@ -74,7 +70,7 @@ void HeadroomWatch::Measure(const ClockReading& now) {
   }
   // Several threads take turns, so the turns can fill a core while no thread does.
   if (load->used_cores() >= range::kSaturationAtEase) {
-    load->set_serial_cores(std::max(load->serial_cores(), store_->TotalLoad(now).turn_cores()));
+    load->set_serial_cores(std::max(load->serial_cores(), store_->TotalLoad(now()).turn_cores()));
   }
   samples_.push_back(*std::move(load));
   if (samples_.size() > kSamplesInMean) samples_.pop_front();
@@ -82,13 +78,9 @@ void HeadroomWatch::Measure(const ClockReading& now) {
   if (means_.size() > kMeansInPeak) means_.pop_front();
 }
 
-void HeadroomWatch::ForgetOutdated(const ClockReading& now) {
-  for (auto it = peers_.begin(); it != peers_.end();) {
-    it = now.boot >= it->second.expires ? peers_.erase(it) : std::next(it);
-  }
-  for (auto it = relief_ranges_.begin(); it != relief_ranges_.end();) {
-    it = router_->Find(*it) == nullptr ? relief_ranges_.erase(it) : std::next(it);
-  }
+void HeadroomWatch::ForgetOutdated() {
+  std::erase_if(peers_, [this](const auto& peer) { return now().boot >= peer.second.expires; });
+  std::erase_if(relief_ranges_, [this](uint64_t id) { return router_->Find(id) == nullptr; });
 }
 
 void HeadroomWatch::ChoosePeers() {
@@ -99,30 +91,24 @@ void HeadroomWatch::ChoosePeers() {
 }
 
 void HeadroomWatch::AskSoon(StoreId store) {
-  if (store != dispatcher_->self()) to_ask_.insert(store);
+  if (store != self_) to_ask_.insert(store);
 }
 
 // An older version ignores the body, and answers with a status that has no load.
-void HeadroomWatch::Ask(const ClockReading& now, StoreId store) {
+Task<> HeadroomWatch::Ask(StoreId store) {
   RangeCall call;
   call.kind = ForwardKind::kStoreStatus;
   call.body = absl::Cord(kBriefly);
   call.store = store;
   call.repeatable = true;
-  call.deadline = now.boot + kPeriod;
-  dispatcher_->Send(now, std::move(call),
-                    [this, store](const ClockReading& when, const RangeAnswer& answer) {
-                      admin::v1::StoreStatus status;
-                      if (answer.response.outcome != range::Outcome::kOk ||
-                          !status.ParseFromString(std::string(answer.response.body)) ||
-                          !status.load().has_processor()) {
-                        peers_.erase(store);
-                        return;
-                      }
-                      for (const uint64_t id : status.load().relief_range_ids())
-                        NoteReliefSplit(id);
-                      peers_[store] = {status.load(), when.boot + kReportLifetime};
-                    });
+  call.deadline = now().boot + kPeriod;
+  const auto status = co_await dispatcher_->Ask<admin::v1::StoreStatus>(std::move(call));
+  if (!status.ok() || !status->load().has_processor()) {
+    peers_.erase(store);
+    co_return;
+  }
+  for (const uint64_t id : status->load().relief_range_ids()) NoteReliefSplit(id);
+  peers_[store] = {status->load(), now().boot + kReportLifetime};
 }
 
 void HeadroomWatch::NoteReliefSplit(uint64_t right_range_id) {
@@ -169,7 +155,7 @@ range::StoreStrain HeadroomWatch::Strain() const {
 }
 
 const ProcessorLoad* HeadroomWatch::PeakOf(StoreId store) const {
-  if (store != dispatcher_->self()) {
+  if (store != self_) {
     const auto peer = peers_.find(store);
     return peer == peers_.end() ? nullptr : &peer->second.load.peak_processor();
   }
@@ -184,7 +170,7 @@ const ProcessorLoad* HeadroomWatch::PeakOf(StoreId store) const {
 void HeadroomWatch::Report(type::v1::StoreLoad* load) const {
   if (means_.empty()) return;
   *load->mutable_processor() = means_.back();
-  *load->mutable_peak_processor() = *PeakOf(dispatcher_->self());
+  *load->mutable_peak_processor() = *PeakOf(self_);
   for (const uint64_t id : relief_ranges_) load->add_relief_range_ids(id);
 }
 

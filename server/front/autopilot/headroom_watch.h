@@ -13,24 +13,15 @@
 #include <map>
 #include <set>
 
-#include "client/route/router.h"
 #include "range/load/review.h"
 #include "rasputin/type/v1/load.pb.h"
-#include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class HeadroomWatch {
+class HeadroomWatch : public FrontPart {
  public:
-  // All arguments must outlive the watch.
-  HeadroomWatch(const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
-                const client::Router* router);
-
-  // Measures and asks if that is due, and returns whether it did.
-  bool Run(const ClockReading& now);
-  Instant NextDeadline() const { return next_; }
+  explicit HeadroomWatch(const FrontContext& context);
 
   range::StoreStrain Strain() const;
   // Returns the store's peak of the last minute, or null. It is valid until the front end goes on.
@@ -51,17 +42,13 @@ class HeadroomWatch {
     Instant expires;
   };
 
-  void Measure(const ClockReading& now);
-  void ForgetOutdated(const ClockReading& now);
+  Task<> Watch();
+  void Measure();
+  void ForgetOutdated();
   // Chooses the next few stores of an endless rotation.
   void ChoosePeers();
-  void Ask(const ClockReading& now, StoreId store);
+  Task<> Ask(StoreId store);
 
-  const FrontOptions* const options_;
-  StorePort* const store_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
-  Instant next_;
   // The last measurements, and the last means of them. The newest is at the back.
   std::deque<type::v1::ProcessorLoad> samples_;
   std::deque<type::v1::ProcessorLoad> means_;

@@ -1,22 +1,20 @@
 // See placement_controller.h.
-//
-// A round is a chain of reads, whose steps stand here in order. Every callback carries the epoch in
-// which it was created, and does nothing in a later one.
 
 #include "server/front/autopilot/placement_controller.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
 #include "range/placement/reasons.h"
 #include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
 using range::MoveKind;
-using range::Outcome;
 using range::PlacementMove;
 using type::v1::Decision;
 
@@ -51,252 +49,159 @@ constexpr size_t kDoneMax = 100;
 
 }  // namespace
 
-struct PlacementController::RunningMove final : CallCompletion {
-  RunningMove(uint64_t running_id, std::vector<EndedMove>* sink) : id(running_id), ended(sink) {}
-
-  bool Page(absl::Cord) override { return true; }
-  void Done(CallResult result) override { ended->push_back({id, std::move(result)}); }
-
-  const uint64_t id;
-  std::vector<EndedMove>* const ended;
-  PlacementMove move;
-  Decision decision;
-  CallId call = 0;
-};
-
-PlacementController::PlacementController(const FrontOptions& options, DecisionsPort* port,
-                                         CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                                         ClusterLeaseCalls* lease_calls,
+PlacementController::PlacementController(const FrontContext& context, DecisionsPort* port,
+                                         DecisionLog* log, ClusterLeaseCalls* lease_calls,
                                          ClusterReplicaCalls* replica_calls,
-                                         RangeSplitter* splitter,
-                                         const ClusterVersion* cluster_version, DecisionLog* log,
-                                         FrontCounters* counters)
-    : options_(options),
+                                         RangeSplitter* splitter)
+    : MetaLeaderPart(context),
       port_(port),
-      calls_(calls),
-      meta_(meta),
-      dispatcher_(dispatcher),
+      log_(log),
       lease_calls_(lease_calls),
       replica_calls_(replica_calls),
-      splitter_(splitter),
-      cluster_version_(cluster_version),
-      log_(log),
-      counters_(counters) {}
+      splitter_(splitter) {}
 
-PlacementController::~PlacementController() = default;
-
-void PlacementController::OnLeader(RangeId range, StoreId leader) {
-  if (range.value() == client::kMetaRangeId) leads_ = leader == dispatcher_->self();
-}
-
-bool PlacementController::HasWork() const {
-  return leads_ != active_ || !ended_.empty() || (round_wanted_ && !round_busy_);
-}
-
-bool PlacementController::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  if (leads_ != active_) {
-    if (leads_) {
-      Activate(now);
-    } else {
-      Deactivate();
-    }
+Task<> PlacementController::Lead() {
+  ForgetLastLeadership();
+  if (!options_->placement) co_return;
+  // Running moves are not undone. The next controller finds them in the directory.
+  const absl::Cleanup abandon_moves = [this] {
+    move_tasks_.clear();
+    running_.clear();
+  };
+  while (true) {
+    std::erase_if(move_tasks_, [](const auto& move) { return move.second.size() == 0; });
+    next_round_ = Instant::max();
+    co_await RunRound();
+    ScheduleRound(IsBusy() ? kRoundBusy : IdleInterval(kRoundIdle));
+    while (now().boot < next_round_) co_await round_scheduled_.Wait(next_round_);
   }
-  for (const EndedMove& ended : std::exchange(ended_, {})) OnMoveEnded(now, ended);
-  if (round_wanted_ && !round_busy_) StartRound(now);
-  return true;
 }
 
-void PlacementController::Activate(const ClockReading& now) {
-  active_ = true;
-  ++epoch_;
-  began_ = now.boot;
+void PlacementController::ForgetLastLeadership() {
+  began_ = now().boot;
   view_ = PlacementView();
   feed_position_ = 0;
   plan_ = {};
   loads_asked_ = Instant::min();
   planned_at_ = Instant::min();
-  backoff_ends_ = now.boot;
+  backoff_ends_ = now().boot;
   load_awaited_.clear();
   awaiting_ = false;
   failures_.clear();
   retiring_.clear();
-  round_busy_ = false;
-  round_wanted_ = options_.placement;
 }
 
-// Running moves are not undone. The next controller finds them in the directory.
-void PlacementController::Deactivate() {
-  active_ = false;
-  round_wanted_ = false;
-  for (const auto& [id, running] : running_) calls_->Cancel(running->call);
-  running_.clear();
-  ended_.clear();
+void PlacementController::ScheduleRound(Duration wait) {
+  next_round_ = std::min(next_round_, now().boot + wait);
+  round_scheduled_.NotifyAll();
 }
 
-bool PlacementController::RoundContinues(const ClockReading& now, uint64_t epoch,
-                                         const RangeAnswer& answer) {
-  if (epoch != epoch_ || !active_) return false;
-  if (answer.response.outcome == Outcome::kOk) return true;
-  EndRound(now);
-  return false;
+Task<> PlacementController::RunRound() {
+  const bool is_read = co_await ReadDirectory();
+  if (!is_read) co_return;
+  // A split may have been made for relief, which comes only with a move.
+  const Duration pause = ranges_changed_ || IsBusy() ? kLoadsBusy : IdleInterval(kLoadsIdle);
+  co_await GatherLoads(pause);
+  if (Plan(/*needs_fresh_loads=*/true)) co_return;
+  co_await GatherLoads(Duration::zero());
+  Plan(/*needs_fresh_loads=*/false);
 }
 
-void PlacementController::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
-                                Read read) {
-  meta_->Query(
-      now, query, now.boot + kReadDuration,
-      [this, epoch = epoch_, read = std::move(read)](const ClockReading& when, RangeAnswer answer,
-                                                     storage::v1::MetaQueryResult result) {
-        if (RoundContinues(when, epoch, answer)) read(when, std::move(result));
-      });
-}
+Task<bool> PlacementController::ReadDirectory() {
+  const bool has_ranges = co_await ReadRanges();
+  if (!has_ranges) co_return false;
 
-void PlacementController::StartRound(const ClockReading& now) {
-  round_wanted_ = false;
-  round_busy_ = true;
-  asked_again_ = false;
-  ++rounds_;
-  ReadChanges(now);
-}
+  const auto stores = co_await meta_->ReadStores(now().boot + kReadDuration);
+  if (!stores.ok()) co_return false;
+  view_.OnStores(now(), *stores);
 
-void PlacementController::ReadChanges(const ClockReading& now) {
-  storage::v1::MetaQuery query;
-  query.set_changes_after(feed_position_);
-  query.set_limit(kRowsPerRead);
-  Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
-    view_.OnChanges(when, result);
-    ranges_changed_ = result.ranges_size() > 0;
-    const std::string next = result.everything() ? MetaClient::NextKey(result) : "";
-    if (!next.empty()) {
-      // If the round fails before the last page, the next one must read everything again.
-      feed_position_ = 0;
-      return ReadRanges(when, next, result.last_change());
-    }
-    feed_position_ = result.last_change();
-    if (result.more()) return ReadChanges(when);
-    ReadStores(when);
-  });
-}
+  // Collections are read after ranges, because a collection's row is written before it has a range.
+  // So a known range lacks its collection only if that was dropped, and then the range is empty.
+  const auto collections = co_await meta_->ReadCollections(now().boot + kReadDuration);
+  if (!collections.ok()) co_return false;
+  view_.OnCollections(*collections);
 
-void PlacementController::ReadRanges(const ClockReading& now, const std::string& from,
-                                     uint64_t change) {
-  MetaClient::RangeWalk walk;
-  walk.from = from;
-  walk.read_duration = kReadDuration;
-  walk.page = [this, epoch = epoch_](const ClockReading& when,
-                                     const storage::v1::MetaQueryResult& page) {
-    if (epoch != epoch_ || !active_) return false;
-    view_.OnRanges(when, page);
-    return true;
-  };
-  walk.done = [this, change, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer) {
-    if (!RoundContinues(when, epoch, answer)) return;
-    feed_position_ = change;
-    ReadStores(when);
-  };
-  meta_->WalkRanges(now, std::move(walk));
-}
-
-void PlacementController::ReadStores(const ClockReading& now) {
-  meta_->ReadStores(now, now.boot + kReadDuration,
-                    [this, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer,
-                                           const std::vector<type::v1::StoreDescriptor>& stores) {
-                      if (!RoundContinues(when, epoch, answer)) return;
-                      view_.OnStores(when, stores);
-                      ReadCollections(when);
-                    });
-}
-
-// Collections are read after ranges, because a collection's row is written before it has a range.
-// So a known range lacks its collection only if that was dropped, and then the range is empty.
-void PlacementController::ReadCollections(const ClockReading& now) {
-  meta_->ReadCollections(
-      now, now.boot + kReadDuration,
-      [this, epoch = epoch_](const ClockReading& when, const RangeAnswer& answer,
-                             const std::vector<type::v1::Collection>& collections) {
-        if (!RoundContinues(when, epoch, answer)) return;
-        view_.OnCollections(collections);
-        ReadPlacement(when);
-      });
-}
-
-void PlacementController::ReadPlacement(const ClockReading& now) {
   storage::v1::MetaQuery query;
   query.set_placement(true);
-  Query(now, query, [this](const ClockReading& when, storage::v1::MetaQueryResult result) {
-    paused_ = result.placement().paused();
-    // A split may have been made for relief, which comes only with a move.
-    AskLoads(when, ranges_changed_ || IsBusy(when) ? kLoadsBusy : IdleInterval(kLoadsIdle));
-    AwaitAnswers(when);
-  });
+  const auto result = co_await meta_->Query(query, now().boot + kReadDuration);
+  if (!result.ok()) co_return false;
+  paused_ = result->placement().paused();
+  co_return true;
 }
 
-// The round does not wait for stores that failed to answer last time.
-bool PlacementController::AwaitsAnswers() const {
-  return std::any_of(load_awaited_.begin(), load_awaited_.end(),
-                     [this](uint64_t store) { return !view_.IsUnresponsive(store); });
-}
+Task<bool> PlacementController::ReadRanges() {
+  AnswerOr<MetaClient::QueryResult> changes;
+  std::optional<std::string> from;  // It is set if a full read needs further pages.
+  do {
+    storage::v1::MetaQuery query;
+    query.set_changes_after(feed_position_);
+    query.set_limit(kRowsPerRead);
+    changes = co_await meta_->Query(query, now().boot + kReadDuration);
+    if (!changes.ok()) co_return false;
+    view_.OnChanges(now(), *changes);
+    ranges_changed_ = changes->ranges_size() > 0;
+    if (changes->everything()) from = MetaClient::NextKey(*changes);
+    // If the round fails before the last page, the next one must read everything again.
+    feed_position_ = from.has_value() ? 0 : changes->last_change();
+  } while (changes->more() && !from.has_value());
 
-void PlacementController::AwaitAnswers(const ClockReading& now) {
-  awaiting_ = true;
-  if (!AwaitsAnswers()) OnAnswers(now);
-}
-
-void PlacementController::OnAnswers(const ClockReading& now) {
-  awaiting_ = false;
-  if (Plan(now)) return EndRound(now);
-  asked_again_ = true;
-  AskLoads(now, Duration::zero());
-  AwaitAnswers(now);
-}
-
-Duration PlacementController::IdleInterval(Duration usual) const {
-  return std::min(usual, options_.placement_rules.store_suspect_after / 3);
-}
-
-bool PlacementController::IsBusy(const ClockReading& now) const {
-  if (!running_.empty() || !plan_.moves.empty() || now.boot < backoff_ends_ + kRoundBusy)
-    return true;
-  if (view_.CanRelieveAStore()) return true;
-  return std::any_of(view_.stores().begin(), view_.stores().end(), [&](const auto& store) {
-    return view_.SilentFor(now, store.first) > IdleInterval(kLoadsIdle) + IdleInterval(kRoundIdle);
-  });
-}
-
-void PlacementController::AskLoads(const ClockReading& now, Duration pause) {
-  if (loads_asked_ > Instant::min() && now.boot < loads_asked_ + pause) return;
-  loads_asked_ = now.boot;
-  for (const auto& [id, store] : view_.stores()) {
-    if (load_awaited_.insert(id).second) AskLoad(now, id);
+  while (from.has_value()) {
+    const auto page = co_await meta_->ReadRanges(*from, now().boot + kReadDuration);
+    if (!page.ok()) co_return false;
+    view_.OnRanges(now(), *page);
+    from = MetaClient::NextKey(*page);
   }
+  feed_position_ = changes->last_change();
+  co_return true;
 }
 
-void PlacementController::AskLoad(const ClockReading& now, uint64_t store) {
+Task<> PlacementController::GatherLoads(Duration pause) {
+  if (loads_asked_ == Instant::min() || now().boot >= loads_asked_ + pause) {
+    loads_asked_ = now().boot;
+    for (const auto& [id, store] : view_.stores()) {
+      if (load_awaited_.insert(id).second) leader_tasks_.Spawn(AskLoad(id));
+    }
+  }
+  // The round does not wait for stores that failed to answer last time.
+  const auto is_responsive = [this](uint64_t store) { return !view_.IsUnresponsive(store); };
+  awaiting_ = true;
+  while (std::any_of(load_awaited_.begin(), load_awaited_.end(), is_responsive)) {
+    co_await load_answered_.Wait();
+  }
+  awaiting_ = false;
+}
+
+Task<> PlacementController::AskLoad(uint64_t store) {
   RangeCall call;
   call.kind = ForwardKind::kStoreLoad;
   call.store = StoreId(store);
   call.repeatable = true;
-  call.deadline = now.boot + kLoadDuration;
-  dispatcher_->Send(now, std::move(call),
-                    [this, store, epoch = epoch_](const ClockReading& when, RangeAnswer answer) {
-                      if (epoch != epoch_ || !active_) return;
-                      load_awaited_.erase(store);
-                      type::v1::StoreLoad load;
-                      const bool answered = answer.response.outcome == Outcome::kOk &&
-                                            load.ParseFromString(std::string(answer.response.body));
-                      if (answered && load.store_id() == store) {
-                        view_.OnLoad(when, load);
-                      } else {
-                        view_.OnNoAnswer(when, store);
-                      }
-                      if (awaiting_ && !AwaitsAnswers()) return OnAnswers(when);
-                      // The first plan is made as soon as the last store has answered.
-                      const bool first = load_awaited_.empty() && plan_.moves.empty();
-                      if (first && running_.empty() && when.boot < began_ + kFirstLoadsMax) {
-                        ScheduleRound(when, Duration::zero());
-                      }
-                    });
+  call.deadline = now().boot + kLoadDuration;
+  const auto load = co_await dispatcher_->Ask<type::v1::StoreLoad>(std::move(call));
+  if (load.ok() && load->store_id() == store) {
+    view_.OnLoad(now(), *load);
+  } else {
+    view_.OnNoAnswer(now(), store);
+  }
+  load_awaited_.erase(store);
+  load_answered_.NotifyAll();
+  // The first plan is made as soon as the last store has answered.
+  const bool first = !awaiting_ && load_awaited_.empty() && plan_.moves.empty() && running_.empty();
+  if (first && now().boot < began_ + kFirstLoadsMax) ScheduleRound(Duration::zero());
+}
+
+Duration PlacementController::IdleInterval(Duration usual) const {
+  return std::min(usual, options_->placement_rules.store_suspect_after / 3);
+}
+
+bool PlacementController::IsBusy() const {
+  if (!running_.empty() || !plan_.moves.empty() || now().boot < backoff_ends_ + kRoundBusy)
+    return true;
+  if (view_.CanRelieveAStore()) return true;
+  const Duration silence_max = IdleInterval(kLoadsIdle) + IdleInterval(kRoundIdle);
+  return std::any_of(view_.stores().begin(), view_.stores().end(), [&](const auto& store) {
+    return view_.SilentFor(now(), store.first) > silence_max;
+  });
 }
 
 bool PlacementController::Ready(const ClockReading& now) const {
@@ -305,74 +210,57 @@ bool PlacementController::Ready(const ClockReading& now) const {
                      [this](const auto& store) { return view_.Answered(store.first); });
 }
 
-bool PlacementController::Plan(const ClockReading& now) {
-  if (!Ready(now)) return true;
+bool PlacementController::Plan(bool needs_fresh_loads) {
+  if (!Ready(now())) return true;
   // Planning visits every range, so it is skipped while nothing has changed.
   const Duration pause =
       kPlanAnyway + kPlanAnywayPerRange * static_cast<int64_t>(view_.range_count());
-  const bool due = planned_at_ == Instant::min() || now.boot >= planned_at_ + pause;
-  if (!view_.TakeChanged() && !due && !IsBusy(now)) return true;
-  planned_at_ = now.boot;
-  GiveUpOnSilentStores(now);
-  range::PlacementSnapshot snapshot = view_.Snapshot(now);
-  KeepEndVacant(now, &snapshot);
-  for (const auto& [id, running] : running_) snapshot.under_way.push_back(running->move);
-  plan_ = PlanPlacement(snapshot, options_.placement_rules);
+  const bool due = planned_at_ == Instant::min() || now().boot >= planned_at_ + pause;
+  if (!view_.TakeChanged() && !due && !IsBusy()) return true;
+  planned_at_ = now().boot;
+  GiveUpOnSilentStores();
+  range::PlacementSnapshot snapshot = view_.Snapshot(now());
+  KeepEndVacant(&snapshot);
+  for (const auto& [id, running] : running_) snapshot.under_way.push_back(running.move);
+  plan_ = PlanPlacement(snapshot, options_->placement_rules);
   if (paused_) {
     for (PlacementMove& move : plan_.moves) move.start = false;
     return true;
   }
   const bool begins = std::any_of(plan_.moves.begin(), plan_.moves.end(),
                                   [](const PlacementMove& move) { return move.start; });
-  if (begins && !asked_again_ && now.boot > loads_asked_ + kAnswerAgeMax) return false;
+  if (begins && needs_fresh_loads && now().boot > loads_asked_ + kAnswerAgeMax) return false;
   for (const PlacementMove& move : plan_.moves) {
-    if (move.start) StartMove(now, move);
+    if (move.start) StartMove(move);
   }
-  std::map<uint64_t, Retirement> retiring;
-  for (const StoreId store : plan_.retire) {
-    retiring[store.value()] = std::move(retiring_[store.value()]);
-  }
-  retiring_ = std::move(retiring);
-  for (const StoreId store : plan_.retire) Retire(now, store);
+  StartRetirements();
   return true;
 }
 
-void PlacementController::KeepEndVacant(const ClockReading& now,
-                                        range::PlacementSnapshot* snapshot) {
-  if (paused_ || now.boot < splits_end_again_) return;
-  if (cluster_version_->in_force() < range::kIntegrityClusterVersion) return;
-  const auto* last = view_.FindExposedEnd(options_.placement_rules.replication_factor);
+void PlacementController::KeepEndVacant(range::PlacementSnapshot* snapshot) {
+  if (paused_ || now().boot < splits_end_again_) return;
+  if (version_->in_force() < range::kIntegrityClusterVersion) return;
+  const auto* last = view_.FindExposedEnd(options_->placement_rules.replication_factor);
   if (last == nullptr) return;
   for (range::PlacementRange& one : snapshot->ranges)
     one.blocked |= one.id.value() == last->range_id();
-  if (std::exchange(splits_end_, true)) return;
-  const auto on_split = [this](const ClockReading& when, const RangeAnswer& answer,
-                               const SplitRanges&) {
-    splits_end_ = false;
-    if (answer.response.outcome != Outcome::kOk) splits_end_again_ = when.boot + kPlanAnyway;
-    ScheduleRound(when, kRoundAfterMove);
-  };
-  splitter_->SplitOffVacant(now, last->collection_id() + 1, now.boot + kReadDuration, on_split);
+  if (!std::exchange(splits_end_, true)) tasks_.Spawn(SplitOffVacant(last->collection_id() + 1));
 }
 
-void PlacementController::EndRound(const ClockReading& now) {
-  round_busy_ = false;
-  ScheduleRound(now, IsBusy(now) ? kRoundBusy : IdleInterval(kRoundIdle));
+Task<> PlacementController::SplitOffVacant(uint64_t collection_id) {
+  const auto split = co_await splitter_->SplitOffVacant(collection_id, now().boot + kReadDuration);
+  splits_end_ = false;
+  if (!split.ok()) splits_end_again_ = now().boot + kPlanAnyway;
+  ScheduleRound(kRoundAfterMove);
 }
 
-void PlacementController::ScheduleRound(const ClockReading& now, Duration wait) {
-  dispatcher_->After(now, wait, [this, epoch = epoch_, rounds = rounds_](const ClockReading&) {
-    if (epoch == epoch_ && active_ && rounds == rounds_) round_wanted_ = true;
-  });
-}
-
-uint64_t PlacementController::SilentStoreOf(const ClockReading& now,
-                                            const PlacementMove& move) const {
+uint64_t PlacementController::SilentStoreOf(const PlacementMove& move) const {
   const uint64_t leader = view_.Leader(move.range).value();
   for (const uint64_t store : {move.to.value(), leader}) {
     if (store == 0) continue;
-    const bool silent = view_.stores().count(store) == 0 ||
-                        view_.SilentFor(now, store) >= options_.placement_rules.store_suspect_after;
+    const bool silent =
+        view_.stores().count(store) == 0 ||
+        view_.SilentFor(now(), store) >= options_->placement_rules.store_suspect_after;
     if (silent) return store;
   }
   return 0;
@@ -381,11 +269,11 @@ uint64_t PlacementController::SilentStoreOf(const ClockReading& now,
 // A learner on a silent store never catches up, and a range with a silent leader takes no step.
 // Such moves are cancelled, because they would count against the limits and block others. So is
 // a copy to a store that is leaving, which would hold that up.
-void PlacementController::GiveUpOnSilentStores(const ClockReading& now) {
+void PlacementController::GiveUpOnSilentStores() {
   std::map<uint64_t, std::string> given_up;  // Maps each move to the reason.
   for (const auto& [id, running] : running_) {
-    const uint64_t silent = SilentStoreOf(now, running->move);
-    const auto target = view_.stores().find(running->move.to.value());
+    const uint64_t silent = SilentStoreOf(running.move);
+    const auto target = view_.stores().find(running.move.to.value());
     if (silent != 0) {
       given_up[id] = absl::StrCat("store ", silent, " does not answer any more");
     } else if (target != view_.stores().end() &&
@@ -394,11 +282,8 @@ void PlacementController::GiveUpOnSilentStores(const ClockReading& now) {
     }
   }
   for (const auto& [id, reason] : given_up) {
-    calls_->Cancel(running_.at(id)->call);
-    CallResult result;
-    result.code = absl::StatusCode::kUnavailable;
-    result.message = reason;
-    OnMoveEnded(now, {id, std::move(result)});
+    move_tasks_.erase(id);
+    EndMove(id, reason);
   }
 }
 
@@ -408,7 +293,7 @@ Decision PlacementController::DecisionOf(const ClockReading& now, const Placemen
   decision.set_kind(move.kind == MoveKind::kTransferLease ? type::v1::DECISION_KIND_LEASE
                                                           : type::v1::DECISION_KIND_REPLICAS);
   decision.set_range_id(move.range.value());
-  decision.set_store_id(dispatcher_->self().value());
+  decision.set_store_id(self_.value());
   decision.set_reason(absl::StrCat(DescribeMove(move), "; ", move.reason));
   return decision;
 }
@@ -420,86 +305,91 @@ size_t PlacementController::VotersAfter(const PlacementMove& move) const {
   return less ? voters - 1 : voters;
 }
 
-void PlacementController::StartMove(const ClockReading& now, const PlacementMove& move) {
-  const uint64_t id = next_running_++;
-  auto owned = std::make_unique<RunningMove>(id, &ended_);
-  RunningMove* running = owned.get();
-  running_.emplace(id, std::move(owned));
-  running->move = move;
-  running->decision = DecisionOf(now, move);
-  running->decision.set_outcome(type::v1::DECISION_OUTCOME_BEGUN);
-  Announce(running->decision);
-  running->call = calls_->Add(running);
+void PlacementController::StartMove(const PlacementMove& move) {
+  const uint64_t id = next_move_id_++;
+  RunningMove& running = running_[id] = {move, DecisionOf(now(), move)};
+  running.decision.set_outcome(type::v1::DECISION_OUTCOME_BEGUN);
+  Announce(running.decision);
+  move_tasks_.try_emplace(id, scheduler_).first->second.Spawn(AwaitMove(id, CallFor(move)));
+}
+
+Task<CallResult> PlacementController::CallFor(const PlacementMove& move) const {
   if (move.kind == MoveKind::kTransferLease) {
+    OpenCall call;
+    call.deadline = now().boot + kTransferDuration;
     admin::v1::TransferLeaseRequest request;
     request.set_range_id(move.range.value());
     request.set_target_store_id(move.to.value());
-    return lease_calls_->TransferLease(now, running->call, absl::Cord(request.SerializeAsString()),
-                                       now.boot + kTransferDuration);
+    return lease_calls_->TransferLease(call, request);
   }
   admin::v1::ChangeReplicasRequest request;
   request.set_range_id(move.range.value());
   request.set_add_store_id(move.to.value());
   request.set_remove_store_id(move.from.value());
-  replica_calls_->ChangeReplicas(now, running->call, absl::Cord(request.SerializeAsString()),
-                                 now.boot + kChangeDuration, VotersAfter(move),
-                                 view_.IsVacant(move.range));
+  return replica_calls_->Change(request, now().boot + kChangeDuration, VotersAfter(move),
+                                view_.IsVacant(move.range));
 }
 
-void PlacementController::OnMoveEnded(const ClockReading& now, const EndedMove& ended) {
-  const auto at = running_.find(ended.running);
-  if (at == running_.end()) return;
-  const std::unique_ptr<RunningMove> running = std::move(at->second);
-  running_.erase(at);
-  const PlacementMove& move = running->move;
-  Decision decision = std::move(running->decision);
-  if (ended.result.code == absl::StatusCode::kOk) {
+Task<> PlacementController::AwaitMove(uint64_t id, Task<CallResult> call) {
+  const CallResult result = co_await call;
+  std::optional<std::string> failure;
+  if (result.code != absl::StatusCode::kOk) failure = result.message;
+  EndMove(id, failure);
+}
+
+void PlacementController::EndMove(uint64_t id, const std::optional<std::string>& failure) {
+  auto [move, decision] = std::move(running_.at(id));
+  running_.erase(id);
+  if (!failure.has_value()) {
     decision.set_outcome(type::v1::DECISION_OUTCOME_DONE);
     failures_.erase(move.range.value());
-    view_.OnMoved(now, move);
+    view_.OnMoved(now(), move);
     ++counters_->moves_done;
   } else {
     decision.set_outcome(type::v1::DECISION_OUTCOME_FAILED);
-    decision.set_reason(absl::StrCat(decision.reason(), "; failed: ", ended.result.message));
+    decision.set_reason(absl::StrCat(decision.reason(), "; failed: ", *failure));
     Duration backoff = kBackoffMin;
     for (uint32_t i = 0; i < failures_[move.range.value()] && backoff < kBackoffMax; ++i)
       backoff *= 2;
     ++failures_[move.range.value()];
-    const Instant backoff_ends = now.boot + std::min(backoff, kBackoffMax);
+    const Instant backoff_ends = now().boot + std::min(backoff, kBackoffMax);
     view_.OnFailed(move.range, backoff_ends);
     backoff_ends_ = std::max(backoff_ends_, backoff_ends);
     ++counters_->moves_failed;
   }
   AnnounceFinished(std::move(decision));
-  ScheduleRound(now, kRoundAfterMove);
+  ScheduleRound(kRoundAfterMove);
 }
 
-void PlacementController::Retire(const ClockReading& now, StoreId store) {
-  Retirement& retiring = retiring_[store.value()];
-  if (retiring.asked || now.boot < retiring.retry_at) return;
-  retiring.asked = true;
+void PlacementController::StartRetirements() {
+  std::map<uint64_t, Retirement> before = std::exchange(retiring_, {});
+  for (const StoreId store : plan_.retire) {
+    Retirement& retiring = retiring_[store.value()] = before[store.value()];
+    if (retiring.asked || now().boot < retiring.retry_at) continue;
+    retiring.asked = true;
+    leader_tasks_.Spawn(Retire(store.value()));
+  }
+}
+
+Task<> PlacementController::Retire(uint64_t store) {
   storage::v1::MetaCommand command;
-  command.mutable_retire_store()->set_store_id(store.value());
-  meta_->Command(
-      now, command, /*repeatable=*/true, now.boot + kReadDuration,
-      [this, store, epoch = epoch_](const ClockReading& when, RangeAnswer answer,
-                                    storage::v1::MetaResult) {
-        if (epoch != epoch_ || !active_) return;
-        if (answer.response.outcome != Outcome::kOk) {
-          retiring_[store.value()] = {false, when.boot + kPlanAnyway, answer.response.message};
-          return;
-        }
-        retiring_.erase(store.value());
-        Decision decision;
-        decision.set_at_ms(static_cast<uint64_t>(when.wall_us / 1000));
-        decision.set_kind(type::v1::DECISION_KIND_REPLICAS);
-        decision.set_outcome(type::v1::DECISION_OUTCOME_DONE);
-        decision.set_store_id(dispatcher_->self().value());
-        decision.set_reason(absl::StrCat("store ", store.value(),
-                                         " was taken off the list for good; it was being "
-                                         "decommissioned and holds nothing any more"));
-        AnnounceFinished(std::move(decision));
-      });
+  command.mutable_retire_store()->set_store_id(store);
+  const auto result =
+      co_await meta_->Command(command, /*repeatable=*/true, now().boot + kReadDuration);
+  if (!result.ok()) {
+    retiring_[store] = {false, now().boot + kPlanAnyway, result.response.message};
+    co_return;
+  }
+  retiring_.erase(store);
+  Decision decision;
+  decision.set_at_ms(static_cast<uint64_t>(now().wall_us / 1000));
+  decision.set_kind(type::v1::DECISION_KIND_REPLICAS);
+  decision.set_outcome(type::v1::DECISION_OUTCOME_DONE);
+  decision.set_store_id(self_.value());
+  decision.set_reason(absl::StrCat("store ", store,
+                                   " was taken off the list for good; it was being "
+                                   "decommissioned and holds nothing any more"));
+  AnnounceFinished(std::move(decision));
 }
 
 void PlacementController::Announce(const Decision& decision) {
@@ -514,22 +404,22 @@ void PlacementController::AnnounceFinished(Decision decision) {
 
 std::optional<admin::v1::GetPlanResponse> PlacementController::Describe(
     const ClockReading& now) const {
-  if (!leads_) return std::nullopt;
+  if (!leads()) return std::nullopt;
   admin::v1::GetPlanResponse response;
-  response.set_controller_store_id(dispatcher_->self().value());
+  response.set_controller_store_id(self_.value());
   response.set_paused(paused_);
   for (const PlacementMove& move : plan_.moves) {
     if (!move.start) *response.add_planned() = DecisionOf(now, move);
   }
-  for (const auto& [id, running] : running_) *response.add_under_way() = running->decision;
+  for (const auto& [id, running] : running_) *response.add_under_way() = running.decision;
   for (const Decision& decision : done_) *response.add_done() = decision;
-  for (auto& status : view_.Statuses(now, options_.placement_rules.store_suspect_after)) {
+  for (auto& status : view_.Statuses(now, options_->placement_rules.store_suspect_after)) {
     *response.add_stores() = std::move(status);
   }
-  response.set_off(!options_.placement);
-  if (!options_.placement) {
+  response.set_off(!options_->placement);
+  if (!options_->placement) {
     response.add_obstacles(absl::StrCat(
-        "the node of store ", dispatcher_->self().value(),
+        "the node of store ", self_.value(),
         ", which leads the meta range, was started with --placement=false: nothing is moved"));
   } else if (!Ready(now)) {
     response.add_obstacles("the controller has just begun and waits for the stores to answer");

@@ -82,7 +82,7 @@ class PlacementTest : public ::testing::Test {
   }
 
   admin::v1::GetPlanResponse Plan(uint64_t node) {
-    const FakeCall call = cluster_.Call(node, Method::kGetPlan, admin::v1::GetPlanRequest());
+    const FakeCall call = cluster_.Call(node, Rpc::kClusterGetPlan, admin::v1::GetPlanRequest());
     EXPECT_TRUE(call.ok()) << call.result->message;
     return call.Body<admin::v1::GetPlanResponse>();
   }
@@ -91,7 +91,7 @@ class PlacementTest : public ::testing::Test {
   std::vector<type::v1::Decision> DecisionsOf(uint64_t node, uint64_t range) {
     admin::v1::DescribeRangeRequest request;
     request.set_range_id(range);
-    const FakeCall call = cluster_.Call(node, Method::kDescribeRange, request);
+    const FakeCall call = cluster_.Call(node, Rpc::kClusterDescribeRange, request);
     EXPECT_TRUE(call.ok()) << call.result->message;
     const auto report = call.Body<admin::v1::DescribeRangeResponse>();
     return {report.decisions().begin(), report.decisions().end()};
@@ -106,7 +106,7 @@ class PlacementTest : public ::testing::Test {
   void Pause(bool paused) {
     admin::v1::SetPlacementRequest request;
     request.set_paused(paused);
-    ASSERT_TRUE(cluster_.Call(3, Method::kSetPlacement, request).ok());
+    ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterSetPlacement, request).ok());
   }
 
   FakeCluster cluster_{4, WithPlacement(), 3};
@@ -171,7 +171,8 @@ TEST_F(PlacementTest, AStoreThatHasJustDiedGetsNoLeadershipAndIsNotFavouredWhenI
 }
 
 TEST_F(PlacementTest, DrainHandsLeadershipsOverAndTheControllerWithThem) {
-  ASSERT_TRUE(cluster_.Call(4, Method::kDrainStore, Want(1, type::v1::STORE_STATE_DRAINING)).ok());
+  ASSERT_TRUE(
+      cluster_.Call(4, Rpc::kClusterDrainStore, Want(1, type::v1::STORE_STATE_DRAINING)).ok());
   RunFor(seconds(20));
   EXPECT_NE(cluster_.Leader(1), 1u);
   EXPECT_NE(cluster_.Leader(2), 1u);
@@ -183,11 +184,12 @@ TEST_F(PlacementTest, DrainHandsLeadershipsOverAndTheControllerWithThem) {
 
 TEST_F(PlacementTest, DecommissionEmptiesTheStoreAndTakesItOffTheList) {
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(1, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(1, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(30));
   EXPECT_THAT(Members(1), ElementsAre(2, 3, 4));
   EXPECT_THAT(Members(2), ElementsAre(2, 3, 4));
-  const FakeCall call = cluster_.Call(2, Method::kListStores, admin::v1::ListStoresRequest());
+  const FakeCall call = cluster_.Call(2, Rpc::kClusterListStores, admin::v1::ListStoresRequest());
   ASSERT_TRUE(call.ok());
   EXPECT_THAT(call.Body<admin::v1::ListStoresResponse>().stores(), SizeIs(3));
 }
@@ -195,9 +197,10 @@ TEST_F(PlacementTest, DecommissionEmptiesTheStoreAndTakesItOffTheList) {
 TEST_F(PlacementTest, PausedItSaysWhatItWouldDo) {
   admin::v1::SetPlacementRequest pause;
   pause.set_paused(true);
-  ASSERT_TRUE(cluster_.Call(3, Method::kSetPlacement, pause).ok());
+  ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterSetPlacement, pause).ok());
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(10));
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 3));
   Lead(2);
@@ -208,7 +211,7 @@ TEST_F(PlacementTest, PausedItSaysWhatItWouldDo) {
   ASSERT_THAT(plan.planned(), SizeIs(2));
   EXPECT_THAT(plan.planned(0).reason(), HasSubstr("store 3 is being decommissioned"));
   pause.set_paused(false);
-  ASSERT_TRUE(cluster_.Call(3, Method::kSetPlacement, pause).ok());
+  ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterSetPlacement, pause).ok());
   RunFor(seconds(10));
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 4));
 }
@@ -216,7 +219,8 @@ TEST_F(PlacementTest, PausedItSaysWhatItWouldDo) {
 TEST_F(PlacementTest, ANewControllerGoesOnWithACopyThatWasBegun) {
   cluster_.copies_catch_up = false;
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(5));
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 3, 4));
   EXPECT_THAT(Plan(1).under_way(), SizeIs(2));
@@ -229,19 +233,20 @@ TEST_F(PlacementTest, ANewControllerGoesOnWithACopyThatWasBegun) {
 
 TEST_F(PlacementTest, RefusesToEmptyAStoreWhoseReplicasHaveNowhereToGo) {
   ASSERT_TRUE(
-      cluster_.Call(1, Method::kDrainStore, Want(4, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(1, Rpc::kClusterDrainStore, Want(4, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   const FakeCall call =
-      cluster_.Call(1, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING));
+      cluster_.Call(1, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING));
   ASSERT_FALSE(call.ok());
   EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(call.result->message, HasSubstr("2 stores would be left"));
 }
 
 TEST_F(PlacementTest, RefusesWhatIsNoStateAndNoStore) {
-  EXPECT_EQ(
-      cluster_.Call(1, Method::kDrainStore, Want(9, type::v1::STORE_STATE_DRAINING)).result->code,
-      absl::StatusCode::kNotFound);
-  EXPECT_EQ(cluster_.Call(1, Method::kDrainStore, Want(2, type::v1::STORE_STATE_UNSPECIFIED))
+  EXPECT_EQ(cluster_.Call(1, Rpc::kClusterDrainStore, Want(9, type::v1::STORE_STATE_DRAINING))
+                .result->code,
+            absl::StatusCode::kNotFound);
+  EXPECT_EQ(cluster_.Call(1, Rpc::kClusterDrainStore, Want(2, type::v1::STORE_STATE_UNSPECIFIED))
                 .result->code,
             absl::StatusCode::kInvalidArgument);
 }
@@ -249,7 +254,8 @@ TEST_F(PlacementTest, RefusesWhatIsNoStateAndNoStore) {
 TEST_F(PlacementTest, ARangeWhoseMoveFailsRestsAndTheReasonIsShown) {
   // Each of two ranges gives up after ten refusals.
   cluster_.handovers_to_refuse = 20;
-  ASSERT_TRUE(cluster_.Call(4, Method::kDrainStore, Want(1, type::v1::STORE_STATE_DRAINING)).ok());
+  ASSERT_TRUE(
+      cluster_.Call(4, Rpc::kClusterDrainStore, Want(1, type::v1::STORE_STATE_DRAINING)).ok());
   std::string reason;
   for (int i = 0; i < 100 && reason.empty(); ++i) {
     RunFor(milliseconds(100));
@@ -285,10 +291,12 @@ TEST_F(PlacementTest, WhatIsLedOutOfTheControllersReachIsMovedThroughOthers) {
   Cut(1, 3);
   RunFor(seconds(5));
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(2, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(2, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(30));
   EXPECT_THAT(Members(2), ElementsAre(1, 3, 4)) << "store 3 leads it";
-  ASSERT_TRUE(cluster_.Call(2, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DRAINING)).ok());
+  ASSERT_TRUE(
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DRAINING)).ok());
   RunFor(seconds(30));
   EXPECT_NE(cluster_.Leader(2), 3u);
   ASSERT_EQ(cluster_.Leader(1), 1u) << "the controller is where it was";
@@ -307,7 +315,8 @@ TEST_F(PlacementTest, AStoreThatMayNotBeTakenOffTheListYetIsAnObstacle) {
   cluster_.TellObservers(2);
   RunFor(seconds(1));
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(4, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(4, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(5));
   const admin::v1::GetPlanResponse waits = Plan(2);
   ASSERT_EQ(waits.obstacles_size(), 1) << waits.ShortDebugString();
@@ -518,12 +527,12 @@ TEST_F(PlacementTest, TheOptionsOfMoreCollectionsThanAPageCount) {
   last.set_name("last");
   last.set_type(type::v1::COLLECTION_TYPE_KV);
   last.mutable_options()->set_replication_factor(1);
-  const FakeCall created = cluster_.Call(1, Method::kCreateCollection, last);
+  const FakeCall created = cluster_.Call(1, Rpc::kCollectionCreateCollection, last);
   ASSERT_TRUE(created.ok()) << created.result->message;
   RunFor(seconds(30));
   const uint64_t id = created.Body<admin::v1::CreateCollectionResponse>().collection().id();
   EXPECT_THAT(Members(id), SizeIs(1));
-  const FakeCall status = cluster_.Call(2, Method::kGetStatus, admin::v1::GetStatusRequest());
+  const FakeCall status = cluster_.Call(2, Rpc::kClusterGetStatus, admin::v1::GetStatusRequest());
   EXPECT_EQ(status.Body<admin::v1::GetStatusResponse>().collections(), 1002u);
 }
 
@@ -531,7 +540,8 @@ TEST_F(PlacementTest, AMoveOfARangeWhoseLeaderFallsSilentGivesItsPlaceUp) {
   cluster_.SetLeader(2, 2);
   cluster_.copies_catch_up = false;
   ASSERT_TRUE(
-      cluster_.Call(1, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(1, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(5));
   ASSERT_THAT(Plan(1).under_way(), SizeIs(2));
   Silence(2);
@@ -550,7 +560,8 @@ TEST_F(PlacementTest, AMoveOfARangeWhoseLeaderFallsSilentGivesItsPlaceUp) {
 TEST_F(PlacementTest, AReplicaThatLagsHoldsOthersBackAndNotItself) {
   cluster_.lagging[2] = 2;
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(10));
   EXPECT_THAT(Members(2), Contains(3));
   EXPECT_THAT(Plan(1).obstacles(), Contains(HasSubstr("which lags behind")));
@@ -562,7 +573,8 @@ TEST_F(PlacementTest, AReplicaThatLagsHoldsOthersBackAndNotItself) {
 TEST_F(PlacementTest, WhatItDecidesIsShownWhereARangeIsDescribedAndInTheLog) {
   cluster_.SetLeader(2, 2);
   ASSERT_TRUE(
-      cluster_.Call(2, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING)).ok());
+      cluster_.Call(2, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING))
+          .ok());
   RunFor(seconds(10));
   ASSERT_THAT(Members(2), ElementsAre(1, 2, 4));
   ASSERT_EQ(cluster_.Leader(2), 2u) << "another store than the one that decides";
@@ -571,7 +583,7 @@ TEST_F(PlacementTest, WhatItDecidesIsShownWhereARangeIsDescribedAndInTheLog) {
            one.outcome() == type::v1::DECISION_OUTCOME_DONE;
   };
   EXPECT_THAT(DecisionsOf(4, 2), Contains(ResultOf(moved, true)));
-  const FakeCall loads = cluster_.Call(4, Method::kListLoads, admin::v1::ListLoadsRequest());
+  const FakeCall loads = cluster_.Call(4, Rpc::kClusterListLoads, admin::v1::ListLoadsRequest());
   EXPECT_THAT(loads.Body<admin::v1::ListLoadsResponse>().decisions(),
               Contains(ResultOf(moved, true)));
 }
@@ -580,7 +592,7 @@ TEST_F(PlacementTest, ADropWhoseCallerIsGoneIsGoneOnWith) {
   admin::v1::CreateCollectionRequest create;
   create.set_name("orders");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
-  ASSERT_TRUE(cluster_.Call(1, Method::kCreateCollection, create).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kCollectionCreateCollection, create).ok());
   storage::v1::MetaCommand drop;
   drop.mutable_drop_collection()->set_collection_id(3);
   cluster_.ApplyToMeta(drop);
@@ -590,14 +602,14 @@ TEST_F(PlacementTest, ADropWhoseCallerIsGoneIsGoneOnWith) {
   EXPECT_TRUE(cluster_.RangeOf(client::KeyPrefix(3))->dropped());
   admin::v1::GetCollectionRequest get;
   get.set_name("orders");
-  EXPECT_EQ(cluster_.Call(2, Method::kGetCollection, get).result->code,
+  EXPECT_EQ(cluster_.Call(2, Rpc::kCollectionGetCollection, get).result->code,
             absl::StatusCode::kNotFound);
 }
 
 TEST_F(PlacementTest, WhoDrainsIsToldThatNothingMoves) {
   const auto obstacles = [this] {
     const FakeCall call =
-        cluster_.Call(4, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DRAINING));
+        cluster_.Call(4, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DRAINING));
     EXPECT_TRUE(call.ok());
     return call.Body<admin::v1::DrainStoreResponse>().obstacles();
   };
@@ -609,9 +621,10 @@ TEST_F(PlacementTest, WhoDrainsIsToldThatNothingMoves) {
 }
 
 TEST_F(PlacementTest, AStoreThatDrainsIsNoHomeForReplicas) {
-  ASSERT_TRUE(cluster_.Call(1, Method::kDrainStore, Want(4, type::v1::STORE_STATE_DRAINING)).ok());
+  ASSERT_TRUE(
+      cluster_.Call(1, Rpc::kClusterDrainStore, Want(4, type::v1::STORE_STATE_DRAINING)).ok());
   const FakeCall call =
-      cluster_.Call(1, Method::kDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING));
+      cluster_.Call(1, Rpc::kClusterDrainStore, Want(3, type::v1::STORE_STATE_DECOMMISSIONING));
   ASSERT_FALSE(call.ok());
   EXPECT_THAT(call.result->message, HasSubstr("2 stores would be left"));
 }
@@ -630,7 +643,7 @@ TEST(PlacementImpatient, StoresThatAnswerAreNotSuspected) {
     }
     cluster.Advance(milliseconds(50));
     if (i % 20 != 0) continue;
-    const FakeCall call = cluster.Call(1, Method::kGetPlan, admin::v1::GetPlanRequest());
+    const FakeCall call = cluster.Call(1, Rpc::kClusterGetPlan, admin::v1::GetPlanRequest());
     if (!call.ok()) continue;  // The meta range has just been handed over.
     ++looks;
     const auto plan = call.Body<admin::v1::GetPlanResponse>();
@@ -646,13 +659,13 @@ TEST(PlacementOff, MovesNothingAndSaysSo) {
     cluster.front(node).OnLeader(RangeId(1), StoreId(1));
   }
   const FakeCall drain =
-      cluster.Call(4, Method::kDrainStore, Want(1, type::v1::STORE_STATE_DRAINING));
+      cluster.Call(4, Rpc::kClusterDrainStore, Want(1, type::v1::STORE_STATE_DRAINING));
   ASSERT_TRUE(drain.ok());
   EXPECT_THAT(drain.Body<admin::v1::DrainStoreResponse>().obstacles(),
               ElementsAre(HasSubstr("--placement=false")));
   for (int i = 0; i < 100; ++i) cluster.Advance(milliseconds(100));
   EXPECT_EQ(cluster.Leader(2), 1u);
-  const FakeCall call = cluster.Call(2, Method::kGetPlan, admin::v1::GetPlanRequest());
+  const FakeCall call = cluster.Call(2, Rpc::kClusterGetPlan, admin::v1::GetPlanRequest());
   ASSERT_TRUE(call.ok());
   EXPECT_THAT(call.Body<admin::v1::GetPlanResponse>().obstacles(0), HasSubstr("--placement=false"));
 }

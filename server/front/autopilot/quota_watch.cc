@@ -4,18 +4,16 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <string>
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "client/route/full_key.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/calls/items.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {
-
-using range::Outcome;
 
 constexpr Duration kStepDuration = std::chrono::seconds(5);
 // These reads cover about half a million small rows.
@@ -28,122 +26,110 @@ bool IsNearQuota(uint64_t bytes, uint64_t quota) { return bytes > quota - quota 
 
 }  // namespace
 
-void QuotaWatch::OnLeader(RangeId range, StoreId leader) {
-  if (range.value() == client::kMetaRangeId) leads_ = leader == items_->dispatcher().self();
-}
-
-bool QuotaWatch::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  Tick(now);
-  return true;
-}
-
 std::vector<uint64_t> QuotaWatch::ListNearQuota() const {
   std::vector<uint64_t> ids;
   for (const auto& [id, watched] : watched_) {
-    if (leads_ && watched.is_near) ids.push_back(id);
+    if (leads() && watched.is_near) ids.push_back(id);
   }
   return ids;
 }
 
-void QuotaWatch::Tick(const ClockReading& now) {
-  ticking_ = leads_;
-  if (!leads_) return;
-  std::map<uint64_t, Watched> before = std::exchange(watched_, {});
-  for (const Collection& collection : items_->router().Collections()) {
-    if (collection.options().quota_bytes() == 0) continue;
-    Watched& watched = watched_[collection.id()] = before[collection.id()];
-    if (now.boot < watched.due) continue;
-    watched.due = Instant::max();
-    Measure(now, collection, 0,
-            [this, collection](const ClockReading& when, const Tally& estimate) {
-              OnEstimate(when, collection, estimate);
-            });
+Task<> QuotaWatch::Lead() {
+  while (true) {
+    StartDueMeasurements();
+    co_await Sleep(options_->quota_period);
   }
-  items_->dispatcher().After(now, items_->options().quota_period,
-                             [this](const ClockReading& when) { Tick(when); });
 }
 
-void QuotaWatch::Measure(const ClockReading& now, const Collection& collection, uint64_t counts_max,
-                         Tallied then) {
-  const auto tally = std::make_shared<Tally>();
+void QuotaWatch::StartDueMeasurements() {
+  std::map<uint64_t, Watched> before = std::exchange(watched_, {});
+  for (const Collection& collection : router_->Collections()) {
+    if (collection.options().quota_bytes() == 0) continue;
+    Watched& watched = watched_[collection.id()] = before[collection.id()];
+    if (now().boot < watched.due) continue;
+    watched.due = Instant::max();
+    // A measurement outlives the leadership, because only its end makes the next one due.
+    tasks_.Spawn(Measure(collection));
+  }
+}
+
+Task<> QuotaWatch::Measure(Collection collection) {
   const uint64_t id = collection.id();
-  ItemWalk walk;
-  walk.call = [tally, id, counts_max](const ClockReading& when, const std::string& from) {
-    storage::v1::SurveyRead read;
-    read.set_key(from);
-    if (tally->reads++ < counts_max) {
-      read.set_count(true);
-    } else {
-      read.set_estimate(true);
-    }
-    return ItemRead(kv::Operation::kSurvey, id, from, absl::Cord(read.SerializeAsString()),
-                    when.boot + kStepDuration);
-  };
-  walk.step = [tally](const ClockReading&, RangeAnswer answer) {
-    const auto result = DecodeRangeAnswer<storage::v1::SurveyResult>(&answer);
-    tally->bytes += result.bytes();
-    tally->floors += result.floor();
-    return ItemWalk::Step{false, result.key()};
-  };
-  walk.done = [this, tally, id, then = std::move(then)](const ClockReading& when,
-                                                        const RangeAnswer& answer) {
-    if (answer.response.outcome == Outcome::kOk) return then(when, *tally);
-    watched_[id].due = when.boot;
-  };
-  items_->Walk(now, std::move(walk));
+  const uint64_t quota = collection.options().quota_bytes();
+  const std::optional<Tally> size = co_await FindSize(collection);
+  if (!size.has_value()) {
+    watched_[id].due = now().boot;
+    co_return;
+  }
+  const bool exceeded = size->bytes > quota;
+  watched_[id].is_near = !exceeded && IsNearQuota(size->bytes, quota);
+  const Instant due =
+      now().boot + options_->quota_period * static_cast<int64_t>(size->reads / kReadsPerPeriod);
+  if (exceeded != collection.over_quota()) {
+    storage::v1::MetaCommand command;
+    command.mutable_judge_quota()->set_collection_id(id);
+    command.mutable_judge_quota()->set_quota_bytes(quota);
+    command.mutable_judge_quota()->set_exceeded(exceeded);
+    const auto result =
+        co_await meta_->Command(command, /*repeatable=*/true, now().boot + kStepDuration);
+    storage::v1::MetaQueryResult learnt;
+    if (result->has_collection()) *learnt.add_collections() = result->collection();
+    meta_->Learn(learnt);
+  }
+  watched_[id].due = due;
 }
 
 // The estimate includes deleted rows until they are compacted, which may be never. So it can only
 // acquit. That of a keyspace is exact, so a sweep lifts the refusal within one period.
-void QuotaWatch::OnEstimate(const ClockReading& now, const Collection& collection,
-                            const Tally& estimate) {
+Task<std::optional<QuotaWatch::Tally>> QuotaWatch::FindSize(Collection collection) {
+  const uint64_t id = collection.id();
   const uint64_t quota = collection.options().quota_bytes();
-  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD || !IsNearQuota(estimate.bytes, quota)) {
-    return Judge(now, collection, estimate.bytes, estimate.reads);
+  std::optional<Tally> estimate = co_await Survey(id, /*counts_max=*/0);
+  if (!estimate.has_value() || collection.type() == type::v1::COLLECTION_TYPE_ETCD ||
+      !IsNearQuota(estimate->bytes, quota)) {
+    co_return estimate;
   }
-  const auto state = std::make_tuple(quota, estimate.bytes, estimate.floors);
-  const Watched& last = watched_[collection.id()];
+
+  const auto state = std::make_tuple(quota, estimate->bytes, estimate->floors);
+  const Watched last = watched_[id];
   // A count for the warning must not delay an acquittal.
   const bool count_can_wait =
-      estimate.bytes <= quota && (collection.over_quota() || now.boot < last.recount_at);
+      estimate->bytes <= quota && (collection.over_quota() || now().boot < last.recount_at);
   if (last.counted_for == state || count_can_wait) {
-    return Judge(now, collection, std::min(estimate.bytes, last.counted_bytes), estimate.reads);
+    estimate->bytes = std::min(estimate->bytes, last.counted_bytes);
+    co_return estimate;
   }
-  Measure(now, collection, kCountsMax,
-          [this, collection, estimate, state](const ClockReading& when, const Tally& count) {
-            Watched& watched = watched_[collection.id()];
-            watched.counted_for = state;
-            watched.counted_bytes = count.bytes;
-            watched.recount_at =
-                when.boot + items_->options().quota_period * kPeriodsPerWarningCount;
-            Judge(when, collection, std::min(estimate.bytes, count.bytes), count.reads);
-          });
+
+  std::optional<Tally> count = co_await Survey(id, kCountsMax);
+  if (!count.has_value()) co_return std::nullopt;
+  Watched& watched = watched_[id];
+  watched.counted_for = state;
+  watched.counted_bytes = count->bytes;
+  watched.recount_at = now().boot + options_->quota_period * kPeriodsPerWarningCount;
+  count->bytes = std::min(estimate->bytes, count->bytes);
+  co_return count;
 }
 
-void QuotaWatch::Judge(const ClockReading& now, const Collection& collection, uint64_t bytes,
-                       uint64_t reads) {
-  const uint64_t id = collection.id();
-  const bool exceeded = bytes > collection.options().quota_bytes();
-  watched_[id].is_near = !exceeded && IsNearQuota(bytes, collection.options().quota_bytes());
-  const Instant due =
-      now.boot + items_->options().quota_period * static_cast<int64_t>(reads / kReadsPerPeriod);
-  if (exceeded == collection.over_quota()) {
-    watched_[id].due = due;
-    return;
+Task<std::optional<QuotaWatch::Tally>> QuotaWatch::Survey(uint64_t collection,
+                                                          uint64_t counts_max) {
+  Tally tally;
+  for (std::optional<std::string> from = ""; from.has_value();) {
+    storage::v1::SurveyRead read;
+    read.set_key(*from);
+    if (tally.reads++ < counts_max) {
+      read.set_count(true);
+    } else {
+      read.set_estimate(true);
+    }
+    RangeCall call = ItemRead(kv::Operation::kSurvey, collection, *from,
+                              absl::Cord(read.SerializeAsString()), now().boot + kStepDuration);
+    const auto result = co_await dispatcher_->Ask<storage::v1::SurveyResult>(std::move(call));
+    if (!result.ok()) co_return std::nullopt;
+    tally.bytes += result->bytes();
+    tally.floors += result->floor();
+    from = NextItemKey(result, result->key(), /*end=*/"");
   }
-  storage::v1::MetaCommand command;
-  command.mutable_judge_quota()->set_collection_id(id);
-  command.mutable_judge_quota()->set_quota_bytes(collection.options().quota_bytes());
-  command.mutable_judge_quota()->set_exceeded(exceeded);
-  auto on_result = [this, id, due](const ClockReading&, const RangeAnswer&,
-                                   const storage::v1::MetaResult& result) {
-    watched_[id].due = due;
-    storage::v1::MetaQueryResult learnt;
-    if (result.has_collection()) *learnt.add_collections() = result.collection();
-    items_->meta().Learn(learnt);
-  };
-  items_->meta().Command(now, command, /*repeatable=*/true, now.boot + kStepDuration, on_result);
+  co_return tally;
 }
 
 }  // namespace rasputin::server

@@ -7,26 +7,20 @@
 #define RASPUTIN_SERVER_FRONT_AUTOPILOT_QUOTA_WATCH_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
+#include <optional>
 #include <tuple>
 #include <vector>
 
 #include "rasputin/type/v1/collection.pb.h"
-#include "server/front/calls/items.h"
+#include "server/front/autopilot/meta_leader_part.h"
 
 namespace rasputin::server {
 
-class QuotaWatch {
+class QuotaWatch : public MetaLeaderPart {
  public:
-  explicit QuotaWatch(Items* items) : items_(items) {}
+  using MetaLeaderPart::MetaLeaderPart;
 
-  // Takes the event of range::Observer. It may be called within the store's turn.
-  void OnLeader(RangeId range, StoreId leader);
-
-  // Starts watching after a change of leadership, and returns whether it did.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return leads_ && !ticking_; }
   // Lists the collections that use more than 80% of their quota without exceeding it. The list is
   // empty unless this store leads the meta range.
   std::vector<uint64_t> ListNearQuota() const;
@@ -47,19 +41,16 @@ class QuotaWatch {
     Instant recount_at = Instant::min();  // A mere warning is worth no new count before this.
     bool is_near = false;
   };
-  using Tallied = std::function<void(const ClockReading& now, const Tally& tally)>;
 
-  void Tick(const ClockReading& now);
-  // Counts rows with the first `counts_max` reads, and estimates the rest. A failure leaves the
-  // verdict as it is, and `then` is not called.
-  void Measure(const ClockReading& now, const Collection& collection, uint64_t counts_max,
-               Tallied then);
-  void OnEstimate(const ClockReading& now, const Collection& collection, const Tally& estimate);
-  void Judge(const ClockReading& now, const Collection& collection, uint64_t bytes, uint64_t reads);
+  Task<> Lead() override;
+  void StartDueMeasurements();
+  // A failure leaves the verdict as it is.
+  Task<> Measure(Collection collection);
+  // Returns the figures by which the collection is judged, or nullopt after a failure.
+  Task<std::optional<Tally>> FindSize(Collection collection);
+  // Counts rows with the first `counts_max` reads, and estimates the rest.
+  Task<std::optional<Tally>> Survey(uint64_t collection, uint64_t counts_max);
 
-  Items* const items_;
-  bool leads_ = false;
-  bool ticking_ = false;
   std::map<uint64_t, Watched> watched_;  // By collection.
 };
 

@@ -39,21 +39,21 @@ admin::v1::SplitRangeRequest SplitAt(const std::string& key) {
 TEST(CreateCollection, GivesTheCollectionARangeOfItsOwnThatEveryNodeServes) {
   FakeCluster cluster;
   cluster.SetLeader(2, 2);
-  const FakeCall call = cluster.Call(3, Method::kCreateCollection, Create("orders"));
+  const FakeCall call = cluster.Call(3, Rpc::kCollectionCreateCollection, Create("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto collection = call.Body<admin::v1::CreateCollectionResponse>().collection();
   EXPECT_TRUE(collection.ready());
   EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(collection.id()))->collection_id(), collection.id());
   for (uint64_t store = 1; store <= 3; ++store) {
-    EXPECT_TRUE(cluster.Call(store, Method::kSet, SetIn("orders", "k")).ok());
-    EXPECT_TRUE(cluster.Call(store, Method::kSet, SetIn("", "k")).ok());
+    EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("orders", "k")).ok());
+    EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("", "k")).ok());
   }
 }
 
 TEST(CreateCollection, RepeatedAnywhereGivesTheSameCollection) {
   FakeCluster cluster;
-  const FakeCall first = cluster.Call(1, Method::kCreateCollection, Create("orders"));
-  const FakeCall again = cluster.Call(2, Method::kCreateCollection, Create("orders"));
+  const FakeCall first = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"));
+  const FakeCall again = cluster.Call(2, Rpc::kCollectionCreateCollection, Create("orders"));
   ASSERT_TRUE(again.ok()) << again.result->message;
   EXPECT_EQ(first.result->body, again.result->body);
   EXPECT_EQ(cluster.RangeCount(), 3u);
@@ -63,7 +63,7 @@ TEST(CreateCollection, OfSeveralAtOnceGivesEachItsRange) {
   FakeCluster cluster;
   FakeCall calls[6];
   for (uint64_t i = 0; i < 6; ++i) {
-    cluster.Start(i % 3 + 1, Method::kCreateCollection,
+    cluster.Start(i % 3 + 1, Rpc::kCollectionCreateCollection,
                   Create("c" + std::to_string(i)).SerializeAsString(), &calls[i]);
   }
   for (auto& call : calls) cluster.RunUntilDone(call);
@@ -80,16 +80,16 @@ class CreationCrash : public ::testing::TestWithParam<int> {};
 TEST_P(CreationCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   FakeCluster cluster;
   // Node 3 leads nothing, so every step is a message.
-  cluster.CrashDuring(3, Method::kCreateCollection, Create("orders").SerializeAsString(),
+  cluster.CrashDuring(3, Rpc::kCollectionCreateCollection, Create("orders").SerializeAsString(),
                       GetParam());
 
-  const FakeCall call = cluster.Call(2, Method::kCreateCollection, Create("orders"));
+  const FakeCall call = cluster.Call(2, Rpc::kCollectionCreateCollection, Create("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto collection = call.Body<admin::v1::CreateCollectionResponse>().collection();
   EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(collection.id()))->collection_id(), collection.id());
   EXPECT_EQ(cluster.RangeCount(), 3u);
   for (uint64_t store = 1; store <= 3; ++store) {
-    EXPECT_TRUE(cluster.Call(store, Method::kSet, SetIn("orders", "k")).ok());
+    EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("orders", "k")).ok());
   }
 }
 
@@ -99,26 +99,26 @@ INSTANTIATE_TEST_SUITE_P(AfterStep, CreationCrash, ::testing::Range(1, 6));
 TEST(CreateCollection, RefusesBadNamesAndTypes) {
   FakeCluster cluster;
   for (const std::string& name : {std::string(), std::string("a b"), std::string(129, 'x')}) {
-    EXPECT_EQ(cluster.Call(1, Method::kCreateCollection, Create(name)).result->code,
+    EXPECT_EQ(cluster.Call(1, Rpc::kCollectionCreateCollection, Create(name)).result->code,
               absl::StatusCode::kInvalidArgument);
   }
   admin::v1::CreateCollectionRequest untyped;
   untyped.set_name("orders");
-  EXPECT_EQ(cluster.Call(1, Method::kCreateCollection, untyped).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionCreateCollection, untyped).result->code,
             absl::StatusCode::kInvalidArgument);
 }
 
 // A condition that this version does not know must not be passed over.
 TEST(DropCollection, WithAFieldThatIsUnknownDropsNothing) {
   FakeCluster cluster;
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   admin::v1::DropCollectionRequest request;
   request.set_name("orders");
   request.GetReflection()->MutableUnknownFields(&request)->AddVarint(77, 1);
-  const FakeCall refused = cluster.Call(1, Method::kDropCollection, request);
+  const FakeCall refused = cluster.Call(1, Rpc::kCollectionDropCollection, request);
   EXPECT_EQ(refused.result->code, absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(refused.Detail().reason(), rasputin::v1::ERROR_REASON_INVALID_ARGUMENT);
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, SetIn("orders", "k")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, SetIn("orders", "k")).ok());
 }
 
 TEST(CreateCollection, WithAnUnknownOptionCreatesNothing) {
@@ -126,17 +126,17 @@ TEST(CreateCollection, WithAnUnknownOptionCreatesNothing) {
   admin::v1::CreateCollectionRequest request = Create("orders");
   auto* options = request.mutable_options();
   options->GetReflection()->MutableUnknownFields(options)->AddVarint(77, 1);
-  EXPECT_EQ(cluster.Call(1, Method::kCreateCollection, request).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionCreateCollection, request).result->code,
             absl::StatusCode::kInvalidArgument);
-  EXPECT_EQ(cluster.Call(1, Method::kSet, SetIn("orders", "k")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kKvSet, SetIn("orders", "k")).result->code,
             absl::StatusCode::kNotFound);
 }
 
 TEST(ListCollections, NamesTheDefaultAndTheNewOnes) {
   FakeCluster cluster;
-  cluster.Call(1, Method::kCreateCollection, Create("orders"));
+  cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"));
   const FakeCall call =
-      cluster.Call(3, Method::kListCollections, admin::v1::ListCollectionsRequest());
+      cluster.Call(3, Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest());
   const auto response = call.Body<admin::v1::ListCollectionsResponse>();
   ASSERT_EQ(response.collections_size(), 2);
   EXPECT_EQ(response.collections(0).name(), "default");
@@ -147,14 +147,14 @@ TEST(GetCollection, SaysNotFoundForAnUnknownName) {
   FakeCluster cluster;
   admin::v1::GetCollectionRequest request;
   request.set_name("nowhere");
-  EXPECT_EQ(cluster.Call(1, Method::kGetCollection, request).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionGetCollection, request).result->code,
             absl::StatusCode::kNotFound);
 }
 
 TEST(SplitRange, MakesTheKeyBeginARangeAndTheDirectoryKnowIt) {
   FakeCluster cluster;
   cluster.SetLeader(2, 3);
-  const FakeCall call = cluster.Call(1, Method::kSplitRange, SplitAt("m"));
+  const FakeCall call = cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("m"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto response = call.Body<admin::v1::SplitRangeResponse>();
   EXPECT_EQ(response.left().end_key(), client::FullKey(2, "m"));
@@ -166,8 +166,8 @@ TEST(SplitRange, MakesTheKeyBeginARangeAndTheDirectoryKnowIt) {
 
 TEST(SplitRange, AtTheStartOfARangeSucceedsWithoutASplit) {
   FakeCluster cluster;
-  const auto first = cluster.Call(1, Method::kSplitRange, SplitAt("m"));
-  const auto again = cluster.Call(3, Method::kSplitRange, SplitAt("m"));
+  const auto first = cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("m"));
+  const auto again = cluster.Call(3, Rpc::kClusterSplitRange, SplitAt("m"));
   ASSERT_TRUE(again.ok()) << again.result->message;
   EXPECT_EQ(again.Body<admin::v1::SplitRangeResponse>().right().range_id(),
             first.Body<admin::v1::SplitRangeResponse>().right().range_id());
@@ -177,7 +177,7 @@ TEST(SplitRange, AtTheStartOfARangeSucceedsWithoutASplit) {
 TEST(SplitRange, SixteenTimesGivesSixteenDistinctRangesFromOneBlockOfIds) {
   FakeCluster cluster;
   for (char c = 'b'; c <= 'p'; ++c) {
-    ASSERT_TRUE(cluster.Call(2, Method::kSplitRange, SplitAt(std::string(1, c))).ok());
+    ASSERT_TRUE(cluster.Call(2, Rpc::kClusterSplitRange, SplitAt(std::string(1, c))).ok());
   }
   admin::v1::ListRangesRequest request;
   request.set_collection("default");
@@ -185,7 +185,7 @@ TEST(SplitRange, SixteenTimesGivesSixteenDistinctRangesFromOneBlockOfIds) {
   std::string previous_end = client::KeyPrefix(2);
   int ranges = 0;
   do {
-    const FakeCall call = cluster.Call(1, Method::kListRanges, request);
+    const FakeCall call = cluster.Call(1, Rpc::kDirectoryListRanges, request);
     ASSERT_TRUE(call.ok());
     const auto response = call.Body<admin::v1::ListRangesResponse>();
     for (const auto& route : response.routes()) {
@@ -207,7 +207,7 @@ TEST(LookupRange, NamesTheRangeItsLeaderAndTheAddressesOfItsStores) {
   admin::v1::LookupRangeRequest request;
   request.set_key("k");
   const auto response =
-      cluster.Call(1, Method::kLookupRange, request).Body<admin::v1::LookupRangeResponse>();
+      cluster.Call(1, Rpc::kDirectoryLookupRange, request).Body<admin::v1::LookupRangeResponse>();
   EXPECT_EQ(response.route().range().range_id(), 2u);
   EXPECT_EQ(response.route().leader_store_id(), 3u);
   ASSERT_EQ(response.stores_size(), 3);
@@ -216,13 +216,13 @@ TEST(LookupRange, NamesTheRangeItsLeaderAndTheAddressesOfItsStores) {
 
 TEST(ListRanges, NamesTheLeaderOfARangeThatNobodyUses) {
   FakeCluster cluster;
-  const uint64_t unused = cluster.Call(2, Method::kSplitRange, SplitAt("m"))
+  const uint64_t unused = cluster.Call(2, Rpc::kClusterSplitRange, SplitAt("m"))
                               .Body<admin::v1::SplitRangeResponse>()
                               .right()
                               .range_id();
   cluster.SetLeader(unused, 3);
   cluster.RestartFront(1);
-  const auto list = cluster.Call(1, Method::kListRanges, admin::v1::ListRangesRequest())
+  const auto list = cluster.Call(1, Rpc::kDirectoryListRanges, admin::v1::ListRangesRequest())
                         .Body<admin::v1::ListRangesResponse>();
   ASSERT_EQ(list.routes_size(), 3);
   EXPECT_EQ(list.routes(2).range().range_id(), unused);
@@ -231,12 +231,12 @@ TEST(ListRanges, NamesTheLeaderOfARangeThatNobodyUses) {
 
 TEST(ListRanges, AsksLeadersForNoMoreThanWhoTheyAre) {
   FakeCluster cluster;
-  cluster.Call(1, Method::kListRanges, admin::v1::ListRangesRequest());
+  cluster.Call(1, Rpc::kDirectoryListRanges, admin::v1::ListRangesRequest());
   EXPECT_EQ(cluster.described, 0);
   EXPECT_EQ(cluster.described_briefly, 2);
   admin::v1::DescribeRangeRequest request;
   request.set_range_id(2);
-  cluster.Call(3, Method::kDescribeRange, request);
+  cluster.Call(3, Rpc::kClusterDescribeRange, request);
   EXPECT_EQ(cluster.described, 1);
   EXPECT_EQ(cluster.described_briefly, 2);
 }
@@ -246,7 +246,7 @@ TEST(ListRanges, NamesNoLeaderThatHasLostItsRange) {
   cluster.SetLeader(2, 3);
   cluster.front(1).OnLeader(RangeId(2), StoreId(3));
   cluster.SetLeader(2, 0);
-  const auto list = cluster.Call(1, Method::kListRanges, admin::v1::ListRangesRequest())
+  const auto list = cluster.Call(1, Rpc::kDirectoryListRanges, admin::v1::ListRangesRequest())
                         .Body<admin::v1::ListRangesResponse>();
   ASSERT_EQ(list.routes_size(), 2);
   EXPECT_EQ(list.routes(0).leader_store_id(), 1u);
@@ -270,7 +270,7 @@ TEST(ListRanges, OfLongKeysEndsAPageBeforeClientsRefuseIt) {
   uint64_t ranges = 0;
   std::string end;
   do {
-    const FakeCall call = cluster.Call(1, Method::kListRanges, request);
+    const FakeCall call = cluster.Call(1, Rpc::kDirectoryListRanges, request);
     ASSERT_TRUE(call.ok()) << call.result->message;
     EXPECT_LT(call.result->body.size(), kClientBytesMax);
     const auto response = call.Body<admin::v1::ListRangesResponse>();
@@ -285,7 +285,7 @@ TEST(ListRanges, OfLongKeysEndsAPageBeforeClientsRefuseIt) {
 
   admin::v1::ListLoadsRequest loads;
   loads.set_limit(1000);
-  const FakeCall call = cluster.Call(1, Method::kListLoads, loads);
+  const FakeCall call = cluster.Call(1, Rpc::kClusterListLoads, loads);
   EXPECT_LT(call.result->body.size(), kClientBytesMax);
   EXPECT_GT(call.Body<admin::v1::ListLoadsResponse>().ranges_size(), 100);
 }
@@ -296,13 +296,13 @@ TEST(DescribeRange, IsAnsweredByTheLeaderWhoeverIsAsked) {
   admin::v1::DescribeRangeRequest request;
   request.set_range_id(2);
   for (uint64_t store = 1; store <= 3; ++store) {
-    const auto response = cluster.Call(store, Method::kDescribeRange, request)
+    const auto response = cluster.Call(store, Rpc::kClusterDescribeRange, request)
                               .Body<admin::v1::DescribeRangeResponse>();
     EXPECT_EQ(response.store_id(), 3u);
     EXPECT_TRUE(response.serving());
   }
   request.set_range_id(12345);
-  EXPECT_EQ(cluster.Call(1, Method::kDescribeRange, request).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kClusterDescribeRange, request).result->code,
             absl::StatusCode::kNotFound);
 }
 
@@ -317,7 +317,7 @@ TEST(DescribeRange, SaysWhatTheLeaderMeasured) {
   admin::v1::DescribeRangeRequest request;
   request.set_range_id(2);
   const auto response =
-      cluster.Call(1, Method::kDescribeRange, request).Body<admin::v1::DescribeRangeResponse>();
+      cluster.Call(1, Rpc::kClusterDescribeRange, request).Body<admin::v1::DescribeRangeResponse>();
   EXPECT_EQ(response.load().range_id(), 2u);
   EXPECT_EQ(response.load().reads_per_second(), 70);
   EXPECT_EQ(response.approximate_bytes(), 4096u);
@@ -332,12 +332,12 @@ TEST(TransferLease, AnswersWhenTheTargetLeads) {
   request.set_range_id(2);
   for (const uint64_t target : {3, 2, 2, 1}) {
     request.set_target_store_id(target);
-    const FakeCall call = cluster.Call(2, Method::kTransferLease, request);
+    const FakeCall call = cluster.Call(2, Rpc::kClusterTransferLease, request);
     ASSERT_TRUE(call.ok()) << call.result->message;
     EXPECT_EQ(cluster.Leader(2), target);
   }
   request.set_target_store_id(9);
-  EXPECT_EQ(cluster.Call(2, Method::kTransferLease, request).result->code,
+  EXPECT_EQ(cluster.Call(2, Rpc::kClusterTransferLease, request).result->code,
             absl::StatusCode::kFailedPrecondition);
 }
 
@@ -347,11 +347,11 @@ TEST(TransferLease, AsksALeaderThatRefusesAgainForAWhileAndThenSaysItsReason) {
   request.set_range_id(2);
   request.set_target_store_id(3);
   cluster.handovers_to_refuse = 4;
-  EXPECT_TRUE(cluster.Call(2, Method::kTransferLease, request).ok());
+  EXPECT_TRUE(cluster.Call(2, Rpc::kClusterTransferLease, request).ok());
   EXPECT_EQ(cluster.Leader(2), 3u);
   cluster.handovers_to_refuse = 1000;
   request.set_target_store_id(1);
-  const FakeCall refused = cluster.Call(2, Method::kTransferLease, request);
+  const FakeCall refused = cluster.Call(2, Rpc::kClusterTransferLease, request);
   EXPECT_EQ(refused.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_EQ(refused.result->message, "the target cannot be reached");
   EXPECT_EQ(cluster.Leader(2), 3u);
@@ -359,10 +359,10 @@ TEST(TransferLease, AsksALeaderThatRefusesAgainForAWhileAndThenSaysItsReason) {
 
 TEST(GetStatus, CountsStoresRangesAndLeadersAndMarksTheUnreachable) {
   FakeCluster cluster;
-  cluster.Call(1, Method::kSplitRange, SplitAt("m"));
+  cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("m"));
   cluster.SetLeader(2, 2);
   cluster.disconnected.insert({1, 3});
-  const FakeCall call = cluster.Call(1, Method::kGetStatus, admin::v1::GetStatusRequest());
+  const FakeCall call = cluster.Call(1, Rpc::kClusterGetStatus, admin::v1::GetStatusRequest());
   const auto status = call.Body<admin::v1::GetStatusResponse>();
   EXPECT_EQ(status.cluster_id(), 99u);
   EXPECT_EQ(status.store_id(), 1u);
@@ -379,7 +379,7 @@ TEST(GetStatus, AnswersWithoutAQuorum) {
   FakeCluster cluster;
   cluster.SetLeader(1, 0);
   cluster.disconnected = {{1, 2}, {1, 3}};
-  const FakeCall call = cluster.Call(1, Method::kGetStatus, admin::v1::GetStatusRequest());
+  const FakeCall call = cluster.Call(1, Rpc::kClusterGetStatus, admin::v1::GetStatusRequest());
   ASSERT_TRUE(call.ok());
   const auto status = call.Body<admin::v1::GetStatusResponse>();
   EXPECT_FALSE(status.meta_available());
@@ -398,7 +398,7 @@ TEST(GetStatus, CallsTheMetaRangeAvailableOnlyIfAllOfItWasRead) {
       }
       return refusal;
     };
-    const FakeCall call = cluster.Call(1, Method::kGetStatus, admin::v1::GetStatusRequest());
+    const FakeCall call = cluster.Call(1, Rpc::kClusterGetStatus, admin::v1::GetStatusRequest());
     ASSERT_TRUE(call.ok());
     EXPECT_FALSE(call.Body<admin::v1::GetStatusResponse>().meta_available());
     EXPECT_EQ(call.Body<admin::v1::GetStatusResponse>().stores_size(), 3);

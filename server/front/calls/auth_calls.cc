@@ -2,12 +2,9 @@
 
 #include "server/front/calls/auth_calls.h"
 
-#include <glog/logging.h>
-
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <set>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -19,6 +16,8 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/auth_requests.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -44,10 +43,7 @@ CallResult TooManyChanges() {
 }
 
 CallResult Refuse(const absl::Status& status) {
-  if (absl::IsFailedPrecondition(status)) {
-    return RefuseCall(status.code(), rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                      std::string(status.message()));
-  }
+  if (absl::IsFailedPrecondition(status)) return RefusePrecondition(std::string(status.message()));
   if (!absl::IsPermissionDenied(status)) return RefuseInvalid(status);
   return RefuseCall(status.code(), rasputin::v1::ERROR_REASON_PERMISSION_DENIED,
                     std::string(status.message()));
@@ -55,12 +51,11 @@ CallResult Refuse(const absl::Status& status) {
 
 // The check of the caller repeats that of server/front/access, so that a mistake there gives
 // nothing away.
-absl::Status CheckCall(const ClientCall& call) {
-  const bool about_tokens = call.method == Method::kCreateToken ||
-                            call.method == Method::kDeleteToken ||
-                            call.method == Method::kListTokens;
-  const bool is_user = call.caller != nullptr && !call.caller->user.empty();
-  if (!is_user || !(call.caller->is_admin || about_tokens)) {
+absl::Status CheckCall(const OpenCall& call, const Caller* caller) {
+  const bool about_tokens = call.rpc == Rpc::kAuthCreateToken ||
+                            call.rpc == Rpc::kAuthDeleteToken || call.rpc == Rpc::kAuthListTokens;
+  const bool is_user = caller != nullptr && !caller->user.empty();
+  if (!is_user || !(caller->is_admin || about_tokens)) {
     return absl::PermissionDeniedError("this call needs the right admin; see `rasputin whoami`");
   }
   if (call.request.size() <= kRequestBytesMax) return absl::OkStatus();
@@ -102,121 +97,117 @@ void Add(const AccessEntry& entry, auth_v1::ListRefusedCertificatesResponse* lis
 
 }  // namespace
 
-AuthCalls::AuthCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta,
-                     Dispatcher* dispatcher, const client::Router* router, uint64_t cluster_id)
-    : cluster_id_(cluster_id),
-      options_(options),
-      calls_(calls),
-      meta_(meta),
-      router_(router),
-      changer_(options, meta, dispatcher) {}
-
 template <typename Request, typename Response>
-void AuthCalls::Change(const ClockReading& now, CallId id, const ClientCall& call,
-                       Instant deadline) {
-  if (options_->secret_number == nullptr || options_->fresh_token == nullptr) {
-    return calls_->Finish(id, RefuseCall(absl::StatusCode::kFailedPrecondition,
-                                         rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                                         "this node cannot make secrets; ask another one"));
-  }
-  const absl::StatusOr<Request> request = DecodeRequest<Request>(call.request);
-  if (!request.ok()) return calls_->Finish(id, Refuse(request.status()));
-  absl::StatusOr<AuthChange> change =
-      ToChange(*request, {*call.caller, *options_, static_cast<uint64_t>(now.wall_us / 1'000'000)});
-  if (!change.ok()) return calls_->Finish(id, Refuse(change.status()));
-  const Caller& caller = *call.caller;
-  int& running = running_changes_[caller.user];
-  if (!caller.is_admin && running >= kRunningChangesMax)
-    return calls_->Finish(id, TooManyChanges());
-  ++running;
+Task<CallResult> AuthCalls::Change(OpenCall call) {
+  const Caller* caller = calls_->CallerOf(call.id);
+  if (const absl::Status status = CheckCall(call, caller); !status.ok()) co_return Refuse(status);
+  if (options_->secret_number == nullptr || options_->fresh_token == nullptr)
+    co_return RefusePrecondition("this node cannot make secrets; ask another one");
   Response response;
-  if constexpr (std::is_same_v<Response, auth_v1::CreateTokenResponse>) {
-    response.set_text(change->token_text);
-    *response.mutable_token() = change->command.entry().token().token();
-  }
   RightsChanger::Request job;
-  job.command = std::move(change->command);
-  if (caller.is_admin) job.administrator = {caller.user, caller.credential_id};
-  job.deadline = deadline;
-  job.confirmation_wait = request->wait() ? kLongWait : kShortWait;
-  job.wanted = [this, id] { return calls_->Contains(id); };
-  job.done = [this, id, response, user = caller.user](
-                 const RangeAnswer& answer, uint64_t revision,
-                 const std::set<uint64_t>& unconfirmed) mutable {
-    if (--running_changes_.at(user) == 0) running_changes_.erase(user);
-    if (answer.response.outcome != Outcome::kOk) {
-      return calls_->Finish(id, ToCallResult(answer, *router_));
+  {
+    // A role can be large, so only the command outlives this block.
+    const absl::StatusOr<Request> request = DecodeRequest<Request>(std::exchange(call.request, {}));
+    if (!request.ok()) co_return Refuse(request.status());
+    absl::StatusOr<AuthChange> change =
+        ToChange(*request, {*caller, *options_, static_cast<uint64_t>(now().wall_us / 1'000'000)});
+    if (!change.ok()) co_return Refuse(change.status());
+    if constexpr (std::is_same_v<Response, auth_v1::CreateTokenResponse>) {
+      response.set_text(change->token_text);
+      *response.mutable_token() = change->command.entry().token().token();
     }
-    auth_v1::Change* made = response.mutable_change();
-    made->set_revision(revision);
-    for (const uint64_t store : unconfirmed) made->add_unconfirmed_store_ids(store);
-    calls_->Finish(id, OkResult(response));
-  };
-  changer_.Change(now, std::move(job));
+    job.command = std::move(change->command);
+    job.confirmation_wait = request->wait() ? kLongWait : kShortWait;
+  }
+  if (caller->is_admin) job.administrator = {caller->user, caller->credential_id};
+  job.deadline = call.deadline;
+  job.wanted = [this, id = call.id] { return calls_->Contains(id); };
+
+  int& running = running_changes_[caller->user];
+  if (!caller->is_admin && running >= kRunningChangesMax) co_return TooManyChanges();
+  ++running;
+  // A command that was sent counts until its answer, even if the call is cancelled.
+  const auto made = co_await Shield(&tasks_, RunCounted(caller->user, std::move(job)));
+  if (!made.ok()) co_return ToCallResult(made, *router_);
+  response.mutable_change()->set_revision(made->revision);
+  for (const uint64_t store : made->unconfirmed_stores)
+    response.mutable_change()->add_unconfirmed_store_ids(store);
+  co_return OkResult(response);
+}
+
+Task<AnswerOr<RightsChanger::Result>> AuthCalls::RunCounted(std::string user,
+                                                            RightsChanger::Request job) {
+  AnswerOr<RightsChanger::Result> made = co_await changer_.Change(std::move(job));
+  if (--running_changes_.at(user) == 0) running_changes_.erase(user);
+  co_return made;
 }
 
 template <typename Request, typename Response>
-void AuthCalls::List(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline) {
-  const absl::StatusOr<Request> request = DecodeRequest<Request>(call.request);
-  if (!request.ok()) return calls_->Finish(id, Refuse(request.status()));
-  const absl::StatusOr<storage::v1::AccessListQuery> list = ToQuery(*request, *call.caller);
-  if (!list.ok()) return calls_->Finish(id, Refuse(list.status()));
+Task<CallResult> AuthCalls::List(OpenCall call) {
+  const Caller* caller = calls_->CallerOf(call.id);
+  if (const absl::Status status = CheckCall(call, caller); !status.ok()) co_return Refuse(status);
+  const absl::StatusOr<Request> request = DecodeRequest<Request>(std::exchange(call.request, {}));
+  if (!request.ok()) co_return Refuse(request.status());
+  const absl::StatusOr<storage::v1::AccessListQuery> list = ToQuery(*request, *caller);
+  if (!list.ok()) co_return Refuse(list.status());
   storage::v1::MetaQuery query;
   *query.mutable_access()->mutable_list() = *list;
   query.set_limit(kEntriesListed);
-  meta_->Query(now, query, deadline,
-               [this, id, request = *request](const ClockReading&, const RangeAnswer& answer,
-                                              const storage::v1::MetaQueryResult& result) {
-                 // A leader of the old version calls the query invalid. All lists are empty then.
-                 const Outcome outcome = answer.response.outcome;
-                 if (outcome != Outcome::kOk && outcome != Outcome::kInvalidArgument) {
-                   return calls_->Finish(id, ToCallResult(answer, *router_));
-                 }
-                 Response response;
-                 BeginList(request, result.access().head(), cluster_id_, &response);
-                 for (const AccessEntry& entry : result.access().entries()) Add(entry, &response);
-                 response.set_more(result.access().more());
-                 calls_->Finish(id, OkResult(response));
-               });
+  const auto result = co_await meta_->Query(std::move(query), call.deadline);
+  // A leader of the old version calls the query invalid. All lists are empty then.
+  if (!result.ok() && result.outcome() != Outcome::kInvalidArgument)
+    co_return ToCallResult(result, *router_);
+  Response response;
+  BeginList(*request, result->access().head(), store_->manifest().cluster_id(), &response);
+  for (const AccessEntry& entry : result->access().entries()) Add(entry, &response);
+  response.set_more(result->access().more());
+  co_return OkResult(response);
 }
 
-void AuthCalls::Start(const ClockReading& now, CallId id, const ClientCall& call,
-                      Instant deadline) {
-  if (const absl::Status status = CheckCall(call); !status.ok()) {
-    return calls_->Finish(id, Refuse(status));
-  }
-  switch (call.method) {
-    case Method::kPutRole:
-      return Change<auth_v1::PutRoleRequest, auth_v1::PutRoleResponse>(now, id, call, deadline);
-    case Method::kDeleteRole:
-      return Change<auth_v1::DeleteRoleRequest, auth_v1::DeleteRoleResponse>(now, id, call,
-                                                                             deadline);
-    case Method::kListRoles:
-      return List<auth_v1::ListRolesRequest, auth_v1::ListRolesResponse>(now, id, call, deadline);
-    case Method::kPutUser:
-      return Change<auth_v1::PutUserRequest, auth_v1::PutUserResponse>(now, id, call, deadline);
-    case Method::kDeleteUser:
-      return Change<auth_v1::DeleteUserRequest, auth_v1::DeleteUserResponse>(now, id, call,
-                                                                             deadline);
-    case Method::kListUsers:
-      return List<auth_v1::ListUsersRequest, auth_v1::ListUsersResponse>(now, id, call, deadline);
-    case Method::kCreateToken:
-      return Change<auth_v1::CreateTokenRequest, auth_v1::CreateTokenResponse>(now, id, call,
-                                                                               deadline);
-    case Method::kDeleteToken:
-      return Change<auth_v1::DeleteTokenRequest, auth_v1::DeleteTokenResponse>(now, id, call,
-                                                                               deadline);
-    case Method::kListTokens:
-      return List<auth_v1::ListTokensRequest, auth_v1::ListTokensResponse>(now, id, call, deadline);
-    case Method::kRefuseCertificate:
-      return Change<auth_v1::RefuseCertificateRequest, auth_v1::RefuseCertificateResponse>(
-          now, id, call, deadline);
-    case Method::kListRefusedCertificates:
-      return List<auth_v1::ListRefusedCertificatesRequest,
-                  auth_v1::ListRefusedCertificatesResponse>(now, id, call, deadline);
-    default:
-      LOG(FATAL) << "no method of AuthService: " << static_cast<int>(call.method);
-  }
+Task<CallResult> AuthCalls::PutRole(OpenCall call) {
+  return Change<auth_v1::PutRoleRequest, auth_v1::PutRoleResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::DeleteRole(OpenCall call) {
+  return Change<auth_v1::DeleteRoleRequest, auth_v1::DeleteRoleResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::ListRoles(OpenCall call) {
+  return List<auth_v1::ListRolesRequest, auth_v1::ListRolesResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::PutUser(OpenCall call) {
+  return Change<auth_v1::PutUserRequest, auth_v1::PutUserResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::DeleteUser(OpenCall call) {
+  return Change<auth_v1::DeleteUserRequest, auth_v1::DeleteUserResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::ListUsers(OpenCall call) {
+  return List<auth_v1::ListUsersRequest, auth_v1::ListUsersResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::CreateToken(OpenCall call) {
+  return Change<auth_v1::CreateTokenRequest, auth_v1::CreateTokenResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::DeleteToken(OpenCall call) {
+  return Change<auth_v1::DeleteTokenRequest, auth_v1::DeleteTokenResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::ListTokens(OpenCall call) {
+  return List<auth_v1::ListTokensRequest, auth_v1::ListTokensResponse>(std::move(call));
+}
+
+Task<CallResult> AuthCalls::RefuseCertificate(OpenCall call) {
+  return Change<auth_v1::RefuseCertificateRequest, auth_v1::RefuseCertificateResponse>(
+      std::move(call));
+}
+
+Task<CallResult> AuthCalls::ListRefusedCertificates(OpenCall call) {
+  return List<auth_v1::ListRefusedCertificatesRequest, auth_v1::ListRefusedCertificatesResponse>(
+      std::move(call));
 }
 
 }  // namespace rasputin::server

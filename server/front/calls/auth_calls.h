@@ -7,41 +7,41 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_AUTH_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_AUTH_CALLS_H_
 
-#include <cstdint>
 #include <map>
 #include <string>
 
-#include "client/route/router.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/directory/rights_changer.h"
-#include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class AuthCalls {
+class AuthCalls : public FrontPart {
  public:
-  // All pointers must outlive this object.
-  AuthCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-            const client::Router* router, uint64_t cluster_id);
+  using FrontPart::FrontPart;
 
-  // The call's method must be one of AuthService.
-  void Start(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+  // Each request is decoded only after its caller and its size have been checked.
+  Task<CallResult> PutRole(OpenCall call);
+  Task<CallResult> DeleteRole(OpenCall call);
+  Task<CallResult> ListRoles(OpenCall call);
+  Task<CallResult> PutUser(OpenCall call);
+  Task<CallResult> DeleteUser(OpenCall call);
+  Task<CallResult> ListUsers(OpenCall call);
+  Task<CallResult> CreateToken(OpenCall call);
+  Task<CallResult> DeleteToken(OpenCall call);
+  Task<CallResult> ListTokens(OpenCall call);
+  Task<CallResult> RefuseCertificate(OpenCall call);
+  Task<CallResult> ListRefusedCertificates(OpenCall call);
 
  private:
   template <typename Request, typename Response>
-  void Change(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+  Task<CallResult> Change(OpenCall call);
   template <typename Request, typename Response>
-  void List(const ClockReading& now, CallId id, const ClientCall& call, Instant deadline);
+  Task<CallResult> List(OpenCall call);
+  // Makes the change, and then takes it out of the user's count.
+  Task<AnswerOr<RightsChanger::Result>> RunCounted(std::string user, RightsChanger::Request job);
 
-  const uint64_t cluster_id_;
-  const FrontOptions* const options_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  const client::Router* const router_;
-  RightsChanger changer_;
+  RightsChanger changer_{*this};
   std::map<std::string, int> running_changes_;  // The key is the user. No count is 0.
 };
 

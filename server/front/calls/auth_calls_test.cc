@@ -46,7 +46,7 @@ struct Copy final : RightsPort {
 };
 
 // Makes a call at store 2, whose request is given in the text format.
-#define CALL(name, ...) Call<auth_v1::name##Request>(Method::k##name, absl::StrCat(__VA_ARGS__))
+#define CALL(name, ...) Call<auth_v1::name##Request>(Rpc::kAuth##name, absl::StrCat(__VA_ARGS__))
 #define CODE(name, ...) CALL(name, __VA_ARGS__).result->code
 #define BODY(name, ...) CALL(name, __VA_ARGS__).Body<auth_v1::name##Response>()
 
@@ -70,7 +70,7 @@ class OldClusterTest : public ::testing::Test {
     return options;
   }
   template <typename Request>
-  FakeCall Call(Method method, const std::string& text) {
+  FakeCall Call(Rpc method, const std::string& text) {
     Request request;
     EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request));
     return cluster_.Call(2, method, request);
@@ -197,9 +197,9 @@ TEST_F(AuthCallsTest, MalformedRequestsAreRefused) {
   EXPECT_EQ(pasted.code, Code::kInvalidArgument);
   EXPECT_FALSE(absl::StrContains(pasted.message, "SECRET"));
   // DeleteUser does not know the third field of this request.
-  EXPECT_EQ(
-      Call<auth_v1::CreateTokenRequest>(Method::kDeleteUser, "user: 'web' wait: true").result->code,
-      Code::kInvalidArgument);
+  EXPECT_EQ(Call<auth_v1::CreateTokenRequest>(Rpc::kAuthDeleteUser, "user: 'web' wait: true")
+                .result->code,
+            Code::kInvalidArgument);
 }
 
 TEST_F(AuthCallsTest, AUserMadeAnewHasANewMaskAndNoTokens) {
@@ -284,10 +284,10 @@ TEST_F(AuthCallsTest, AConcurrentCallCannotUndoTheRefusalOfItsOwnKey) {
   request.mutable_certificate()->set_key_id(thief.credential_id);
   FakeCall refusal;
   FakeCall undoing;
-  cluster_.Start(2, Method::kRefuseCertificate, request.SerializeAsString(), &refusal);
+  cluster_.Start(2, Rpc::kAuthRefuseCertificate, request.SerializeAsString(), &refusal);
   cluster_.caller = &thief;
   request.set_undo(true);
-  cluster_.Start(2, Method::kRefuseCertificate, request.SerializeAsString(), &undoing);
+  cluster_.Start(2, Rpc::kAuthRefuseCertificate, request.SerializeAsString(), &undoing);
   cluster_.RunUntilDone(refusal);
   cluster_.RunUntilDone(undoing);
   EXPECT_EQ(undoing.result->code, Code::kFailedPrecondition);
@@ -297,7 +297,7 @@ TEST_F(AuthCallsTest, AConcurrentCallCannotUndoTheRefusalOfItsOwnKey) {
 TEST_F(AuthCallsTest, AUserHasOnlySoManyChangesUnderWay) {
   ActAsWeb(std::string(64, 'a'));
   std::vector<FakeCall> calls(129);
-  for (FakeCall& call : calls) cluster_.Start(2, Method::kCreateToken, "", &call);
+  for (FakeCall& call : calls) cluster_.Start(2, Rpc::kAuthCreateToken, "", &call);
   for (const FakeCall& call : calls) cluster_.RunUntilDone(call);
   EXPECT_EQ(calls.back().result->code, Code::kResourceExhausted);
   EXPECT_EQ(copies_[0].book.tokens_size(), 128);
@@ -322,7 +322,7 @@ TEST_F(AuthCallsTest, ConcurrentChangesOfOneEntryAllSucceed) {
   request.mutable_role()->set_name("shop");
   FakeCall calls[5];
   for (FakeCall& call : calls)
-    cluster_.Start(2, Method::kPutRole, request.SerializeAsString(), &call);
+    cluster_.Start(2, Rpc::kAuthPutRole, request.SerializeAsString(), &call);
   for (const FakeCall& call : calls) cluster_.RunUntilDone(call);
   for (const FakeCall& call : calls) EXPECT_TRUE(call.ok());
   EXPECT_EQ(copies_[0].book.revision(), 7u);

@@ -5,7 +5,10 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CALL_STATUS_H_
 
+#include <glog/logging.h>
+
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "client/route/router.h"
@@ -15,6 +18,22 @@
 #include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
+
+// Holds a value, or the error with which the client's call is to end.
+template <typename T>
+struct RefusalOr {
+  RefusalOr(T found) : value(std::move(found)) {}
+  RefusalOr(CallResult error) : refusal(std::move(error)) { CHECK(!ok()); }
+
+  bool ok() const { return refusal.code == absl::StatusCode::kOk; }
+  T& operator*() { return value; }
+  const T& operator*() const { return value; }
+  T* operator->() { return &value; }
+  const T* operator->() const { return &value; }
+
+  CallResult refusal;
+  T value{};
+};
 
 struct CodeAndReason {
   absl::StatusCode code;

@@ -37,6 +37,31 @@ bool CallTable::Page(CallId call, absl::Cord response) {
   return it != calls_.end() && it->second->Page(std::move(response));
 }
 
+Task<> CallTable::Write(CallId call, absl::Cord response) {
+  if (!Page(call, std::move(response))) co_await AwaitResume(call);
+}
+
+Task<bool> CallTable::AwaitResume(CallId call, Instant deadline) {
+  const auto it = work_.find(call);
+  CHECK(it != work_.end()) << "only a task of the call waits for its client";
+  return it->second.resumed.Wait(deadline);
+}
+
+void CallTable::Resume(CallId call) {
+  if (const auto it = work_.find(call); it != work_.end()) it->second.resumed.Raise();
+}
+
+void CallTable::Serve(CallId call, Task<CallResult> task) {
+  Spawn(call, FinishAfter(call, std::move(task)));
+}
+
+void CallTable::Spawn(CallId call, Task<> task) {
+  if (!Contains(call)) return;
+  work_.try_emplace(work_.end(), call, scheduler_)->second.tasks.Spawn(std::move(task));
+}
+
+Task<> CallTable::FinishAfter(CallId call, Task<CallResult> task) { Finish(call, co_await task); }
+
 void CallTable::Finish(CallId call, CallResult result) {
   if (!Contains(call)) return;
   if (!result.details.empty()) HideInStatus(CallerOf(call), *router_, &result.details);
@@ -45,7 +70,13 @@ void CallTable::Finish(CallId call, CallResult result) {
 
 void CallTable::Cancel(CallId call) {
   calls_.erase(call);
-  callers_.erase(call);
+  if (!callers_.empty()) callers_.erase(call);
+  // The destructors within the tasks may use this table, so the entry leaves it first.
+  if (!work_.empty()) work_.extract(call);
+}
+
+void CallTable::CancelAll() {
+  while (!work_.empty()) Cancel(work_.rbegin()->first);
 }
 
 size_t CallTable::Deliver() {
@@ -55,8 +86,7 @@ size_t CallTable::Deliver() {
     const auto it = calls_.find(one.call);
     if (it == calls_.end()) continue;
     CallCompletion* completion = it->second;
-    calls_.erase(it);
-    if (!callers_.empty()) callers_.erase(one.call);
+    Cancel(one.call);
     completion->Done(std::move(one.result));
     ++delivered;
   }

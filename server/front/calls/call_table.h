@@ -1,23 +1,40 @@
-// Tracks the open calls of clients, and delivers their results.
+// Tracks the open calls of clients, owns the tasks that serve them, and delivers their results.
 //
 // Results are held until Deliver, so that no completion is called from within the start of its
-// call. The class executes nothing, and is not thread-safe.
+// call. A call's tasks are cancelled when its result is delivered or its client goes. The class is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CALL_TABLE_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CALL_TABLE_H_
 
+#include <map>
 #include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "client/route/router.h"
 #include "server/front/ports/ports.h"
+#include "server/front/tasks/task_group.h"
 
 namespace rasputin::server {
 
+// What the part that serves a call gets to know of it.
+struct OpenCall {
+  CallId id = 0;
+  Rpc rpc = Rpc::kKvGet;
+  absl::Cord request;  // The encoded message. It is empty if the part gets the decoded one.
+  // The answer is due then. It is max() only if the call's row in rpc_table.cc allows that.
+  Instant deadline;
+  // These three are those of ClientCall. The completion is valid while the call is open.
+  CallCompletion* completion = nullptr;
+  uint64_t keyspace = 0;
+  bool needs_leader = false;
+};
+
 class CallTable {
  public:
-  explicit CallTable(const client::Router* router) : router_(router) {}
+  CallTable(const client::Router* router, Scheduler* scheduler)
+      : router_(router), scheduler_(scheduler) {}
 
   // Returns the id of the new call. Ids are never 0 and never reused.
   CallId Add(CallCompletion* completion, const Caller* caller = nullptr);
@@ -30,11 +47,24 @@ class CallTable {
   bool Contains(CallId call) const { return calls_.count(call) != 0; }
   // Passes one page to CallCompletion::Page and returns its result, or false if the call has gone.
   bool Page(CallId call, absl::Cord response);
+  // Passes one page, and waits until the client is ready for the next.
+  Task<> Write(CallId call, absl::Cord response);
+  // Waits for FrontEnd::Resume, unless one has come since the last wait. Returns false if the
+  // deadline came first. Only one of the call's own tasks may use this or Write at a time.
+  Task<bool> AwaitResume(CallId call, Instant deadline = Instant::max());
+  // Wakes that task. It also serves as a wake-up for other reasons that the task checks.
+  void Resume(CallId call);
+
+  // Runs a task for as long as the call is open, and finishes the call with its result.
+  void Serve(CallId call, Task<CallResult> task);
+  // Does the same with a task that leaves it to others to finish the call.
+  void Spawn(CallId call, Task<> task);
   // Sets the call's result; does nothing if nobody waits any more. An error loses the keys
   // that the caller may not see.
   void Finish(CallId call, CallResult result);
   // Forgets the call; its completion is not called any more.
   void Cancel(CallId call);
+  void CancelAll();
   // Calls the completions of finished calls; returns how many.
   size_t Deliver();
   bool HasFinished() const { return !finished_.empty(); }
@@ -45,10 +75,20 @@ class CallTable {
     CallResult result;
   };
 
+  struct Work {
+    explicit Work(Scheduler* scheduler) : resumed(scheduler), tasks(scheduler) {}
+    Wakeup resumed;
+    TaskGroup tasks;
+  };
+
+  Task<> FinishAfter(CallId call, Task<CallResult> task);
+
   const client::Router* const router_;
+  Scheduler* const scheduler_;
   CallId next_call_ = 1;
   absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.
   absl::flat_hash_map<CallId, const Caller*> callers_;  // It leaves anonymous callers out.
+  std::map<CallId, Work> work_;                         // It has the calls that have tasks.
   std::vector<Finished> finished_;
   std::vector<Finished> spare_;  // It is empty, and keeps memory from one Deliver to the next.
 };

@@ -6,55 +6,50 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CHANGE_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CHANGE_CALLS_H_
 
-#include <functional>
+#include <cstdint>
 #include <string>
 
-#include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "rasputin/change/v1/change.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/changes/change_context.h"
 #include "server/front/changes/subscriptions.h"
 #include "server/front/changes/watches.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ChangeCalls {
+class ChangeCalls : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  ChangeCalls(const ChangeContext& context, CallTable* calls, MetaClient* meta,
-              ClusterVersion* cluster_version, const client::Router* router);
+  ChangeCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order);
 
-  // `deadline` limits only the time until the first response.
-  void Subscribe(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Watch(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Resume(CallId id) { subscriptions_.Resume(id); }
-  void Cancel(CallId id);
+  // The call's deadline limits only the time until the first response.
+  Task<CallResult> Subscribe(OpenCall call, change::v1::SubscribeRequest request);
+  Task<CallResult> Watch(OpenCall call, change::v1::WatchRequest request);
 
-  bool Run(const ClockReading& now) { return subscriptions_.Run(now); }
-  bool HasWork() const { return subscriptions_.HasWork(); }
-  void CountWaits(const ClockReading& now, WaitTally* tally) const {
+  void CountWaits(const ClockReading& now, WaitTally* tally) const override {
     subscriptions_.CountWaits(now, tally);
     watches_.CountWaits(tally);
   }
 
  private:
-  using Begin = std::function<void(const ClockReading& now, const type::v1::Collection&)>;
+  struct WatchTarget {
+    CollectionInterval interval;
+    bool is_foreign = false;  // The client's position belongs to another history [T-41].
+  };
 
-  // Checks the cluster version and finds the collection. Calls `begin` if the client still waits.
-  void Prepare(const ClockReading& now, CallId id, const std::string& name, Instant deadline,
-               Begin begin);
-  // Calls `start` if the client still waits, and the interval may have given the position `after`.
-  void IfReached(const ClockReading& now, CallId id, const CollectionInterval& interval,
-                 uint64_t after, Instant deadline, std::function<void(const ClockReading&)> start);
-  void Finish(CallId id, const RangeAnswer& answer);
+  // These two are tasks of their own, so that a call does not keep their variables while it waits.
+  // The first has the code kOk if the first response is on its way.
+  Task<CallResult> BeginSubscription(CallId id, change::v1::SubscribeRequest request,
+                                     Instant deadline);
+  Task<RefusalOr<WatchTarget>> FindTarget(CallId id, change::v1::WatchRequest request,
+                                          Instant deadline);
+  // Checks the cluster version, and finds a collection whose rows the caller may see.
+  Task<RefusalOr<type::v1::Collection>> FindCollection(CallId id, std::string name,
+                                                       Instant deadline);
+  // Answers kOk if the interval may have given the position `after`.
+  Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
 
-  const ChangeContext context_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  ClusterVersion* const cluster_version_;
-  const client::Router* const router_;
+  Holds* const holds_;
   Subscriptions subscriptions_;
   Watches watches_;
 };

@@ -7,42 +7,36 @@
 #define RASPUTIN_SERVER_FRONT_CALLS_CLIENT_LEASE_IDS_H_
 
 #include <cstdint>
-#include <deque>
-#include <string>
+#include <variant>
 
-#include "server/front/calls/collection_founder.h"
 #include "server/front/client_leases/lease_ranges.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/single_flight.h"
 
 namespace rasputin::server {
 
-class ClientLeaseIds {
- public:
-  // All pointers must outlive the object.
-  ClientLeaseIds(MetaClient* meta, CollectionFounder* founder, LeaseRanges* ranges);
+class CollectionFounder;
 
-  // Calls `done` at once, or within a few seconds. Cluster version 3 must be in force.
-  void Take(const ClockReading& now, MetaClient::IdDone done);
+class ClientLeaseIds : public FrontPart {
+ public:
+  ClientLeaseIds(const FrontContext& context, CollectionFounder* founder, LeaseRanges* ranges)
+      : FrontPart(context), founder_(founder), ranges_(ranges) {}
+
+  // Answers at once, or within a few seconds. Cluster version 3 must be in force.
+  Task<AnswerOr<uint64_t>> Take();
 
  private:
-  // Takes the next step that is missing. Each may be repeated, by any node.
-  void Advance(const ClockReading& now);
-  void CreateRange(const ClockReading& now, const MetaClient::Collection& collection);
-  void AdvanceAfter(const ClockReading& now, const storage::v1::MetaCommand& command);
-  // Adds up the leases from the key `start` on, and reserves ids unless there are too many.
-  void Count(const ClockReading& now, const std::string& start, uint64_t so_far);
-  void Reserve(const ClockReading& now);
-  // Fails all callers and returns true, unless the outcome is kOk.
-  bool Fails(const ClockReading& now, const RangeAnswer& answer);
+  // Reserves the next block, unless the cluster has too many leases.
+  Task<RangeAnswer> Reserve();
+  // Takes the steps that are missing. Each may be repeated, by any node.
+  Task<RangeAnswer> MakeCollectionReady(Instant deadline);
+  Task<uint64_t> CountLeases();
 
-  MetaClient* const meta_;
   CollectionFounder* const founder_;
   LeaseRanges* const ranges_;
   uint64_t next_ = 0;
   uint64_t end_ = 0;
-  std::deque<MetaClient::IdDone> waiting_;  // A reservation is under way unless this is empty.
-  Instant deadline_;
+  SingleFlight<std::monostate, RangeAnswer> reservations_{&tasks_};
 };
 
 }  // namespace rasputin::server

@@ -8,14 +8,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "rasputin/admin/v1/admin.pb.h"
+#include "absl/strings/str_cat.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
 using range::Outcome;
-using range::RangeDescriptor;
 
 namespace {
 
@@ -28,101 +29,41 @@ constexpr int kRefusedMax = 10;
 
 }  // namespace
 
-// The state of one TransferLease call.
-struct ClusterLeaseCalls::Transfer {
-  CallId id = 0;
-  RangeId range;
-  StoreId target;
-  Instant deadline;
-  int refused = 0;  // Counts the leader's refusals.
-  uint32_t rounds = 0;
-};
-
-ClusterLeaseCalls::ClusterLeaseCalls(const FrontOptions& options, CallTable* calls,
-                                     MetaClient* meta, Dispatcher* dispatcher,
-                                     LeaderFinder* leader_finder, client::Router* router)
-    : attempt_wait_(options.attempt_wait),
-      calls_(calls),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      leader_finder_(leader_finder),
-      router_(router) {}
-
-void ClusterLeaseCalls::TransferLease(const ClockReading& now, CallId id, const absl::Cord& request,
-                                      Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::TransferLeaseRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  auto transfer = std::make_shared<Transfer>();
-  transfer->id = id;
-  transfer->range = RangeId(wanted->range_id());
-  transfer->target = StoreId(wanted->target_store_id());
-  transfer->deadline = deadline;
-  StepTransfer(now, std::move(transfer));
-}
-
-void ClusterLeaseCalls::StepTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
-  if (!calls_->Contains(transfer->id)) return;
-  meta_->FindRangeById(
-      now, transfer->range.value(), transfer->deadline,
-      [this, transfer](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
-        if (answer.response.outcome != Outcome::kOk) {
-          return calls_->Finish(transfer->id, ToCallResult(answer, *router_));
-        }
-        if (!client::HasMember(range, transfer->target.value())) {
-          return calls_->Finish(transfer->id,
-                                RefuseCall(absl::StatusCode::kFailedPrecondition,
-                                           rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                                           "store " + std::to_string(transfer->target.value()) +
-                                               " holds no replica of range " +
-                                               std::to_string(transfer->range.value())));
-        }
-        leader_finder_->Find(when, range, transfer->deadline, /*briefly=*/true,
-                             [this, transfer](const ClockReading& later, RangeAnswer,
-                                              admin::v1::DescribeRangeResponse report) {
-                               if (!report.serving()) return RetryTransfer(later, transfer);
-                               if (report.store_id() != transfer->target.value()) {
-                                 return AskForHandover(later, transfer, StoreId(report.store_id()));
-                               }
-                               admin::v1::TransferLeaseResponse response;
-                               *response.mutable_route() = RouteOf(report.range(), *router_);
-                               calls_->Finish(transfer->id, OkResult(response));
-                             });
-      });
-}
-
-void ClusterLeaseCalls::AskForHandover(const ClockReading& now, std::shared_ptr<Transfer> transfer,
-                                       StoreId leader) {
-  RangeCall call;
-  call.kind = ForwardKind::kTransferLease;
-  call.range = transfer->range;
-  call.store = leader;
-  call.target = transfer->target;
-  call.mutates = true;
-  call.repeatable = true;
-  call.deadline = std::min(transfer->deadline, now.boot + attempt_wait_);
-  dispatcher_->Send(now, std::move(call),
-                    [this, transfer](const ClockReading& when, RangeAnswer answer) {
-                      if (answer.response.outcome == Outcome::kFailedPrecondition &&
-                          ++transfer->refused >= kRefusedMax) {
-                        return calls_->Finish(transfer->id, ToCallResult(answer, *router_));
-                      }
-                      RetryTransfer(when, transfer);
-                    });
-}
-
-void ClusterLeaseCalls::RetryTransfer(const ClockReading& now, std::shared_ptr<Transfer> transfer) {
-  Duration wait = kRoundMin;
-  for (uint32_t i = 0; i < transfer->rounds && wait < kRoundMax; ++i) wait *= 2;
-  ++transfer->rounds;
-  wait = std::min(wait, kRoundMax);
-  if (now.boot + wait >= transfer->deadline) {
-    return calls_->Finish(transfer->id, RefuseCall(absl::StatusCode::kDeadlineExceeded,
-                                                   rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
-                                                   "the target did not become leader in time; it "
-                                                   "may still do so"));
-  }
-  dispatcher_->After(now, wait,
-                     [this, transfer](const ClockReading& when) { StepTransfer(when, transfer); });
+Task<CallResult> ClusterLeaseCalls::TransferLease(OpenCall call,
+                                                  admin::v1::TransferLeaseRequest request) {
+  const uint64_t target = request.target_store_id();
+  Backoff backoff(scheduler_, kRoundMin, kRoundMax);
+  int refused = 0;
+  do {
+    const auto range = co_await meta_->FindRangeById(request.range_id(), call.deadline);
+    if (!range.ok()) co_return ToCallResult(range, *router_);
+    if (!client::HasMember(*range, target)) {
+      co_return RefusePrecondition(
+          absl::StrCat("store ", target, " holds no replica of range ", request.range_id()));
+    }
+    const auto leader = co_await leaders_->Find(*range, call.deadline, /*briefly=*/true);
+    if (!leader->serving()) continue;
+    if (leader->store_id() == target) {
+      admin::v1::TransferLeaseResponse response;
+      *response.mutable_route() = RouteOf(leader->range(), *router_);
+      co_return OkResult(response);
+    }
+    RangeCall handover;
+    handover.kind = ForwardKind::kTransferLease;
+    handover.range = RangeId(request.range_id());
+    handover.store = StoreId(leader->store_id());
+    handover.target = StoreId(target);
+    handover.mutates = true;
+    handover.repeatable = true;
+    handover.deadline = std::min(call.deadline, now().boot + options_->attempt_wait);
+    const RangeAnswer answer = co_await dispatcher_->Send(std::move(handover));
+    if (answer.outcome() == Outcome::kFailedPrecondition && ++refused >= kRefusedMax) {
+      co_return ToCallResult(answer, *router_);
+    }
+  } while (co_await backoff.Wait(call.deadline));
+  co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
+                       rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
+                       "the target did not become leader in time; it may still do so");
 }
 
 }  // namespace rasputin::server

@@ -10,14 +10,12 @@
 #include <utility>
 #include <vector>
 
-#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/admin_message.h"
-#include "server/front/calls/call_status.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
 using admin::v1::RangeActivity;
-using range::Outcome;
 using type::v1::Decision;
 
 namespace {
@@ -32,108 +30,101 @@ double RequestsOf(const RangeActivity& activity) {
   return activity.load().reads_per_second() + activity.load().writes_per_second();
 }
 
-}  // namespace
+// Joins the reports of the stores into one response.
+class LoadListing {
+ public:
+  explicit LoadListing(const client::Router* router) : router_(router) {}
 
-struct ClusterLoadCalls::CallState {
-  CallId id = 0;
-  size_t limit = 0;
-  int remaining = 0;  // Counts the stores that have not answered.
-  std::vector<admin::v1::StoreStatus> stores;
-  std::map<uint64_t, RangeActivity> ranges;
-  std::vector<Decision> decisions;
+  void Add(const type::v1::StoreDescriptor& store, AnswerOr<type::v1::StoreLoad> load);
+  // Lists at most `limit` ranges. Call it once.
+  admin::v1::ListLoadsResponse Finish(size_t limit);
+
+ private:
+  void AddRange(const type::v1::RangeLoad& load, uint64_t leader);
+
+  const client::Router* const router_;
+  admin::v1::ListLoadsResponse response_;
+  std::map<uint64_t, RangeActivity> ranges_;
+  std::vector<Decision> decisions_;
 };
 
-ClusterLoadCalls::ClusterLoadCalls(const FrontOptions& options, CallTable* calls,
-                                   Dispatcher* dispatcher, client::Router* router)
-    : options_(options), calls_(calls), dispatcher_(dispatcher), router_(router) {}
-
-void ClusterLoadCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
-                            Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::ListLoadsRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  auto state = std::make_shared<CallState>();
-  state->id = id;
-  state->limit = wanted->limit() == 0 ? kRangesListed : std::min(wanted->limit(), kRangesListedMax);
-  for (const type::v1::StoreDescriptor& store : router_->Stores()) {
-    state->stores.emplace_back();
-    *state->stores.back().mutable_store() = store;
-  }
-  state->remaining = static_cast<int>(state->stores.size());
-  for (int index = 0; index < static_cast<int>(state->stores.size()); ++index) {
-    RangeCall call;
-    call.kind = ForwardKind::kStoreLoad;
-    call.store = StoreId(state->stores[static_cast<size_t>(index)].store().store_id());
-    call.deadline = std::min(deadline, now.boot + options_.status_wait);
-    dispatcher_->Send(now, std::move(call),
-                      [this, state, index](const ClockReading&, const RangeAnswer& answer) {
-                        AddReport(state, index, answer);
-                        if (--state->remaining == 0) Finish(*state);
-                      });
-  }
-  if (state->stores.empty()) Finish(*state);
-}
-
-void ClusterLoadCalls::AddReport(const std::shared_ptr<CallState>& state, int index,
-                                 const RangeAnswer& answer) {
-  type::v1::StoreLoad load;
-  if (answer.response.outcome != Outcome::kOk ||
-      !load.ParseFromString(std::string(answer.response.body))) {
-    return;
-  }
-  for (const type::v1::RangeLoad& one : load.ranges()) {
-    RangeActivity activity;
-    *activity.mutable_load() = one;
-    activity.mutable_route()->mutable_range()->set_range_id(one.range_id());
-    activity.mutable_route()->set_leader_store_id(load.store_id());
-    if (const auto* range = router_->Find(one.range_id()); range != nullptr) {
-      *activity.mutable_route()->mutable_range() = *range;
-    }
-    const auto known = state->ranges.find(one.range_id());
-    if (known == state->ranges.end() || RequestsOf(known->second) < RequestsOf(activity)) {
-      state->ranges[one.range_id()] = std::move(activity);
-    }
-  }
-  for (const Decision& decision : load.decisions()) state->decisions.push_back(decision);
-  admin::v1::StoreStatus& status = state->stores[static_cast<size_t>(index)];
+void LoadListing::Add(const type::v1::StoreDescriptor& store, AnswerOr<type::v1::StoreLoad> load) {
+  admin::v1::StoreStatus& status = *response_.add_stores();
+  *status.mutable_store() = store;
+  if (!load.ok()) return;
+  for (const type::v1::RangeLoad& one : load->ranges()) AddRange(one, load->store_id());
+  for (const Decision& decision : load->decisions()) decisions_.push_back(decision);
   status.set_reachable(true);
-  status.set_replicas(load.replicas());
-  status.set_leaders(load.leaders());
-  load.clear_ranges();
-  load.clear_decisions();
-  load.clear_lagging_range_ids();
-  load.clear_lagging_store_ids();
-  load.clear_supporting_store_ids();
-  load.clear_merge_wishes();
-  *status.mutable_load() = std::move(load);
+  status.set_replicas(load->replicas());
+  status.set_leaders(load->leaders());
+  load->clear_ranges();
+  load->clear_decisions();
+  load->clear_lagging_range_ids();
+  load->clear_lagging_store_ids();
+  load->clear_supporting_store_ids();
+  load->clear_merge_wishes();
+  *status.mutable_load() = std::move(*load);
 }
 
-void ClusterLoadCalls::Finish(const CallState& state) {
-  admin::v1::ListLoadsResponse response;
+void LoadListing::AddRange(const type::v1::RangeLoad& load, uint64_t leader) {
+  RangeActivity activity;
+  *activity.mutable_load() = load;
+  activity.mutable_route()->mutable_range()->set_range_id(load.range_id());
+  activity.mutable_route()->set_leader_store_id(leader);
+  if (const auto* range = router_->Find(load.range_id()); range != nullptr) {
+    *activity.mutable_route()->mutable_range() = *range;
+  }
+  const auto known = ranges_.find(load.range_id());
+  if (known == ranges_.end() || RequestsOf(known->second) < RequestsOf(activity)) {
+    ranges_[load.range_id()] = std::move(activity);
+  }
+}
+
+admin::v1::ListLoadsResponse LoadListing::Finish(size_t limit) {
   std::vector<RangeActivity> ranges;
-  for (const auto& [id, activity] : state.ranges) ranges.push_back(activity);
+  for (auto& [id, activity] : ranges_) ranges.push_back(std::move(activity));
   std::stable_sort(ranges.begin(), ranges.end(),
                    [](const RangeActivity& one, const RangeActivity& other) {
                      return RequestsOf(one) > RequestsOf(other);
                    });
-  if (ranges.size() > state.limit) ranges.resize(state.limit);
-  std::vector<Decision> decisions = state.decisions;
+  if (ranges.size() > limit) ranges.resize(limit);
   std::stable_sort(
-      decisions.begin(), decisions.end(),
+      decisions_.begin(), decisions_.end(),
       [](const Decision& one, const Decision& other) { return one.at_ms() > other.at_ms(); });
   std::map<uint64_t, Decision> last;
-  for (const Decision& decision : decisions) last.emplace(decision.range_id(), decision);
+  for (const Decision& decision : decisions_) last.emplace(decision.range_id(), decision);
   size_t bytes = 0;
   for (RangeActivity& activity : ranges) {
     const auto it = last.find(activity.load().range_id());
     if (it != last.end()) *activity.mutable_last_decision() = it->second;
     bytes += activity.ByteSizeLong();
     if (bytes > kRangeBytesMax) break;
-    *response.add_ranges() = std::move(activity);
+    *response_.add_ranges() = std::move(activity);
   }
-  if (decisions.size() > kDecisionsListed) decisions.resize(kDecisionsListed);
-  for (Decision& decision : decisions) *response.add_decisions() = std::move(decision);
-  for (const admin::v1::StoreStatus& store : state.stores) *response.add_stores() = store;
-  calls_->Finish(state.id, OkResult(response));
+  if (decisions_.size() > kDecisionsListed) decisions_.resize(kDecisionsListed);
+  for (Decision& decision : decisions_) *response_.add_decisions() = std::move(decision);
+  return std::move(response_);
+}
+
+}  // namespace
+
+Task<CallResult> ClusterLoadCalls::ListLoads(OpenCall call, admin::v1::ListLoadsRequest request) {
+  const std::vector<type::v1::StoreDescriptor> stores = router_->Stores();
+  std::vector<Task<AnswerOr<type::v1::StoreLoad>>> questions;
+  for (const type::v1::StoreDescriptor& store : stores) {
+    RangeCall question;
+    question.kind = ForwardKind::kStoreLoad;
+    question.store = StoreId(store.store_id());
+    question.deadline = std::min(call.deadline, now().boot + options_->status_wait);
+    questions.push_back(dispatcher_->Ask<type::v1::StoreLoad>(std::move(question)));
+  }
+  auto loads = co_await WhenAll(scheduler_, std::move(questions));
+
+  LoadListing listing(router_);
+  for (size_t i = 0; i < stores.size(); ++i) listing.Add(stores[i], std::move(loads[i]));
+  const size_t limit =
+      request.limit() == 0 ? kRangesListed : std::min(request.limit(), kRangesListedMax);
+  co_return OkResult(listing.Finish(limit));
 }
 
 }  // namespace rasputin::server

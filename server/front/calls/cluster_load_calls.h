@@ -6,32 +6,17 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_LOAD_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_LOAD_CALLS_H_
 
-#include <memory>
-
-#include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ClusterLoadCalls {
+class ClusterLoadCalls : public FrontPart {
  public:
-  ClusterLoadCalls(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-                   client::Router* router);
+  using FrontPart::FrontPart;
 
-  void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-
- private:
-  struct CallState;
-
-  void AddReport(const std::shared_ptr<CallState>& state, int index, const RangeAnswer& answer);
-  void Finish(const CallState& state);
-
-  const FrontOptions options_;
-  CallTable* const calls_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
+  Task<CallResult> ListLoads(OpenCall call, admin::v1::ListLoadsRequest request);
 };
 
 }  // namespace rasputin::server

@@ -7,50 +7,36 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_PLACEMENT_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_PLACEMENT_CALLS_H_
 
-#include <memory>
-#include <string>
+#include <cstdint>
+#include <optional>
+#include <vector>
 
-#include "absl/strings/cord.h"
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ClusterPlacementCalls {
+class ClusterPlacementCalls : public FrontPart {
  public:
-  ClusterPlacementCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                        Dispatcher* dispatcher, client::Router* router);
+  using FrontPart::FrontPart;
 
-  void GetPlan(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void SetPlacement(const ClockReading& now, CallId id, const absl::Cord& request,
-                    Instant deadline);
-  void DrainStore(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void DecommissionStore(const ClockReading& now, CallId id, const absl::Cord& request,
-                         Instant deadline);
+  Task<CallResult> GetPlan(OpenCall call, admin::v1::GetPlanRequest request);
+  Task<CallResult> SetPlacement(OpenCall call, admin::v1::SetPlacementRequest request);
+  Task<CallResult> DrainStore(OpenCall call, admin::v1::DrainStoreRequest request);
+  Task<CallResult> DecommissionStore(OpenCall call, admin::v1::DecommissionStoreRequest request);
 
  private:
-  struct Drain;
-
-  // Learns the meta range's leader from a read, then asks it for the plan. Repeats both on failure.
-  void FindController(const ClockReading& now, CallId id, Instant deadline);
-  void AskController(const ClockReading& now, CallId id, Instant deadline);
-  void AskAgain(const ClockReading& now, CallId id, Instant deadline, const RangeAnswer& answer);
-
-  // These are the steps of DrainStore, in order.
-  void ReadStores(const ClockReading& now, std::shared_ptr<Drain> drain);
-  void CheckStores(const ClockReading& now, std::shared_ptr<Drain> drain,
-                   const std::vector<type::v1::StoreDescriptor>& stores);
-  void CheckRanges(const ClockReading& now, std::shared_ptr<Drain> drain);
-  void SetState(const ClockReading& now, std::shared_ptr<Drain> drain);
-  // Asks the controller whether placement is running, and warns in the response if it is not.
-  void FinishDrain(const ClockReading& now, std::shared_ptr<Drain> drain);
-
-  const FrontOptions options_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
+  // Returns the store's present row if it may take the state.
+  Task<RefusalOr<type::v1::StoreDescriptor>> CheckNewState(uint64_t store_id,
+                                                           type::v1::StoreState state,
+                                                           Instant deadline);
+  // Returns the refusal unless each of the store's replicas could go to one of the `others`.
+  Task<std::optional<CallResult>> CheckRoomForReplicas(
+      uint64_t store, std::vector<type::v1::StoreDescriptor> others, Instant deadline);
+  // Asks the presumed leader of the meta range for its plan. Returns nullopt if none is known.
+  Task<std::optional<RangeAnswer>> AskController(Instant deadline);
 };
 
 }  // namespace rasputin::server

@@ -50,7 +50,7 @@ class ChangeReplicasTest : public ::testing::Test {
   // Starts a change of range 2 whose learner on store 4 does not catch up for now.
   void BeginReplacing(FakeCall* call) {
     cluster_.copies_catch_up = false;
-    cluster_.Start(4, Method::kChangeReplicas, Change(2, 4, 3).SerializeAsString(), call);
+    cluster_.Start(4, Rpc::kClusterChangeReplicas, Change(2, 4, 3).SerializeAsString(), call);
     cluster_.Settle();
     cluster_.Advance(seconds(1));
     ASSERT_FALSE(call->result.has_value());
@@ -61,7 +61,7 @@ class ChangeReplicasTest : public ::testing::Test {
 
 TEST_F(ChangeReplicasTest, ReplacesAStoreFromAnyNodeAndTheDirectorySaysSo) {
   cluster_.SetLeader(2, 2);
-  const FakeCall call = cluster_.Call(4, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall call = cluster_.Call(4, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(Members(2), "1 2 4");
   EXPECT_EQ(InDirectory(2), "1 2 4");
@@ -71,7 +71,7 @@ TEST_F(ChangeReplicasTest, ReplacesAStoreFromAnyNodeAndTheDirectorySaysSo) {
 
 TEST_F(ChangeReplicasTest, AlsoOfTheMetaRangeAndOfTheLeadersOwnStore) {
   for (const uint64_t range : {1, 2}) {
-    const FakeCall call = cluster_.Call(2, Method::kChangeReplicas, Change(range, 4, 1));
+    const FakeCall call = cluster_.Call(2, Rpc::kClusterChangeReplicas, Change(range, 4, 1));
     ASSERT_TRUE(call.ok()) << call.result->message;
     EXPECT_EQ(Members(range), "2 3 4");
     EXPECT_EQ(InDirectory(range), "2 3 4");
@@ -79,21 +79,21 @@ TEST_F(ChangeReplicasTest, AlsoOfTheMetaRangeAndOfTheLeadersOwnStore) {
 }
 
 TEST_F(ChangeReplicasTest, RepeatedItChangesNothing) {
-  ASSERT_TRUE(cluster_.Call(1, Method::kChangeReplicas, Change(2, 4, 3)).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3)).ok());
   const int steps = cluster_.steps_taken;
-  EXPECT_TRUE(cluster_.Call(3, Method::kChangeReplicas, Change(2, 4, 3)).ok());
+  EXPECT_TRUE(cluster_.Call(3, Rpc::kClusterChangeReplicas, Change(2, 4, 3)).ok());
   EXPECT_EQ(cluster_.steps_taken, steps);
 }
 
 TEST_F(ChangeReplicasTest, ACallThatRunsOutOfTimeSaysWhatItWaitsForAndTheNextOneGoesOn) {
   cluster_.copies_catch_up = false;
-  const FakeCall late = cluster_.Call(1, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall late = cluster_.Call(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   EXPECT_EQ(late.result->code, absl::StatusCode::kDeadlineExceeded);
   EXPECT_THAT(late.result->message, HasSubstr("the copy on store 4 is catching up"));
   EXPECT_THAT(late.result->message, HasSubstr("17 entries to go"));
   EXPECT_EQ(Members(2), "1 2 3 4(learner)");
   cluster_.copies_catch_up = true;
-  ASSERT_TRUE(cluster_.Call(2, Method::kChangeReplicas, Change(2, 4, 3)).ok());
+  ASSERT_TRUE(cluster_.Call(2, Rpc::kClusterChangeReplicas, Change(2, 4, 3)).ok());
   EXPECT_EQ(Members(2), "1 2 4");
 }
 
@@ -109,14 +109,14 @@ TEST_F(ChangeReplicasTest, ALeaderThatChangesOnTheWayIsFollowed) {
 
 TEST_F(ChangeReplicasTest, TheDeadStoreNeedNotAnswer) {
   for (uint64_t from = 1; from <= 4; ++from) cluster_.disconnected.insert({from, 3});
-  const FakeCall call = cluster_.Call(4, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall call = cluster_.Call(4, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(Members(2), "1 2 4");
 }
 
 TEST_F(ChangeReplicasTest, ANewStoreThatDoesNotAnswerIsRefusedBeforeAnythingIsDone) {
   cluster_.disconnected = {{1, 4}, {2, 4}, {3, 4}};
-  const FakeCall call = cluster_.Call(1, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall call = cluster_.Call(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(call.result->message, HasSubstr("store 4 does not answer"));
   EXPECT_EQ(cluster_.steps_taken, 0);
@@ -124,7 +124,7 @@ TEST_F(ChangeReplicasTest, ANewStoreThatDoesNotAnswerIsRefusedBeforeAnythingIsDo
 
 TEST_F(ChangeReplicasTest, ANewStoreThatAnswersOthersIsAdded) {
   cluster_.disconnected = {{1, 4}};
-  const FakeCall call = cluster_.Call(1, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall call = cluster_.Call(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(Members(2), "1 2 4");
 }
@@ -132,7 +132,7 @@ TEST_F(ChangeReplicasTest, ANewStoreThatAnswersOthersIsAdded) {
 TEST_F(ChangeReplicasTest, ANewStoreThatAnswersAMomentLaterIsAdded) {
   cluster_.disconnected = {{1, 4}, {2, 4}, {3, 4}};
   FakeCall call;
-  cluster_.Start(1, Method::kChangeReplicas, Change(2, 4, 3).SerializeAsString(), &call);
+  cluster_.Start(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3).SerializeAsString(), &call);
   for (int i = 0; i < 15; ++i) cluster_.Advance(std::chrono::milliseconds(100));
   ASSERT_FALSE(call.result.has_value()) << call.result->message;
   cluster_.disconnected.clear();
@@ -143,7 +143,7 @@ TEST_F(ChangeReplicasTest, ANewStoreThatAnswersAMomentLaterIsAdded) {
 
 TEST_F(ChangeReplicasTest, RefusesWhatCannotBeMeant) {
   const auto code = [this](const admin::v1::ChangeReplicasRequest& request) {
-    return cluster_.Call(1, Method::kChangeReplicas, request).result->code;
+    return cluster_.Call(1, Rpc::kClusterChangeReplicas, request).result->code;
   };
   EXPECT_EQ(code(Change(2, 0, 0)), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code(Change(2, 3, 3)), absl::StatusCode::kInvalidArgument);
@@ -156,11 +156,11 @@ TEST_F(ChangeReplicasTest, RefusesWhatCannotBeMeant) {
 }
 
 TEST_F(ChangeReplicasTest, AStoreThatHoldsAReplicaTakesNobodysPlace) {
-  const FakeCall call = cluster_.Call(4, Method::kChangeReplicas, Change(2, 2, 3));
+  const FakeCall call = cluster_.Call(4, Rpc::kClusterChangeReplicas, Change(2, 2, 3));
   EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(call.result->message, HasSubstr("since store 2 holds one already"));
   EXPECT_EQ(Members(2), "1 2 3");
-  const FakeCall none = cluster_.Call(4, Method::kChangeReplicas, Change(2, 4, 9));
+  const FakeCall none = cluster_.Call(4, Rpc::kClusterChangeReplicas, Change(2, 4, 9));
   EXPECT_EQ(none.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(none.result->message, HasSubstr("store 9 holds no replica of range 2"));
   EXPECT_EQ(Members(2), "1 2 3");
@@ -171,8 +171,8 @@ TEST_F(ChangeReplicasTest, OfTwoRemovalsAtOnceTheSecondIsRefused) {
   cluster_.copies_catch_up = false;
   FakeCall first;
   FakeCall second;
-  cluster_.Start(1, Method::kChangeReplicas, Change(2, 0, 3).SerializeAsString(), &first);
-  cluster_.Start(2, Method::kChangeReplicas, Change(2, 0, 2).SerializeAsString(), &second);
+  cluster_.Start(1, Rpc::kClusterChangeReplicas, Change(2, 0, 3).SerializeAsString(), &first);
+  cluster_.Start(2, Rpc::kClusterChangeReplicas, Change(2, 0, 2).SerializeAsString(), &second);
   cluster_.Advance(milliseconds(50));
   cluster_.copies_catch_up = true;
   cluster_.RunUntilDone(first);
@@ -188,8 +188,8 @@ TEST(ChangeReplicasOfFive, TwoStoresThatReplaceTheSameOneLeaveAsManyVotersAsTher
   cluster.copies_catch_up = false;
   FakeCall first;
   FakeCall second;
-  cluster.Start(1, Method::kChangeReplicas, Change(2, 4, 3).SerializeAsString(), &first);
-  cluster.Start(2, Method::kChangeReplicas, Change(2, 5, 3).SerializeAsString(), &second);
+  cluster.Start(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3).SerializeAsString(), &first);
+  cluster.Start(2, Rpc::kClusterChangeReplicas, Change(2, 5, 3).SerializeAsString(), &second);
   for (int i = 0; i < 20; ++i) cluster.Advance(milliseconds(50));
   ASSERT_EQ(MembersOf(*cluster.RangeOf(client::KeyPrefix(2))), "1 2 3 4(learner) 5(learner)");
   cluster.copies_catch_up = true;
@@ -203,16 +203,16 @@ TEST(ChangeReplicasOfFive, TwoStoresThatReplaceTheSameOneLeaveAsManyVotersAsTher
 TEST_F(ChangeReplicasTest, AStoreIsTakenOffTheListOnceItIsEmpty) {
   admin::v1::DecommissionStoreRequest forget;
   forget.set_store_id(3);
-  const FakeCall early = cluster_.Call(1, Method::kDecommissionStore, forget);
+  const FakeCall early = cluster_.Call(1, Rpc::kClusterDecommissionStore, forget);
   EXPECT_EQ(early.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(early.result->message, HasSubstr("2 ranges have a replica on store 3"));
   for (const uint64_t range : {1, 2}) {
-    ASSERT_TRUE(cluster_.Call(2, Method::kChangeReplicas, Change(range, 4, 3)).ok());
+    ASSERT_TRUE(cluster_.Call(2, Rpc::kClusterChangeReplicas, Change(range, 4, 3)).ok());
   }
   for (const uint64_t node : {1, 2}) {
-    EXPECT_TRUE(cluster_.Call(node, Method::kDecommissionStore, forget).ok());
+    EXPECT_TRUE(cluster_.Call(node, Rpc::kClusterDecommissionStore, forget).ok());
   }
-  const FakeCall list = cluster_.Call(1, Method::kListStores, admin::v1::ListStoresRequest());
+  const FakeCall list = cluster_.Call(1, Rpc::kClusterListStores, admin::v1::ListStoresRequest());
   const auto stores = list.Body<admin::v1::ListStoresResponse>();
   ASSERT_EQ(stores.statuses_size(), 3);
   EXPECT_EQ(stores.stores_size(), 3);
@@ -230,14 +230,14 @@ TEST_F(ChangeReplicasTest, AStoreThatWasTakenOffTheListMeanwhileGetsNoVote) {
     }
     return std::optional<range::Response>();
   };
-  const FakeCall call = cluster_.Call(1, Method::kChangeReplicas, Change(2, 4, 3));
+  const FakeCall call = cluster_.Call(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3));
   ASSERT_EQ(cluster_.intercept, nullptr) << "the store was not retired";
   EXPECT_EQ(call.result->code, absl::StatusCode::kNotFound);
   EXPECT_THAT(call.result->message,
               HasSubstr("there is no store 4 on the list of stores any more"));
   EXPECT_THAT(call.result->message, HasSubstr("`rasputin range replicas 2 remove 4`"));
   EXPECT_EQ(Members(2), "1 2 3 4(learner)");
-  ASSERT_TRUE(cluster_.Call(2, Method::kChangeReplicas, Change(2, 0, 4)).ok()) << "as it says";
+  ASSERT_TRUE(cluster_.Call(2, Rpc::kClusterChangeReplicas, Change(2, 0, 4)).ok()) << "as it says";
   EXPECT_EQ(Members(2), "1 2 3");
 }
 
@@ -246,14 +246,14 @@ TEST_F(ChangeReplicasTest, AStoreWhoseCopyCatchesUpStaysOnTheList) {
   ASSERT_NO_FATAL_FAILURE(BeginReplacing(&change));
   admin::v1::DecommissionStoreRequest forget;
   forget.set_store_id(4);
-  const FakeCall early = cluster_.Call(1, Method::kDecommissionStore, forget);
+  const FakeCall early = cluster_.Call(1, Rpc::kClusterDecommissionStore, forget);
   EXPECT_EQ(early.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(early.result->message, HasSubstr("1 range has a replica on store 4"));
 }
 
 TEST_F(ChangeReplicasTest, TheListOfStoresTellsTheDeadFromTheLivingAndWhatTheyHold) {
   cluster_.disconnected = {{1, 3}};
-  const FakeCall call = cluster_.Call(1, Method::kListStores, admin::v1::ListStoresRequest());
+  const FakeCall call = cluster_.Call(1, Rpc::kClusterListStores, admin::v1::ListStoresRequest());
   const auto stores = call.Body<admin::v1::ListStoresResponse>();
   ASSERT_EQ(stores.statuses_size(), 4);
   EXPECT_TRUE(stores.statuses(0).reachable());
@@ -275,7 +275,7 @@ peer::v1::JoinRequest Join(uint64_t token) {
 TEST(JoinCall, GivesAnIdAndWhereTheOthersAre) {
   FakeCluster cluster;
   cluster.SetLeader(1, 2);
-  const FakeCall call = cluster.Call(3, Method::kJoin, Join(5));
+  const FakeCall call = cluster.Call(3, Rpc::kPeerJoin, Join(5));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto manifest = call.Body<peer::v1::JoinResponse>().manifest();
   EXPECT_EQ(manifest.store_id(), 4u);
@@ -290,10 +290,10 @@ TEST(JoinCall, GivesAnIdAndWhereTheOthersAre) {
 TEST(JoinCall, RepeatedAtAnotherNodeItGivesTheSameStore) {
   FakeCluster cluster;
   for (const uint64_t node : {1, 2}) {
-    const FakeCall call = cluster.Call(node, Method::kJoin, Join(5));
+    const FakeCall call = cluster.Call(node, Rpc::kPeerJoin, Join(5));
     EXPECT_EQ(call.Body<peer::v1::JoinResponse>().manifest().store_id(), 4u);
   }
-  const FakeCall other = cluster.Call(1, Method::kJoin, Join(6));
+  const FakeCall other = cluster.Call(1, Rpc::kPeerJoin, Join(6));
   EXPECT_EQ(other.Body<peer::v1::JoinResponse>().manifest().store_id(), 5u);
 }
 
@@ -301,7 +301,7 @@ TEST(JoinCall, AStoreOfAnotherClusterIsRefused) {
   FakeCluster cluster;
   peer::v1::JoinRequest request = Join(5);
   request.set_cluster_id(98);
-  const FakeCall call = cluster.Call(1, Method::kJoin, request);
+  const FakeCall call = cluster.Call(1, Rpc::kPeerJoin, request);
   EXPECT_EQ(call.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_THAT(call.result->message, HasSubstr("cluster 99, not to 98"));
 }
@@ -316,7 +316,7 @@ TEST(StoreWatch, EveryNodeLearnsOfANewStoreWithinThePeriod) {
   FakeCluster cluster(3, Watching());
   cluster.Settle();
   ASSERT_EQ(cluster.reported_stores[2].size(), 3u);
-  ASSERT_TRUE(cluster.Call(1, Method::kJoin, Join(5)).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kPeerJoin, Join(5)).ok());
   for (int second = 0; second <= 10; ++second) cluster.Advance(seconds(1));
   for (uint64_t node = 1; node <= 3; ++node) EXPECT_EQ(cluster.reported_stores[node].size(), 4u);
 }
@@ -332,22 +332,22 @@ TEST(ListOfStores, IsReadWholeByWhoeverReadsIt) {
   }
   for (int second = 0; second <= 11; ++second) cluster.Advance(seconds(1));
   EXPECT_EQ(cluster.reported_stores[2].size(), size_t{kStores});
-  const FakeCall join = cluster.Call(2, Method::kJoin, Join(5));
+  const FakeCall join = cluster.Call(2, Rpc::kPeerJoin, Join(5));
   const auto manifest = join.Body<peer::v1::JoinResponse>().manifest();
   EXPECT_EQ(manifest.store_id(), uint64_t{kStores + 1});
   EXPECT_EQ(manifest.bootstrap().stores_size(), kStores + 1);
-  const FakeCall list = cluster.Call(1, Method::kListStores, admin::v1::ListStoresRequest());
+  const FakeCall list = cluster.Call(1, Rpc::kClusterListStores, admin::v1::ListStoresRequest());
   EXPECT_EQ(list.Body<admin::v1::ListStoresResponse>().stores_size(), kStores + 1);
   admin::v1::DrainStoreRequest drain;
   drain.set_store_id(kStores);
   drain.set_state(type::v1::STORE_STATE_DRAINING);
-  EXPECT_TRUE(cluster.Call(3, Method::kDrainStore, drain).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kClusterDrainStore, drain).ok());
 }
 
 TEST(StoreWatch, AStoreThatIsMetIsLookedForSoonButNotOftenerThanOnceASecond) {
   FakeCluster cluster(3, Watching());
   cluster.Settle();
-  ASSERT_TRUE(cluster.Call(1, Method::kJoin, Join(5)).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kPeerJoin, Join(5)).ok());
   cluster.Advance(milliseconds(1000));
   const uint64_t reads = cluster.front(2).counters().directory_reads;
   for (int knock = 0; knock < 100; ++knock) {
@@ -365,7 +365,7 @@ TEST(StoreWatch, ANodeThatMovedWritesItsNewAddress) {
   options.own_store.set_client_address("elsewhere:8880");
   FakeCluster cluster(3, options);
   for (int second = 0; second <= 2; ++second) cluster.Advance(seconds(1));
-  const FakeCall call = cluster.Call(1, Method::kListStores, admin::v1::ListStoresRequest());
+  const FakeCall call = cluster.Call(1, Rpc::kClusterListStores, admin::v1::ListStoresRequest());
   const auto stores = call.Body<admin::v1::ListStoresResponse>();
   ASSERT_EQ(stores.stores_size(), 3);
   EXPECT_EQ(stores.stores(1).peer_address(), "elsewhere:7770");

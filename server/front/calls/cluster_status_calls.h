@@ -6,46 +6,35 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_STATUS_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_STATUS_CALLS_H_
 
-#include <memory>
-#include <string>
+#include <cstdint>
+#include <map>
 
-#include "absl/strings/cord.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/directory/upgrade_plan.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ClusterStatusCalls {
+class ClusterStatusCalls : public FrontPart {
  public:
-  ClusterStatusCalls(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                     CallTable* calls, MetaClient* meta, ClusterVersion* version,
-                     Dispatcher* dispatcher, client::Router* router);
+  using FrontPart::FrontPart;
 
-  void GetStatus(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void ListStores(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> GetStatus(OpenCall call, admin::v1::GetStatusRequest request);
+  Task<CallResult> ListStores(OpenCall call, admin::v1::ListStoresRequest request);
 
  private:
-  struct CallState;
+  // What the meta range has told so far.
+  struct Census {
+    uint64_t collections = 0;
+    uint64_t ranges = 0;
+    std::map<uint64_t, uint64_t> ranges_on;  // Counts the ranges of each store.
+  };
 
-  // These are the steps, in order. ListStores skips the collections.
-  void GatherStores(const ClockReading& now, std::shared_ptr<CallState> state);
-  void GatherCollections(const ClockReading& now, std::shared_ptr<CallState> state);
-  void GatherRanges(const ClockReading& now, std::shared_ptr<CallState> state);
-  void AskStores(const ClockReading& now, std::shared_ptr<CallState> state);
-  // Handles a failed read of the meta range.
-  void OnNoDirectory(const ClockReading& now, std::shared_ptr<CallState> state,
-                     const RangeAnswer& answer);
-  void Finish(const CallState& state);
-
-  const FrontOptions options_;
-  const uint64_t cluster_id_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  ClusterVersion* const version_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
+  // Brings the router's list of stores up to date, and counts. Returns the first failure.
+  Task<RangeAnswer> TakeCensus(bool counts_collections, Instant deadline, Census* census);
+  // Returns the status of each store that the router knows, even if it does not answer.
+  Task<StoreStatuses> AskStores(Census census, Instant deadline);
 };
 
 }  // namespace rasputin::server

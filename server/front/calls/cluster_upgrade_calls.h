@@ -6,24 +6,23 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_UPGRADE_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_CLUSTER_UPGRADE_CALLS_H_
 
-#include "absl/strings/cord.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/directory/upgrader.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ClusterUpgradeCalls {
+class ClusterUpgradeCalls : public FrontPart {
  public:
-  ClusterUpgradeCalls(CallTable* calls, Upgrader* upgrader, const client::Router* router)
-      : calls_(calls), upgrader_(upgrader), router_(router) {}
+  ClusterUpgradeCalls(const FrontContext& context, Upgrader* upgrader)
+      : FrontPart(context), upgrader_(upgrader) {}
 
-  void Finish(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Hold(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> FinishUpgrade(OpenCall call, admin::v1::FinishUpgradeRequest request);
+  Task<CallResult> HoldUpgrade(OpenCall call, admin::v1::HoldUpgradeRequest request);
 
  private:
-  CallTable* const calls_;
   Upgrader* const upgrader_;
-  const client::Router* const router_;
 };
 
 }  // namespace rasputin::server

@@ -7,7 +7,6 @@
 #include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
@@ -15,10 +14,12 @@
 #include "kv/types/options.h"
 #include "kv/types/table.h"
 #include "range/types/formats.h"
-#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -70,329 +71,212 @@ absl::Status CheckName(const std::string& name) {
 
 }  // namespace
 
-CollectionCalls::CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                                 CollectionFounder* founder, CollectionDropper* dropper,
-                                 client::Router* router, ClusterVersion* cluster_version,
-                                 RetentionKeeper* retention, RealTimeOrder* order)
-    : calls_(calls),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      founder_(founder),
-      dropper_(dropper),
-      router_(router),
-      cluster_version_(cluster_version),
-      retention_(retention),
-      order_(order) {}
-
-void CollectionCalls::RequireVersion(const ClockReading& now, CallId id,
-                                     type::v1::CollectionType type,
-                                     const type::v1::CollectionOptions& options, Instant deadline,
-                                     Dispatcher::Timer then) {
-  cluster_version_->Require(
-      now, ClusterVersionFor(type, options), deadline,
-      [this, id, then = std::move(then)](const ClockReading& when, const RangeAnswer& answer) {
-        if (answer.response.outcome == Outcome::kOk) return then(when);
-        calls_->Finish(id, ToCallResult(answer, *router_));
-      });
+Task<CallResult> CollectionCalls::CreateCollection(OpenCall call,
+                                                   admin::v1::CreateCollectionRequest request) {
+  return Shield(&tasks_, Create(std::move(request), call.deadline));
 }
 
-void CollectionCalls::Create(const ClockReading& now, CallId id, const absl::Cord& request,
-                             Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::CreateCollectionRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  const absl::Status name = CheckName(wanted->name());
-  if (!name.ok()) return calls_->Finish(id, RefuseInvalid(name));
-  if (!IsOfUsers(wanted->type())) {
-    return calls_->Finish(id, RefuseInvalid(absl::InvalidArgumentError(
-                                  "the type of the collection is missing or "
-                                  "unknown; choose kv, log, object, timeseries or etcd")));
+Task<CallResult> CollectionCalls::Create(admin::v1::CreateCollectionRequest request,
+                                         Instant deadline) {
+  if (const absl::Status name = CheckName(request.name()); !name.ok())
+    co_return RefuseInvalid(name);
+  if (!IsOfUsers(request.type())) {
+    co_return RefuseInvalid(absl::InvalidArgumentError(
+        "the type of the collection is missing or unknown; choose kv, log, object, timeseries or "
+        "etcd"));
   }
-  Collection collection;
-  collection.set_name(wanted->name());
-  collection.set_type(wanted->type());
-  *collection.mutable_options() = wanted->options();
-  const absl::Status valid =
-      kv::SettleOptions(collection.type(), nullptr, collection.mutable_options());
-  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
-  RequireVersion(now, id, collection.type(), collection.options(), deadline,
-                 [this, id, collection, deadline](const ClockReading& when) {
-                   Register(when, id, collection, deadline);
-                 });
+  Collection wanted;
+  wanted.set_name(request.name());
+  wanted.set_type(request.type());
+  *wanted.mutable_options() = request.options();
+  const absl::Status valid = kv::SettleOptions(wanted.type(), nullptr, wanted.mutable_options());
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  const RangeAnswer allowed =
+      co_await version_->Require(ClusterVersionFor(wanted.type(), wanted.options()), deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+
+  const AnswerOr<Collection> registered = co_await Register(wanted, deadline);
+  if (!registered.ok()) co_return ToCallResult(registered, *router_);
+  if (registered->type() != wanted.type() || registered->id() == 0) {
+    co_return RefuseCall(absl::StatusCode::kAlreadyExists,
+                         rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
+                         "a collection of this name and another type exists");
+  }
+  if (registered->dropping()) {
+    co_return RefuseCall(
+        absl::StatusCode::kAlreadyExists, rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
+        "a collection of this name is being dropped: drop it again to finish that, then create it");
+  }
+  if (registered->ready()) co_return AnswerCreated(*registered);
+
+  Task<CallResult> rest = Shield(&tasks_, MakeReady(*registered, deadline + kAfterDeadline));
+  const auto result = co_await WithDeadline(scheduler_, deadline, std::move(rest));
+  if (result.has_value()) co_return *result;
+  co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
+                       rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
+                       "the collection is not ready yet: create it again to see it so");
 }
 
-void CollectionCalls::Register(const ClockReading& now, CallId id, const Collection& collection,
-                               Instant deadline) {
+Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(Collection wanted,
+                                                                      Instant deadline) {
   storage::v1::MetaCommand command;
-  *command.mutable_create_collection()->mutable_collection() = collection;
-  meta_->Command(
-      now, command, /*repeatable=*/true, deadline,
-      [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
-                                       storage::v1::MetaResult result) {
-        if (answer.response.outcome == Outcome::kOk) {
-          return OnRegistered(when, id, collection, result.collection(), deadline);
-        }
-        if (answer.response.outcome != Outcome::kAlreadyExists) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        storage::v1::MetaQuery query;
-        query.set_collection_name(collection.name());
-        meta_->Query(when, query, deadline,
-                     [this, id, collection, deadline](const ClockReading& later, RangeAnswer found,
-                                                      storage::v1::MetaQueryResult rows) {
-                       if (found.response.outcome != Outcome::kOk) {
-                         return calls_->Finish(id, ToCallResult(found, *router_));
-                       }
-                       Collection there;
-                       if (rows.collections_size() > 0) there = rows.collections(0);
-                       OnRegistered(later, id, collection, there, deadline);
-                     });
-      });
+  *command.mutable_create_collection()->mutable_collection() = wanted;
+  const auto created = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (created.ok()) co_return created->collection();
+  if (created.outcome() != Outcome::kAlreadyExists) co_return created;
+  storage::v1::MetaQuery query;
+  query.set_collection_name(wanted.name());
+  const auto found = co_await meta_->Query(std::move(query), deadline);
+  if (!found.ok() || found->collections().empty()) co_return found;
+  co_return found->collections(0);
 }
 
-void CollectionCalls::OnRegistered(const ClockReading& now, CallId id, const Collection& wanted,
-                                   const Collection& registered, Instant deadline) {
-  if (registered.type() != wanted.type() || registered.id() == 0) {
-    return calls_->Finish(
-        id, RefuseCall(absl::StatusCode::kAlreadyExists, rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
-                       "a collection of this name and another type exists"));
+Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadline) {
+  const RangeAnswer founded = co_await founder_->Found(collection, deadline);
+  if (!founded.ok()) co_return ToCallResult(founded, *router_);
+  if (collection.options().history_retention_ms() != 0) {
+    const RangeAnswer applied = co_await retention_->Apply(collection, deadline);
+    // The next step also cleans up after a drop.
+    if (!applied.ok() && applied.outcome() != Outcome::kNotFound)
+      co_return ToCallResult(applied, *router_);
   }
-  if (registered.dropping()) {
-    return calls_->Finish(
-        id, RefuseCall(absl::StatusCode::kAlreadyExists, rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
-                       "a collection of this name is being dropped: drop it again to finish that, "
-                       "then create it"));
-  }
-  if (registered.ready()) return FinishCreate(id, registered);
-  dispatcher_->After(now, deadline - now.boot, [this, id](const ClockReading&) {
-    calls_->Finish(id, RefuseCall(absl::StatusCode::kDeadlineExceeded,
-                                  rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
-                                  "the collection is not ready yet: create it again to see it so"));
-  });
-  CreateRange(now, id, registered, deadline + kAfterDeadline);
-}
-
-void CollectionCalls::CreateRange(const ClockReading& now, CallId id, const Collection& collection,
-                                  Instant deadline) {
-  founder_->Found(now, collection, deadline,
-                  [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer) {
-                    if (answer.response.outcome != Outcome::kOk) {
-                      return calls_->Finish(id, ToCallResult(answer, *router_));
-                    }
-                    if (collection.options().history_retention_ms() == 0) {
-                      return MarkReady(when, id, collection, deadline);
-                    }
-                    retention_->Apply(
-                        when, collection, deadline,
-                        [this, id, collection, deadline](const ClockReading& later,
-                                                         const RangeAnswer& applied) {
-                          // MarkReady also cleans up after a drop.
-                          const Outcome outcome = applied.response.outcome;
-                          if (outcome != Outcome::kOk && outcome != Outcome::kNotFound) {
-                            return calls_->Finish(id, ToCallResult(applied, *router_));
-                          }
-                          MarkReady(later, id, collection, deadline);
-                        });
-                  });
-}
-
-void CollectionCalls::MarkReady(const ClockReading& now, CallId id, const Collection& collection,
-                                Instant deadline) {
   storage::v1::MetaCommand command;
   command.mutable_collection_ready()->set_collection_id(collection.id());
-  meta_->Command(now, command, /*repeatable=*/true, deadline,
-                 [this, id, collection, deadline](const ClockReading& when, RangeAnswer answer,
-                                                  const storage::v1::MetaResult& result) {
-                   if (answer.response.outcome == Outcome::kNotFound) {
-                     return DropRange(when, id, collection, deadline, std::move(answer));
-                   }
-                   if (answer.response.outcome != Outcome::kOk) {
-                     return calls_->Finish(id, ToCallResult(answer, *router_));
-                   }
-                   FinishCreate(id, result.collection());
-                 });
+  const auto marked = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (marked.ok()) co_return AnswerCreated(marked->collection());
+  if (marked.outcome() == Outcome::kNotFound) {
+    // The collection was dropped during its creation, and nobody else would empty its new range.
+    co_await dispatcher_->Send(
+        EmptyRangeCall(collection.id(), client::KeyPrefix(collection.id()), deadline));
+  }
+  co_return ToCallResult(marked, *router_);
 }
 
-void CollectionCalls::DropRange(const ClockReading& now, CallId id, const Collection& collection,
-                                Instant deadline, RangeAnswer refused) {
-  RangeCall call = EmptyRangeCall(collection.id(), client::KeyPrefix(collection.id()), deadline);
-  dispatcher_->Send(now, std::move(call),
-                    [this, id, refused = std::move(refused)](const ClockReading&, RangeAnswer) {
-                      calls_->Finish(id, ToCallResult(refused, *router_));
-                    });
-}
-
-void CollectionCalls::FinishCreate(CallId id, const Collection& collection) {
+CallResult CollectionCalls::AnswerCreated(const Collection& collection) {
   router_->LearnCollection(collection);
   admin::v1::CreateCollectionResponse response;
   *response.mutable_collection() = collection;
-  calls_->Finish(id, OkResult(response));
+  return OkResult(response);
 }
 
-void CollectionCalls::Get(const ClockReading& now, CallId id, const absl::Cord& request,
-                          Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::GetCollectionRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  meta_->ReadCollection(now, wanted->name(), deadline,
-                        [this, id](const ClockReading&, RangeAnswer answer, Collection collection) {
-                          // A collection that is being created or dropped is shown too.
-                          if (answer.response.outcome != Outcome::kOk && collection.id() == 0) {
-                            return calls_->Finish(id, ToCallResult(answer, *router_));
-                          }
-                          admin::v1::GetCollectionResponse response;
-                          *response.mutable_collection() = std::move(collection);
-                          calls_->Finish(id, OkResult(response));
-                        });
+Task<CallResult> CollectionCalls::GetCollection(OpenCall call,
+                                                admin::v1::GetCollectionRequest request) {
+  const auto found = co_await meta_->ReadCollection(request.name(), call.deadline);
+  // A collection that is being created or dropped is shown too.
+  if (!found.ok() && found->id() == 0) co_return ToCallResult(found, *router_);
+  admin::v1::GetCollectionResponse response;
+  *response.mutable_collection() = *found;
+  co_return OkResult(response);
 }
 
-void CollectionCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
-                           Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::ListCollectionsRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  const Caller* caller = calls_->CallerOf(id);
-  if (caller != nullptr && caller->sight != nullptr) return ListVisible(now, id, deadline);
+Task<CallResult> CollectionCalls::ListCollections(OpenCall call,
+                                                  admin::v1::ListCollectionsRequest /*request*/) {
+  const Caller* caller = calls_->CallerOf(call.id);
+  if (caller != nullptr && caller->sight != nullptr)
+    co_return co_await ListVisible(caller->sight, call.deadline);
   storage::v1::MetaQuery query;
   query.set_collections(true);
   query.set_limit(kCollectionsListed);
-  meta_->Query(
-      now, query, deadline,
-      [this, id](const ClockReading&, RangeAnswer answer, storage::v1::MetaQueryResult result) {
-        if (answer.response.outcome != Outcome::kOk) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        admin::v1::ListCollectionsResponse response;
-        *response.mutable_collections() = std::move(*result.mutable_collections());
-        response.set_more(result.more());
-        calls_->Finish(id, OkResult(response));
-      });
+  auto result = co_await meta_->Query(std::move(query), call.deadline);
+  if (!result.ok()) co_return ToCallResult(result, *router_);
+  admin::v1::ListCollectionsResponse response;
+  *response.mutable_collections() = std::move(*result->mutable_collections());
+  response.set_more(result->more());
+  co_return OkResult(response);
 }
 
-void CollectionCalls::ListVisible(const ClockReading& now, CallId id, Instant deadline) {
-  meta_->ReadCollections(
-      now, deadline,
-      [this, id](const ClockReading&, const RangeAnswer& answer,
-                 const std::vector<Collection>& all) {
-        if (!calls_->Contains(id)) return;
-        if (answer.response.outcome != Outcome::kOk) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        const Sight& sight = *calls_->CallerOf(id)->sight;
-        admin::v1::ListCollectionsResponse response;
-        for (const Collection& collection : all) {
-          if (!sight.ShowsCollection(collection.name())) continue;
-          response.set_more(response.collections_size() == int{kCollectionsListed});
-          if (response.more()) break;
-          *response.add_collections() = collection;
-        }
-        calls_->Finish(id, OkResult(response));
-      });
+Task<CallResult> CollectionCalls::ListVisible(const Sight* sight, Instant deadline) {
+  const auto all = co_await meta_->ReadCollections(deadline);
+  if (!all.ok()) co_return ToCallResult(all, *router_);
+  admin::v1::ListCollectionsResponse response;
+  for (const Collection& collection : *all) {
+    if (!sight->ShowsCollection(collection.name())) continue;
+    response.set_more(response.collections_size() == int{kCollectionsListed});
+    if (response.more()) break;
+    *response.add_collections() = collection;
+  }
+  co_return OkResult(response);
 }
 
-void CollectionCalls::Update(const ClockReading& now, CallId id, const absl::Cord& request,
-                             Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::UpdateCollectionRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  meta_->ReadCollection(
-      now, wanted->name(), deadline,
-      [this, id, options = wanted->options(), deadline](
-          const ClockReading& when, RangeAnswer answer, Collection found) mutable {
-        // A collection may be updated while it is being created.
-        const bool there = found.id() != 0 && !found.dropping();
-        if (answer.response.outcome != Outcome::kOk && !there) {
-          return calls_->Finish(id, ToCallResult(answer, *router_));
-        }
-        const absl::Status valid = kv::SettleOptions(found.type(), &found.options(), &options);
-        if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
-        if (ResourceAttributesOf(options) != ResourceAttributesOf(found.options()))
-          options.set_resource_attributes_changed_ms(when.wall_us / 1000);
-        RequireVersion(when, id, found.type(), options, deadline,
-                       [this, id, found, options, deadline](const ClockReading& later) {
-                         StoreOptions(later, id, found, options, deadline);
-                       });
-      });
+Task<CallResult> CollectionCalls::UpdateCollection(OpenCall call,
+                                                   admin::v1::UpdateCollectionRequest request) {
+  return Shield(&tasks_, Update(std::move(request), call.deadline));
 }
 
-void CollectionCalls::StoreOptions(const ClockReading& now, CallId id, const Collection& before,
-                                   const type::v1::CollectionOptions& options, Instant deadline) {
+Task<CallResult> CollectionCalls::Update(admin::v1::UpdateCollectionRequest request,
+                                         Instant deadline) {
+  const AnswerOr<Collection> before = co_await meta_->ReadCollection(request.name(), deadline);
+  // A collection may be updated while it is being created.
+  const bool there = before->id() != 0 && !before->dropping();
+  if (!before.ok() && !there) co_return ToCallResult(before, *router_);
+  type::v1::CollectionOptions options = request.options();
+  const absl::Status valid = kv::SettleOptions(before->type(), &before->options(), &options);
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  if (ResourceAttributesOf(options) != ResourceAttributesOf(before->options()))
+    options.set_resource_attributes_changed_ms(now().wall_us / 1000);
+  const RangeAnswer allowed =
+      co_await version_->Require(ClusterVersionFor(before->type(), options), deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+
   storage::v1::MetaCommand command;
-  command.mutable_update_collection()->set_collection_id(before.id());
+  command.mutable_update_collection()->set_collection_id(before->id());
   *command.mutable_update_collection()->mutable_options() = options;
-  meta_->Command(now, command, /*repeatable=*/true, deadline,
-                 [this, id, before, deadline](const ClockReading& when, const RangeAnswer& answer,
-                                              const storage::v1::MetaResult& result) {
-                   if (answer.response.outcome != Outcome::kOk) {
-                     return calls_->Finish(id, ToCallResult(answer, *router_));
-                   }
-                   if (!result.collection().ready()) return FinishUpdate(id, result.collection());
-                   router_->LearnCollection(result.collection());
-                   ApplyRetention(when, id, before, result.collection(), deadline);
-                 });
-}
-
-// An unchanged retention is applied too, because this call may repeat one that was interrupted.
-void CollectionCalls::ApplyRetention(const ClockReading& now, CallId id, const Collection& before,
-                                     const Collection& after, Instant deadline) {
-  if (before.options().history_retention_ms() == 0 && after.options().history_retention_ms() == 0) {
-    return AnnounceOrder(now, id, before, after, deadline);
+  const auto stored = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (!stored.ok()) co_return ToCallResult(stored, *router_);
+  const Collection& after = stored->collection();
+  if (after.ready()) {
+    router_->LearnCollection(after);
+    const RangeAnswer spread = co_await Spread(before->options(), after, deadline);
+    if (!spread.ok()) co_return ToCallResult(spread, *router_);
   }
-  retention_->Apply(
-      now, after, deadline,
-      [this, id, before, after, deadline](const ClockReading& when, RangeAnswer answer) {
-        if (answer.response.outcome == Outcome::kOk) {
-          return AnnounceOrder(when, id, before, after, deadline);
-        }
-        if (answer.response.outcome != Outcome::kNotFound) {
-          answer.response.outcome = Outcome::kOutcomeUnknown;
-          answer.response.message = absl::StrCat(
-              "the options are stored, but some ranges get their retention only when they serve "
-              "again: ",
-              answer.response.message);
-        }
-        calls_->Finish(id, ToCallResult(answer, *router_));
-      });
-}
-
-void CollectionCalls::AnnounceOrder(const ClockReading& now, CallId id, const Collection& before,
-                                    const Collection& after, Instant deadline) {
-  if (!before.options().real_time_order() && !after.options().real_time_order()) {
-    return FinishUpdate(id, after);
-  }
-  order_->Announce(now, after, deadline,
-                   [this, id, after](const ClockReading&) { FinishUpdate(id, after); });
-}
-
-void CollectionCalls::FinishUpdate(CallId id, const Collection& collection) {
   admin::v1::UpdateCollectionResponse response;
-  *response.mutable_collection() = collection;
-  calls_->Finish(id, OkResult(response));
+  *response.mutable_collection() = after;
+  co_return OkResult(response);
 }
 
-void CollectionCalls::Drop(const ClockReading& now, CallId id, const absl::Cord& request,
-                           Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::DropCollectionRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  const absl::Status name = CheckName(wanted->name());
-  if (!name.ok()) return calls_->Finish(id, RefuseInvalid(name));
-  dropper_->Drop(now, wanted->name(), deadline,
-                 [this, id](const ClockReading&, RangeAnswer answer, uint64_t ranges_emptied) {
-                   if (answer.response.outcome != Outcome::kOk) {
-                     const bool locked = answer.response.outcome == Outcome::kLocked;
-                     if (locked) {
-                       answer.response.message =
-                           "the drop has begun, but must wait for a transaction that is unfinished";
-                     }
-                     if (ranges_emptied > 0 || locked) {
-                       absl::StrAppend(
-                           &answer.response.message, " (", ranges_emptied,
-                           ranges_emptied == 1 ? " range was" : " ranges were",
-                           " emptied; repeat the call for the rest, which "
-                           "whoever leads the meta range also goes on with in minutes)");
-                     }
-                     return calls_->Finish(id, ToCallResult(answer, *router_));
-                   }
-                   admin::v1::DropCollectionResponse response;
-                   response.set_ranges_emptied(ranges_emptied);
-                   calls_->Finish(id, OkResult(response));
-                 });
+Task<RangeAnswer> CollectionCalls::Spread(type::v1::CollectionOptions before, Collection after,
+                                          Instant deadline) {
+  // An unchanged retention is applied too, because this call may repeat one that was interrupted.
+  if (before.history_retention_ms() != 0 || after.options().history_retention_ms() != 0) {
+    RangeAnswer applied = co_await retention_->Apply(after, deadline);
+    if (applied.outcome() == Outcome::kNotFound) co_return applied;
+    if (!applied.ok()) {
+      applied.response.outcome = Outcome::kOutcomeUnknown;
+      applied.response.message = absl::StrCat(
+          "the options are stored, but some ranges get their retention only when they serve "
+          "again: ",
+          applied.response.message);
+      co_return applied;
+    }
+  }
+  if (before.real_time_order() || after.options().real_time_order())
+    co_await order_->Announce(after, deadline);
+  co_return RangeAnswer();
+}
+
+Task<CallResult> CollectionCalls::DropCollection(OpenCall call,
+                                                 admin::v1::DropCollectionRequest request) {
+  return Shield(&tasks_, Drop(std::move(request), call.deadline));
+}
+
+Task<CallResult> CollectionCalls::Drop(admin::v1::DropCollectionRequest request, Instant deadline) {
+  if (const absl::Status name = CheckName(request.name()); !name.ok())
+    co_return RefuseInvalid(name);
+  AnswerOr<uint64_t> emptied = co_await dropper_->Drop(request.name(), deadline);
+  if (emptied.ok()) {
+    admin::v1::DropCollectionResponse response;
+    response.set_ranges_emptied(*emptied);
+    co_return OkResult(response);
+  }
+  std::string& message = emptied.response.message;
+  const bool locked = emptied.outcome() == Outcome::kLocked;
+  if (locked) message = "the drop has begun, but must wait for a transaction that is unfinished";
+  if (*emptied > 0 || locked) {
+    absl::StrAppend(&message, " (", *emptied, *emptied == 1 ? " range was" : " ranges were",
+                    " emptied; repeat the call for the rest, which whoever leads the meta range "
+                    "also goes on with in minutes)");
+  }
+  co_return ToCallResult(emptied, *router_);
 }
 
 }  // namespace rasputin::server

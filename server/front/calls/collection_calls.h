@@ -2,73 +2,58 @@
 //
 // A creation has three steps: register name and id in the meta range, found the first range,
 // and mark the collection as ready. Each step is idempotent, so an interrupted creation is finished
-// by repeating the call. The class is not thread-safe.
+// by repeating the call. A creation, an update and a drop go on if their call is cancelled. The
+// class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_COLLECTION_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_COLLECTION_CALLS_H_
 
-#include "absl/strings/cord.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/collection_founder.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/history/retention_keeper.h"
 #include "server/front/range_changes/collection_dropper.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class CollectionCalls {
+class CollectionCalls : public FrontPart {
  public:
-  CollectionCalls(CallTable* calls, MetaClient* meta, Dispatcher* dispatcher,
-                  CollectionFounder* founder, CollectionDropper* dropper, client::Router* router,
-                  ClusterVersion* cluster_version, RetentionKeeper* retention,
-                  RealTimeOrder* order);
+  CollectionCalls(const FrontContext& context, CollectionFounder* founder,
+                  CollectionDropper* dropper, RetentionKeeper* retention, RealTimeOrder* order)
+      : FrontPart(context),
+        founder_(founder),
+        dropper_(dropper),
+        retention_(retention),
+        order_(order) {}
 
-  void Create(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Get(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Update(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void Drop(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> CreateCollection(OpenCall call, admin::v1::CreateCollectionRequest request);
+  Task<CallResult> GetCollection(OpenCall call, admin::v1::GetCollectionRequest request);
+  Task<CallResult> ListCollections(OpenCall call, admin::v1::ListCollectionsRequest request);
+  Task<CallResult> UpdateCollection(OpenCall call, admin::v1::UpdateCollectionRequest request);
+  Task<CallResult> DropCollection(OpenCall call, admin::v1::DropCollectionRequest request);
 
  private:
   using Collection = type::v1::Collection;
 
-  // Refuses the call if the type or the options need an upgrade. Else calls `then`.
-  void RequireVersion(const ClockReading& now, CallId id, type::v1::CollectionType type,
-                      const type::v1::CollectionOptions& options, Instant deadline,
-                      Dispatcher::Timer then);
-  void Register(const ClockReading& now, CallId id, const Collection& collection, Instant deadline);
-  // Founds the first range of a registered collection, sets its retention, and calls MarkReady.
-  void CreateRange(const ClockReading& now, CallId id, const Collection& collection,
-                   Instant deadline);
-  void MarkReady(const ClockReading& now, CallId id, const Collection& collection,
-                 Instant deadline);
-  // Empties the new range of a collection that was dropped during its creation. Nobody else would.
-  void DropRange(const ClockReading& now, CallId id, const Collection& collection, Instant deadline,
-                 RangeAnswer refused);
-  void OnRegistered(const ClockReading& now, CallId id, const Collection& wanted,
-                    const Collection& registered, Instant deadline);
-  // Lists what the caller's sight shows. Other collections do not count against the limit.
-  void ListVisible(const ClockReading& now, CallId id, Instant deadline);
-  void FinishCreate(CallId id, const Collection& collection);
-  // These are the steps of an update, in order.
-  void StoreOptions(const ClockReading& now, CallId id, const Collection& before,
-                    const type::v1::CollectionOptions& options, Instant deadline);
-  void ApplyRetention(const ClockReading& now, CallId id, const Collection& before,
-                      const Collection& after, Instant deadline);
-  void AnnounceOrder(const ClockReading& now, CallId id, const Collection& before,
-                     const Collection& after, Instant deadline);
-  void FinishUpdate(CallId id, const Collection& collection);
+  // These three do the work of their calls.
+  Task<CallResult> Create(admin::v1::CreateCollectionRequest request, Instant deadline);
+  Task<CallResult> Update(admin::v1::UpdateCollectionRequest request, Instant deadline);
+  Task<CallResult> Drop(admin::v1::DropCollectionRequest request, Instant deadline);
 
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
+  // Returns the collection that has the name afterwards, which may be another one, or have id 0.
+  Task<AnswerOr<Collection>> Register(Collection wanted, Instant deadline);
+  // Founds the first range of a registered collection, sets its retention, and marks it as ready.
+  Task<CallResult> MakeReady(Collection collection, Instant deadline);
+  CallResult AnswerCreated(const Collection& collection);
+  // Lists what the caller's sight shows. Other collections do not count against the limit.
+  Task<CallResult> ListVisible(const Sight* sight, Instant deadline);
+  // Passes the new options of a ready collection on to the ranges and stores that need them.
+  Task<RangeAnswer> Spread(type::v1::CollectionOptions before, Collection after, Instant deadline);
+
   CollectionFounder* const founder_;
   CollectionDropper* const dropper_;
-  client::Router* const router_;
-  ClusterVersion* const cluster_version_;
   RetentionKeeper* const retention_;
   RealTimeOrder* const order_;
 };

@@ -6,42 +6,26 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_DIRECTORY_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_DIRECTORY_CALLS_H_
 
-#include <cstdint>
-#include <memory>
-#include <string>
-
-#include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 #include "server/front/routing/leader_finder.h"
 
 namespace rasputin::server {
 
-class DirectoryCalls {
+class DirectoryCalls : public FrontPart {
  public:
-  DirectoryCalls(const FrontOptions& options, CallTable* calls, MetaClient* meta,
-                 LeaderFinder* leader_finder, client::Router* router, uint64_t cluster_id);
+  DirectoryCalls(const FrontContext& context, LeaderFinder* leaders)
+      : FrontPart(context), leaders_(leaders) {}
 
-  void Lookup(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> LookupRange(OpenCall call, admin::v1::LookupRangeRequest request);
+  Task<CallResult> ListRanges(OpenCall call, admin::v1::ListRangesRequest request);
 
  private:
-  struct Listing;
+  // Asks the members of the range who leads it, and enters that into the route.
+  Task<> FindLeader(admin::v1::RangeRoute* route, Instant deadline);
 
-  void FinishLookup(CallId id, const range::RangeDescriptor& range);
-  void ListFrom(const ClockReading& now, CallId id, const std::string& from, uint32_t limit,
-                uint64_t collection, Instant deadline);
-  // Asks the members of every listed range who leads it, then answers the call.
-  void FindLeaders(const ClockReading& now, std::shared_ptr<Listing> listing, Instant deadline);
-
-  const uint64_t cluster_id_;
-  const Duration status_wait_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  LeaderFinder* const leader_finder_;
-  client::Router* const router_;
+  LeaderFinder* const leaders_;
 };
 
 }  // namespace rasputin::server

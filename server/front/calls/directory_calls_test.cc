@@ -78,7 +78,7 @@ struct Follower {
   int completions = 0;
 
   void Start(FakeCluster* cluster, uint64_t store) {
-    cluster->Start(store, Method::kFollowRanges, "", &call);
+    cluster->Start(store, Rpc::kDirectoryFollowRanges, "", &call);
     cluster->Settle();
   }
   void ReadPages() {
@@ -95,7 +95,7 @@ struct Follower {
 
 TEST(FollowRanges, SendsEverythingThenEachChange) {
   FakeCluster cluster(3, Following());
-  ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("", "m")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("", "m")).ok());
   cluster.Advance(seconds(2));
   Follower follower;
   follower.Start(&cluster, 3);
@@ -103,7 +103,7 @@ TEST(FollowRanges, SendsEverythingThenEachChange) {
   EXPECT_EQ(follower.completions, 1);
   EXPECT_EQ(follower.ranges.size(), 3u);
 
-  ASSERT_TRUE(cluster.Call(2, Method::kSplitRange, SplitAt("", "t")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kClusterSplitRange, SplitAt("", "t")).ok());
   cluster.Advance(seconds(2));
   follower.ReadPages();
   EXPECT_EQ(follower.ranges.size(), 4u);
@@ -114,7 +114,7 @@ TEST(FollowRanges, SendsEverythingThenEachChange) {
   EXPECT_EQ(follower.call.encoded_pages.size(), pages) << "nothing changed";
 
   cluster.front(3).Cancel(follower.call.id);
-  ASSERT_TRUE(cluster.Call(2, Method::kSplitRange, SplitAt("", "w")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kClusterSplitRange, SplitAt("", "w")).ok());
   cluster.Advance(seconds(2));
   EXPECT_EQ(follower.call.encoded_pages.size(), pages) << "it has gone";
 }
@@ -128,12 +128,12 @@ TEST(FollowRanges, ASlowFollowerGetsAFreshCopyAndNothingIsQueuedForIt) {
   ASSERT_EQ(follower.call.encoded_pages.size(), 1u);
   for (size_t i = 0; i < DirectoryCopy::kDeltasMax + 2; ++i) {
     const std::string key = "k" + std::to_string(1000 + i);
-    ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("", key)).ok());
+    ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("", key)).ok());
     cluster.Advance(milliseconds(1200));
   }
   EXPECT_EQ(follower.call.encoded_pages.size(), 1u) << "it has not asked for more";
   follower.call.takes_pages = true;
-  cluster.front(3).Resume(cluster.now, follower.call.id);
+  cluster.front(3).Resume(follower.call.id);
   cluster.Settle();
   follower.ReadPages();
   EXPECT_EQ(follower.ranges.size(), cluster.RangeCount());
@@ -147,7 +147,7 @@ TEST(FollowRanges, CountsNodesAtTheMetaRangeNotFollowers) {
   std::vector<Follower> followers(500);
   for (size_t i = 0; i < followers.size(); ++i) followers[i].Start(&cluster, i % 3 + 1);
   const uint64_t before = cluster.requests_executed(kv::Operation::kMetaRead);
-  ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("", "m")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("", "m")).ok());
   for (int second = 0; second < 10; ++second) cluster.Advance(milliseconds(1200));
   EXPECT_LE(cluster.requests_executed(kv::Operation::kMetaRead) - before, 3u * 11);
   for (Follower& follower : followers) {
@@ -181,7 +181,7 @@ TEST(FollowRanges, SendsAllRangesAndAllStores) {
   follower.ReadPages();
   EXPECT_EQ(follower.ranges.size(), kMore + 2);
   EXPECT_EQ(follower.stores, kMore + 3);
-  const FakeCall status = cluster.Call(2, Method::kGetStatus, admin::v1::GetStatusRequest());
+  const FakeCall status = cluster.Call(2, Rpc::kClusterGetStatus, admin::v1::GetStatusRequest());
   EXPECT_EQ(status.Body<admin::v1::GetStatusResponse>().ranges(), kMore + 2);
 }
 
@@ -197,13 +197,13 @@ TEST(DirectoryFollower, ReadsLessAndLessWhileNothingChanges) {
 
 TEST(DirectoryFollower, ANodeRoutesByWhatItReadWithoutAsking) {
   FakeCluster cluster(3, Following());
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
-  ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("orders", "m")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("orders", "m")).ok());
   cluster.RestartFront(3);
   cluster.Advance(seconds(2));
   const uint64_t before = cluster.requests_executed(kv::Operation::kMetaRead);
-  EXPECT_TRUE(cluster.Call(3, Method::kLookupRange, Lookup("orders", "z")).ok());
-  EXPECT_TRUE(cluster.Call(3, Method::kSet, SetIn("orders", "z")).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kDirectoryLookupRange, Lookup("orders", "z")).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kKvSet, SetIn("orders", "z")).ok());
   EXPECT_EQ(cluster.requests_executed(kv::Operation::kMetaRead), before);
   EXPECT_EQ(cluster.front(3).counters().stale_routes, 0u);
 }
@@ -211,9 +211,9 @@ TEST(DirectoryFollower, ANodeRoutesByWhatItReadWithoutAsking) {
 // At first the nodes know only their manifests.
 TEST(DirectoryHotSpot, TenThousandClientsAtOnceCostTheMetaRangeAHandfulOfReads) {
   FakeCluster cluster;
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   for (const char* key : {"d", "h", "m", "t"}) {
-    ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("orders", key)).ok());
+    ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("orders", key)).ok());
   }
   for (uint64_t store = 1; store <= 3; ++store) cluster.RestartFront(store);
   const uint64_t before = cluster.requests_executed(kv::Operation::kMetaRead);
@@ -222,10 +222,10 @@ TEST(DirectoryHotSpot, TenThousandClientsAtOnceCostTheMetaRangeAHandfulOfReads) 
     const std::string key(1, static_cast<char>('a' + i % 26));
     const uint64_t store = i % 3 + 1;
     if (i % 2 == 0) {
-      cluster.Start(store, Method::kLookupRange, Lookup("orders", key).SerializeAsString(),
+      cluster.Start(store, Rpc::kDirectoryLookupRange, Lookup("orders", key).SerializeAsString(),
                     &calls[i]);
     } else {
-      cluster.Start(store, Method::kGet, GetIn("orders", key).SerializeAsString(), &calls[i]);
+      cluster.Start(store, Rpc::kKvGet, GetIn("orders", key).SerializeAsString(), &calls[i]);
     }
   }
   for (FakeCall& call : calls) {
@@ -241,7 +241,7 @@ TEST(DirectoryHotSpot, WhoSharesAReadFailsAtItsOwnDeadlineAlone) {
   using storage::v1::MetaQuery;
   for (const auto unanswered : {MetaQuery::kCollectionName, MetaQuery::kRangesFrom}) {
     FakeCluster cluster;
-    ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
+    ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
     cluster.RestartFront(3);
     cluster.TellObservers(2);  // Node 3 learns that range 2 ends before the collection.
     cluster.intercept = [unanswered](StoreId, const range::Request& request) {
@@ -258,12 +258,12 @@ TEST(DirectoryHotSpot, WhoSharesAReadFailsAtItsOwnDeadlineAlone) {
       for (int i = 0; i < tenths; ++i) cluster.Advance(milliseconds(100));
     };
     FakeCall early;
-    cluster.Start(3, Method::kLookupRange, lookup, &early, seconds(10));
+    cluster.Start(3, Rpc::kDirectoryLookupRange, lookup, &early, seconds(10));
     run_for(90);
     FakeCall late;
-    cluster.Start(3, Method::kLookupRange, lookup, &late, seconds(20));
+    cluster.Start(3, Rpc::kDirectoryLookupRange, lookup, &late, seconds(20));
     FakeCall between;
-    cluster.Start(3, Method::kLookupRange, lookup, &between, seconds(5));
+    cluster.Start(3, Rpc::kDirectoryLookupRange, lookup, &between, seconds(5));
     run_for(20);
     ASSERT_TRUE(early.result.has_value());
     EXPECT_FALSE(early.ok());
@@ -286,7 +286,7 @@ TEST(MetaRange, IsFoundAgainThroughAnyNodeThatKnowsWhereItWent) {
     request.set_range_id(1);
     request.set_add_store_id(store + 3);
     request.set_remove_store_id(store);
-    const FakeCall moved = cluster.Call(4, Method::kChangeReplicas, request);
+    const FakeCall moved = cluster.Call(4, Rpc::kClusterChangeReplicas, request);
     ASSERT_TRUE(moved.ok()) << moved.result->message;
   }
   // Node 6 knows only the original members of the meta range, and can reach none of them.
@@ -296,13 +296,14 @@ TEST(MetaRange, IsFoundAgainThroughAnyNodeThatKnowsWhereItWent) {
     cluster.disconnected.insert({gone, 6});
   }
   const FakeCall call =
-      cluster.Call(6, Method::kListCollections, admin::v1::ListCollectionsRequest());
+      cluster.Call(6, Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest());
   EXPECT_TRUE(call.ok()) << call.result->message;
 }
 
 TEST(MetaRange, IsFoundAgainThoughTheStoreThatLedItLivesOnWithoutIt) {
   FakeCluster cluster(4, {}, 3);
-  ASSERT_TRUE(cluster.Call(4, Method::kListCollections, admin::v1::ListCollectionsRequest()).ok());
+  ASSERT_TRUE(
+      cluster.Call(4, Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest()).ok());
   const uint64_t left = cluster.Leader(1);
   cluster.SetLeader(1, left % 3 + 1);
   // The former leader knows no newer descriptor than the caller.
@@ -314,7 +315,7 @@ TEST(MetaRange, IsFoundAgainThoughTheStoreThatLedItLivesOnWithoutIt) {
     return answer;
   };
   const FakeCall call =
-      cluster.Call(4, Method::kListCollections, admin::v1::ListCollectionsRequest());
+      cluster.Call(4, Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest());
   EXPECT_TRUE(call.ok()) << call.result->message;
 }
 
@@ -329,13 +330,14 @@ admin::v1::UpdateCollectionRequest Update(const std::string& name, uint32_t repl
 
 TEST(UpdateCollection, ChangesTheOptionsThatEveryNodeReads) {
   FakeCluster cluster;
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
-  const FakeCall call = cluster.Call(2, Method::kUpdateCollection, Update("orders", 5, 1 << 20));
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  const FakeCall call =
+      cluster.Call(2, Rpc::kCollectionUpdateCollection, Update("orders", 5, 1 << 20));
   ASSERT_TRUE(call.ok()) << call.result->message;
   admin::v1::GetCollectionRequest get;
   get.set_name("orders");
   for (uint64_t store = 1; store <= 3; ++store) {
-    const auto collection = cluster.Call(store, Method::kGetCollection, get)
+    const auto collection = cluster.Call(store, Rpc::kCollectionGetCollection, get)
                                 .Body<admin::v1::GetCollectionResponse>()
                                 .collection();
     EXPECT_EQ(collection.options().replication_factor(), 5u);
@@ -346,84 +348,85 @@ TEST(UpdateCollection, ChangesTheOptionsThatEveryNodeReads) {
 
 TEST(UpdateCollection, NamesTheLimitThatIsExceeded) {
   FakeCluster cluster;
-  const FakeCall even = cluster.Call(1, Method::kUpdateCollection, Update("default", 4, 0));
+  const FakeCall even = cluster.Call(1, Rpc::kCollectionUpdateCollection, Update("default", 4, 0));
   EXPECT_EQ(even.result->code, absl::StatusCode::kInvalidArgument);
   EXPECT_NE(even.result->message.find("replication_factor is 4; it must be 1, 3, 5 or 7"),
             std::string::npos)
       << even.result->message;
-  const FakeCall small = cluster.Call(1, Method::kUpdateCollection, Update("default", 3, 10));
+  const FakeCall small =
+      cluster.Call(1, Rpc::kCollectionUpdateCollection, Update("default", 3, 10));
   EXPECT_NE(small.result->message.find("split.size_bytes is 10; it must be at least 4096"),
             std::string::npos)
       << small.result->message;
-  EXPECT_EQ(cluster.Call(1, Method::kUpdateCollection, Update("nowhere", 3, 0)).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionUpdateCollection, Update("nowhere", 3, 0)).result->code,
             absl::StatusCode::kNotFound);
 }
 
 TEST(DropCollection, EmptiesAllItsRangesAndNoNodeServesThemAnyMore) {
   FakeCluster cluster;
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, Create("other")).ok());
-  ASSERT_TRUE(cluster.Call(2, Method::kSplitRange, SplitAt("orders", "m")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("other")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kClusterSplitRange, SplitAt("orders", "m")).ok());
   for (const char* key : {"a", "z"}) {
     for (uint64_t store = 1; store <= 3; ++store) {
-      ASSERT_TRUE(cluster.Call(store, Method::kSet, SetIn("orders", key)).ok());
-      ASSERT_TRUE(cluster.Call(store, Method::kSet, SetIn("other", key)).ok());
+      ASSERT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("orders", key)).ok());
+      ASSERT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("other", key)).ok());
     }
   }
-  const FakeCall call = cluster.Call(3, Method::kDropCollection, Drop("orders"));
+  const FakeCall call = cluster.Call(3, Rpc::kCollectionDropCollection, Drop("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(call.Body<admin::v1::DropCollectionResponse>().ranges_emptied(), 2u);
   for (uint64_t store = 1; store <= 3; ++store) {
     // Nodes 1 and 2 have the collection in their caches.
-    EXPECT_EQ(cluster.Call(store, Method::kGet, GetIn("orders", "a")).result->code,
+    EXPECT_EQ(cluster.Call(store, Rpc::kKvGet, GetIn("orders", "a")).result->code,
               absl::StatusCode::kNotFound);
-    EXPECT_EQ(cluster.Call(store, Method::kSet, SetIn("orders", "z")).result->code,
+    EXPECT_EQ(cluster.Call(store, Rpc::kKvSet, SetIn("orders", "z")).result->code,
               absl::StatusCode::kNotFound);
     EXPECT_TRUE(
-        cluster.Call(store, Method::kGet, GetIn("other", "a")).Body<kv::v1::GetResponse>().found());
+        cluster.Call(store, Rpc::kKvGet, GetIn("other", "a")).Body<kv::v1::GetResponse>().found());
   }
-  EXPECT_EQ(cluster.Call(1, Method::kDropCollection, Drop("orders")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
             absl::StatusCode::kNotFound);
 }
 
 TEST(DropCollection, FreesTheNameAndNeverTheId) {
   FakeCluster cluster;
-  const auto first = cluster.Call(1, Method::kCreateCollection, Create("orders"))
+  const auto first = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"))
                          .Body<admin::v1::CreateCollectionResponse>()
                          .collection();
-  ASSERT_TRUE(cluster.Call(2, Method::kSet, SetIn("orders", "a")).ok());
-  ASSERT_TRUE(cluster.Call(1, Method::kDropCollection, Drop("orders")).ok());
-  const FakeCall again = cluster.Call(1, Method::kCreateCollection, Create("orders"));
+  ASSERT_TRUE(cluster.Call(2, Rpc::kKvSet, SetIn("orders", "a")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("orders")).ok());
+  const FakeCall again = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"));
   ASSERT_TRUE(again.ok()) << again.result->message;
   const auto second = again.Body<admin::v1::CreateCollectionResponse>().collection();
   EXPECT_GT(second.id(), first.id());
   // Node 2 uses the old id until a range refuses it.
-  EXPECT_EQ(cluster.Call(2, Method::kGet, GetIn("orders", "a")).result->code,
+  EXPECT_EQ(cluster.Call(2, Rpc::kKvGet, GetIn("orders", "a")).result->code,
             absl::StatusCode::kNotFound);
-  const FakeCall get = cluster.Call(2, Method::kGet, GetIn("orders", "a"));
+  const FakeCall get = cluster.Call(2, Rpc::kKvGet, GetIn("orders", "a"));
   ASSERT_TRUE(get.ok()) << get.result->message;
   EXPECT_FALSE(get.Body<kv::v1::GetResponse>().found());
 }
 
 TEST(DropCollection, LeavesTheClustersOwnAlone) {
   FakeCluster cluster;
-  EXPECT_EQ(cluster.Call(1, Method::kDropCollection, Drop("default")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("default")).result->code,
             absl::StatusCode::kFailedPrecondition);
-  EXPECT_EQ(cluster.Call(1, Method::kDropCollection, Drop("")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("")).result->code,
             absl::StatusCode::kInvalidArgument);
-  EXPECT_EQ(cluster.Call(1, Method::kDropCollection, Drop("nowhere")).result->code,
+  EXPECT_EQ(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("nowhere")).result->code,
             absl::StatusCode::kNotFound);
-  EXPECT_TRUE(cluster.Call(1, Method::kSet, SetIn("", "k")).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kKvSet, SetIn("", "k")).ok());
 }
 
 TEST(DropCollection, FollowsSplitsThatItsRoutesDoNotKnow) {
   FakeCluster cluster;
-  const auto collection = cluster.Call(1, Method::kCreateCollection, Create("orders"))
+  const auto collection = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"))
                               .Body<admin::v1::CreateCollectionResponse>()
                               .collection();
   cluster.SplitSilently(client::FullKey(collection.id(), "f"), 901);
   cluster.SplitSilently(client::FullKey(collection.id(), "m"), 902);
-  const FakeCall call = cluster.Call(1, Method::kDropCollection, Drop("orders"));
+  const FakeCall call = cluster.Call(1, Rpc::kCollectionDropCollection, Drop("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(call.Body<admin::v1::DropCollectionResponse>().ranges_emptied(), 3u);
   for (const char* key : {"a", "g", "n"}) {
@@ -433,9 +436,10 @@ TEST(DropCollection, FollowsSplitsThatItsRoutesDoNotKnow) {
 
 // Creates the collection "orders" with id 3 and 20 ranges.
 void CreateOfManyRanges(FakeCluster* cluster) {
-  ASSERT_TRUE(cluster->Call(1, Method::kCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster->Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   for (char key = 'b'; key < 'u'; ++key) {
-    ASSERT_TRUE(cluster->Call(1, Method::kSplitRange, SplitAt("orders", std::string(1, key))).ok());
+    ASSERT_TRUE(
+        cluster->Call(1, Rpc::kClusterSplitRange, SplitAt("orders", std::string(1, key))).ok());
   }
 }
 
@@ -455,7 +459,7 @@ TEST(DropCollection, EmptiesEightRangesAtOnce) {
   }
   cluster.stores_that_hold = {2};
   FakeCall call;
-  cluster.Start(3, Method::kDropCollection, Drop("orders").SerializeAsString(), &call);
+  cluster.Start(3, Rpc::kCollectionDropCollection, Drop("orders").SerializeAsString(), &call);
   // Node 3 knows only one range until that range reports a mismatch.
   for (const uint64_t emptied : {0, 0, 8, 16, 20}) {
     cluster.Settle();
@@ -485,12 +489,12 @@ TEST(DropCollection, ThatFailsHalfwaySaysSoAndIsRepeated) {
     }
     return answer;
   };
-  const FakeCall failed = cluster.Call(3, Method::kDropCollection, Drop("orders"));
+  const FakeCall failed = cluster.Call(3, Rpc::kCollectionDropCollection, Drop("orders"));
   EXPECT_EQ(failed.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_NE(failed.result->message.find("ranges were emptied"), std::string::npos);
   EXPECT_FALSE(cluster.RangeOf(client::FullKey(3, "e"))->dropped());
   cluster.intercept = nullptr;
-  EXPECT_TRUE(cluster.Call(2, Method::kDropCollection, Drop("orders")).ok());
+  EXPECT_TRUE(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).ok());
   ExpectAllDropped(cluster);
 }
 
@@ -505,7 +509,7 @@ TEST(DropCollection, WhoseCallerIsGoneIsGoneOnWithWhetherPlacementIsOnOrNot) {
   EXPECT_FALSE(cluster.RangeOf(client::KeyPrefix(3))->dropped()) << "its caller may live";
   for (int i = 0; i < 40; ++i) cluster.Advance(seconds(1));
   ExpectAllDropped(cluster);
-  EXPECT_EQ(cluster.Call(2, Method::kDropCollection, Drop("orders")).result->code,
+  EXPECT_EQ(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
             absl::StatusCode::kNotFound);
 }
 
@@ -519,13 +523,13 @@ TEST(DropCollection, TakesAwayOneWhoseCreationBrokeOff) {
     }
     return answer;
   };
-  EXPECT_FALSE(cluster.Call(1, Method::kCreateCollection, Create("orders")).ok());
+  EXPECT_FALSE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   cluster.intercept = nullptr;
-  const FakeCall call = cluster.Call(2, Method::kDropCollection, Drop("orders"));
+  const FakeCall call = cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(call.Body<admin::v1::DropCollectionResponse>().ranges_emptied(), 0u);
-  EXPECT_TRUE(cluster.Call(3, Method::kSet, SetIn("", "k")).ok()) << "the neighbour was emptied";
-  EXPECT_EQ(cluster.Call(2, Method::kDropCollection, Drop("orders")).result->code,
+  EXPECT_TRUE(cluster.Call(3, Rpc::kKvSet, SetIn("", "k")).ok()) << "the neighbour was emptied";
+  EXPECT_EQ(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
             absl::StatusCode::kNotFound);
 }
 
@@ -547,11 +551,11 @@ TEST(DropCollection, TheRangeOfACreationThatItOvertookIsDroppedByTheCreator) {
     bool hold = true;
     cluster.intercept = HoldSplits(&hold);
     FakeCall create;
-    cluster.Start(1, Method::kCreateCollection, Create("orders").SerializeAsString(), &create,
-                  patience);
+    cluster.Start(1, Rpc::kCollectionCreateCollection, Create("orders").SerializeAsString(),
+                  &create, patience);
     for (int i = 0; i < 20; ++i) cluster.Advance(milliseconds(100));
     EXPECT_EQ(create.result.has_value(), patience == seconds(1)) << "its call ends in time";
-    ASSERT_TRUE(cluster.Call(2, Method::kDropCollection, Drop("orders")).ok());
+    ASSERT_TRUE(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).ok());
     hold = false;
     for (int i = 0; i < 50; ++i) cluster.Advance(milliseconds(100));
     ASSERT_TRUE(create.result.has_value());
@@ -567,36 +571,38 @@ class DropCrash : public ::testing::TestWithParam<int> {};
 
 TEST_P(DropCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   FakeCluster cluster;
-  const auto collection = cluster.Call(1, Method::kCreateCollection, Create("orders"))
+  const auto collection = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"))
                               .Body<admin::v1::CreateCollectionResponse>()
                               .collection();
-  ASSERT_TRUE(cluster.Call(1, Method::kSplitRange, SplitAt("orders", "m")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("orders", "m")).ok());
   // Node 3 leads nothing, so every step is a message.
-  cluster.CrashDuring(3, Method::kDropCollection, Drop("orders").SerializeAsString(), GetParam());
+  cluster.CrashDuring(3, Rpc::kCollectionDropCollection, Drop("orders").SerializeAsString(),
+                      GetParam());
 
-  const FakeCall call = cluster.Call(2, Method::kDropCollection, Drop("orders"));
+  const FakeCall call = cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders"));
   // After the last step there is nothing left to drop.
   EXPECT_TRUE(call.ok() || call.result->code == absl::StatusCode::kNotFound)
       << call.result->message;
   for (const char* key : {"a", "z"}) {
     EXPECT_TRUE(cluster.RangeOf(client::FullKey(collection.id(), key))->dropped());
   }
-  EXPECT_EQ(cluster.Call(2, Method::kDropCollection, Drop("orders")).result->code,
+  EXPECT_EQ(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
             absl::StatusCode::kNotFound);
-  EXPECT_TRUE(cluster.Call(3, Method::kCreateCollection, Create("orders")).ok());
-  EXPECT_TRUE(cluster.Call(3, Method::kSet, SetIn("orders", "k")).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kKvSet, SetIn("orders", "k")).ok());
 }
 
 TEST_P(DropCrash, OfManyRangesIsFinishedByRepeatingTheCallAtAnotherNode) {
   FakeCluster cluster;
   CreateOfManyRanges(&cluster);
-  cluster.CrashDuring(3, Method::kDropCollection, Drop("orders").SerializeAsString(), GetParam());
-  const FakeCall call = cluster.Call(2, Method::kDropCollection, Drop("orders"));
+  cluster.CrashDuring(3, Rpc::kCollectionDropCollection, Drop("orders").SerializeAsString(),
+                      GetParam());
+  const FakeCall call = cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders"));
   // After the last step there is nothing left to drop.
   EXPECT_TRUE(call.ok() || call.result->code == absl::StatusCode::kNotFound)
       << call.result->message;
   ExpectAllDropped(cluster);
-  EXPECT_TRUE(cluster.Call(3, Method::kCreateCollection, Create("orders")).ok());
+  EXPECT_TRUE(cluster.Call(3, Rpc::kCollectionCreateCollection, Create("orders")).ok());
 }
 
 // The steps are: read, mark, look the ranges up, empty them, remove.
@@ -606,14 +612,14 @@ TEST(VacantRange, ADropDoesNotTrustARouteFromBeforeTheClaim) {
   FakeCluster cluster(3, {}, 0, range::kIntegrityClusterVersion);
   auto scratch = Create("scratch");
   scratch.mutable_options()->set_replication_factor(1);
-  ASSERT_TRUE(cluster.Call(1, Method::kCreateCollection, scratch).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, scratch).ok());
   const range::RangeDescriptor vacant = *cluster.RangeOf(client::KeyPrefix(4));
   ASSERT_TRUE(vacant.vacant());
-  ASSERT_TRUE(cluster.Call(2, Method::kCreateCollection, Create("orders")).ok());
+  ASSERT_TRUE(cluster.Call(2, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   ASSERT_FALSE(cluster.RangeOf(vacant.start_key())->dropped());
   cluster.RestartFront(3);
   cluster.front(3).OnDescriptor(vacant, /*leads=*/false);
-  ASSERT_TRUE(cluster.Call(3, Method::kDropCollection, Drop("orders")).ok());
+  ASSERT_TRUE(cluster.Call(3, Rpc::kCollectionDropCollection, Drop("orders")).ok());
   EXPECT_TRUE(cluster.RangeOf(vacant.start_key())->dropped());
 }
 

@@ -5,12 +5,11 @@
 #include <glog/logging.h>
 
 #include <chrono>
+#include <memory>
 #include <string>
 #include <utility>
 
-#include "rasputin/admin/v1/admin.pb.h"
-#include "server/front/calls/admin_message.h"
-#include "server/front/calls/call_status.h"
+#include "absl/cleanup/cleanup.h"
 #include "server/front/calls/hidden_ranges.h"
 
 namespace rasputin::server {
@@ -23,93 +22,74 @@ constexpr Duration kCutPause = std::chrono::milliseconds(10);
 
 }  // namespace
 
-void DirectoryFollowCalls::Start(CallId id, const absl::Cord& request) {
-  const auto wanted = DecodeRequest<admin::v1::FollowRangesRequest>(request);
-  if (wanted.ok()) {
-    streams_[id] = Stream();
-    woken_ = true;
-    follower_->OnSubscriberCount(streams_.size());
-  } else {
-    calls_->Finish(id, RefuseInvalid(wanted.status()));
-  }
+Task<CallResult> DirectoryFollowCalls::FollowRanges(OpenCall call,
+                                                    admin::v1::FollowRangesRequest /*request*/) {
+  follower_->OnSubscriberCount(++streams_);
+  const absl::Cleanup unsubscribe = [this] {
+    follower_->OnSubscriberCount(--streams_);
+    if (streams_ == 0) copy_->ForgetSnapshot();
+  };
   // The follower reads rarely while nobody subscribes. The first subscriber should not wait that
   // long.
-  if (streams_.size() == 1) follower_->ReadSoon();
+  if (streams_ == 1) follower_->ReadSoon();
+  while (!copy_->loaded()) co_await news_.Wait();
+
+  Stream stream;
+  stream.call = call.id;
+  stream.caller = calls_->CallerOf(call.id);
+  while (true) {
+    const uint64_t version = co_await SendSnapshot(&stream);
+    co_await SendChanges(&stream, version);
+  }
 }
 
-void DirectoryFollowCalls::Resume(CallId id) {
-  const auto it = streams_.find(id);
-  if (it == streams_.end()) return;
-  it->second.ready = true;
-  woken_ = true;
-}
-
-void DirectoryFollowCalls::Cancel(CallId id) {
-  streams_.erase(id);
-  follower_->OnSubscriberCount(streams_.size());
-  if (streams_.empty()) copy_->ForgetSnapshot();
-}
-
-bool DirectoryFollowCalls::HasWork() const {
-  if (streams_.empty() || !copy_->loaded()) return false;
-  return woken_ || offered_version_ != copy_->version() ||
-         offered_names_ != router_->collections_learnt();
-}
-
-bool DirectoryFollowCalls::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  woken_ = false;
+bool DirectoryFollowCalls::Run() {
+  if (streams_ == 0 || !copy_->loaded()) return false;
+  if (offered_version_ == copy_->version() && offered_names_ == router_->collections_learnt()) {
+    return false;
+  }
   offered_version_ = copy_->version();
   offered_names_ = router_->collections_learnt();
-  const bool paused = cut_bytes_ >= kCutBytesMax;
-  bool worked = false;
-  for (auto& [id, stream] : streams_) worked |= SendPages(id, &stream);
-  if (!paused && cut_bytes_ >= kCutBytesMax) {
-    dispatcher_->After(now, kCutPause, [this](const ClockReading&) {
-      cut_bytes_ = 0;
-      woken_ = true;
-    });
-  }
-  return worked;
+  news_.NotifyAll();
+  return true;
 }
 
-bool DirectoryFollowCalls::SendPages(CallId id, Stream* stream) {
-  bool worked = false;
-  const Caller* caller = calls_->CallerOf(id);
-  const bool whole = SeesAllRanges(caller);
-  while (stream->ready && (whole || cut_bytes_ < kCutBytesMax)) {
-    if (stream->snapshot == nullptr && TakeNewNames(caller, stream)) stream->begun = false;
-    if (!stream->begun) {
-      stream->snapshot = copy_->TakeSnapshot();
-      stream->next_page = 0;
-      stream->begun = true;
-    }
-    absl::Cord page;
-    if (stream->snapshot != nullptr) {
-      page = stream->snapshot->pages[stream->next_page++];
-      if (stream->next_page == stream->snapshot->pages.size()) {
-        stream->version = stream->snapshot->version;
-        stream->snapshot.reset();
-      }
-    } else if (stream->version == copy_->version()) {
-      break;
-    } else if (const absl::Cord* next = copy_->PageAfter(stream->version); next != nullptr) {
-      page = *next;
-      ++stream->version;
-    } else {
-      stream->begun = false;
+Task<uint64_t> DirectoryFollowCalls::SendSnapshot(Stream* stream) {
+  const std::shared_ptr<const DirectoryCopy::Snapshot> snapshot = copy_->TakeSnapshot();
+  for (const absl::Cord& page : snapshot->pages) co_await SendPage(stream, page, &snapshots_go_on_);
+  co_return snapshot->version;
+}
+
+Task<> DirectoryFollowCalls::SendChanges(Stream* stream, uint64_t version) {
+  while (!TakeNewNames(stream)) {
+    if (version == copy_->version()) {
+      co_await news_.Wait();
       continue;
     }
-    worked = true;
-    if (!whole) page = CutPage(caller, page, stream);
-    if (!page.empty()) stream->ready = calls_->Page(id, std::move(page));
+    const absl::Cord* page = copy_->PageAfter(version++);
+    if (page == nullptr) co_return;
+    co_await SendPage(stream, *page, &changes_go_on_);
   }
-  return worked;
 }
 
-absl::Cord DirectoryFollowCalls::CutPage(const Caller* caller, const absl::Cord& page,
-                                         Stream* stream) {
-  cut_bytes_ += page.size();
+Task<> DirectoryFollowCalls::SendPage(Stream* stream, absl::Cord page, Condition* pause_ended) {
+  if (!SeesAllRanges(stream->caller)) {
+    while (cut_bytes_ >= kCutBytesMax) co_await pause_ended->Wait();
+    cut_bytes_ += page.size();
+    if (cut_bytes_ >= kCutBytesMax) tasks_.Spawn(EndPause());
+    page = CutPage(page, stream);
+  }
+  if (!page.empty()) co_await calls_->Write(stream->call, std::move(page));
+}
+
+Task<> DirectoryFollowCalls::EndPause() {
+  co_await Sleep(kCutPause);
+  cut_bytes_ = 0;
+  changes_go_on_.NotifyAll();
+  snapshots_go_on_.NotifyAll();
+}
+
+absl::Cord DirectoryFollowCalls::CutPage(const absl::Cord& page, Stream* stream) const {
   admin::v1::FollowRangesResponse response;
   CHECK(response.ParseFromString(std::string(page))) << "this node has encoded it";
   google::protobuf::RepeatedPtrField<admin::v1::RangeRoute> all;
@@ -121,18 +101,20 @@ absl::Cord DirectoryFollowCalls::CutPage(const Caller* caller, const absl::Cord&
     } else if (router_->CollectionName(collection) == nullptr) {
       stream->unnamed.insert(collection);
     }
-    if (CutRange(caller, *router_, route.mutable_range())) response.add_routes()->Swap(&route);
+    if (CutRange(stream->caller, *router_, route.mutable_range())) {
+      response.add_routes()->Swap(&route);
+    }
   }
   return absl::Cord(response.SerializeAsString());
 }
 
-bool DirectoryFollowCalls::TakeNewNames(const Caller* caller, Stream* stream) const {
+bool DirectoryFollowCalls::TakeNewNames(Stream* stream) const {
   bool visible = false;
   for (auto next = stream->unnamed.begin(); next != stream->unnamed.end();) {
     const auto collection = next++;
     const std::string* name = router_->CollectionName(*collection);
     if (name == nullptr) continue;
-    visible |= caller->sight->ShowsCollection(*name);
+    visible |= stream->caller->sight->ShowsCollection(*name);
     stream->unnamed.erase(collection);
   }
   return visible;

@@ -10,66 +10,61 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
-#include <memory>
+#include <optional>
 #include <set>
 
 #include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/directory/directory_copy.h"
 #include "server/front/directory/directory_follower.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class DirectoryFollowCalls {
+class DirectoryFollowCalls : public FrontPart {
  public:
-  DirectoryFollowCalls(CallTable* calls, DirectoryFollower* follower, Dispatcher* dispatcher,
-                       const client::Router* router)
-      : calls_(calls),
-        follower_(follower),
-        copy_(follower->copy()),
-        dispatcher_(dispatcher),
-        router_(router) {}
+  DirectoryFollowCalls(const FrontContext& context, DirectoryFollower* follower)
+      : FrontPart(context), follower_(follower), copy_(follower->copy()) {}
 
-  void Start(CallId id, const absl::Cord& request);
-  void Resume(CallId id);
-  void Cancel(CallId id);
+  // Only its client ends the stream.
+  Task<CallResult> FollowRanges(OpenCall call, admin::v1::FollowRangesRequest request);
 
-  // Sends new pages to all ready streams, and returns true if it sent any. Only Cancel ends a
-  // stream.
-  bool Run(const ClockReading& now);
-  bool HasWork() const;
+  // Wakes the streams if the copy has changed or the router knows a new name, and returns whether
+  // it did. The router tells nobody of that, so the front end calls this after the tasks have run.
+  bool Run();
 
  private:
   struct Stream {
-    std::shared_ptr<const DirectoryCopy::Snapshot> snapshot;  // Null once it was sent whole.
-    size_t next_page = 0;                                     // An index into the snapshot's pages.
-    uint64_t version = 0;  // The last version sent. It is valid while `snapshot` is null.
-    bool begun = false;
-    bool ready = true;  // The client can take the next page.
+    CallId call = 0;
+    const Caller* caller = nullptr;
     // Ranges of these collections were hidden because their names were not known yet.
     std::set<uint64_t> unnamed;
   };
 
-  bool SendPages(CallId id, Stream* stream);
+  // Returns the version of the snapshot.
+  Task<uint64_t> SendSnapshot(Stream* stream);
+  // Sends the changes after `version`, until the stream needs a new snapshot.
+  Task<> SendChanges(Stream* stream, uint64_t version);
+  Task<> SendPage(Stream* stream, absl::Cord page, Condition* pause_ended);
+  Task<> EndPause();
   // Returns what the caller may see of a page, which may be nothing.
-  absl::Cord CutPage(const Caller* caller, const absl::Cord& page, Stream* stream);
+  absl::Cord CutPage(const absl::Cord& page, Stream* stream) const;
   // Forgets the stream's unnamed collections that have a name now. Returns true if the caller may
   // see one of them.
-  bool TakeNewNames(const Caller* caller, Stream* stream) const;
+  bool TakeNewNames(Stream* stream) const;
 
-  CallTable* const calls_;
   DirectoryFollower* const follower_;
   DirectoryCopy* const copy_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
-  std::map<CallId, Stream> streams_;
-  bool woken_ = false;            // A stream began or was resumed.
-  uint64_t offered_version_ = 0;  // The copy's version that was offered to all streams.
-  uint64_t offered_names_ = 0;    // Router::collections_learnt at that time.
+  size_t streams_ = 0;
+  Condition news_{scheduler_};
+  std::optional<uint64_t> offered_version_;  // The copy's version at the last news.
+  uint64_t offered_names_ = 0;               // Router::collections_learnt at that time.
   size_t cut_bytes_ = 0;  // Counts the bytes of the pages that were cut since the last pause.
+  // After a pause the changes come first, so that a crowd of newcomers holds up no older stream.
+  Condition changes_go_on_{scheduler_};
+  Condition snapshots_go_on_{scheduler_};
 };
 
 }  // namespace rasputin::server

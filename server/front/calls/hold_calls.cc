@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "range/types/formats.h"
-#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -37,58 +39,36 @@ CallResult ResultWithHolds(const RangeCloser::Result& ranges) {
 
 }  // namespace
 
-bool HoldCalls::Failed(CallId id, const RangeAnswer& answer) {
-  if (answer.response.outcome == range::Outcome::kOk) return false;
-  calls_->Finish(id, ToCallResult(answer, *router_));
-  return true;
+Task<CallResult> HoldCalls::ListHolds(OpenCall call, admin::v1::ListHoldsRequest request) {
+  const auto found =
+      co_await Find(request.name(), range::kTransactionsClusterVersion, call.deadline);
+  if (!found.ok()) co_return ToCallResult(found, *router_);
+  co_return ResultWithHolds<admin::v1::ListHoldsResponse>(found->ranges);
 }
 
-void HoldCalls::Find(const ClockReading& now, CallId id, const std::string& name,
-                     uint32_t cluster_version, Instant deadline, const Found& found) {
-  const auto ask = [this, id, deadline, found](const ClockReading& when, const RangeAnswer& read,
-                                               const type::v1::Collection& collection) {
-    if (Failed(id, read)) return;
-    const auto closed = [this, id, found, of = collection.id()](const ClockReading& then,
-                                                                const RangeAnswer& answer,
-                                                                const RangeCloser::Result& ranges) {
-      if (!Failed(id, answer)) found(then, of, ranges);
-    };
-    closer_->Close(when, {{collection.id(), "", ""}}, {}, deadline, closed);
-  };
-  const auto look_up = [this, id, name, deadline, ask](const ClockReading& when,
-                                                       const RangeAnswer& allowed) {
-    if (!Failed(id, allowed)) meta_->ReadCollection(when, name, deadline, ask);
-  };
-  version_->Require(now, cluster_version, deadline, look_up);
+Task<CallResult> HoldCalls::EndHolds(OpenCall call, admin::v1::EndHoldsRequest request) {
+  const auto found = co_await Find(request.name(), range::kIntegrityClusterVersion, call.deadline);
+  if (!found.ok()) co_return ToCallResult(found, *router_);
+  // All ranges are closed there, so a command that comes twice ends no later snapshot.
+  RangeCloser::Request end;
+  end.at = end.end_before = found->ranges.floor;
+  // All ranges get the command, even if the operator stops waiting.
+  const auto ended =
+      co_await Shield(&tasks_, closer_->CloseCollection(found->collection, end, call.deadline));
+  if (!ended.ok()) co_return ToCallResult(ended, *router_);
+  co_return ResultWithHolds<admin::v1::EndHoldsResponse>(found->ranges);
 }
 
-void HoldCalls::List(const ClockReading& now, CallId id, const absl::Cord& request,
-                     Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::ListHoldsRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  Find(now, id, wanted->name(), range::kTransactionsClusterVersion, deadline,
-       [this, id](const ClockReading&, uint64_t, const RangeCloser::Result& ranges) {
-         calls_->Finish(id, ResultWithHolds<admin::v1::ListHoldsResponse>(ranges));
-       });
-}
-
-void HoldCalls::End(const ClockReading& now, CallId id, const absl::Cord& request,
-                    Instant deadline) {
-  const auto wanted = DecodeRequest<admin::v1::EndHoldsRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  const auto end = [this, id, deadline](const ClockReading& when, uint64_t collection,
-                                        const RangeCloser::Result& ranges) {
-    // All ranges are closed there, so a command that comes twice ends no later snapshot.
-    RangeCloser::Request close;
-    close.at = close.end_before = ranges.floor;
-    const auto closed = [this, id, ranges](const ClockReading&, const RangeAnswer& answer,
-                                           const RangeCloser::Result&) {
-      if (Failed(id, answer)) return;
-      calls_->Finish(id, ResultWithHolds<admin::v1::EndHoldsResponse>(ranges));
-    };
-    closer_->Close(when, {{collection, "", ""}}, std::move(close), deadline, closed);
-  };
-  Find(now, id, wanted->name(), range::kIntegrityClusterVersion, deadline, end);
+Task<AnswerOr<HoldCalls::Found>> HoldCalls::Find(std::string name, uint32_t cluster_version,
+                                                 Instant deadline) {
+  const RangeAnswer allowed = co_await version_->Require(cluster_version, deadline);
+  if (!allowed.ok()) co_return allowed;
+  const auto collection = co_await meta_->ReadCollection(std::move(name), deadline);
+  if (!collection.ok()) co_return collection;
+  const RangeCloser::Request only_ask;
+  auto closed = co_await closer_->CloseCollection(collection->id(), only_ask, deadline);
+  if (!closed.ok()) co_return closed;
+  co_return Found{collection->id(), std::move(*closed)};
 }
 
 }  // namespace rasputin::server

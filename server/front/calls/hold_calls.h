@@ -7,43 +7,33 @@
 #define RASPUTIN_SERVER_FRONT_CALLS_HOLD_CALLS_H_
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
-#include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/history/range_closer.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class HoldCalls {
+class HoldCalls : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  HoldCalls(CallTable* calls, MetaClient* meta, ClusterVersion* version, RangeCloser* closer,
-            const client::Router* router)
-      : calls_(calls), meta_(meta), version_(version), closer_(closer), router_(router) {}
+  HoldCalls(const FrontContext& context, RangeCloser* closer)
+      : FrontPart(context), closer_(closer) {}
 
-  void List(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
-  void End(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> ListHolds(OpenCall call, admin::v1::ListHoldsRequest request);
+  Task<CallResult> EndHolds(OpenCall call, admin::v1::EndHoldsRequest request);
 
  private:
-  using Found = std::function<void(const ClockReading& now, uint64_t collection,
-                                   const RangeCloser::Result& ranges)>;
+  struct Found {
+    uint64_t collection = 0;
+    RangeCloser::Result ranges;
+  };
 
   // Asks all ranges of the collection, once `cluster_version` is in force.
-  void Find(const ClockReading& now, CallId id, const std::string& name, uint32_t cluster_version,
-            Instant deadline, const Found& found);
-  // Finishes the call if the answer is a failure.
-  bool Failed(CallId id, const RangeAnswer& answer);
+  Task<AnswerOr<Found>> Find(std::string name, uint32_t cluster_version, Instant deadline);
 
-  CallTable* const calls_;
-  MetaClient* const meta_;
-  ClusterVersion* const version_;
   RangeCloser* const closer_;
-  const client::Router* const router_;
 };
 
 }  // namespace rasputin::server

@@ -5,79 +5,47 @@
 #include <glog/logging.h>
 
 #include "absl/strings/cord.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
-struct InnerCalls::Inner final : CallCompletion {
-  bool IsFull() const { return pages.size() >= kPagesBytes; }
+namespace {
+
+// Stands for the client of an inner call. Destroying it cancels the call.
+class InnerClient final : public CallCompletion {
+ public:
+  InnerClient(CallTable* calls, Scheduler* scheduler, const Caller* caller)
+      : calls_(calls), id_(calls->Add(this, caller)), result_(scheduler) {}
+  ~InnerClient() { calls_->Cancel(id_); }
 
   bool Page(absl::Cord response) override {
-    pages.Append(std::move(response));
-    if (IsFull()) owner->calls_->Finish(ids.second, CallResult());
-    return !IsFull();
+    pages_.Append(std::move(response));
+    if (pages_.size() < InnerCalls::kPagesBytes) return true;
+    calls_->Finish(id_, CallResult());
+    return false;
   }
-  void Done(CallResult ended) override {
-    result = std::move(ended);
-    result.body.Append(pages);
-    owner->answered_.push_back(ids);
+  void Done(CallResult result) override {
+    result.body.Append(pages_);
+    result_.Set(std::move(result));
   }
 
-  InnerCalls* owner = nullptr;
-  Ids ids;
-  InnerCalls::Done done;
-  absl::Cord pages;
-  CallResult result;
+  CallId id() const { return id_; }
+  Task<CallResult> AwaitResult() const { return result_.Get(); }
+
+ private:
+  CallTable* const calls_;
+  const CallId id_;
+  const Promise<CallResult> result_;
+  absl::Cord pages_;
 };
 
-InnerCalls::InnerCalls(CallTable* calls, StartCall start, CancelCall cancel)
-    : calls_(calls), start_(std::move(start)), cancel_(std::move(cancel)) {}
+}  // namespace
 
-InnerCalls::~InnerCalls() = default;
-
-CallId InnerCalls::Open(CallId outer, Done done) {
+Task<CallResult> InnerCalls::Call(CallId outer, Rpc rpc, absl::Cord request, Instant deadline) {
   CHECK(calls_->Contains(outer)) << "a call that has gone would pass for an anonymous one";
-  auto inner = std::make_unique<Inner>();
-  const Ids ids = {outer, calls_->Add(inner.get(), calls_->CallerOf(outer))};
-  inner->owner = this;
-  inner->ids = ids;
-  inner->done = std::move(done);
-  open_.emplace(ids, std::move(inner));
-  return ids.second;
-}
-
-void InnerCalls::Call(const ClockReading& now, CallId outer, Method method,
-                      const google::protobuf::MessageLite& request, Instant deadline, Done done) {
-  ClientCall call;
-  call.method = method;
-  call.request = request.SerializeAsString();
-  call.deadline = deadline;
-  call.caller = calls_->CallerOf(outer);
-  start_(now, Open(outer, std::move(done)), std::move(call));
-}
-
-void InnerCalls::Cancel(CallId outer) {
-  for (auto next = open_.lower_bound({outer, 0}); next != open_.end() && next->first.first == outer;
-       next = open_.lower_bound({outer, 0})) {
-    const auto dropped = open_.extract(next);
-    cancel_(dropped.key().second);
-  }
-}
-
-void InnerCalls::Finish(CallId outer, CallResult result) {
-  Cancel(outer);
-  calls_->Finish(outer, std::move(result));
-}
-
-bool InnerCalls::Run(const ClockReading& now) {
-  if (answered_.empty()) return false;
-  for (const Ids& ids : std::exchange(answered_, {})) {
-    const auto found = open_.extract(ids);
-    if (found.empty()) continue;
-    Inner& inner = *found.mapped();
-    if (inner.IsFull()) cancel_(ids.second);
-    inner.done(now, std::move(inner.result));
-  }
-  return true;
+  InnerClient client(calls_, scheduler_, calls_->CallerOf(outer));
+  start_(now(), {client.id(), rpc, std::move(request), deadline, &client});
+  co_return co_await client.AwaitResult();
 }
 
 }  // namespace rasputin::server

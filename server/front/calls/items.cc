@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/format/item_key.h"
@@ -15,25 +15,27 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/changes/change_context.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {
 
-using range::Outcome;
-
-void WalkFrom(const ClockReading& now, const std::string& from, Dispatcher* dispatcher,
-              const std::shared_ptr<ItemWalk>& walk) {
-  RangeCall call = walk->call(now, from);
-  call.wants_descriptor = true;
-  auto on_answer = [dispatcher, walk](const ClockReading& when, RangeAnswer answer) {
-    if (answer.response.outcome != Outcome::kOk) return walk->done(when, std::move(answer));
-    const ItemWalk::Step step = walk->step(when, answer);
-    std::optional<std::string> next = step.resume_key;
-    if (step.resume_key.empty()) next = KeyAfterRange(answer.descriptor, walk->end);
-    if (step.stops || !next.has_value()) return walk->done(when, std::move(answer));
-    WalkFrom(when, *next, dispatcher, walk);
-  };
-  dispatcher->Send(now, std::move(call), std::move(on_answer));
+// This is no coroutine, so that a waiting caller does not keep the request.
+Promise<RangeAnswer> PostRowWatch(Dispatcher* dispatcher, const FrontOptions& options,
+                                  uint64_t collection, const std::string& key, uint64_t after,
+                                  Instant began, Instant until, Duration extra_wait) {
+  const Duration wait = std::clamp(until, began, began + range::kWaitMax + extra_wait) - began;
+  storage::v1::WatchRead watch;
+  watch.set_start(key);
+  watch.set_end(key + '\0');
+  watch.set_after(after);
+  watch.set_wait_us(std::chrono::ceil<std::chrono::microseconds>(wait).count());
+  RangeCall call =
+      ItemRead(kv::Operation::kWatch, collection, key, absl::Cord(watch.SerializeAsString()),
+               began + wait + 2 * options.attempt_wait);
+  call.wants_descriptor = false;
+  call.extra_wait = extra_wait;
+  return dispatcher->Post(std::move(call));
 }
 
 }  // namespace
@@ -76,14 +78,11 @@ std::optional<std::string> KeyAfterRange(const range::RangeDescriptor& range,
   return std::string(next);
 }
 
-Items::Items(const FrontOptions* options, StorePort* store, CallTable* calls, MetaClient* meta,
-             Dispatcher* dispatcher, const client::Router* router)
-    : options_(options),
-      store_(store),
-      calls_(calls),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      router_(router) {}
+std::optional<std::string> NextItemKey(const RangeAnswer& answer, const std::string& resume_key,
+                                       absl::string_view end) {
+  if (!resume_key.empty()) return resume_key;
+  return KeyAfterRange(answer.descriptor, end);
+}
 
 const Items::Collection* Items::Cached(absl::string_view name, type::v1::CollectionType type,
                                        AddsData adds) const {
@@ -92,31 +91,20 @@ const Items::Collection* Items::Cached(absl::string_view name, type::v1::Collect
   return adds == AddsData::kYes && known->over_quota() ? nullptr : known;
 }
 
-void Items::Resolve(const ClockReading& now, CallId id, const std::string& name,
-                    type::v1::CollectionType type, AddsData adds, Instant deadline, Resolved then,
-                    Refused refused) {
-  if (const Collection* known = Cached(name, type, adds)) return then(now, *known);
-  if (!refused) {
-    refused = [this, id](const ClockReading&, CallResult result) {
-      calls_->Finish(id, std::move(result));
-    };
-  }
-  auto on_found = [this, id, type, adds, then = std::move(then), refused = std::move(refused)](
-                      const ClockReading& when, const RangeAnswer& answer,
-                      const Collection& found) {
-    if (answer.response.outcome != Outcome::kOk)
-      return refused(when, ToCallResult(answer, *router_));
-    if (found.type() != type) return refused(when, RefuseOtherType(found, type));
-    if (adds == AddsData::kYes && found.over_quota()) return refused(when, RefuseOverQuota(found));
-    if (calls_->Contains(id)) then(when, found);
-  };
-  deadline = std::min(deadline, now.boot + options_->call_duration_max);
+Task<RefusalOr<Items::Collection>> Items::Resolve(std::string name, type::v1::CollectionType type,
+                                                  AddsData adds, Instant deadline) {
+  if (const Collection* known = Cached(name, type, adds)) co_return *known;
+  deadline = std::min(deadline, now().boot + options_->call_duration_max);
   // The name may just have passed to a collection of another type.
   const Collection* cached = router_->FindCollection(name);
-  if (cached != nullptr && cached->type() != type) {
-    return meta_->ReadCollection(now, name, deadline, std::move(on_found));
-  }
-  meta_->FindCollection(now, name, deadline, std::move(on_found));
+  const bool is_stale = cached != nullptr && cached->type() != type;
+  const auto search =
+      is_stale ? meta_->ReadCollection(name, deadline) : meta_->FindCollection(name, deadline);
+  AnswerOr<Collection> found = co_await search;
+  if (!found.ok()) co_return ToCallResult(found, *router_);
+  if (found->type() != type) co_return RefuseOtherType(*found, type);
+  if (adds == AddsData::kYes && found->over_quota()) co_return RefuseOverQuota(*found);
+  co_return std::move(*found);
 }
 
 std::optional<CallResult> Items::CheckQuota(uint64_t collection) const {
@@ -135,56 +123,24 @@ absl::StatusOr<kv::RequestId> Items::TakeRequestId(CallId id,
   return taken;
 }
 
-void Items::Send(const ClockReading& now, RangeCall call, Dispatcher::Done done) {
-  dispatcher_->Send(now, std::move(call), std::move(done));
-}
-
-void Items::Relay(const ClockReading& now, CallId id, RangeCall call) {
-  call.wants_descriptor = false;
-  Send(now, std::move(call),
-       [this, id](const ClockReading&, const RangeAnswer& answer) { Finish(id, answer); });
-}
-
-void Items::Walk(const ClockReading& now, ItemWalk walk) {
-  const auto shared = std::make_shared<ItemWalk>(std::move(walk));
-  WalkFrom(now, shared->start, dispatcher_, shared);
-}
-
-void Items::AwaitChange(const ClockReading& now, CallId id, uint64_t collection,
-                        const std::string& key, uint64_t after, Instant until,
-                        Dispatcher::Done done) {
-  const Duration extra = ExtraWait(++awaiting_, id);
-  const Duration wait = std::clamp(until, now.boot, now.boot + range::kWaitMax + extra) - now.boot;
-  storage::v1::WatchRead watch;
-  watch.set_start(key);
-  watch.set_end(key + '\0');
-  watch.set_after(after);
-  watch.set_wait_us(std::chrono::ceil<std::chrono::microseconds>(wait).count());
-  RangeCall call =
-      ItemRead(kv::Operation::kWatch, collection, key, absl::Cord(watch.SerializeAsString()),
-               now.boot + wait + 2 * options_->attempt_wait);
-  call.wants_descriptor = false;
-  call.extra_wait = extra;
-  auto on_answer = [this, id, collection, key, after, until, extra, done = std::move(done)](
-                       const ClockReading& when, RangeAnswer answer) {
-    --awaiting_;
-    const auto result = DecodeRangeAnswer<storage::v1::WatchResult>(&answer);
-    if (IsNotExecuted(answer.response.outcome)) {
+Task<RangeAnswer> Items::AwaitChange(CallId id, uint64_t collection, std::string key,
+                                     uint64_t after, Instant until) {
+  ++awaiting_;
+  const absl::Cleanup leave = [this] { --awaiting_; };
+  while (true) {
+    const Duration extra = ExtraWait(awaiting_, id);
+    const Promise<RangeAnswer> promise =
+        PostRowWatch(dispatcher_, *options_, collection, key, after, now().boot, until, extra);
+    RangeAnswer* const answer = co_await promise.Peek(Instant::max());
+    storage::v1::WatchResult result;
+    ParseAnswer(/*mutates=*/false, answer, &result);
+    if (IsNotExecuted(answer->outcome())) {
       // The caller's next read finds out whether the trouble lasts.
-      return dispatcher_->After(when, RetryPause(extra),
-                                [done](const ClockReading& later) { done(later, RangeAnswer()); });
+      co_await Sleep(RetryPause(extra));
+      co_return RangeAnswer();
     }
-    if (answer.response.outcome != Outcome::kOk || result.changed() || when.boot >= until ||
-        !calls_->Contains(id)) {
-      return done(when, std::move(answer));
-    }
-    AwaitChange(when, id, collection, key, after, until, done);
-  };
-  Send(now, std::move(call), std::move(on_answer));
-}
-
-void Items::Finish(CallId id, const RangeAnswer& answer) {
-  calls_->Finish(id, ToCallResult(answer, *router_));
+    if (!answer->ok() || result.changed() || now().boot >= until) co_return std::move(*answer);
+  }
 }
 
 }  // namespace rasputin::server

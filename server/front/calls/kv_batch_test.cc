@@ -32,12 +32,12 @@ class LargeValues : public ::testing::Test {
       kv::v1::SetRequest request;
       request.set_key(std::string(1, c));
       request.set_value(std::string(kValueBytes, c));
-      EXPECT_TRUE(cluster_.Call(1, Method::kSet, request).ok());
+      EXPECT_TRUE(cluster_.Call(1, Rpc::kKvSet, request).ok());
     }
   }
 
   kv::v1::BatchResponse Batch(const kv::v1::BatchRequest& request) {
-    const FakeCall call = cluster_.Call(1, Method::kBatch, request);
+    const FakeCall call = cluster_.Call(1, Rpc::kKvBatch, request);
     EXPECT_TRUE(call.ok()) << call.result->message;
     EXPECT_LT(call.result->body.size(), kClientBytesMax);
     auto response = call.Body<kv::v1::BatchResponse>();
@@ -48,7 +48,7 @@ class LargeValues : public ::testing::Test {
   bool Exists(char key) {
     kv::v1::GetRequest request;
     request.set_key(std::string(1, key));
-    return cluster_.Call(1, Method::kGet, request).Body<kv::v1::GetResponse>().found();
+    return cluster_.Call(1, Rpc::kKvGet, request).Body<kv::v1::GetResponse>().found();
   }
 
   FakeCluster cluster_;
@@ -125,12 +125,12 @@ TEST_F(LargeValues, AnOutcomeThatIsForgottenHasTheCodeOfTheSingleCall) {
     kv::v1::SetRequest newer;
     newer.set_key(key);
     id(1025, newer.mutable_request_id());
-    ASSERT_TRUE(cluster_.Call(1, Method::kSet, newer).ok());
+    ASSERT_TRUE(cluster_.Call(1, Rpc::kKvSet, newer).ok());
   }
   kv::v1::SetRequest single;
   single.set_key("a");
   id(1, single.mutable_request_id());
-  const FakeCall alone = cluster_.Call(1, Method::kSet, single);
+  const FakeCall alone = cluster_.Call(1, Rpc::kKvSet, single);
   EXPECT_EQ(alone.result->code, absl::StatusCode::kUnknown);
   EXPECT_EQ(alone.Detail().reason(), rasputin::v1::ERROR_REASON_SESSION_EXPIRED);
 

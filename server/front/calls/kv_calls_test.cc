@@ -23,7 +23,7 @@ class ThreeRanges : public ::testing::Test {
       kv::v1::SetRequest request;
       request.set_key(std::string(1, c));
       request.set_value(std::string(1, static_cast<char>(c - 'a' + 'A')));
-      EXPECT_TRUE(cluster_.Call(1, Method::kSet, request).ok());
+      EXPECT_TRUE(cluster_.Call(1, Rpc::kKvSet, request).ok());
     }
     cluster_.SplitSilently(client::FullKey(2, "d"), 50);
     cluster_.SplitSilently(client::FullKey(2, "h"), 51);
@@ -67,13 +67,13 @@ void AddId(kv::v1::BatchRequest* request) {
 TEST_F(ThreeRanges, AReverseScanWaitsForTheUpgrade) {
   kv::v1::ScanRequest request;
   request.set_reverse(true);
-  EXPECT_EQ(cluster_.Call(1, Method::kScan, request).result->code,
+  EXPECT_EQ(cluster_.Call(1, Rpc::kKvScan, request).result->code,
             absl::StatusCode::kFailedPrecondition);
 }
 
 TEST_F(ThreeRanges, AScanGoesThroughAllRangesInOrder) {
   for (uint64_t store = 1; store <= 3; ++store) {
-    const FakeCall call = cluster_.Call(store, Method::kScan, kv::v1::ScanRequest());
+    const FakeCall call = cluster_.Call(store, Rpc::kKvScan, kv::v1::ScanRequest());
     ASSERT_TRUE(call.ok()) << call.result->message;
     EXPECT_EQ(Rows(call), "abcdefghij");
     EXPECT_FALSE(call.pages.back().more());
@@ -97,7 +97,7 @@ TEST_F(ThreeRanges, AScanKeepsToItsBoundsAndItsLimit) {
     request.set_end(c.end);
     request.set_limit(c.limit);
     request.set_page_rows_max(c.page);
-    const FakeCall call = cluster_.Call(1, Method::kScan, request);
+    const FakeCall call = cluster_.Call(1, Rpc::kKvScan, request);
     ASSERT_TRUE(call.ok()) << call.result->message;
     EXPECT_EQ(Rows(call), c.rows) << c.start << ".." << c.end << " limit " << c.limit;
   }
@@ -108,7 +108,7 @@ TEST_F(ThreeRanges, TheResumeKeyOfALimitedScanGoesOnWithoutGapOrRepetition) {
   request.set_limit(3);
   std::string rows;
   for (int i = 0; i < 10; ++i) {
-    const FakeCall call = cluster_.Call(2, Method::kScan, request);
+    const FakeCall call = cluster_.Call(2, Rpc::kKvScan, request);
     rows += Rows(call);
     if (!call.pages.back().more()) break;
     request.set_start(call.pages.back().resume_key());
@@ -119,14 +119,14 @@ TEST_F(ThreeRanges, TheResumeKeyOfALimitedScanGoesOnWithoutGapOrRepetition) {
 TEST_F(ThreeRanges, AScanWaitsForItsClientBetweenPages) {
   FakeCall call;
   call.takes_pages = false;
-  cluster_.Start(1, Method::kScan, "", &call);
+  cluster_.Start(1, Rpc::kKvScan, "", &call);
   cluster_.Settle();
   EXPECT_EQ(call.pages.size(), 1u);
-  cluster_.front(1).Resume(cluster_.now, call.id);
+  cluster_.front(1).Resume(call.id);
   cluster_.Settle();
   EXPECT_EQ(call.pages.size(), 2u);
   EXPECT_FALSE(call.result.has_value());
-  cluster_.front(1).Resume(cluster_.now, call.id);
+  cluster_.front(1).Resume(call.id);
   cluster_.RunUntilDone(call);
   EXPECT_EQ(Rows(call), "abcdefghij");
 }
@@ -136,12 +136,12 @@ TEST_F(ThreeRanges, AScanGoesOnThroughASplitBetweenItsPages) {
   call.takes_pages = false;
   kv::v1::ScanRequest request;
   request.set_page_rows_max(2);
-  cluster_.Start(1, Method::kScan, request.SerializeAsString(), &call);
+  cluster_.Start(1, Rpc::kKvScan, request.SerializeAsString(), &call);
   cluster_.Settle();
   cluster_.SplitSilently(client::FullKey(2, "f"), 52);
   cluster_.SplitSilently(client::FullKey(2, "b"), 53);
   call.takes_pages = true;
-  cluster_.front(1).Resume(cluster_.now, call.id);
+  cluster_.front(1).Resume(call.id);
   cluster_.RunUntilDone(call);
   EXPECT_TRUE(call.ok());
   EXPECT_EQ(Rows(call), "abcdefghij");
@@ -149,7 +149,7 @@ TEST_F(ThreeRanges, AScanGoesOnThroughASplitBetweenItsPages) {
 
 TEST_F(ThreeRanges, AScanEndsAtTheEndOfItsCollection) {
   cluster_.SplitSilently(client::KeyPrefix(3), 60);
-  const FakeCall call = cluster_.Call(3, Method::kScan, kv::v1::ScanRequest());
+  const FakeCall call = cluster_.Call(3, Rpc::kKvScan, kv::v1::ScanRequest());
   EXPECT_TRUE(call.ok());
   EXPECT_EQ(Rows(call), "abcdefghij");
 }
@@ -159,7 +159,7 @@ TEST_F(ThreeRanges, AResponseSpeaksOfWhatWasReadAtOneInstant) {
   for (const char* key : {"d", "e", "f", "g"}) {
     kv::v1::DeleteRequest request;
     request.set_key(key);
-    ASSERT_TRUE(cluster_.Call(1, Method::kDelete, request).ok());
+    ASSERT_TRUE(cluster_.Call(1, Rpc::kKvDelete, request).ok());
   }
   bool written = false;
   cluster_.intercept = [&](StoreId, const range::Request& request) {
@@ -168,12 +168,12 @@ TEST_F(ThreeRanges, AResponseSpeaksOfWhatWasReadAtOneInstant) {
       for (const char* key : {"e", "z"}) {  // A reader at one instant that sees z also sees e.
         kv::v1::SetRequest set;
         set.set_key(key);
-        EXPECT_TRUE(cluster_.Call(3, Method::kSet, set).ok());
+        EXPECT_TRUE(cluster_.Call(3, Rpc::kKvSet, set).ok());
       }
     }
     return std::optional<range::Response>();
   };
-  const FakeCall call = cluster_.Call(1, Method::kScan, kv::v1::ScanRequest());
+  const FakeCall call = cluster_.Call(1, Rpc::kKvScan, kv::v1::ScanRequest());
   ASSERT_TRUE(call.ok()) << call.result->message;
   ASSERT_TRUE(written);
   EXPECT_EQ(Rows(call), "abchijz");
@@ -188,11 +188,11 @@ TEST_F(ThreeRanges, WhatAScanIsAskedForEndsWhatItsResponsesSpeakOf) {
   kv::v1::ScanRequest request;
   request.set_start("b");
   request.set_end("f");
-  const FakeCall bounded = cluster_.Call(1, Method::kScan, request);
+  const FakeCall bounded = cluster_.Call(1, Rpc::kKvScan, request);
   EXPECT_EQ(bounded.pages.front().covered().start(), "b");
   EXPECT_EQ(bounded.pages.back().covered().end(), "f");
   request.set_limit(1);
-  const FakeCall limited = cluster_.Call(1, Method::kScan, request);
+  const FakeCall limited = cluster_.Call(1, Rpc::kKvScan, request);
   ASSERT_EQ(limited.pages.size(), 1u);
   EXPECT_EQ(limited.pages[0].covered().end(), limited.pages[0].resume_key());
 }
@@ -215,7 +215,7 @@ TEST_F(ThreeRanges, EmptyPagesInTheMiddleAreNotShown) {
   kv::v1::ScanRequest request;
   request.set_start("a");
   request.set_limit(2);
-  const FakeCall call = cluster_.Call(1, Method::kScan, request);
+  const FakeCall call = cluster_.Call(1, Rpc::kKvScan, request);
   EXPECT_EQ(Rows(call), "bc");
   ASSERT_EQ(call.pages.size(), 1u);
   EXPECT_EQ(call.pages[0].covered().start(), "a" + std::string(20, '!'));
@@ -247,7 +247,7 @@ TEST_F(ThreeRanges, ASlowScanWithoutRowsSaysHowFarItHasCome) {
   request.set_start("a");
   request.set_limit(1);
   FakeCall call;
-  cluster_.Start(1, Method::kScan, request.SerializeAsString(), &call, std::chrono::seconds(1));
+  cluster_.Start(1, Rpc::kKvScan, request.SerializeAsString(), &call, std::chrono::seconds(1));
   cluster_.RunUntilDone(call);
   EXPECT_FALSE(call.ok());
   ASSERT_GE(call.pages.size(), 7u);
@@ -262,14 +262,14 @@ TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {
     FakeCall call;
     call.takes_pages = false;
     ClientCall scan;
-    scan.method = Method::kScan;
+    scan.method = Rpc::kKvScan;
     scan.deadline = deadline;
     scan.completion = &call;
     call.id = cluster_.front(1).Start(cluster_.now, std::move(scan));
     cluster_.Settle();
     for (int i = 0; i < minutes; ++i) {
       cluster_.Advance(std::chrono::minutes(1) + std::chrono::seconds(1));
-      cluster_.front(1).Resume(cluster_.now, call.id);
+      cluster_.front(1).Resume(call.id);
       cluster_.Settle();
     }
     EXPECT_TRUE(call.result.has_value());
@@ -283,7 +283,7 @@ TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {
   cluster_.SetLeader(50, 0);
   FakeCall call;
   ClientCall scan;
-  scan.method = Method::kScan;
+  scan.method = Rpc::kKvScan;
   scan.completion = &call;
   call.id = cluster_.front(1).Start(cluster_.now, std::move(scan));
   for (int i = 0; i < 70 && !call.result.has_value(); ++i) {
@@ -296,7 +296,7 @@ TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {
 TEST_F(ThreeRanges, ABatchOverSeveralRangesGivesEachOperationItsResultInOrder) {
   for (uint64_t store = 1; store <= 3; ++store) {
     const FakeCall call =
-        cluster_.Call(store, Method::kBatch, BatchOf({"j", "a", "e", "b", "zNew"}));
+        cluster_.Call(store, Rpc::kKvBatch, BatchOf({"j", "a", "e", "b", "zNew"}));
     ASSERT_TRUE(call.ok()) << call.result->message;
     const auto response = call.Body<kv::v1::BatchResponse>();
     ASSERT_EQ(response.results_size(), 5);
@@ -315,14 +315,14 @@ TEST_F(ThreeRanges, ABatchOfOneRangeIsSentWhole) {
     return std::optional<range::Response>();
   };
   const kv::v1::BatchRequest request = BatchOf({"aX", "bY", "c"});
-  EXPECT_TRUE(cluster_.Call(1, Method::kBatch, request).ok());
+  EXPECT_TRUE(cluster_.Call(1, Rpc::kKvBatch, request).ok());
   EXPECT_EQ(seen, request.SerializeAsString());
 }
 
 TEST_F(ThreeRanges, ABatchThatASplitOvertakesIsDividedAgain) {
   cluster_.SplitSilently(client::FullKey(2, "f"), 52);
   cluster_.SetLeader(52, 3);
-  const FakeCall call = cluster_.Call(1, Method::kBatch, BatchOf({"dX", "eY", "fZ", "g"}));
+  const FakeCall call = cluster_.Call(1, Rpc::kKvBatch, BatchOf({"dX", "eY", "fZ", "g"}));
   ASSERT_TRUE(call.ok());
   const auto response = call.Body<kv::v1::BatchResponse>();
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(response.results(i).has_set()) << i;
@@ -338,7 +338,7 @@ TEST_F(ThreeRanges, ARangeThatRefusesSpoilsOnlyItsOwnOperations) {
     }
     return answer;
   };
-  const FakeCall call = cluster_.Call(1, Method::kBatch, BatchOf({"aX", "eY", "jZ"}));
+  const FakeCall call = cluster_.Call(1, Rpc::kKvBatch, BatchOf({"aX", "eY", "jZ"}));
   ASSERT_TRUE(call.ok());
   const auto response = call.Body<kv::v1::BatchResponse>();
   EXPECT_TRUE(response.results(0).has_set());
@@ -358,8 +358,8 @@ TEST_F(ThreeRanges, ARepeatedBatchGetsItsFirstResultsHoweverItIsDivided) {
     request.add_operations()->mutable_get()->set_key(key);
   }
   AddId(&request);
-  const auto first = cluster_.Call(1, Method::kBatch, request).Body<kv::v1::BatchResponse>();
-  const auto second = cluster_.Call(2, Method::kBatch, request).Body<kv::v1::BatchResponse>();
+  const auto first = cluster_.Call(1, Rpc::kKvBatch, request).Body<kv::v1::BatchResponse>();
+  const auto second = cluster_.Call(2, Rpc::kKvBatch, request).Body<kv::v1::BatchResponse>();
   for (int i = 0; i < 6; i += 2) {
     EXPECT_EQ(first.results(i).cas().success(), second.results(i).cas().success()) << i;
     EXPECT_EQ(first.results(i).cas().version(), second.results(i).cas().version()) << i;
@@ -368,7 +368,7 @@ TEST_F(ThreeRanges, ARepeatedBatchGetsItsFirstResultsHoweverItIsDivided) {
 
 TEST_F(ThreeRanges, ABatchFindsRangesThatItsNodeDoesNotKnow) {
   cluster_.RestartFront(2);
-  const FakeCall call = cluster_.Call(2, Method::kBatch, BatchOf({"a", "e", "j"}));
+  const FakeCall call = cluster_.Call(2, Rpc::kKvBatch, BatchOf({"a", "e", "j"}));
   ASSERT_TRUE(call.ok());
   const auto response = call.Body<kv::v1::BatchResponse>();
   EXPECT_EQ(response.results(0).get().value(), "A");
@@ -384,7 +384,7 @@ TEST_F(ThreeRanges, AScanWithALengthOfSixBytesIsRefused) {
   std::string bytes = request.SerializeAsString();
   bytes.replace(bytes.size() - 2, 1, std::string("\x81\x80\x80\x80\x80\0", 6));
   FakeCall call;
-  cluster_.Start(1, Method::kScan, bytes, &call);
+  cluster_.Start(1, Rpc::kKvScan, bytes, &call);
   cluster_.RunUntilDone(call);
   EXPECT_EQ(call.result->code, absl::StatusCode::kInvalidArgument);
 }

@@ -82,10 +82,10 @@ struct KvPipelineCalls::Lane {
 };
 
 struct KvPipelineCalls::Message {
-  Message(KvPipelineCalls* calls, CallId call_id, ClientCall call)
+  Message(KvPipelineCalls* calls, OpenCall call)
       : owner(calls),
-        id(call_id),
-        caller(call.caller),
+        id(call.id),
+        caller(calls->calls_->CallerOf(id)),
         request(std::move(call.request)),
         bytes(request.Flatten()),
         results(call.completion) {}
@@ -134,20 +134,16 @@ void KvPipelineCalls::Operation::ReturnRoom() const {
   if (kind != PipelineKind::kGet) --lane->window->running_writes;
 }
 
-KvPipelineCalls::KvPipelineCalls(const FrontOptions* options, CallTable* calls, KvCalls* kv_calls,
-                                 Dispatcher* dispatcher, const client::Router* router)
-    : options_(options),
-      calls_(calls),
-      kv_calls_(kv_calls),
-      dispatcher_(dispatcher),
-      router_(router) {}
+KvPipelineCalls::KvPipelineCalls(const FrontContext& context, KvCalls* kv_calls)
+    : FrontPart(context), kv_calls_(kv_calls) {}
 
 KvPipelineCalls::~KvPipelineCalls() = default;
 
-void KvPipelineCalls::Start(const ClockReading& now, CallId id, ClientCall call) {
-  const Instant stream_ends = AnswerBy(*options_, now.boot, call.deadline);
+void KvPipelineCalls::Pipeline(const ClockReading& now, OpenCall call) {
+  const CallId id = call.id;
+  const Instant stream_ends = call.deadline;
   const uint64_t stream_number = call.completion->stream_number();
-  auto message = std::make_unique<Message>(this, id, std::move(call));
+  auto message = std::make_unique<Message>(this, std::move(call));
   PipelineReader reader(message->bytes);
   for (PipelineEntry entry; reader.Next(&entry);) {
     message->operations.emplace_back(message.get(), entry);
@@ -218,9 +214,10 @@ void KvPipelineCalls::StartOperation(const ClockReading& now, Operation* operati
       operation->kind == PipelineKind::kSet && size <= SetCombiner::kRequestBytesMax;
   const bool shares = copied_later || size * kSharingFactorMax >= message.bytes.size();
   const auto offset = static_cast<size_t>(operation->request.data() - message.bytes.data());
-  kv_calls_->Start(now, operation->call, MethodOf(operation->kind),
-                   shares ? message.request.Subcord(offset, size) : absl::Cord(operation->request),
-                   message.deadline);
+  kv_calls_->Start(now,
+                   {operation->call, MethodOf(operation->kind),
+                    shares ? message.request.Subcord(offset, size) : absl::Cord(operation->request),
+                    message.deadline, operation});
 }
 
 void KvPipelineCalls::StartWaiting(const ClockReading& now, Message* message) {
@@ -242,14 +239,17 @@ void KvPipelineCalls::StartWaiting(const ClockReading& now, Message* message) {
   }
   message->stream->waiting.try_emplace(message->id, message);
   if (std::exchange(message->has_timer, true)) return;
-  dispatcher_->After(now, std::min(message->look_again, message->deadline - now.boot),
-                     [this, id = message->id](const ClockReading&) {
-                       const auto found = messages_.find(id);
-                       if (found == messages_.end()) return;
-                       found->second->has_timer = false;
-                       Wake(found->second.get());
-                     });
+  tasks_.Spawn(
+      LookAgainAt(std::min(now.boot + message->look_again, message->deadline), message->id));
   message->look_again = std::min(2 * message->look_again, kLookAgainMax);
+}
+
+Task<> KvPipelineCalls::LookAgainAt(Instant at, CallId id) {
+  co_await SleepUntil(at);
+  const auto found = messages_.find(id);
+  if (found == messages_.end()) co_return;
+  found->second->has_timer = false;
+  Wake(found->second.get());
 }
 
 void KvPipelineCalls::OnResult(Operation* operation, CallResult result) {

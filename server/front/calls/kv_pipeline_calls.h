@@ -16,19 +16,18 @@
 #include "absl/strings/string_view.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/kv_calls.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class KvPipelineCalls {
+class KvPipelineCalls : public FrontPart {
  public:
-  // All pointers must outlive this object.
-  KvPipelineCalls(const FrontOptions* options, CallTable* calls, KvCalls* kv_calls,
-                  Dispatcher* dispatcher, const client::Router* router);
-  ~KvPipelineCalls();
+  KvPipelineCalls(const FrontContext& context, KvCalls* kv_calls);
+  ~KvPipelineCalls() override;
 
-  // Starts a message. The call fails only if it is unreadable, and then nothing is executed.
-  void Start(const ClockReading& now, CallId id, ClientCall call);
+  // Starts a message. The call fails only if it is unreadable, and then nothing is executed. Its
+  // deadline is that of the stream, and so may be Instant::max().
+  void Pipeline(const ClockReading& now, OpenCall call);
   void Cancel(CallId id);
   // Sends the results that CallTable::Deliver has brought, and starts the operations that waited
   // for them. Returns true if there was anything to do.
@@ -47,6 +46,7 @@ class KvPipelineCalls {
   void StartOperation(const ClockReading& now, Operation* operation);
   // Starts what there is room for, and has the message woken later if operations still wait.
   void StartWaiting(const ClockReading& now, Message* message);
+  Task<> LookAgainAt(Instant at, CallId id);
   std::shared_ptr<Stream> JoinStream(uint64_t number);
   // Destroys the message, and its stream if it was the last.
   void Remove(Message* message);
@@ -54,11 +54,7 @@ class KvPipelineCalls {
   // Has Run look at the message.
   void Wake(Message* message);
 
-  const FrontOptions* const options_;
-  CallTable* const calls_;
   KvCalls* const kv_calls_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
   absl::flat_hash_map<CallId, std::unique_ptr<Message>> messages_;  // This map is never iterated.
   absl::flat_hash_map<uint64_t, std::shared_ptr<Stream>> streams_;  // Neither is this one.
   std::vector<CallId> awake_;

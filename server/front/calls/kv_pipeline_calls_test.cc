@@ -59,7 +59,7 @@ struct Message final : CallCompletion {
     unread.push_back(std::move(page));
     return true;
   }
-  void OnOperations(Method method, absl::StatusCode code, uint32_t count) override {
+  void OnOperations(Rpc method, absl::StatusCode code, uint32_t count) override {
     reported[{method, code}] += count;
   }
   void Done(CallResult result) override { done = result.code == absl::StatusCode::kOk; }
@@ -84,7 +84,7 @@ struct Message final : CallCompletion {
   kv::v1::PipelineRequest request;
   std::vector<absl::Cord> unread;
   std::map<uint64_t, kv::v1::PipelineResult> results;
-  std::map<std::pair<Method, absl::StatusCode>, uint32_t> reported;
+  std::map<std::pair<Rpc, absl::StatusCode>, uint32_t> reported;
   uint64_t stream = 0;
   bool done = false;
 };
@@ -103,7 +103,7 @@ class PipelineTest : public testing::Test {
 
   CallId Start(Message* message) {
     const CallId id = cluster_.front(1).Start(
-        cluster_.now, {Method::kPipeline, absl::Cord(message->request.SerializeAsString()),
+        cluster_.now, {Rpc::kKvPipeline, absl::Cord(message->request.SerializeAsString()),
                        Instant::max(), message});
     cluster_.Settle();
     return id;
@@ -120,14 +120,14 @@ class PipelineTest : public testing::Test {
     return message;
   }
   uint64_t VersionOfSingle(const SetRequest& request) {
-    const FakeCall call = cluster_.Call(1, Method::kSet, request);
+    const FakeCall call = cluster_.Call(1, Rpc::kKvSet, request);
     EXPECT_TRUE(call.ok()) << call.result->message;
     return call.Body<kv::v1::SetResponse>().version();
   }
   kv::v1::GetResponse Get(const std::string& key) {
     kv::v1::GetRequest request;
     request.set_key(key);
-    return cluster_.Call(1, Method::kGet, request).Body<kv::v1::GetResponse>();
+    return cluster_.Call(1, Rpc::kKvGet, request).Body<kv::v1::GetResponse>();
   }
   void SetLarge(const std::string& key) {
     SetRequest request = Set(key);
@@ -167,7 +167,7 @@ TEST_F(PipelineTest, EachOperationGetsTheResultOfItsSingleCallAndABadOneFailsAlo
   cas->set_expected_absent(true);
   message = Send(message);
   for (size_t i = 0; i < bad.size(); ++i) {
-    const FakeCall single = cluster_.Call(1, Method::kSet, bad[i]);
+    const FakeCall single = cluster_.Call(1, Rpc::kKvSet, bad[i]);
     ASSERT_FALSE(single.ok());
     const kv::v1::OperationError& error = message.results[i].error();
     EXPECT_EQ(error.code(), static_cast<int>(single.result->code));
@@ -179,8 +179,8 @@ TEST_F(PipelineTest, EachOperationGetsTheResultOfItsSingleCallAndABadOneFailsAlo
   EXPECT_EQ(message.results[6].get().value(), "value of right");
   EXPECT_EQ(message.results[7].delete_().previous_value(), "value of left");
   EXPECT_TRUE(message.results[8].cas().success());
-  EXPECT_EQ(message.reported.at({Method::kSet, absl::StatusCode::kInvalidArgument}), 3u);
-  EXPECT_EQ(message.reported.at({Method::kGet, absl::StatusCode::kOk}), 1u);
+  EXPECT_EQ(message.reported.at({Rpc::kKvSet, absl::StatusCode::kInvalidArgument}), 3u);
+  EXPECT_EQ(message.reported.at({Rpc::kKvGet, absl::StatusCode::kOk}), 1u);
 }
 
 TEST_F(PipelineTest, NothingOfAnUnreadableMessageIsExecuted) {
@@ -190,7 +190,7 @@ TEST_F(PipelineTest, NothingOfAnUnreadableMessageIsExecuted) {
   for (size_t size = 1; size < one.size(); ++size) unreadable.push_back(one + one.substr(0, size));
   for (const std::string& bytes : unreadable) {
     FakeCall call;
-    cluster_.Start(1, Method::kPipeline, bytes, &call);
+    cluster_.Start(1, Rpc::kKvPipeline, bytes, &call);
     cluster_.RunUntilDone(call);
     EXPECT_EQ(call.result->code, absl::StatusCode::kInvalidArgument);
     EXPECT_TRUE(call.encoded_pages.empty());
@@ -354,7 +354,7 @@ TEST_F(OwnIdsTest, AreRefusedInTheBatchOfAClient) {
   kv::AppendBytesField(2, Set("a").SerializeAsString(), &operation);
   kv::AppendBytesField(kv::kOwnIdField, Set("a", 1).request_id().SerializeAsString(), &operation);
   ASSERT_TRUE(batch.add_operations()->ParseFromString(operation));
-  EXPECT_EQ(cluster_.Call(1, Method::kBatch, batch).result->code,
+  EXPECT_EQ(cluster_.Call(1, Rpc::kKvBatch, batch).result->code,
             absl::StatusCode::kInvalidArgument);
 }
 
@@ -470,9 +470,9 @@ TEST_F(CombinedSetsTest, AreNotSentAgainWithoutARequestId) {
 TEST_F(CombinedSetsTest, IncludeSingleCallsOfOneTurnWithSimilarDeadlines) {
   cluster_.stores_that_hold.insert(1);
   FakeCall patient, hasty, similar;
-  cluster_.Start(1, Method::kSet, Set("a").SerializeAsString(), &patient, seconds(5));
-  cluster_.Start(1, Method::kSet, Set("b").SerializeAsString(), &hasty, seconds(4));
-  cluster_.Start(1, Method::kSet, Set("c").SerializeAsString(), &similar, milliseconds(5010));
+  cluster_.Start(1, Rpc::kKvSet, Set("a").SerializeAsString(), &patient, seconds(5));
+  cluster_.Start(1, Rpc::kKvSet, Set("b").SerializeAsString(), &hasty, seconds(4));
+  cluster_.Start(1, Rpc::kKvSet, Set("c").SerializeAsString(), &similar, milliseconds(5010));
   cluster_.RunUntilDone(hasty);
   EXPECT_EQ(hasty.Detail().reason(), v1::ERROR_REASON_OUTCOME_UNKNOWN);
   cluster_.Release(1);

@@ -7,9 +7,10 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
@@ -18,12 +19,10 @@
 #include "kv/format/waiter_key.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "rasputin/lock/v1/lock.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/client_lease_calls.h"
-#include "server/front/calls/strict_request.h"
 
 namespace rasputin::server {
 namespace {
@@ -37,84 +36,84 @@ using kv::kTicketBegin;
 constexpr size_t kPlaceSuffixBytes = kQueueBegin.size() + 2 * kRankDigits;
 constexpr size_t kHolderBytesMax = 64 << 10;
 
-absl::Status ParseLockRequest(Method method, const absl::Cord& encoded, const kv::Limits& limits,
-                              lock::v1::AcquireRequest* request) {
-  const std::string bytes(encoded);
-  // A release has the first fields of an AcquireRequest.
-  lock::v1::ReleaseRequest release;
-  absl::Status status =
-      method == Method::kLockRelease ? ParseRequest(bytes, &release) : absl::OkStatus();
-  if (status.ok()) status = ParseRequest(bytes, request);
-  if (!status.ok()) return status;
+absl::Status CheckLockRequest(const lock::v1::AcquireRequest& request, const kv::Limits& limits) {
   const size_t key_bytes_max = limits.key_bytes_max - kPlaceSuffixBytes;
-  if (request->key().empty() || request->key().size() > key_bytes_max) {
-    return absl::InvalidArgumentError(absl::StrCat("the key of the lock has ",
-                                                   request->key().size(),
+  if (request.key().empty() || request.key().size() > key_bytes_max) {
+    return absl::InvalidArgumentError(absl::StrCat("the key of the lock has ", request.key().size(),
                                                    " bytes; it must have 1 to ", key_bytes_max));
   }
-  if (request->holder().size() > kHolderBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat("the holder has ", request->holder().size(),
+  if (request.holder().size() > kHolderBytesMax) {
+    return absl::InvalidArgumentError(absl::StrCat("the holder has ", request.holder().size(),
                                                    " bytes; the limit is ", kHolderBytesMax));
   }
-  if (request->lease_id() != 0) return absl::OkStatus();
+  if (request.lease_id() != 0) return absl::OkStatus();
   return absl::InvalidArgumentError("lease_id is 0: get a client lease from LeaseService.Grant");
+}
+
+// The token 0 says that the lock is not held.
+CallResult AnswerWithToken(uint64_t token) {
+  lock::v1::AcquireResponse response;
+  response.set_acquired(token != 0);
+  response.set_token(token);
+  return OkResult(response);
 }
 
 }  // namespace
 
-// Carries out one call. It looks at the keys, takes one step, and looks again.
-class LockCalls::Contender : public std::enable_shared_from_this<Contender> {
+// Carries out one call. It looks at the keys, takes one step, and looks again. A failure ends the
+// call. Its client may send it again, whatever the outcome was.
+class LockCalls::Contender : private FrontContext {
  public:
-  Contender(const LockCalls& parts, CallId id, bool releases, lock::v1::AcquireRequest request,
-            uint64_t arrival, Instant deadline)
-      : parts_(parts),
-        id_(id),
-        releases_(releases),
-        request_(std::move(request)),
-        arrival_(arrival),
-        deadline_(deadline) {}
+  Contender(const LockCalls& parts, OpenCall call, lock::v1::AcquireRequest request)
+      : FrontContext(parts), parts_(parts), call_(std::move(call)), request_(std::move(request)) {}
 
-  void Look(const ClockReading& now) {
-    const auto then = [this, self = shared_from_this()](const ClockReading& when,
-                                                        const RangeAnswer& answer,
-                                                        const LeaseRanges::Result& lease) {
-      if (!parts_.items_->calls().Contains(id_)) return;
-      CallResult verdict = JudgeLease(answer, lease, parts_.items_->router());
-      const bool is_harmless = releases_ && verdict.code == absl::StatusCode::kNotFound;
-      if (verdict.code == absl::StatusCode::kOk || is_harmless) return ReadKeys(when);
-      parts_.inner_->Finish(id_, std::move(verdict));
-    };
-    parts_.leases_->Ask(
-        now,
-        LeaseRanges::ReadFor(parts_.items_->calls().CallerOf(id_),
-                             storage::v1::ClientLeaseRead::KIND_DESCRIBE, request_.lease_id()),
-        deadline_, then);
+  // `arrival` is the store's clock when the call came.
+  Task<CallResult> Acquire(uint64_t arrival) {
+    while (true) {
+      const CallResult lease = co_await CheckLease();
+      if (lease.code != absl::StatusCode::kOk) co_return lease;
+      const Ending unread = co_await ReadKeys();
+      if (unread.has_value()) co_return *unread;
+      const Ending ending = co_await TakeStep(arrival);
+      if (ending.has_value()) co_return *ending;
+    }
+  }
+
+  Task<CallResult> Release() {
+    const CallResult lease = co_await CheckLease();
+    if (lease.code != absl::StatusCode::kOk && lease.code != absl::StatusCode::kNotFound)
+      co_return lease;
+    while (true) {
+      const Ending unread = co_await ReadKeys();
+      if (unread.has_value()) co_return *unread;
+      Commit release;
+      if (ticket_.found()) AddLeaving(&release);
+      if (Holds()) {
+        Compare(request_.key(), &release)->set_version(lock_.version());
+        AddOperation(&release)->mutable_delete_()->set_key(request_.key());
+      }
+      if (release.operations().empty()) co_return CallResult();
+      const auto released = co_await Call<Committed>(Rpc::kTxnCommit, release);
+      if (!released.ok()) co_return released.refusal;
+      if (released->success()) co_return CallResult();
+    }
   }
 
  private:
   using Commit = txn::v1::CommitRequest;
   using Committed = txn::v1::CommitResponse;
   using Rows = kv::v1::ScanResponse;
-  template <typename Response>
-  using Step = void (Contender::*)(const ClockReading& now, const Response& response);
+  // This is the result of the call, or nullopt if the call goes on.
+  using Ending = std::optional<CallResult>;
 
-  // A failure ends the call. Its client may send it again, whatever the outcome was.
-  template <typename Response>
-  void Call(const ClockReading& now, Method method, const google::protobuf::Message& request,
-            Step<Response> step) {
-    const auto then = [this, self = shared_from_this(), step](const ClockReading& when,
-                                                              CallResult result) {
-      Response response;
-      if (result.code == absl::StatusCode::kOk &&
-          response.ParseFromString(std::string(result.body)))
-        return (this->*step)(when, response);
-      if (result.code == absl::StatusCode::kOk) {
-        result = RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
-                            "the answer of a range cannot be read: see the log of its leader");
-      }
-      parts_.inner_->Finish(id_, std::move(result));
-    };
-    parts_.inner_->Call(now, id_, method, request, deadline_, then);
+  template <typename Response, typename Request>
+  Task<RefusalOr<Response>> Call(Rpc rpc, Request request) {
+    const CallResult result = co_await parts_.inner_->Call(call_.id, rpc, request, call_.deadline);
+    if (result.code != absl::StatusCode::kOk) co_return result;
+    Response response;
+    if (response.ParseFromString(std::string(result.body))) co_return response;
+    co_return RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
+                         "the answer of a range cannot be read: see the log of its leader");
   }
 
   std::string KeyWith(absl::string_view suffix) const {
@@ -148,49 +147,58 @@ class LockCalls::Contender : public std::enable_shared_from_this<Contender> {
     AddOperation(commit)->mutable_delete_()->set_key(PlaceKey(ticket_.value()));
   }
 
-  void ReadKeys(const ClockReading& now) {
+  Task<CallResult> CheckLease() {
+    const auto read =
+        LeaseRanges::ReadFor(calls_->CallerOf(call_.id),
+                             storage::v1::ClientLeaseRead::KIND_DESCRIBE, request_.lease_id());
+    const auto lease = co_await parts_.leases_->Ask(read, call_.deadline);
+    co_return JudgeLease(lease, *router_);
+  }
+
+  Task<Ending> ReadKeys() {
     Commit read;
     AddOperation(&read)->mutable_get()->set_key(request_.key());
     AddOperation(&read)->mutable_get()->set_key(TicketKey());
-    Call(now, Method::kCommit, read, &Contender::OnKeys);
-  }
-
-  void OnKeys(const ClockReading& now, const Committed& keys) {
-    CHECK_EQ(keys.results_size(), 2);
-    lock_ = keys.results(0).get();
+    const auto keys = co_await Call<Committed>(Rpc::kTxnCommit, read);
+    if (!keys.ok()) co_return keys.refusal;
+    CHECK_EQ(keys->results_size(), 2);
+    lock_ = keys->results(0).get();
     lock_.clear_value();
-    ticket_ = keys.results(1).get();
-    if (releases_) return Release(now);
-    // A late copy of the call may have joined the queue after another one took the lock.
-    if (Holds()) return ticket_.found() ? Leave(now) : Answer(lock_.version());
-    if (ticket_.found()) {
-      has_waited_ = true;
-      return ScanQueue(now, PlaceKey(ticket_.value()), 2, &Contender::OnPlace);
-    }
-    // A call whose place was released must not take a new one.
-    if (has_waited_) return Answer(0);
-    ScanQueue(now, KeyWith(kQueueBegin), 1, &Contender::OnLastWaiter);
+    ticket_ = keys->results(1).get();
+    co_return std::nullopt;
   }
 
-  void ScanQueue(const ClockReading& now, const std::string& start, uint64_t limit,
-                 Step<Rows> step) {
+  Task<Ending> TakeStep(uint64_t arrival) {
+    if (Holds() && !ticket_.found()) co_return AnswerWithToken(lock_.version());
+    // A late copy of the call may have joined the queue after another one took the lock.
+    if (Holds()) co_return co_await Leave();
+    if (ticket_.found()) co_return co_await WaitInQueue();
+    // A call whose place was released must not take a new one.
+    if (has_waited_) co_return AnswerWithToken(0);
+    co_return co_await Arrive(arrival);
+  }
+
+  Task<RefusalOr<Rows>> ScanQueue(const std::string& start, uint64_t limit) {
     kv::v1::ScanRequest scan;
     scan.set_collection(request_.collection());
     scan.set_start(start);
     scan.set_end(KeyWith(kQueueEnd));
     scan.set_limit(limit);
     scan.set_keys_only(true);
-    Call(now, Method::kScan, scan, step);
+    return Call<Rows>(Rpc::kKvScan, std::move(scan));
   }
 
-  void OnLastWaiter(const ClockReading& now, const Rows& last) {
-    if (last.rows().empty() && !lock_.found()) return Take(now);
-    if (request_.no_wait()) return Answer(0);
+  // Takes the lock if nobody has it or waits for it, and else joins the queue.
+  Task<Ending> Arrive(uint64_t arrival) {
+    const auto last = co_await ScanQueue(KeyWith(kQueueBegin), 1);
+    if (!last.ok()) co_return last.refusal;
+    if (last->rows().empty() && !lock_.found()) co_return co_await Take();
+    if (request_.no_wait()) co_return AnswerWithToken(0);
     // The clock orders those who arrive together. It may be slow, so the last waiter counts too.
-    uint64_t number = arrival_;
+    uint64_t number = arrival;
     uint64_t falling = 0;
-    if (!last.rows().empty() &&
-        absl::SimpleHexAtoi(last.rows(0).key().substr(KeyWith(kQueueBegin).size(), kRankDigits),
+    if (!last->rows().empty() &&
+        absl::SimpleHexAtoi(last->rows(0).key().substr(KeyWith(kQueueBegin).size(), kRankDigits),
                             &falling)) {
       number = std::max(number, ~falling + 1);
     }
@@ -200,36 +208,45 @@ class LockCalls::Contender : public std::enable_shared_from_this<Contender> {
     AddSet(TicketKey(), rank, &join);
     AddSet(PlaceKey(rank), "", &join);
     has_waited_ = true;
-    Call(now, Method::kCommit, join, &Contender::LookAgain);
+    co_return co_await TryCommit(std::move(join));
   }
 
-  // The rows are the contender's own place and the one before it.
-  void OnPlace(const ClockReading& now, const Rows& places) {
-    if (places.rows().empty() || places.rows(0).key() != PlaceKey(ticket_.value()))
-      return Leave(now);
-    const bool is_first = places.rows_size() == 1;
-    if (is_first && !lock_.found()) return Take(now);
-    if (request_.no_wait()) return Answer(0);
-    Watch(now, places.rows(0).key(), places.rows(0).version());
-    if (is_first) return Watch(now, request_.key(), lock_.version());
-    Watch(now, places.rows(1).key(), places.rows(1).version());
+  Task<Ending> WaitInQueue() {
+    has_waited_ = true;
+    // The rows are the contender's own place and the one before it.
+    const auto places = co_await ScanQueue(PlaceKey(ticket_.value()), 2);
+    if (!places.ok()) co_return places.refusal;
+    if (places->rows().empty() || places->rows(0).key() != PlaceKey(ticket_.value()))
+      co_return co_await Leave();
+    const bool is_first = places->rows_size() == 1;
+    if (is_first && !lock_.found()) co_return co_await Take();
+    if (request_.no_wait()) co_return AnswerWithToken(0);
+
+    std::vector<Ending> endings;
+    TaskGroup watches(scheduler_);
+    watches.Spawn(Watch(places->rows(0).key(), places->rows(0).version(), &endings));
+    watches.Spawn(is_first ? Watch(request_.key(), lock_.version(), &endings)
+                           : Watch(places->rows(1).key(), places->rows(1).version(), &endings));
+    co_await watches.AwaitAtMost(1);
+    co_return endings.front();
   }
 
-  void Watch(const ClockReading& now, const std::string& key, uint64_t after) {
-    change::v1::WatchRequest watch;
-    watch.set_collection(request_.collection());
-    watch.set_key(key);
-    watch.set_after(after);
-    Call(now, Method::kWatch, watch, &Contender::OnWatch);
+  // Waits until the key changes or the time is up, and then appends what follows for the call.
+  Task<> Watch(std::string key, uint64_t after, std::vector<Ending>* endings) {
+    change::v1::WatchRequest request;
+    request.set_collection(request_.collection());
+    request.set_key(std::move(key));
+    request.set_after(after);
+    const auto watch = co_await Call<change::v1::WatchResponse>(Rpc::kChangeWatch, request);
+    Ending& ending = endings->emplace_back();
+    if (!watch.ok()) {
+      ending = watch.refusal;
+    } else if (!watch->changed()) {
+      ending = AnswerWithToken(0);
+    }
   }
 
-  void OnWatch(const ClockReading& now, const change::v1::WatchResponse& watch) {
-    if (!watch.changed()) return Answer(0);
-    parts_.inner_->Cancel(id_);
-    Look(now);
-  }
-
-  void Take(const ClockReading& now) {
+  Task<Ending> Take() {
     Commit take;
     Compare(request_.key(), &take)->set_absent(true);
     AddSet(request_.key(), request_.holder(), &take);
@@ -238,70 +255,60 @@ class LockCalls::Contender : public std::enable_shared_from_this<Contender> {
     } else {
       Compare(KeyWith(kQueueBegin), &take)->mutable_interval()->set_end(KeyWith(kQueueEnd));
     }
-    Call(now, Method::kCommit, take, &Contender::OnTaken);
+    const auto taken = co_await Call<Committed>(Rpc::kTxnCommit, std::move(take));
+    if (!taken.ok()) co_return taken.refusal;
+    if (taken->success()) co_return AnswerWithToken(taken->version());
+    co_return std::nullopt;
   }
 
-  void OnTaken(const ClockReading& now, const Committed& taken) {
-    if (taken.success()) return Answer(taken.version());
-    Look(now);
-  }
-
-  void Leave(const ClockReading& now) {
+  Task<Ending> Leave() {
     Commit leave;
     AddLeaving(&leave);
-    Call(now, Method::kCommit, leave, &Contender::LookAgain);
+    return TryCommit(std::move(leave));
   }
 
-  void LookAgain(const ClockReading& now, const Committed& /*response*/) { Look(now); }
-
-  void Release(const ClockReading& now) {
-    Commit release;
-    if (ticket_.found()) AddLeaving(&release);
-    if (Holds()) {
-      Compare(request_.key(), &release)->set_version(lock_.version());
-      AddOperation(&release)->mutable_delete_()->set_key(request_.key());
-    }
-    if (release.operations().empty()) return parts_.inner_->Finish(id_, CallResult());
-    Call(now, Method::kCommit, release, &Contender::OnReleased);
-  }
-
-  void OnReleased(const ClockReading& now, const Committed& released) {
-    if (released.success()) return parts_.inner_->Finish(id_, CallResult());
-    ReadKeys(now);
-  }
-
-  // The token 0 says that the lock is not held.
-  void Answer(uint64_t token) {
-    lock::v1::AcquireResponse response;
-    response.set_acquired(token != 0);
-    response.set_token(token);
-    parts_.inner_->Finish(id_, OkResult(response));
+  // The next look shows whether the comparisons have held.
+  Task<Ending> TryCommit(Commit commit) {
+    const auto committed = co_await Call<Committed>(Rpc::kTxnCommit, std::move(commit));
+    if (!committed.ok()) co_return committed.refusal;
+    co_return std::nullopt;
   }
 
   const LockCalls& parts_;
-  const CallId id_;
-  const bool releases_;
+  const OpenCall call_;
   const lock::v1::AcquireRequest request_;
-  const uint64_t arrival_;
-  const Instant deadline_;
   // The last look has found these two keys.
   kv::v1::GetResponse lock_;
   kv::v1::GetResponse ticket_;
   bool has_waited_ = false;
 };
 
-void LockCalls::Start(const ClockReading& now, CallId id, Method method, const absl::Cord& request,
-                      Instant deadline) {
-  lock::v1::AcquireRequest parsed;
-  const absl::Status valid = ParseLockRequest(method, request, items_->options().limits, &parsed);
-  if (!valid.ok()) return items_->calls().Finish(id, RefuseInvalid(valid));
-  const std::string name = parsed.collection().empty() ? "default" : parsed.collection();
-  const auto contender =
-      std::make_shared<Contender>(*this, id, method == Method::kLockRelease, std::move(parsed),
-                                  items_->ClockVersion(now), deadline);
-  items_->Resolve(
-      now, id, name, type::v1::COLLECTION_TYPE_KV, AddsData::kNo, deadline,
-      [contender](const ClockReading& when, const Items::Collection&) { contender->Look(when); });
+Task<CallResult> LockCalls::Acquire(OpenCall call, lock::v1::AcquireRequest request) {
+  const uint64_t arrival = store_->ClockVersion(now());
+  const CallResult checked = co_await Check(&request, call.deadline);
+  if (checked.code != absl::StatusCode::kOk) co_return checked;
+  Contender contender(*this, std::move(call), std::move(request));
+  co_return co_await contender.Acquire(arrival);
+}
+
+Task<CallResult> LockCalls::Release(OpenCall call, lock::v1::ReleaseRequest request) {
+  lock::v1::AcquireRequest lock;
+  lock.set_collection(request.collection());
+  lock.set_key(request.key());
+  lock.set_lease_id(request.lease_id());
+  const CallResult checked = co_await Check(&lock, call.deadline);
+  if (checked.code != absl::StatusCode::kOk) co_return checked;
+  Contender contender(*this, std::move(call), std::move(lock));
+  co_return co_await contender.Release();
+}
+
+Task<CallResult> LockCalls::Check(const lock::v1::AcquireRequest* request, Instant deadline) {
+  const absl::Status valid = CheckLockRequest(*request, options_->limits);
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  const std::string name = request->collection().empty() ? "default" : request->collection();
+  const auto collection =
+      co_await items_->Resolve(name, type::v1::COLLECTION_TYPE_KV, AddsData::kNo, deadline);
+  co_return collection.ok() ? CallResult() : collection.refusal;
 }
 
 }  // namespace rasputin::server

@@ -6,25 +6,28 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOCK_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOCK_CALLS_H_
 
-#include "absl/strings/cord.h"
+#include "rasputin/lock/v1/lock.pb.h"
+#include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
 #include "server/front/client_leases/lease_ranges.h"
-#include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class LockCalls {
+class LockCalls : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  LockCalls(Items* items, InnerCalls* inner, LeaseRanges* leases)
-      : items_(items), inner_(inner), leases_(leases) {}
+  LockCalls(const FrontContext& context, Items* items, InnerCalls* inner, LeaseRanges* leases)
+      : FrontPart(context), items_(items), inner_(inner), leases_(leases) {}
 
-  void Start(const ClockReading& now, CallId id, Method method, const absl::Cord& request,
-             Instant deadline);
+  Task<CallResult> Acquire(OpenCall call, lock::v1::AcquireRequest request);
+  Task<CallResult> Release(OpenCall call, lock::v1::ReleaseRequest request);
 
  private:
   class Contender;
+
+  // Returns success if the request is valid, and its collection holds keys and values.
+  Task<CallResult> Check(const lock::v1::AcquireRequest* request, Instant deadline);
 
   Items* const items_;
   InnerCalls* const inner_;

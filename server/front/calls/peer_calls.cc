@@ -5,87 +5,56 @@
 
 #include "server/front/calls/peer_calls.h"
 
-#include <string>
+#include <cstdint>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "range/types/formats.h"
-#include "rasputin/admin/v1/admin.pb.h"
-#include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
-using range::Outcome;
-
-PeerCalls::PeerCalls(const storage::v1::StoreManifest& manifest, CallTable* calls, MetaClient* meta,
-                     ClusterVersion* version, client::Router* router)
-    : cluster_id_(manifest.cluster_id()),
-      calls_(calls),
-      meta_(meta),
-      version_(version),
-      router_(router) {}
-
-void PeerCalls::Join(const ClockReading& now, CallId id, const absl::Cord& request,
-                     Instant deadline) {
-  const auto wanted = DecodeRequest<peer::v1::JoinRequest>(request);
-  if (!wanted.ok()) return calls_->Finish(id, RefuseInvalid(wanted.status()));
-  if (wanted->store().store_id() != 0 || wanted->store().peer_address().empty() ||
-      wanted->join_token() == 0) {
-    return calls_->Finish(id, RefuseInvalid(absl::InvalidArgumentError(
-                                  "a store that joins has an address and a token, and no id")));
+Task<CallResult> PeerCalls::Join(OpenCall call, peer::v1::JoinRequest request) {
+  if (request.store().store_id() != 0 || request.store().peer_address().empty() ||
+      request.join_token() == 0) {
+    co_return RefuseInvalid(
+        absl::InvalidArgumentError("a store that joins has an address and a token, and no id"));
   }
-  if (wanted->cluster_id() != cluster_id_) {
-    return calls_->Finish(id, RefuseCall(absl::StatusCode::kFailedPrecondition,
-                                         rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                                         absl::StrCat("this node belongs to cluster ", cluster_id_,
-                                                      ", not to ", wanted->cluster_id())));
+  const uint64_t cluster_id = store_->manifest().cluster_id();
+  if (request.cluster_id() != cluster_id) {
+    co_return RefusePrecondition(absl::StrCat("this node belongs to cluster ", cluster_id,
+                                              ", not to ", request.cluster_id()));
   }
   // The meta range has the last word. This check keeps each second's attempt out of its log.
-  if (range::VersionOrFirst(wanted->known_version()) < version_->in_force()) {
-    return calls_->Finish(
-        id,
-        RefuseCall(
-            absl::StatusCode::kFailedPrecondition, rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-            absl::StrCat("the cluster has version ", version_->in_force(),
-                         ", which the joining node's program does not know: start a newer one")));
+  if (range::VersionOrFirst(request.known_version()) < version_->in_force()) {
+    co_return RefusePrecondition(
+        absl::StrCat("the cluster has version ", version_->in_force(),
+                     ", which the joining node's program does not know: start a newer one"));
   }
   storage::v1::MetaCommand command;
-  *command.mutable_put_store()->mutable_store() = wanted->store();
-  command.mutable_put_store()->set_cluster_id(cluster_id_);
-  command.mutable_put_store()->set_join_token(wanted->join_token());
-  command.mutable_put_store()->set_known_version(wanted->known_version());
-  meta_->Command(now, command, /*repeatable=*/true, deadline,
-                 [this, id, deadline](const ClockReading& when, RangeAnswer answer,
-                                      storage::v1::MetaResult result) {
-                   if (answer.response.outcome != Outcome::kOk) {
-                     return calls_->Finish(id, ToCallResult(answer, *router_));
-                   }
-                   DescribeCluster(when, id, result.first_id(), result.cluster_version(), deadline);
-                 });
-}
+  *command.mutable_put_store()->mutable_store() = request.store();
+  command.mutable_put_store()->set_cluster_id(cluster_id);
+  command.mutable_put_store()->set_join_token(request.join_token());
+  command.mutable_put_store()->set_known_version(request.known_version());
+  const auto joined = co_await meta_->Command(command, /*repeatable=*/true, call.deadline);
+  if (!joined.ok()) co_return ToCallResult(joined, *router_);
+  auto stores = co_await meta_->ReadStores(call.deadline);
+  if (!stores.ok()) co_return ToCallResult(stores, *router_);
 
-void PeerCalls::DescribeCluster(const ClockReading& now, CallId id, uint64_t store_id,
-                                uint32_t version, Instant deadline) {
-  meta_->ReadStores(now, deadline,
-                    [this, id, store_id, version](const ClockReading&, const RangeAnswer& answer,
-                                                  std::vector<type::v1::StoreDescriptor> stores) {
-                      if (answer.response.outcome != Outcome::kOk) {
-                        return calls_->Finish(id, ToCallResult(answer, *router_));
-                      }
-                      peer::v1::JoinResponse response;
-                      storage::v1::StoreManifest* manifest = response.mutable_manifest();
-                      manifest->set_cluster_id(cluster_id_);
-                      manifest->set_store_id(store_id);
-                      manifest->set_joined(true);
-                      manifest->set_cluster_version(version);
-                      storage::v1::BootstrapRecord* record = manifest->mutable_bootstrap();
-                      record->set_cluster_id(cluster_id_);
-                      for (auto& store : stores) *record->add_stores() = std::move(store);
-                      *record->add_ranges() = meta_->MetaRange();
-                      calls_->Finish(id, OkResult(response));
-                    });
+  peer::v1::JoinResponse response;
+  storage::v1::StoreManifest* manifest = response.mutable_manifest();
+  manifest->set_cluster_id(cluster_id);
+  manifest->set_store_id(joined->first_id());
+  manifest->set_joined(true);
+  manifest->set_cluster_version(joined->cluster_version());
+  storage::v1::BootstrapRecord* record = manifest->mutable_bootstrap();
+  record->set_cluster_id(cluster_id);
+  for (auto& store : *stores) *record->add_stores() = std::move(store);
+  *record->add_ranges() = meta_->MetaRange();
+  co_return OkResult(response);
 }
 
 }  // namespace rasputin::server

@@ -7,20 +7,20 @@
 
 namespace rasputin::server {
 
-Method MethodOf(PipelineKind kind) {
+Rpc MethodOf(PipelineKind kind) {
   switch (kind) {
     case PipelineKind::kGet:
-      return Method::kGet;
+      return Rpc::kKvGet;
     case PipelineKind::kSet:
-      return Method::kSet;
+      return Rpc::kKvSet;
     case PipelineKind::kCas:
-      return Method::kCas;
+      return Rpc::kKvCas;
     case PipelineKind::kDelete:
-      return Method::kDelete;
+      return Rpc::kKvDelete;
     case PipelineKind::kError:
       break;
   }
-  return Method::kPipeline;
+  return Rpc::kKvPipeline;
 }
 
 void PipelineResults::Add(uint64_t id, PipelineKind kind, const CallResult& result) {

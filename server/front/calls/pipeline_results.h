@@ -14,7 +14,7 @@
 namespace rasputin::server {
 
 // Returns the single call of an operation, or kPipeline if it has none.
-Method MethodOf(PipelineKind kind);
+Rpc MethodOf(PipelineKind kind);
 
 class PipelineResults {
  public:

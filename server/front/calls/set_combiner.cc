@@ -16,7 +16,7 @@
 #include "range/types/formats.h"
 #include "server/front/admission/admission.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/kv_ordered_answer.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
@@ -143,21 +143,15 @@ struct SetCombiner::Set {
   bool early = false;    // The answer need not wait for the quorum [C-15].
 };
 
-SetCombiner::SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-                         const client::Router* router, FrontCounters* counters,
-                         const ClusterVersion* cluster_version, RealTimeOrder* order)
-    : limits_(options.limits),
-      batch_sets_max_(BatchLimit(kBatchSetsMax, options.fair.range_requests_max,
-                                 options.fair.collection_requests_max,
-                                 options.fair.node_requests_max)),
-      batch_bytes_max_(BatchLimit(kBatchBytesMax, options.fair.range_bytes_max,
-                                  options.fair.collection_bytes_max, options.fair.node_bytes_max)),
-      calls_(calls),
-      dispatcher_(dispatcher),
-      router_(router),
-      counters_(counters),
-      cluster_version_(cluster_version),
-      order_(order) {}
+SetCombiner::SetCombiner(const FrontContext& context, KvSender* sender)
+    : FrontPart(context),
+      batch_sets_max_(BatchLimit(kBatchSetsMax, options_->fair.range_requests_max,
+                                 options_->fair.collection_requests_max,
+                                 options_->fair.node_requests_max)),
+      batch_bytes_max_(BatchLimit(kBatchBytesMax, options_->fair.range_bytes_max,
+                                  options_->fair.collection_bytes_max,
+                                  options_->fair.node_bytes_max)),
+      sender_(sender) {}
 
 SetCombiner::~SetCombiner() = default;
 
@@ -166,21 +160,21 @@ bool SetCombiner::HasWork() const { return !added_.empty(); }
 Instant SetCombiner::NextDeadline() const { return hold_.due(); }
 
 bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
-  if (request->size() > kRequestBytesMax || request->size() > limits_.request_bytes_max) {
+  const kv::Limits& limits = options_->limits;
+  if (request->size() > kRequestBytesMax || request->size() > limits.request_bytes_max) {
     return false;
   }
   const absl::string_view bytes = request->Flatten();
   kv::ParsedRequest parsed;
   if (!kv::ParseRequest(kv::Operation::kSet, *request, &parsed).ok()) return false;
   const kv::ParsedOperation& operation = parsed.operations[0];
-  if (operation.key.size > limits_.key_bytes_max) return false;
-  if (operation.value.size > limits_.value_bytes_max) return false;
+  if (operation.key.size > limits.key_bytes_max) return false;
+  if (operation.value.size > limits.value_bytes_max) return false;
   if (operation.needs_version_3 &&
-      (operation.lease_id != 0 ||
-       cluster_version_->in_force() < range::kTransactionsClusterVersion)) {
+      (operation.lease_id != 0 || version_->in_force() < range::kTransactionsClusterVersion)) {
     return false;
   }
-  if (parsed.needs_version_4 && cluster_version_->in_force() < range::kCollectionsClusterVersion) {
+  if (parsed.needs_version_4 && version_->in_force() < range::kCollectionsClusterVersion) {
     return false;
   }
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
@@ -194,7 +188,7 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   set.key_span = operation.key;
   set.value_span = operation.value;
   set.expires_after_ms = operation.expires_after_ms;
-  set.ordered = order_->AppliesTo(*collection);
+  set.ordered = sender_->IsOrdered(*collection);
   set.early =
       collection->options().durability() == type::v1::DURABILITY_ASYNC && !parsed.wants_quorum;
   set.id = parsed.request_id.value_or(kv::RequestId());
@@ -234,7 +228,7 @@ bool SetCombiner::Run(const ClockReading& now) {
 // the range would refuse as too far ahead of its time. Such a set would still look recent when its
 // outcome is forgotten, and a repeat would run again (see kv::kIdleDropMs).
 void SetCombiner::Classify(std::vector<Set>* sets) const {
-  const bool own_ids = cluster_version_->in_force() >= range::kIntegrityClusterVersion;
+  const bool own_ids = version_->in_force() >= range::kIntegrityClusterVersion;
   std::string full_key;
   uint64_t collection = 0;
   const range::RangeDescriptor* range = nullptr;
@@ -326,12 +320,6 @@ const range::RangeDescriptor* SetCombiner::RouteOf(const Set& set) const {
   return set.located_at == router_->ranges_changed() ? set.route : nullptr;
 }
 
-void SetCombiner::Send(const ClockReading& now, RangeCall&& call,
-                       const range::RangeDescriptor* route, bool ordered, Dispatcher::Done done) {
-  if (ordered) done = InRealTimeOrder(order_, call.operation, std::move(done));
-  dispatcher_->Send(now, std::move(call), std::move(done), route);
-}
-
 void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   RangeCall call = set.NewCall();
   call.operation = kv::Operation::kSet;
@@ -339,14 +327,12 @@ void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   call.body = *set.request.TryFlat();
   call.first_key = call.last_key = client::FullKey(set.collection, set.key());
   hold_.OnBatchSent(set.lane());
-  Send(now, std::move(call), RouteOf(set), set.ordered,
-       [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
-         hold_.OnBatchAnswered(lane);
-         if (answer.response.outcome == Outcome::kOk) {
-           LearnTime(answer.range, answer.response.body.Flatten());
-         }
-         calls_->Finish(id, ToCallResult(answer, *router_));
-       });
+  auto done = [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
+    hold_.OnBatchAnswered(lane);
+    if (answer.ok()) LearnTime(answer.range, answer.response.body.Flatten());
+    calls_->Finish(id, ToCallResult(answer, *router_));
+  };
+  sender_->Send(now, std::move(call), set.ordered, done, RouteOf(set));
 }
 
 void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
@@ -369,10 +355,10 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
   const bool ordered = sets[0].ordered;
   const range::RangeDescriptor* const route = RouteOf(sets[0]);
   hold_.OnBatchSent(sets[0].lane());
-  Send(now, std::move(call), route, ordered,
-       [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
-         OnBatchAnswer(when, std::move(sets), std::move(answer));
-       });
+  auto done = [this, sets = std::move(sets)](const ClockReading& when, RangeAnswer answer) mutable {
+    OnBatchAnswer(when, std::move(sets), std::move(answer));
+  };
+  sender_->Send(now, std::move(call), ordered, std::move(done), route);
 }
 
 // A range knows its collection, so the batch does not name it.
@@ -413,7 +399,7 @@ void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
   if (answer.must_split) {
     counters_->sets_regrouped += sets.size();
     for (Set& set : sets) added_.push_back(std::move(set));
-  } else if (answer.response.outcome == Outcome::kOk) {
+  } else if (answer.ok()) {
     OnBatchResults(now, sets, std::move(answer));
   } else if (MayConcernOnlySome(answer.response.outcome, sets[0].has_id())) {
     for (const Set& set : sets) SendAlone(now, set);
@@ -448,7 +434,7 @@ void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>
 }
 
 void SetCombiner::LearnTime(RangeId range, absl::string_view response) {
-  if (cluster_version_->in_force() >= range::kIntegrityClusterVersion) return;
+  if (version_->in_force() >= range::kIntegrityClusterVersion) return;
   api::FlatFields version(response);
   if (!version.Next() || version.tag() != api::NumberTag(1)) return;
   if (range_time_ms_.size() >= kRangeTimesMax) range_time_ms_.clear();

@@ -17,23 +17,19 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/calls/kv_sender.h"
 #include "server/front/calls/range_hold.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/history/real_time_order.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class SetCombiner {
+class SetCombiner : public FrontPart {
  public:
   // Combining copies a request. A larger one travels alone, by reference.
   static constexpr size_t kRequestBytesMax = 16 << 10;
 
-  // All pointers must outlive the combiner.
-  SetCombiner(const FrontOptions& options, CallTable* calls, Dispatcher* dispatcher,
-              const client::Router* router, FrontCounters* counters,
-              const ClusterVersion* cluster_version, RealTimeOrder* order);
-  ~SetCombiner();
+  SetCombiner(const FrontContext& context, KvSender* sender);
+  ~SetCombiner() override;
 
   // Takes over a call of Set and moves from `request`. Returns false instead if the request is
   // large or invalid, names a client lease or needs an upgrade, or if its collection is not cached.
@@ -56,8 +52,6 @@ class SetCombiner {
   size_t CountFitting(const ClockReading& now, absl::Span<Set* const> sets) const;
   // Returns the set's range, or null if it must be located again.
   const range::RangeDescriptor* RouteOf(const Set& set) const;
-  void Send(const ClockReading& now, RangeCall&& call, const range::RangeDescriptor* route,
-            bool ordered, Dispatcher::Done done);
   void SendAlone(const ClockReading& now, const Set& set);
   void SendBatch(const ClockReading& now, std::vector<Set> sets);
   static absl::Cord EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id);
@@ -66,15 +60,9 @@ class SetCombiner {
   // Notes the time in the version of an encoded SetResponse.
   void LearnTime(RangeId range, absl::string_view response);
 
-  const kv::Limits limits_;
   const uint64_t batch_sets_max_;
   const uint64_t batch_bytes_max_;
-  CallTable* const calls_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
-  FrontCounters* const counters_;
-  const ClusterVersion* const cluster_version_;
-  RealTimeOrder* const order_;
+  KvSender* const sender_;
   std::vector<Set> added_;
   RangeHold<Set> hold_;
   // The versions of each range have reached at least this time. This map is never iterated.

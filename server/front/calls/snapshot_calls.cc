@@ -6,7 +6,6 @@
 #include <chrono>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kv/format/wire.h"
@@ -14,11 +13,12 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/ports/keyspace_rows.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
-using range::Outcome;
 using txn::v1::SnapshotRequest;
 
 namespace {
@@ -26,7 +26,8 @@ namespace {
 constexpr uint64_t kIntervalsMax = 1024;
 constexpr uint64_t kHoldMsMax = 600'000;
 
-absl::Status Decode(const absl::Cord& encoded, const kv::Limits& limits, SnapshotRequest* request) {
+absl::Status DecodeSnapshot(const absl::Cord& encoded, const kv::Limits& limits,
+                            SnapshotRequest* request) {
   // Counting comes first, because millions of empty intervals would take much memory once parsed.
   uint64_t intervals = 0;
   kv::WireReader fields(encoded);
@@ -62,103 +63,51 @@ absl::Status Decode(const absl::Cord& encoded, const kv::Limits& limits, Snapsho
 
 }  // namespace
 
-struct SnapshotCalls::Call {
-  CallId id = 0;
-  Instant deadline;
+Task<CallResult> SnapshotCalls::Snapshot(OpenCall call) {
+  const Instant deadline = std::min(call.deadline, now().boot + options_->call_duration_max);
   SnapshotRequest request;
-  int resolved = 0;  // Counts the intervals whose collection is known.
+  absl::Status valid = DecodeSnapshot(std::exchange(call.request, {}), options_->limits, &request);
+  valid.Update(holds_->CheckNotAhead(now(), request.at()));
+  if (!valid.ok()) co_return RefuseChecked(valid);
+
   std::vector<CollectionInterval> intervals;
   uint64_t retention_ms = UINT64_MAX;  // The shortest of all collections.
   bool ordered = false;
-  HoldId hold = 0;
-};
-
-SnapshotCalls::SnapshotCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta,
-                             Holds* holds, RealTimeOrder* order, const client::Router* router)
-    : options_(options),
-      calls_(calls),
-      meta_(meta),
-      holds_(holds),
-      order_(order),
-      router_(router) {}
-
-void SnapshotCalls::Start(const ClockReading& now, CallId id, const absl::Cord& request,
-                          Instant deadline) {
-  const auto call = std::make_shared<Call>();
-  call->id = id;
-  call->deadline = std::min(deadline, now.boot + options_->call_duration_max);
-  absl::Status valid = Decode(request, options_->limits, &call->request);
-  valid.Update(holds_->CheckNotAhead(now, call->request.at()));
-  if (!valid.ok()) return calls_->Finish(id, RefuseChecked(valid));
-  Resolve(now, call);
-}
-
-void SnapshotCalls::Resolve(const ClockReading& now, const std::shared_ptr<Call>& call) {
-  while (call->resolved < call->request.intervals_size()) {
-    const std::string& name = call->request.intervals(call->resolved).collection();
-    const type::v1::Collection* known = router_->FindCollection(name.empty() ? "default" : name);
-    if (known != nullptr) {
-      if (!AddInterval(*known, call.get())) return;
-      continue;
+  for (const txn::v1::Interval& interval : request.intervals()) {
+    const auto collection = co_await meta_->FindCollection(interval.collection(), deadline);
+    if (!collection.ok()) co_return ToCallResult(collection, *router_);
+    if (!IsOfUsers(collection->type())) {
+      co_return RefuseOtherType(*collection, type::v1::COLLECTION_TYPE_KV);
     }
-    return meta_->FindCollection(now, name, call->deadline,
-                                 [this, call](const ClockReading& when, const RangeAnswer& answer,
-                                              const type::v1::Collection& found) {
-                                   if (answer.response.outcome != Outcome::kOk) {
-                                     return calls_->Finish(call->id,
-                                                           ToCallResult(answer, *router_));
-                                   }
-                                   if (calls_->Contains(call->id) && AddInterval(found, call.get()))
-                                     Resolve(when, call);
-                                 });
-  }
-  Take(now, call);
-}
-
-bool SnapshotCalls::AddInterval(const type::v1::Collection& collection, Call* call) {
-  if (!IsOfUsers(collection.type())) {
-    calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
-    return false;
-  }
-  if (!MaySeeRows(calls_->CallerOf(call->id), collection)) {
-    calls_->Finish(call->id,
-                   RefuseCall(absl::StatusCode::kPermissionDenied,
-                              rasputin::v1::ERROR_REASON_PERMISSION_DENIED, kKeyspaceRowsDenied));
-    return false;
-  }
-  const txn::v1::Interval& interval = call->request.intervals(call->resolved++);
-  call->intervals.push_back(IntervalOf(collection, interval.start(), interval.end()));
-  call->retention_ms = std::min(call->retention_ms, collection.options().history_retention_ms());
-  call->ordered |= order_->AppliesTo(collection);
-  return true;
-}
-
-void SnapshotCalls::Take(const ClockReading& now, const std::shared_ptr<Call>& call) {
-  const uint64_t at = call->request.at();
-  const Duration lasts = call->request.hold_ms() == 0
-                             ? options_->history.snapshot_hold
-                             : std::chrono::milliseconds(call->request.hold_ms());
-  if (at != 0) {
-    const RangeAnswer allowed = holds_->CheckProlonging(now, at, lasts, call->retention_ms);
-    if (allowed.response.outcome != Outcome::kOk) {
-      return calls_->Finish(call->id, ToCallResult(allowed, *router_));
+    if (!MaySeeRows(calls_->CallerOf(call.id), *collection)) {
+      co_return RefuseCall(absl::StatusCode::kPermissionDenied,
+                           rasputin::v1::ERROR_REASON_PERMISSION_DENIED, kKeyspaceRowsDenied);
     }
+    intervals.push_back(IntervalOf(*collection, interval.start(), interval.end()));
+    retention_ms = std::min(retention_ms, collection->options().history_retention_ms());
+    ordered |= order_->AppliesTo(*collection);
   }
-  call->hold = holds_->Take(
-      now, HoldFor::kSnapshot, std::move(call->intervals), at, lasts, call->deadline,
-      [this, call](const ClockReading& when, const RangeAnswer& answer, uint64_t version) {
-        if (answer.response.outcome != Outcome::kOk) {
-          return calls_->Finish(call->id, ToCallResult(answer, *router_));
-        }
-        const auto finish = [this, call, version](const ClockReading&) {
-          holds_->Release(call->hold);
-          txn::v1::SnapshotResponse response;
-          response.set_version(version);
-          calls_->Finish(call->id, OkResult(response));
-        };
-        if (!call->ordered) return finish(when);
-        order_->WhenPast(when, version, finish);
-      });
+
+  const Duration lasts = request.hold_ms() == 0 ? options_->history.snapshot_hold
+                                                : std::chrono::milliseconds(request.hold_ms());
+  if (request.at() != 0) {
+    const RangeAnswer allowed = holds_->CheckProlonging(now(), request.at(), lasts, retention_ms);
+    if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+  }
+  // A hold that is refused must be taken back from the ranges, even if the client has gone.
+  co_return co_await Shield(&tasks_,
+                            Take(std::move(intervals), request.at(), lasts, ordered, deadline));
+}
+
+Task<CallResult> SnapshotCalls::Take(std::vector<CollectionInterval> intervals, uint64_t at,
+                                     Duration lasts, bool ordered, Instant deadline) {
+  Holds::Hold hold(holds_, HoldFor::kSnapshot, std::move(intervals), lasts);
+  const AnswerOr<uint64_t> version = co_await hold.Take(at, deadline);
+  if (!version.ok()) co_return ToCallResult(version, *router_);
+  if (ordered) co_await order_->WhenPast(*version);
+  txn::v1::SnapshotResponse response;
+  response.set_version(*version);
+  co_return OkResult(response);
 }
 
 }  // namespace rasputin::server

@@ -6,39 +6,30 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_SNAPSHOT_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_SNAPSHOT_CALLS_H_
 
-#include <memory>
+#include <cstdint>
+#include <vector>
 
-#include "absl/strings/cord.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/history/holds.h"
 #include "server/front/history/real_time_order.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class SnapshotCalls {
+class SnapshotCalls : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  SnapshotCalls(const FrontOptions* options, CallTable* calls, MetaClient* meta, Holds* holds,
-                RealTimeOrder* order, const client::Router* router);
+  SnapshotCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order)
+      : FrontPart(context), holds_(holds), order_(order) {}
 
-  void Start(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> Snapshot(OpenCall call);
 
  private:
-  struct Call;
+  // Takes the hold, and answers. With `ordered`, the answer waits for its version [T-26].
+  Task<CallResult> Take(std::vector<CollectionInterval> intervals, uint64_t at, Duration lasts,
+                        bool ordered, Instant deadline);
 
-  // Finds the collections of the remaining intervals, and then calls Take.
-  void Resolve(const ClockReading& now, const std::shared_ptr<Call>& call);
-  // Returns false if it has refused the call.
-  bool AddInterval(const type::v1::Collection& collection, Call* call);
-  void Take(const ClockReading& now, const std::shared_ptr<Call>& call);
-
-  const FrontOptions* const options_;
-  CallTable* const calls_;
-  MetaClient* const meta_;
   Holds* const holds_;
   RealTimeOrder* const order_;
-  const client::Router* const router_;
 };
 
 }  // namespace rasputin::server

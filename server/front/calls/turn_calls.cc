@@ -8,10 +8,10 @@
 
 #include "client/route/full_key.h"
 #include "range/types/formats.h"
-#include "rasputin/storage/v1/txn.pb.h"
-#include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/tasks/waits.h"
 #include "server/front/transactions/turn_queues.h"
 
 namespace rasputin::server {
@@ -41,54 +41,53 @@ std::string TurnCalls::QueueOf(const std::string& collection, absl::string_view 
 }
 
 StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
-  const client::Router& router = items_->router();
-  const range::RangeDescriptor* range = HasTurns() ? router.Locate(full_key) : nullptr;
-  const StoreId leader(range == nullptr ? 0 : router.Leader(range->range_id()));
-  return leader.IsSet() ? leader : items_->dispatcher().self();
+  const range::RangeDescriptor* range = HasTurns() ? router_->Locate(full_key) : nullptr;
+  const StoreId leader(range == nullptr ? 0 : router_->Leader(range->range_id()));
+  return leader.IsSet() ? leader : self_;
 }
 
-void TurnCalls::Await(const ClockReading& now, CallId id, const absl::Cord& request,
-                      Instant deadline) {
+Task<CallResult> TurnCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request) {
   constexpr size_t kQueueBytesMax = 9 << 10;
-  const auto asked = DecodeRequest<txn::v1::AwaitTurnRequest>(request);
-  if (!asked.ok()) return items_->calls().Finish(id, RefuseInvalid(asked.status()));
   storage::v1::TxnTurn queue;
-  if (asked->queue().size() > kQueueBytesMax || !queue.ParseFromString(asked->queue()) ||
+  if (request.queue().size() > kQueueBytesMax || !queue.ParseFromString(request.queue()) ||
       queue.key().empty() || queue.number() != 0) {
-    return items_->calls().Finish(
-        id, RefuseInvalid(absl::InvalidArgumentError(
-                "the queue is malformed: pass that of a CommitResponse on unchanged")));
+    co_return RefuseInvalid(absl::InvalidArgumentError(
+        "the queue is malformed: pass that of a CommitResponse on unchanged"));
   }
-  const Duration wait = std::clamp<Duration>((deadline - now.boot) / 2, {}, TurnQueues::kWaitMax);
-  const type::v1::Collection* known = items_->router().FindCollection(queue.collection());
+  const Duration wait =
+      std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TurnQueues::kWaitMax);
+  const type::v1::Collection* known = router_->FindCollection(queue.collection());
   queue.set_key(client::FullKey(known == nullptr ? 0 : known->id(), queue.key()));
-  queue.set_waited_ms(asked->waited_ms());
+  queue.set_waited_ms(request.waited_ms());
   queue.set_wait_ms(wait / std::chrono::milliseconds(1));
-  const auto then = [this, id](const ClockReading& when, const RangeAnswer& answer) {
-    if (answer.response.outcome == range::Outcome::kOverloaded) return items_->Finish(id, answer);
-    // If the keeper has failed, the client runs without a real turn, and so finds the next leader.
-    storage::v1::TxnTurn none;
-    none.set_store(items_->dispatcher().self().value());
-    txn::v1::AwaitTurnResponse response;
-    response.set_turn(answer.response.outcome == range::Outcome::kOk
-                          ? std::string(answer.response.body)
-                          : none.SerializeAsString());
-    if (!items_->calls().Contains(id)) return End(when, response.turn(), "");
-    items_->calls().Finish(id, OkResult(response));
-  };
-  items_->dispatcher().Send(now, TurnCallTo(KeeperOf(queue.key()), queue, deadline), then);
+  co_return co_await Shield(&tasks_, TakeTurn(call.id, std::move(queue), call.deadline));
 }
 
-void TurnCalls::End(const ClockReading& now, const std::string& turn, const std::string& lost_key) {
+Task<CallResult> TurnCalls::TakeTurn(CallId id, storage::v1::TxnTurn queue, Instant deadline) {
+  const RangeAnswer answer =
+      co_await dispatcher_->Send(TurnCallTo(KeeperOf(queue.key()), queue, deadline));
+  if (answer.outcome() == range::Outcome::kOverloaded) co_return ToCallResult(answer, *router_);
+  // If the keeper has failed, the client runs without a real turn, and so finds the next leader.
+  storage::v1::TxnTurn none;
+  none.set_store(self_.value());
+  txn::v1::AwaitTurnResponse response;
+  response.set_turn(answer.ok() ? std::string(answer.response.body) : none.SerializeAsString());
+  if (!calls_->Contains(id)) End(response.turn(), "");
+  co_return OkResult(response);
+}
+
+void TurnCalls::End(const std::string& turn, const std::string& lost_key) {
   storage::v1::TxnTurn given;
   if (!HasTurns() || !given.ParseFromString(turn) || given.number() == 0) return;
-  const StoreId keeper(given.store());
-  if (keeper != items_->dispatcher().self() && items_->router().FindStore(given.store()) == nullptr)
-    return;
+  if (StoreId(given.store()) != self_ && router_->FindStore(given.store()) == nullptr) return;
   given.clear_wait_ms();
   given.set_key(lost_key);
-  items_->dispatcher().Send(now, TurnCallTo(keeper, given, now.boot + TurnQueues::kWaitMax),
-                            [](const ClockReading&, const RangeAnswer&) {});
+  tasks_.Spawn(SendEnd(std::move(given)));
+}
+
+Task<> TurnCalls::SendEnd(storage::v1::TxnTurn turn) {
+  const Instant deadline = now().boot + TurnQueues::kWaitMax;
+  co_await dispatcher_->Send(TurnCallTo(StoreId(turn.store()), turn, deadline));
 }
 
 }  // namespace rasputin::server

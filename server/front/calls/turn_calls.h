@@ -8,31 +8,32 @@
 
 #include <string>
 
-#include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
+#include "rasputin/storage/v1/txn.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class TurnCalls {
+class TurnCalls : public FrontPart {
  public:
-  // Both must outlive the object.
-  TurnCalls(Items* items, const ClusterVersion* version) : items_(items), version_(version) {}
+  using FrontPart::FrontPart;
+
+  Task<CallResult> AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request);
 
   // Returns CommitResponse.queue for a user's key. It is empty while older nodes may take part.
   std::string QueueOf(const std::string& collection, absl::string_view key) const;
-  void Await(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
   // Takes CommitRequest.turn, and ignores one that is malformed or has ended. `lost_key` is the
   // full key for which the transaction has lost a race again, or empty.
-  void End(const ClockReading& now, const std::string& turn, const std::string& lost_key);
+  void End(const std::string& turn, const std::string& lost_key);
 
  private:
   bool HasTurns() const;
   StoreId KeeperOf(const std::string& full_key) const;
-
-  Items* const items_;
-  const ClusterVersion* const version_;
+  // Waits in the queue. If the client has gone by then, the turn ends at once.
+  Task<CallResult> TakeTurn(CallId id, storage::v1::TxnTurn queue, Instant deadline);
+  Task<> SendEnd(storage::v1::TxnTurn turn);
 };
 
 }  // namespace rasputin::server

@@ -2,10 +2,12 @@
 
 #include "server/front/calls/txn_calls.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "client/route/full_key.h"
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
@@ -13,13 +15,13 @@
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
-#include "server/front/calls/call_status.h"
 #include "server/front/calls/client_lease_calls.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/calls/turn_calls.h"
 #include "server/front/calls/txn_appends.h"
-#include "server/front/calls/txn_request.h"
 #include "server/front/client_leases/lease_attachment.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -48,6 +50,31 @@ txn::v1::CommitRequest CommitOfWrite(const Write& write) {
   set->set_expires_after_ms(write.expires_after_ms());
   set->set_lease_id(write.lease_id());
   return commit;
+}
+
+// These two turn an encoded request into a CommitRequest. They return false if it is malformed.
+bool RewriteSetAsCommit(absl::Cord* request) {
+  kv::v1::SetRequest set;
+  if (!set.ParseFromString(std::string(*request))) return false;
+  *request = CommitOfWrite(set).SerializeAsString();
+  return true;
+}
+
+bool RewriteCasAsCommit(absl::Cord* request, std::string* new_value) {
+  kv::v1::CasRequest cas;
+  if (!cas.ParseFromString(std::string(*request))) return false;
+  txn::v1::CommitRequest commit = CommitOfWrite(cas);
+  txn::v1::Comparison* condition = commit.add_comparisons();
+  condition->set_collection(cas.collection());
+  condition->set_key(cas.key());
+  if (cas.has_expected_value()) condition->set_value(cas.expected_value());
+  if (cas.has_expected_version()) condition->set_version(cas.expected_version());
+  if (cas.has_expected_absent()) condition->set_absent(true);
+  commit.add_otherwise()->set_collection(cas.collection());
+  commit.mutable_otherwise(0)->mutable_get()->set_key(cas.key());
+  *request = commit.SerializeAsString();
+  *new_value = std::move(*cas.mutable_value());
+  return true;
 }
 
 // A result can only be missing if the client has used its request id for another call.
@@ -115,184 +142,121 @@ bool Fits(const type::v1::Collection& collection, const TxnRequest::Collection& 
          *use.highest_partition < collection.options().partitions();
 }
 
-}  // namespace
-
-struct TxnCalls::Call {
-  CallId id = 0;
-  Instant deadline;
-  TxnRequest request;
-  std::vector<txn::v1::LogAppended> appended;
-  size_t collections_found = 0;
-  Convert convert;
-  bool ordered_by_time = false;  // One of the collections has real-time order [T-26].
-};
-
-void TxnCalls::Commit(const ClockReading& now, CallId id, const absl::Cord& request,
-                      Instant deadline) {
-  Begin(now, id, request, deadline, nullptr);
-}
-
-void TxnCalls::Set(const ClockReading& now, CallId id, const absl::Cord& request,
-                   Instant deadline) {
-  kv::v1::SetRequest set;
-  if (!set.ParseFromString(std::string(request))) {
-    return calls_->Finish(
-        id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest")));
-  }
-  Begin(now, id, absl::Cord(CommitOfWrite(set).SerializeAsString()), deadline,
-        [](const absl::Cord& committed) {
-          kv::v1::SetResponse response;
-          response.set_version(VersionIn(committed));
-          return response.SerializeAsString();
-        });
-}
-
-void TxnCalls::Cas(const ClockReading& now, CallId id, const absl::Cord& request,
-                   Instant deadline) {
-  kv::v1::CasRequest cas;
-  if (!cas.ParseFromString(std::string(request))) {
-    return calls_->Finish(
-        id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded CasRequest")));
-  }
-  txn::v1::CommitRequest commit = CommitOfWrite(cas);
-  txn::v1::Comparison* condition = commit.add_comparisons();
-  condition->set_collection(cas.collection());
-  condition->set_key(cas.key());
-  if (cas.has_expected_value()) condition->set_value(cas.expected_value());
-  if (cas.has_expected_version()) condition->set_version(cas.expected_version());
-  if (cas.has_expected_absent()) condition->set_absent(true);
-  commit.add_otherwise()->set_collection(cas.collection());
-  commit.mutable_otherwise(0)->mutable_get()->set_key(cas.key());
-  Begin(now, id, absl::Cord(commit.SerializeAsString()), deadline,
-        [value = std::move(*cas.mutable_value())](const absl::Cord& committed) {
-          return CasResponseOf(committed, value);
-        });
-}
-
-void TxnCalls::Begin(const ClockReading& now, CallId id, const absl::Cord& request,
-                     Instant deadline, Convert convert) {
-  const auto call = std::make_shared<Call>();
-  call->convert = std::move(convert);
-  call->id = id;
-  call->deadline = deadline;
-  const absl::Status status = ParseTxnRequest(request, options_->limits, &call->request);
-  if (!status.ok()) return calls_->Finish(id, RefuseInvalid(status));
-  if (call->request.id.has_value()) calls_->MaskClientId(id, &*call->request.id);
-  const uint32_t needed = call->request.has_adds || !call->request.appends.empty()
-                              ? range::kIntegrityClusterVersion
-                              : range::kTransactionsClusterVersion;
-  if (cluster_version_->in_force() >= needed) return FindCollections(now, call);
-  cluster_version_->Require(now, needed, deadline,
-                            [this, call](const ClockReading& when, const RangeAnswer& answer) {
-                              if (answer.response.outcome != range::Outcome::kOk)
-                                return Answer(when, *call, answer);
-                              FindCollections(when, call);
-                            });
-}
-
-void TxnCalls::FindCollections(const ClockReading& now, const std::shared_ptr<Call>& call) {
-  if (!calls_->Contains(call->id)) return;
-  while (call->collections_found < call->request.collections.size()) {
-    const TxnRequest::Collection& use = call->request.collections[call->collections_found];
-    const std::string& name = use.name;
-    const type::v1::Collection* known = router_->FindCollection(name);
-    if (known != nullptr && Fits(*known, use)) {
-      if (!TakeCollection(*known, call.get())) return;
-      continue;
-    }
-    auto on_found = [this, call](const ClockReading& when, const RangeAnswer& answer,
-                                 const type::v1::Collection& found) {
-      if (answer.response.outcome != range::Outcome::kOk) return Answer(when, *call, answer);
-      if (TakeCollection(found, call.get())) FindCollections(when, call);
-    };
-    // A cached name that does not fit may just have passed to a new collection.
-    if (known != nullptr) return meta_->ReadCollection(now, name, call->deadline, on_found);
-    return meta_->FindCollection(now, name, call->deadline, std::move(on_found));
-  }
-  call->request.BindCollections();
-  if (cluster_version_->in_force() >= range::kIntegrityClusterVersion)
-    LeaveWaitersOut(call->request.transaction.get());
-  auto placed = PlaceAppends(options_->logs.pack_bytes, &call->request);
-  if (!placed.ok()) return calls_->Finish(call->id, RefuseInvalid(placed.status()));
-  call->appended = *std::move(placed);
-  if (NamesClientLeases(*call->request.transaction)) return AttachAndSend(now, call);
-  Send(now, call);
-}
-
-bool TxnCalls::TakeCollection(const type::v1::Collection& collection, Call* call) {
-  const TxnRequest::Collection& use = call->request.collections[call->collections_found];
+std::optional<CallResult> RefusalOfUse(const type::v1::Collection& collection,
+                                       const TxnRequest::Collection& use) {
   if (use.highest_partition.has_value()) {
-    const bool is_log = collection.type() == type::v1::COLLECTION_TYPE_LOG;
+    if (collection.type() != type::v1::COLLECTION_TYPE_LOG)
+      return RefuseOtherType(collection, type::v1::COLLECTION_TYPE_LOG);
     const absl::Status exists =
         CheckPartition(*use.highest_partition, collection.options().partitions());
-    if (!is_log || !exists.ok()) {
-      calls_->Finish(call->id, is_log ? RefuseInvalid(exists)
-                                      : RefuseOtherType(collection, type::v1::COLLECTION_TYPE_LOG));
-      return false;
+    if (!exists.ok()) return RefuseInvalid(exists);
+  }
+  if (use.has_keys && collection.type() != type::v1::COLLECTION_TYPE_KV)
+    return RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV);
+  if (collection.over_quota() && use.grows) return RefuseOverQuota(collection);
+  return std::nullopt;
+}
+
+uint32_t VersionForCommit(const TxnRequest& request) {
+  return request.has_adds || !request.appends.empty() ? range::kIntegrityClusterVersion
+                                                      : range::kTransactionsClusterVersion;
+}
+
+}  // namespace
+
+Task<CallResult> TxnCalls::Commit(OpenCall call) {
+  TxnRequest request;
+  const absl::Status parsed = ParseTxnRequest(call.request, options_->limits, &request);
+  if (!parsed.ok()) co_return RefuseInvalid(parsed);
+  call.request.Clear();
+  if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
+  std::string lost_key;
+  absl::Cleanup end_turn = [&] {
+    if (!request.turn.empty()) turns_->End(request.turn, lost_key);
+  };
+
+  if (const uint32_t needed = VersionForCommit(request); version_->in_force() < needed) {
+    const RangeAnswer upgraded = co_await version_->Require(needed, call.deadline);
+    if (!upgraded.ok()) co_return ToCallResult(upgraded, *router_);
+  }
+  const RefusalOr<bool> ordered_by_time = co_await FindCollections(&request, call.deadline);
+  if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
+  storage::v1::Transaction* const transaction = request.transaction.get();
+  if (version_->in_force() >= range::kIntegrityClusterVersion) LeaveWaitersOut(transaction);
+  const auto appended = PlaceAppends(options_->logs.pack_bytes, &request);
+  if (!appended.ok()) co_return RefuseInvalid(appended.status());
+  if (NamesClientLeases(*transaction)) {
+    const AttachAnswer attached =
+        co_await AttachKeys(leases_, calls_->CallerOf(call.id), transaction, call.deadline);
+    if (attached.is_foreign) co_return RefuseForeignLease();
+    if (!attached.ok()) co_return ToCallResult(attached, *router_);
+  }
+
+  CommitCall commit{request.transaction, request.id, call.deadline, !request.turn.empty()};
+  const RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  CallResult result = ToCallResult(answer, *router_);
+  if (!answer.ok()) co_return result;
+  lost_key = KeyLostBy(*transaction, result.body);
+  std::move(end_turn).Invoke();
+  if (!lost_key.empty()) OfferQueue(request, lost_key, &result.body);
+  NameAppended(*appended, &result.body);
+  RenumberFailedComparison(request.comparison_numbers, &result.body);
+  if (*ordered_by_time) co_await order_->WhenPast(VersionIn(answer.response.body));
+  co_return result;
+}
+
+Task<CallResult> TxnCalls::Set(OpenCall call) {
+  if (!RewriteSetAsCommit(&call.request))
+    co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest"));
+  CallResult result = co_await Commit(std::move(call));
+  if (result.code != absl::StatusCode::kOk) co_return result;
+  kv::v1::SetResponse response;
+  response.set_version(VersionIn(result.body));
+  result.body = response.SerializeAsString();
+  co_return result;
+}
+
+Task<CallResult> TxnCalls::Cas(OpenCall call) {
+  std::string new_value;
+  if (!RewriteCasAsCommit(&call.request, &new_value))
+    co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded CasRequest"));
+  CallResult result = co_await Commit(std::move(call));
+  if (result.code == absl::StatusCode::kOk) result.body = CasResponseOf(result.body, new_value);
+  co_return result;
+}
+
+Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant deadline) {
+  bool ordered_by_time = false;
+  for (TxnRequest::Collection& use : request->collections) {
+    const type::v1::Collection* collection = router_->FindCollection(use.name);
+    std::optional<AnswerOr<type::v1::Collection>> found;
+    if (collection == nullptr) {
+      found = co_await meta_->FindCollection(use.name, deadline);
+    } else if (!Fits(*collection, use)) {
+      // A cached name that does not fit may just have passed to a new collection.
+      found = co_await meta_->ReadCollection(use.name, deadline);
     }
+    if (found.has_value()) {
+      if (!found->ok()) co_return ToCallResult(*found, *router_);
+      collection = &found->value;
+    }
+    if (auto refusal = RefusalOfUse(*collection, use)) co_return *std::move(refusal);
+    use.id = collection->id();
+    use.partitions = collection->options().partitions();
+    ordered_by_time |= order_->AppliesTo(*collection);
   }
-  if (use.has_keys && collection.type() != type::v1::COLLECTION_TYPE_KV) {
-    calls_->Finish(call->id, RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV));
-    return false;
-  }
-  if (collection.over_quota() && use.grows) {
-    calls_->Finish(call->id, RefuseOverQuota(collection));
-    return false;
-  }
-  call->request.collections[call->collections_found].partitions = collection.options().partitions();
-  call->request.collections[call->collections_found++].id = collection.id();
-  call->ordered_by_time |= order_->AppliesTo(collection);
-  return true;
+  request->BindCollections();
+  co_return ordered_by_time;
 }
 
-void TxnCalls::AttachAndSend(const ClockReading& now, const std::shared_ptr<Call>& call) {
-  AttachKeys(now, leases_, calls_->CallerOf(call->id), call->request.transaction, call->deadline,
-             [this, call](const ClockReading& when, const RangeAnswer& answer, bool is_foreign) {
-               if (is_foreign) return calls_->Finish(call->id, RefuseForeignLease());
-               if (answer.response.outcome != range::Outcome::kOk)
-                 return Answer(when, *call, answer);
-               Send(when, call);
-             });
-}
-
-void TxnCalls::Send(const ClockReading& now, const std::shared_ptr<Call>& call) {
-  CommitCall commit;
-  commit.transaction = call->request.transaction;
-  commit.id = call->request.id;
-  commit.deadline = call->deadline;
-  commit.has_turn = !call->request.turn.empty();
-  commit.is_wanted = [this, id = call->id] { return calls_->Contains(id); };
-  coordinator_->Commit(now, std::move(commit),
-                       [this, call](const ClockReading& when, const RangeAnswer& answer) {
-                         Answer(when, *call, answer);
-                       });
-}
-
-void TxnCalls::OfferQueue(const Call& call, const std::string& key, absl::Cord* response) const {
+void TxnCalls::OfferQueue(const TxnRequest& request, const std::string& key,
+                          absl::Cord* response) const {
   txn::v1::CommitResponse offer;
-  for (const TxnRequest::Collection& collection : call.request.collections) {
+  for (const TxnRequest::Collection& collection : request.collections) {
     if (collection.id == client::CollectionOf(key))
       offer.set_queue(turns_->QueueOf(collection.name, client::UserKeyOf(key)));
   }
   response->Append(offer.SerializeAsString());
-}
-
-void TxnCalls::Answer(const ClockReading& now, const Call& call, const RangeAnswer& answer) {
-  CallResult result = ToCallResult(answer, *router_);
-  const std::string lost_key =
-      result.code == absl::StatusCode::kOk ? KeyLostBy(*call.request.transaction, result.body) : "";
-  if (!call.request.turn.empty()) turns_->End(now, call.request.turn, lost_key);
-  if (!lost_key.empty()) OfferQueue(call, lost_key, &result.body);
-  NameAppended(call.appended, &result.body);
-  RenumberFailedComparison(call.request.comparison_numbers, &result.body);
-  if (call.convert != nullptr && result.code == absl::StatusCode::kOk)
-    result.body = call.convert(answer.response.body);
-  if (!call.ordered_by_time || result.code != absl::StatusCode::kOk)
-    return calls_->Finish(call.id, std::move(result));
-  order_->WhenPast(now, VersionIn(answer.response.body),
-                   [this, id = call.id, result = std::move(result)](const ClockReading&) {
-                     calls_->Finish(id, result);
-                   });
 }
 
 }  // namespace rasputin::server

@@ -10,12 +10,16 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
+#include <map>
+#include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "rasputin/type/v1/collection.pb.h"
-#include "server/front/calls/items.h"
-#include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/semaphore.h"
+#include "server/front/tasks/single_flight.h"
 
 namespace rasputin::server {
 
@@ -30,30 +34,35 @@ struct UpkeepRange {
   uint64_t approximate_bytes = 0;
 };
 
-class Upkeep {
+class Upkeep : public FrontPart {
  public:
-  // Ends a visit. If the range does not change, the next one comes after `rest`, which is rounded
-  // up to the period. Zero means at once, and Duration::max() means never.
-  using Done = std::function<void(const ClockReading& now, Duration rest)>;
-  // A job must call `done` exactly once, at once or later. It should read first, so that a range
-  // without work logs nothing. `range` is valid until the job returns.
-  using Job = std::function<void(const ClockReading& now, const UpkeepRange& range, Done done)>;
+  // Visits a range. It should read first, so that a range without work logs nothing. If the range
+  // does not change, the next visit comes after the returned time, which is rounded up to the
+  // period. Zero means at once, and Duration::max() means never.
+  using Job = std::function<Task<Duration>(UpkeepRange range)>;
 
-  // Both must outlive the object.
-  Upkeep(const StorePort* store, Items* items);
-  ~Upkeep();
+  using FrontPart::FrontPart;
 
-  void SetJob(type::v1::CollectionType type, Job job);
-
-  // Reports that this store leads the range.
-  void OnLeading(RangeId range);
-  bool HasWork() const;
-  // Begins the visits that are due. Returns true if it did anything.
-  bool Run(const ClockReading& now);
+  void SetJob(type::v1::CollectionType type, Job job) { jobs_[type] = std::move(job); }
+  void OnLeader(RangeId range, StoreId leader) override;
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  static constexpr size_t kVisitsMax = 32;
+
+  // Visits the range again and again, for as long as this store leads it.
+  Task<> Tend(RangeId range);
+  // Returns nullopt unless this store leads the range, and there is a job for it.
+  std::optional<ReplicaSummary> FindLed(RangeId range) const;
+  std::string CachedOptions(uint64_t collection, const std::string& otherwise) const;
+  // Returns false if the collection cannot be read, or is being dropped.
+  Task<bool> ReadCollection(uint64_t collection);
+  Task<> ForgetReading(uint64_t collection);
+
+  std::map<int, Job> jobs_;  // By CollectionType.
+  std::set<RangeId> tended_;
+  std::map<uint64_t, type::v1::Collection> readings_;  // They are at most a period old.
+  SingleFlight<uint64_t, bool> reads_{&tasks_};
+  Semaphore visits_{scheduler_, kVisitsMax};
 };
 
 }  // namespace rasputin::server

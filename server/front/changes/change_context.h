@@ -1,6 +1,6 @@
-// The parts of the front end that subscriptions and watches use.
+// The context that subscriptions and watches share, and the waits of their requests.
 //
-// All of them outlive their users. Nothing here is thread-safe.
+// The parts in the context outlive their users. Nothing here is thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CHANGES_CHANGE_CONTEXT_H_
 #define RASPUTIN_SERVER_FRONT_CHANGES_CHANGE_CONTEXT_H_
@@ -8,30 +8,28 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <string>
-#include <utility>
 
-#include "server/front/admission/front_counters.h"
 #include "server/front/history/holds.h"
 #include "server/front/history/real_time_order.h"
-#include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-struct ChangeContext {
-  const FrontOptions* front_options = nullptr;
-  StorePort* store = nullptr;
-  Dispatcher* dispatcher = nullptr;
-  Holds* holds = nullptr;
-  RealTimeOrder* order = nullptr;
-  SubscriptionCounters* counters = nullptr;
+// A class gets the context by deriving from it.
+class ChangeContext : public FrontContext {
+ public:
+  ChangeContext(const FrontContext& context, Holds* holds, RealTimeOrder* order)
+      : FrontContext(context), holds_(holds), order_(order) {}
 
-  const SubscriptionOptions& options() const { return front_options->subscriptions; }
-  Duration hold() const { return front_options->history.subscription_hold; }
-  Duration mark_period() const { return std::min(options().mark_period, hold() / 4); }
-  bool IsMemoryFull() const { return counters->bytes > options().memory_bytes; }
+ protected:
+  const SubscriptionOptions& options() const { return options_->subscriptions; }
+  SubscriptionCounters& counters() const { return counters_->subscriptions; }
+  Duration hold_duration() const { return options_->history.subscription_hold; }
+  Duration mark_period() const { return std::min(options().mark_period, hold_duration() / 4); }
+  bool IsMemoryFull() const { return counters().bytes > options().memory_bytes; }
+
+  Holds* const holds_;
+  RealTimeOrder* const order_;
 };
 
 // Returns how much longer than range::kWaitMax each of `count` requests waits for news, so that the

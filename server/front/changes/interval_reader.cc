@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "rasputin/storage/v1/changes.pb.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -33,10 +33,10 @@ constexpr uint64_t kCloseAheadMax = uint64_t{500} << 16;
 
 }  // namespace
 
-IntervalReader::IntervalReader(const ChangeContext* context, const CollectionInterval& interval,
+IntervalReader::IntervalReader(const ChangeContext& context, const CollectionInterval& interval,
                                bool keys_only, Order order, const ChangePosition& from,
                                std::function<void()> wake)
-    : context_(context),
+    : ChangeContext(context),
       collection_(interval.collection),
       keys_only_(keys_only),
       order_(order),
@@ -44,12 +44,12 @@ IntervalReader::IntervalReader(const ChangeContext* context, const CollectionInt
   Piece& whole = pieces_[interval.start];
   whole.end = interval.end;
   whole.next = from;
-  ++context_->counters->feeds;
+  ++counters().feeds;
 }
 
 IntervalReader::~IntervalReader() {
-  context_->counters->bytes -= bytes_;
-  --context_->counters->feeds;
+  counters().bytes -= bytes_;
+  --counters().feeds;
 }
 
 const IntervalReader::Piece& IntervalReader::Lowest() const {
@@ -68,7 +68,7 @@ EncodedChange IntervalReader::Pop(Piece* piece) {
   EncodedChange change = std::move(piece->changes.front());
   piece->changes.pop_front();
   bytes_ -= change.MemoryBytes();
-  context_->counters->bytes -= change.MemoryBytes();
+  counters().bytes -= change.MemoryBytes();
   return change;
 }
 
@@ -109,7 +109,7 @@ std::vector<EncodedChange> IntervalReader::TakeByKey(uint64_t bytes_max) {
 }
 
 void IntervalReader::Shed(bool always) {
-  if (!always && bytes_ <= kWaitingBytesMax && !context_->IsMemoryFull()) return;
+  if (!always && bytes_ <= kWaitingBytesMax && !IsMemoryFull()) return;
   for (auto& [start, piece] : pieces_) {
     if (piece.changes.empty()) continue;
     piece.next = piece.position();
@@ -118,7 +118,7 @@ void IntervalReader::Shed(bool always) {
   }
 }
 
-void IntervalReader::Read(const ClockReading& now) {
+void IntervalReader::Read() {
   if (failure_.has_value()) return;
   auto shed = pieces_.end();
   for (auto at = pieces_.begin(); at != pieces_.end(); ++at) {
@@ -126,36 +126,35 @@ void IntervalReader::Read(const ClockReading& now) {
     if (piece.shed) {
       if (shed == pieces_.end() || piece.next < shed->second.next) shed = at;
     } else if (piece.read == 0 && piece.changes.empty()) {
-      Send(now, at->first, &piece);
+      Send(at->first, &piece);
     }
   }
   // What was shed comes back piece by piece, and only when it can be taken.
   if (shed != pieces_.end() && (order_ == Order::kByKey || shed->second.next == Position())) {
     shed->second.shed = false;
-    Send(now, shed->first, &shed->second);
+    Send(shed->first, &shed->second);
   }
-  CloseSilent(now);
+  CloseSilent();
 }
 
 Duration IntervalReader::NextExtraWait() const {
-  const SubscriptionCounters& node = *context_->counters;
-  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), context_->hold() / 16);
+  const SubscriptionCounters& node = counters();
+  return std::min(ExtraWait(node.feeds + pieces_.size(), node.reads), hold_duration() / 16);
 }
 
-void IntervalReader::Send(const ClockReading& now, const std::string& start, Piece* piece) {
+void IntervalReader::Send(const std::string& start, Piece* piece) {
   // A follower cannot know that it lags, so the leader is asked now and then. A catch-up stays
   // with its replica, which has searched the history for it.
   if (!piece->more) {
-    piece->at_leader = now.boot >= piece->leader_due || now.boot < piece->follower_due;
+    piece->at_leader = now().boot >= piece->leader_due || now().boot < piece->follower_due;
   }
-  const uint64_t share = context_->IsMemoryFull() ? 0 : kReadBytes / pieces_.size();
+  const uint64_t share = IsMemoryFull() ? 0 : kReadBytes / pieces_.size();
   storage::v1::ChangesRead read;
   read.set_start(start);
   read.set_end(piece->end);
   read.set_from_version(piece->next.version);
   read.set_from_key(piece->next.key);
-  read.set_bytes_wanted(
-      std::min(std::max(share, kReadBytesMin), context_->options().response_bytes));
+  read.set_bytes_wanted(std::min(std::max(share, kReadBytesMin), options().response_bytes));
   read.set_keys_only(keys_only_);
   read.set_wants_marks(order_ == Order::kByVersion && spans_ranges());
   read.set_leader_only(piece->at_leader);
@@ -170,29 +169,45 @@ void IntervalReader::Send(const ClockReading& now, const std::string& start, Pie
   call.any_replica = !piece->at_leader;
   call.wants_descriptor = spans_ranges();
   call.extra_wait = extra;
-  call.deadline = now.boot + range::kWaitMax + extra + 2 * context_->front_options->attempt_wait;
+  call.deadline = now().boot + range::kWaitMax + extra + 2 * options_->attempt_wait;
   piece->read = next_read_++;
-  ++context_->counters->reads;
-  auto done = [weak = weak_from_this(), start, id = piece->read](const ClockReading& when,
-                                                                 RangeAnswer answer) {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    const auto at = self->pieces_.find(start);
-    if (at == self->pieces_.end() || at->second.read != id) return;
-    self->OnAnswer(when, at, std::move(answer));
-    self->wake_();
-  };
-  context_->dispatcher->Send(now, std::move(call), std::move(done));
+  ++counters().reads;
+  // Dispatcher::Ask would keep two kilobytes more for each waiting piece.
+  const Promise<RangeAnswer> answer(scheduler_);
+  dispatcher_->Send(now(), std::move(call), answer);
+  tasks_.Spawn(Receive(start, piece->read, answer.Get()));
 }
 
-void IntervalReader::OnAnswer(const ClockReading& now, Pieces::iterator at, RangeAnswer answer) {
-  if (answer.response.outcome != Outcome::kOk) return OnFailure(now, at, std::move(answer));
+Task<> IntervalReader::Receive(std::string start, uint64_t read, Task<RangeAnswer> sent) {
+  auto answer = DecodeAnswer<storage::v1::ChangesResult>(co_await sent);
+  auto at = FindReading(start, read);
+  if (at == pieces_.end()) co_return;
+  if (answer.ok()) {
+    OnAnswer(at, &answer);
+    wake_();
+    co_return;
+  }
+  OnFailure(&at->second, std::move(answer));
+  wake_();
+  if (failure_.has_value()) co_return;
+  co_await Sleep(RetryPause(NextExtraWait()));
+  at = FindReading(start, read);
+  if (at != pieces_.end()) at->second.read = 0;
+  wake_();
+}
+
+IntervalReader::Pieces::iterator IntervalReader::FindReading(const std::string& start,
+                                                             uint64_t read) {
+  const auto at = pieces_.find(start);
+  return at != pieces_.end() && at->second.read == read ? at : pieces_.end();
+}
+
+void IntervalReader::OnAnswer(Pieces::iterator at, AnswerOr<storage::v1::ChangesResult>* answer) {
   Piece& piece = at->second;
-  storage::v1::ChangesResult result;
-  const bool parsed = result.ParseFromString(std::string(answer.response.body));
+  storage::v1::ChangesResult& result = answer->value;
   auto changes = kv::SplitChanges(absl::Cord(std::move(*result.mutable_changes())));
   ChangePosition next{result.next_version(), result.next_key()};
-  if (!parsed || !changes.has_value() || next < piece.next) {
+  if (!changes.has_value() || next < piece.next) {
     failure_ = RefusedAnswer(Outcome::kDataLoss, "a store sent malformed changes; subscribe again");
     return;
   }
@@ -203,35 +218,34 @@ void IntervalReader::OnAnswer(const ClockReading& now, Pieces::iterator at, Rang
     rest.next = piece.next;
   }
   if (piece.at_leader) {
-    piece.leader_due = now.boot + context_->mark_period() / 2;
+    piece.leader_due = now().boot + mark_period() / 2;
     piece.failing_since.reset();
   } else if (result.floor() < piece.floor && next == piece.next) {
-    piece.follower_due = now.boot + 4 * context_->mark_period();
+    piece.follower_due = now().boot + 4 * mark_period();
   }
   if (result.floor() > piece.floor) {
     piece.floor = result.floor();
-    piece.floor_rose_at = now.boot;
+    piece.floor_rose_at = now().boot;
   }
   piece.read = 0;
   piece.more = result.more();
   piece.next = std::move(next);
   for (EncodedChange& change : *changes) {
     bytes_ += change.MemoryBytes();
-    context_->counters->bytes += change.MemoryBytes();
+    counters().bytes += change.MemoryBytes();
     piece.changes.push_back(std::move(change));
   }
-  if (result.range_end().empty() && at != pieces_.begin()) JoinPrevious(at, answer.descriptor);
+  if (result.range_end().empty() && at != pieces_.begin()) JoinPrevious(at, answer->descriptor);
 }
 
-void IntervalReader::OnFailure(const ClockReading& now, Pieces::iterator at, RangeAnswer answer) {
-  Piece& piece = at->second;
+void IntervalReader::OnFailure(Piece* piece, RangeAnswer answer) {
   range::Response& response = answer.response;
   if (!IsNotExecuted(response.outcome)) {
     failure_ = std::move(answer);
     return;
   }
-  if (!piece.failing_since.has_value()) piece.failing_since = now.boot;
-  if (now.boot - *piece.failing_since >= context_->options().unavailable_after) {
+  if (!piece->failing_since.has_value()) piece->failing_since = now().boot;
+  if (now().boot - *piece->failing_since >= options().unavailable_after) {
     response.outcome = Outcome::kNotLeader;
     response.message =
         absl::StrCat("this node gets no changes from the leader of a range (", response.message,
@@ -240,12 +254,9 @@ void IntervalReader::OnFailure(const ClockReading& now, Pieces::iterator at, Ran
     return;
   }
   // The leader and the local replica take turns.
-  piece.more = false;
-  piece.follower_due = now.boot;
-  piece.leader_due = piece.at_leader ? now.boot + context_->mark_period() / 2 : now.boot;
-  Later(now, RetryPause(NextExtraWait()), at->first, [id = piece.read](Piece* paused) {
-    if (paused->read == id) paused->read = 0;
-  });
+  piece->more = false;
+  piece->follower_due = now().boot;
+  piece->leader_due = piece->at_leader ? now().boot + mark_period() / 2 : now().boot;
 }
 
 void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescriptor& range) {
@@ -258,7 +269,7 @@ void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescrip
   pieces_.erase(at);
 }
 
-void IntervalReader::CloseSilent(const ClockReading& now) {
+void IntervalReader::CloseSilent() {
   uint64_t waiting = 0;  // The highest version of a change that waits for other ranges.
   uint64_t highest_floor = 0;
   for (const auto& [start, piece] : pieces_) {
@@ -268,44 +279,29 @@ void IntervalReader::CloseSilent(const ClockReading& now) {
     if (piece.shed) waiting = std::max(waiting, piece.next.version);
   }
   const Duration idle =
-      std::max<Duration>(context_->mark_period() + 2 * NextExtraWait(),
+      std::max<Duration>(mark_period() + 2 * NextExtraWait(),
                          kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
   for (auto& [start, piece] : pieces_) {
     if (piece.closing || (piece.more && piece.floor != 0)) continue;
-    const bool is_idle = piece.floor != 0 && now.boot >= piece.floor_rose_at + idle;
+    const bool is_idle = piece.floor != 0 && now().boot >= piece.floor_rose_at + idle;
     if (!is_idle && std::max(piece.floor, piece.next.mark()) >= waiting) continue;
-    const uint64_t allowed = context_->store->ClockVersion(now) + kCloseAheadMax;
-    Close(now, start, &piece, std::max(piece.floor + 1, std::min(highest_floor, allowed)));
+    const uint64_t allowed = store_->ClockVersion(now()) + kCloseAheadMax;
+    const uint64_t at = std::max(piece.floor + 1, std::min(highest_floor, allowed));
+    piece.closing = true;
+    piece.floor_rose_at = now().boot;  // The read under way may report the new floor only later.
+    tasks_.Spawn(Close({collection_, start, piece.end}, at));
   }
 }
 
-void IntervalReader::Close(const ClockReading& now, const std::string& start, Piece* piece,
-                           uint64_t at) {
-  piece->closing = true;
-  piece->floor_rose_at = now.boot;  // The read under way may report the new floor only later.
-  const Instant next_close =
-      now.boot + std::max<Duration>(kClosePauseMin,
-                                    kClosePausePerRange * static_cast<int64_t>(pieces_.size()));
+Task<> IntervalReader::Close(CollectionInterval keys, uint64_t at) {
+  const Duration pause = kClosePausePerRange * static_cast<int64_t>(pieces_.size());
+  const Instant next_close = now().boot + std::max(kClosePauseMin, pause);
   // The reads show whether the close has worked.
-  auto done = [weak = weak_from_this(), start, next_close](const ClockReading& when, RangeAnswer) {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->Later(when, std::max(next_close - when.boot, Duration::zero()), start,
-                [](Piece* closed) { closed->closing = false; });
-  };
-  context_->holds->Close(now, {collection_, start, piece->end}, at,
-                         now.boot + 2 * context_->front_options->attempt_wait, std::move(done));
-}
-
-void IntervalReader::Later(const ClockReading& now, Duration delay, const std::string& start,
-                           std::function<void(Piece*)> change) {
-  auto timer = [weak = weak_from_this(), start, change = std::move(change)](const ClockReading&) {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    if (const auto at = self->pieces_.find(start); at != self->pieces_.end()) change(&at->second);
-    self->wake_();
-  };
-  context_->dispatcher->After(now, delay, std::move(timer));
+  co_await holds_->Close(keys, at, now().boot + 2 * options_->attempt_wait);
+  co_await SleepUntil(next_close);
+  const auto closed = pieces_.find(keys.start);
+  if (closed != pieces_.end()) closed->second.closing = false;
+  wake_();
 }
 
 }  // namespace rasputin::server

@@ -2,7 +2,7 @@
 //
 // The interval is divided into *pieces*, each within one range and with a position of its own. The
 // reader follows splits and merges, chooses the replicas, and has silent ranges closed. It reads
-// only when asked to, and keeps no hold. It lives in a shared_ptr, and is not thread-safe.
+// only when asked to, and keeps no hold. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CHANGES_INTERVAL_READER_H_
 #define RASPUTIN_SERVER_FRONT_CHANGES_INTERVAL_READER_H_
@@ -11,28 +11,29 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "kv/changes/change.h"
+#include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/changes/change_context.h"
 #include "server/front/history/collection_interval.h"
 
 namespace rasputin::server {
 
-class IntervalReader : public std::enable_shared_from_this<IntervalReader> {
+class IntervalReader : public ChangeContext {
  public:
   enum class Order : uint8_t { kByVersion, kByKey };
 
-  // `wake` asks the owner to take changes and to call Read soon. It must not call back.
-  IntervalReader(const ChangeContext* context, const CollectionInterval& interval, bool keys_only,
+  // `wake` asks the owner to take changes and to call Read soon. It may call Shed, but nothing
+  // else.
+  IntervalReader(const ChangeContext& context, const CollectionInterval& interval, bool keys_only,
                  Order order, const kv::ChangePosition& from, std::function<void()> wake);
   ~IntervalReader();
 
-  // Asks the pieces that have no changes left.
-  void Read(const ClockReading& now);
+  // Asks the pieces that have no changes left. Only a task may call it.
+  void Read();
   // Removes the changes before which no range can have another, and returns them in order.
   std::vector<kv::EncodedChange> TakeInOrder();
   // Removes any changes up to this size, but at least one. Those of each key stay in order.
@@ -74,18 +75,19 @@ class IntervalReader : public std::enable_shared_from_this<IntervalReader> {
   const Piece& Lowest() const;
   kv::EncodedChange Pop(Piece* piece);
   Duration NextExtraWait() const;
-  void Send(const ClockReading& now, const std::string& start, Piece* piece);
-  void OnAnswer(const ClockReading& now, Pieces::iterator at, RangeAnswer answer);
-  void OnFailure(const ClockReading& now, Pieces::iterator at, RangeAnswer answer);
+  void Send(const std::string& start, Piece* piece);
+  // Takes the answer to the read with the number `read`. After a failure, the piece pauses.
+  Task<> Receive(std::string start, uint64_t read, Task<RangeAnswer> sent);
+  // Returns the end of the pieces if the piece has gone, or no longer waits for that read.
+  Pieces::iterator FindReading(const std::string& start, uint64_t read);
+  void OnAnswer(Pieces::iterator at, AnswerOr<storage::v1::ChangesResult>* answer);
+  void OnFailure(Piece* piece, RangeAnswer answer);
   // Joins the piece with the one before if `range` holds both and they stand at one position.
   void JoinPrevious(Pieces::iterator at, const range::RangeDescriptor& range);
-  void CloseSilent(const ClockReading& now);
-  void Close(const ClockReading& now, const std::string& start, Piece* piece, uint64_t at);
-  // After the delay, changes the piece if it still exists, and wakes the owner.
-  void Later(const ClockReading& now, Duration delay, const std::string& start,
-             std::function<void(Piece*)> change);
+  void CloseSilent();
+  // Has the ranges of a piece closed, and pauses before the piece may be closed again.
+  Task<> Close(CollectionInterval keys, uint64_t at);
 
-  const ChangeContext* const context_;
   const uint64_t collection_;
   const bool keys_only_;
   const Order order_;
@@ -94,6 +96,7 @@ class IntervalReader : public std::enable_shared_from_this<IntervalReader> {
   uint64_t next_read_ = 1;
   uint64_t bytes_ = 0;  // The memory of the changes in all pieces.
   std::optional<RangeAnswer> failure_;
+  TaskGroup tasks_{scheduler_};
 };
 
 }  // namespace rasputin::server

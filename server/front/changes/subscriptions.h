@@ -3,6 +3,9 @@
 // A subscriber is a position. Those with the same interval share a *feed*, which is a reader with
 // a log, while that log covers their positions. The class neither decodes requests nor talks to
 // ranges (interval_reader.h). It is not thread-safe.
+//
+// One task serves all subscribers in rounds, because waking a task for each would make a change
+// with many subscribers too costly.
 
 #ifndef RASPUTIN_SERVER_FRONT_CHANGES_SUBSCRIPTIONS_H_
 #define RASPUTIN_SERVER_FRONT_CHANGES_SUBSCRIPTIONS_H_
@@ -24,7 +27,7 @@ namespace rasputin::server {
 
 struct ChangeResponse;
 
-class Subscriptions {
+class Subscriptions : public ChangeContext {
  public:
   // See rasputin.change.v1.SubscribeRequest.
   struct Request {
@@ -39,18 +42,16 @@ class Subscriptions {
   using Page = std::function<bool(CallId id, absl::Cord response)>;
   using Ended = std::function<void(CallId id, const RangeAnswer& failure)>;
 
-  Subscriptions(const ChangeContext* context, Page page, Ended ended);
+  Subscriptions(const ChangeContext& context, Page page, Ended ended);
   ~Subscriptions();
 
-  // `deadline` limits only the time until the first response.
-  void Start(const ClockReading& now, CallId id, Request request, Instant deadline);
-  // These ignore unknown ids.
-  void Resume(CallId id);
-  void Cancel(CallId id);
+  // Adds a subscriber, takes its hold by the deadline, and sends the first response. Whatever
+  // becomes of the task, Remove must follow it.
+  Task<RangeAnswer> Add(CallId id, Request request, Instant deadline);
+  // Reports that the client can take another response. This and Remove ignore unknown ids.
+  void OnReady(CallId id);
+  void Remove(CallId id);
 
-  // Sends what can be sent, and reads on. Returns true if there was work.
-  bool Run(const ClockReading& now);
-  bool HasWork() const;
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
  private:
@@ -61,42 +62,48 @@ class Subscriptions {
       std::map<std::tuple<uint64_t, std::string, std::string, bool>, std::map<uint64_t, Feed*>>;
 
   Subscriber* Find(CallId id);
-  void OnHeld(const ClockReading& now, Subscriber* subscriber, uint64_t mark);
   void End(Subscriber* subscriber, const RangeAnswer& failure);
-  void EndAfterFailure(const ClockReading& now, Subscriber* subscriber, RangeAnswer failure);
+  void EndAfterFailure(Subscriber* subscriber, RangeAnswer failure);
 
   // Moves the subscriber to the oldest feed that covers its position, or to a new one.
   void Attach(Subscriber* subscriber);
   void Detach(Subscriber* subscriber);
   // Moves what the reader has into the log.
   void Fill(Feed* feed);
+  // Trims the log, and asks the ranges for more if the fastest subscriber has had all of it.
+  void ReadOn(Feed* feed);
 
   void Enqueue(Subscriber* subscriber);
-  void Serve(const ClockReading& now, Subscriber* subscriber);
-  void ServeByKey(const ClockReading& now, Subscriber* subscriber);
+  void FreeUnwritten(Subscriber* subscriber);
+  bool MayServeNext() const;
+  // Each round sends what can be sent, and reads on.
+  Task<> KeepServing();
+  void Serve(Subscriber* subscriber);
+  void ServeByKey(Subscriber* subscriber);
   uint64_t ResponseBytes() const;
   // Moves the subscriber on, and writes the response as soon as it may be shown [T-26].
-  void Send(const ClockReading& now, Subscriber* subscriber, const ChangeResponse& response);
+  void Send(Subscriber* subscriber, const ChangeResponse& response);
+  Task<> WriteWhenPast(CallId id, uint64_t version, absl::Cord response);
   void Write(Subscriber* subscriber, const absl::Cord& response);
 
-  // Runs twice in a mark period while there are subscribers.
-  void Tick(const ClockReading& now);
-  void TickLater(const ClockReading& now);
+  // Ticks twice in a mark period while there are subscribers.
+  Task<> KeepTicking();
   // Ends a subscriber that is too slow. Otherwise it moves the hold, and sends a mark if one is
   // due.
-  void Review(const ClockReading& now, Subscriber* subscriber);
+  void Review(Subscriber* subscriber);
 
-  const ChangeContext* const context_;
   const Page page_;
   const Ended ended_;
   std::map<CallId, std::unique_ptr<Subscriber>> subscribers_;
   std::deque<CallId> queue_;  // These may have something to receive.
   std::map<uint64_t, std::unique_ptr<Feed>> feeds_;
-  std::set<uint64_t> active_feeds_;  // These have news or were used since the last Run.
+  std::set<uint64_t> active_feeds_;  // These have news or were used since the last round.
   Topics topics_;
   uint64_t next_feed_ = 1;
   uint64_t unwritten_bytes_ = 0;  // The sum over all subscribers.
   bool ticking_ = false;
+  Condition work_{scheduler_};  // There may be something to do for KeepServing.
+  TaskGroup tasks_{scheduler_};
 };
 
 }  // namespace rasputin::server

@@ -5,17 +5,23 @@
 #include <algorithm>
 #include <chrono>
 #include <limits>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/ports/wait_tally.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
 
 using range::Outcome;
+using storage::v1::WatchResult;
 
 // A client's deadline began before its request left, so an answer needs a whole round trip to beat
 // it. A watch without news therefore ends so much earlier, or after a third of a short time.
@@ -28,55 +34,126 @@ uint64_t MemoryOf(const CollectionInterval& interval) {
 
 }  // namespace
 
-void Watches::Start(const ClockReading& now, CallId id, CollectionInterval interval, uint64_t after,
-                    Instant deadline) {
-  const SubscriptionOptions& options = context_->options();
-  if (context_->counters->watches >= options.watches_max || context_->IsMemoryFull()) {
-    const std::string message = absl::StrCat(
-        "this node has ", context_->counters->watches, " watches, and ", context_->counters->bytes,
-        " bytes for them and its subscriptions; the limits are ", options.watches_max, " and ",
-        options.memory_bytes, ": watch at another node, or fewer and wider intervals");
-    return ended_(id, RefusedAnswer(Outcome::kOverloaded, message));
+// The part of an interval that lies in one range.
+struct Watches::Piece {
+  std::string start;
+  std::string end;
+  std::optional<uint64_t> unchanged_to;  // It is empty until "now" has a version.
+  bool answered = false;
+  std::optional<Instant> failing_since;
+};
+
+// A watch counts against the limits of the node for as long as this exists.
+struct Watches::Watch {
+  Watch(Watches* owner, CallId id, const CollectionInterval& interval)
+      : owner(owner),
+        id(id),
+        collection(interval.collection),
+        bytes(MemoryOf(interval)),
+        pieces({{interval.start, interval.end, std::nullopt, false, std::nullopt}}),
+        polls(owner->scheduler_) {
+    owner->waiting_[id] = collection;
+    ++owner->counters().watches;
+    owner->counters().bytes += bytes;
   }
-  ++context_->counters->watches;
-  context_->counters->bytes += MemoryOf(interval);
-  Watch& watch = watches_[id];
-  watch.pieces.push_back({interval.start, interval.end, std::nullopt, false, std::nullopt});
-  if (after != 0) watch.pieces[0].unchanged_to = after;
-  watch.interval = std::move(interval);
-  watch.deadline = deadline;
-  watch.waits_until = deadline - std::min((deadline - now.boot) / 3 * 2, kRoundTripReserve);
-  Ask(now, id, 0);
+  ~Watch() {
+    owner->waiting_.erase(id);
+    --owner->counters().watches;
+    owner->counters().bytes -= bytes;
+  }
+
+  uint64_t UnchangedTo() const {
+    uint64_t lowest = std::numeric_limits<uint64_t>::max();
+    for (const Piece& piece : pieces) lowest = std::min(lowest, piece.unchanged_to.value_or(0));
+    return std::max<uint64_t>(lowest, 1);  // As the next `after`, 0 would skip to its own time.
+  }
+  void EndWith(AnswerOr<WatchResult> change_or_failure) {
+    news = std::make_unique<AnswerOr<WatchResult>>(std::move(change_or_failure));
+    polls.Cancel();
+  }
+
+  Watches* const owner;
+  const CallId id;
+  const uint64_t collection;
+  const uint64_t bytes;
+  Instant waits_until;  // This leaves time for the last answers before `deadline`.
+  Instant deadline;
+  std::vector<Piece> pieces;
+  std::unique_ptr<AnswerOr<WatchResult>> news;  // It stays null if the time passes without any.
+  TaskGroup polls;
+};
+
+Task<RangeAnswer> Watches::Await(CallId id, CollectionInterval interval, uint64_t after,
+                                 Instant deadline) {
+  if (counters().watches >= options().watches_max || IsMemoryFull()) co_return RefuseAtLimit();
+  auto watch = std::make_unique<Watch>(this, id, interval);
+  if (after != 0) watch->pieces[0].unchanged_to = after;
+  watch->deadline = deadline;
+  watch->waits_until = deadline - std::min((deadline - now().boot) / 3 * 2, kRoundTripReserve);
+  watch->polls.Spawn(Poll(watch.get(), 0));
+  co_await watch->polls.Join();
+
+  const uint64_t unchanged_to = watch->UnchangedTo();
+  if (watch->news == nullptr)
+    co_return Encode(interval.collection, /*changed=*/false, unchanged_to);
+  if (!watch->news->ok()) co_return *watch->news;
+  const WatchResult& found = watch->news->value;
+  const uint64_t version = found.version();
+  const bool spans_ranges = !found.range_end().empty() || watch->pieces.size() > 1;
+  const bool closes = found.needs_close() || spans_ranges;
+  watch.reset();
+  co_return co_await AnswerChanged(std::move(interval), version, unchanged_to, closes, deadline);
 }
 
-void Watches::StartForeign(const ClockReading& now, CallId id, const CollectionInterval& interval,
-                           Instant deadline) {
-  CloseAndAnswer(now, id, interval, context_->store->ClockVersion(now), 1, deadline);
+Task<RangeAnswer> Watches::AnswerForeign(CollectionInterval interval, Instant deadline) {
+  co_return co_await AnswerChanged(std::move(interval), store_->ClockVersion(now()),
+                                   /*unchanged_to=*/1, /*closes=*/true, deadline);
 }
 
 void Watches::CountWaits(WaitTally* tally) const {
   size_t examined = 0;
-  for (const auto& [id, watch] : watches_) {
+  for (const auto& [id, collection] : waiting_) {
     if (++examined > WaitTally::kExaminedMax) break;
-    tally->Add({admin::v1::WAITER_WATCH, "a change", watch.interval.collection, 0, {}, true});
+    tally->Add({admin::v1::WAITER_WATCH, "a change", collection, 0, {}, true});
   }
-  tally->AddUnexamined(admin::v1::WAITER_WATCH, watches_.size());
+  tally->AddUnexamined(admin::v1::WAITER_WATCH, waiting_.size());
 }
 
-void Watches::Cancel(CallId id) {
-  const auto found = watches_.find(id);
-  if (found == watches_.end()) return;
-  --context_->counters->watches;
-  context_->counters->bytes -= MemoryOf(found->second.interval);
-  watches_.erase(found);
+Task<> Watches::Poll(Watch* watch, size_t index) {
+  while (true) {
+    const Promise<RangeAnswer> promise = Send(*watch, index);
+    RangeAnswer* const answer = co_await promise.Peek(Instant::max());
+    const std::optional<Duration> pause = OnAnswer(watch, index, answer);
+    if (!pause.has_value()) co_return;
+    if (*pause > Duration::zero()) co_await Sleep(*pause);
+  }
 }
 
-void Watches::Ask(const ClockReading& now, CallId id, size_t index) {
-  const Watch& watch = watches_.at(id);
+std::optional<Duration> Watches::OnAnswer(Watch* watch, size_t index, RangeAnswer* answer) {
+  const AnswerOr<WatchResult> result = DecodeAnswer<WatchResult>(std::move(*answer));
+  if (!result.ok()) return OnFailure(watch, &watch->pieces[index], result);
+  if (result->changed()) {
+    watch->EndWith(result);
+    return std::nullopt;
+  }
+  if (!result->range_end().empty()) {
+    watch->pieces.push_back(watch->pieces[index]);
+    watch->pieces.back().start = watch->pieces[index].end = result->range_end();
+    watch->polls.Spawn(Poll(watch, watch->pieces.size() - 1));
+  }
+  Piece& piece = watch->pieces[index];
+  piece.unchanged_to = std::max(piece.unchanged_to.value_or(0), result->version());
+  piece.answered = true;
+  piece.failing_since.reset();
+  if (now().boot >= watch->waits_until) return std::nullopt;
+  return Duration::zero();
+}
+
+Promise<RangeAnswer> Watches::Send(const Watch& watch, size_t index) const {
   const Piece& piece = watch.pieces[index];
   // The first answer comes early, so that a late last one is not taken for a missing leader.
-  const Duration left = (watch.waits_until - now.boot) / (piece.answered ? 1 : 2);
-  const Duration extra = ExtraWait(watches_.size() + watch.pieces.size(), id + index);
+  const Duration left = (watch.waits_until - now().boot) / (piece.answered ? 1 : 2);
+  const Duration extra = ExtraWait(waiting_.size() + watch.pieces.size(), watch.id + index);
   const Duration wait = std::clamp(left, Duration::zero(), range::kWaitMax + extra);
   storage::v1::WatchRead read;
   read.set_start(piece.start);
@@ -88,115 +165,60 @@ void Watches::Ask(const ClockReading& now, CallId id, size_t index) {
   RangeCall call;
   call.operation = kv::Operation::kWatch;
   call.body = absl::Cord(read.SerializeAsString());
-  call.first_key = client::FullKey(watch.interval.collection, piece.start);
+  call.first_key = client::FullKey(watch.collection, piece.start);
   call.repeatable = true;
   call.extra_wait = extra;
-  call.deadline =
-      std::min(watch.deadline, now.boot + wait + 2 * context_->front_options->attempt_wait);
-  context_->dispatcher->Send(now, std::move(call),
-                             [this, id, index](const ClockReading& when, RangeAnswer answer) {
-                               if (watches_.count(id) != 0) OnAnswer(when, id, index, answer);
-                             });
+  call.deadline = std::min(watch.deadline, now().boot + wait + 2 * options_->attempt_wait);
+  return dispatcher_->Post(std::move(call));  // Ask would keep more memory for each waiting watch.
 }
 
-void Watches::OnAnswer(const ClockReading& now, CallId id, size_t index,
-                       const RangeAnswer& answer) {
-  if (answer.response.outcome != Outcome::kOk) return OnFailure(now, id, index, answer);
-  storage::v1::WatchResult result;
-  if (!result.ParseFromString(std::string(answer.response.body))) {
-    return OnFailure(now, id, index,
-                     RefusedAnswer(Outcome::kDataLoss, "a store sent a malformed answer"));
-  }
-  Watch& watch = watches_.at(id);
-  const bool divided = !result.range_end().empty();
-  if (result.changed()) {
-    const bool spans_ranges = divided || watch.pieces.size() > 1;
-    return OnChanged(now, id, result.version(), result.needs_close() || spans_ranges);
-  }
-  if (divided) {
-    watch.pieces.push_back(watch.pieces[index]);
-    watch.pieces.back().start = watch.pieces[index].end = result.range_end();
-    Ask(now, id, watch.pieces.size() - 1);
-  }
-  Piece& piece = watch.pieces[index];
-  piece.unchanged_to = std::max(piece.unchanged_to.value_or(0), result.version());
-  piece.answered = true;
-  piece.failing_since.reset();
-  if (now.boot >= watch.waits_until) return OnPieceDone(now, id);
-  Ask(now, id, index);
-}
-
-void Watches::OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer) {
-  Watch& watch = watches_.at(id);
-  Piece& piece = watch.pieces[index];
+std::optional<Duration> Watches::OnFailure(Watch* watch, Piece* piece, RangeAnswer failure) {
   // An overloaded leader is there, and no other node would fare better.
-  if (answer.response.outcome == Outcome::kOverloaded) piece.failing_since.reset();
-  if (!piece.failing_since.has_value()) piece.failing_since = now.boot;
-  const bool unavailable = now.boot >= *piece.failing_since + context_->options().unavailable_after;
-  const Duration pause = RetryPause(ExtraWait(watches_.size(), id));
-  if (IsNotExecuted(answer.response.outcome) && !unavailable) {
-    if (now.boot + pause < watch.waits_until) {
-      return context_->dispatcher->After(now, pause, [this, id, index](const ClockReading& when) {
-        if (watches_.count(id) != 0) Ask(when, id, index);
-      });
-    }
-    if (piece.answered) return OnPieceDone(now, id);
+  if (failure.outcome() == Outcome::kOverloaded) piece->failing_since.reset();
+  if (!piece->failing_since.has_value()) piece->failing_since = now().boot;
+  const bool unavailable = now().boot >= *piece->failing_since + options().unavailable_after;
+  if (IsNotExecuted(failure.outcome()) && !unavailable) {
+    const Duration pause = RetryPause(ExtraWait(waiting_.size(), watch->id));
+    if (now().boot + pause < watch->waits_until) return pause;
+    if (piece->answered) return std::nullopt;
   }
-  if (unavailable && answer.response.outcome == Outcome::kDeadlineExceeded) {
-    answer = RefusedAnswer(Outcome::kNotLeader, {});
+  if (unavailable && failure.outcome() == Outcome::kDeadlineExceeded) {
+    failure = RefusedAnswer(Outcome::kNotLeader, {});
   }
-  Cancel(id);
-  ended_(id, answer);
+  watch->EndWith(std::move(failure));
+  return std::nullopt;
 }
 
 // The client will read, and then watch after `version`. Without the close, a range with a slow
 // clock could give a lower version to a write that follows the read, and nobody would report it.
-void Watches::OnChanged(const ClockReading& now, CallId id, uint64_t version, bool needs_close) {
-  const Watch watch = watches_.at(id);
-  Cancel(id);
-  const uint64_t collection = watch.interval.collection;
-  const uint64_t unchanged_to = UnchangedTo(watch);
-  if (!needs_close) return Answer(now, id, collection, true, std::max(version, unchanged_to));
-  CloseAndAnswer(now, id, watch.interval, version, unchanged_to, watch.deadline);
+Task<RangeAnswer> Watches::AnswerChanged(CollectionInterval interval, uint64_t version,
+                                         uint64_t unchanged_to, bool closes, Instant deadline) {
+  uint64_t shown = std::max(version, unchanged_to);
+  if (closes) {
+    deadline = std::min(deadline, now().boot + options_->attempt_wait);
+    const RangeAnswer closed = co_await holds_->Close(interval, version, deadline);
+    if (!closed.ok()) shown = unchanged_to;
+  }
+  if (order_->AppliesTo(interval.collection)) co_await order_->WhenPast(shown);
+  co_return Encode(interval.collection, /*changed=*/true, shown);
 }
 
-void Watches::CloseAndAnswer(const ClockReading& now, CallId id, const CollectionInterval& interval,
-                             uint64_t version, uint64_t unchanged_to, Instant deadline) {
-  const uint64_t collection = interval.collection;
-  context_->holds->Close(
-      now, interval, version, std::min(deadline, now.boot + context_->front_options->attempt_wait),
-      [this, id, collection, version, unchanged_to](const ClockReading& when, RangeAnswer answer) {
-        const bool closed = answer.response.outcome == Outcome::kOk;
-        Answer(when, id, collection, true, closed ? std::max(version, unchanged_to) : unchanged_to);
-      });
-}
-
-void Watches::OnPieceDone(const ClockReading& now, CallId id) {
-  Watch& watch = watches_.at(id);
-  if (++watch.pieces_done < watch.pieces.size()) return;
-  Answer(now, id, watch.interval.collection, false, UnchangedTo(watch));
-  Cancel(id);
-}
-
-uint64_t Watches::UnchangedTo(const Watch& watch) {
-  uint64_t lowest = std::numeric_limits<uint64_t>::max();
-  for (const Piece& piece : watch.pieces) lowest = std::min(lowest, piece.unchanged_to.value_or(0));
-  return std::max<uint64_t>(lowest, 1);  // As the next `after`, 0 would skip to its own time.
-}
-
-void Watches::Answer(const ClockReading& now, CallId id, uint64_t collection, bool changed,
-                     uint64_t version) {
+RangeAnswer Watches::Encode(uint64_t collection, bool changed, uint64_t version) const {
   change::v1::WatchResponse response;
   response.set_changed(changed);
   response.set_version(version);
-  if (context_->holds->GivesNames()) {
-    response.set_history(context_->holds->NameOf(collection).ToString());
-  }
+  if (holds_->GivesNames()) response.set_history(holds_->NameOf(collection).ToString());
   RangeAnswer answer;
   answer.response.body = absl::Cord(response.SerializeAsString());
-  if (!changed || !context_->order->AppliesTo(collection)) return ended_(id, answer);
-  context_->order->WhenPast(now, version,
-                            [this, id, answer](const ClockReading&) { ended_(id, answer); });
+  return answer;
+}
+
+RangeAnswer Watches::RefuseAtLimit() const {
+  const std::string message = absl::StrCat(
+      "this node has ", counters().watches, " watches, and ", counters().bytes,
+      " bytes for them and its subscriptions; the limits are ", options().watches_max, " and ",
+      options().memory_bytes, ": watch at another node, or fewer and wider intervals");
+  return RefusedAnswer(Outcome::kOverloaded, message);
 }
 
 }  // namespace rasputin::server

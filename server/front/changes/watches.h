@@ -8,67 +8,42 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <string>
-#include <utility>
-#include <vector>
 
 #include "server/front/changes/change_context.h"
 #include "server/front/history/collection_interval.h"
 
 namespace rasputin::server {
 
-class Watches {
+class Watches : public ChangeContext {
  public:
-  // With kOk, the body is an encoded WatchResponse.
-  using Ended = std::function<void(CallId id, const RangeAnswer& answer)>;
+  explicit Watches(const ChangeContext& context) : ChangeContext(context) {}
 
-  Watches(const ChangeContext* context, Ended ended)
-      : context_(context), ended_(std::move(ended)) {}
-
-  // With `after` 0, the watch counts from now on.
-  void Start(const ClockReading& now, CallId id, CollectionInterval interval, uint64_t after,
-             Instant deadline);
+  // With `after` 0, the watch counts from now on. With kOk, the body is an encoded WatchResponse.
+  Task<RangeAnswer> Await(CallId id, CollectionInterval interval, uint64_t after, Instant deadline);
   // Answers a watch whose position belongs to another history [T-41]: all may have changed.
-  void StartForeign(const ClockReading& now, CallId id, const CollectionInterval& interval,
-                    Instant deadline);
-  // Ignores an unknown id.
-  void Cancel(CallId id);
+  Task<RangeAnswer> AnswerForeign(CollectionInterval interval, Instant deadline);
   void CountWaits(WaitTally* tally) const;
 
  private:
-  // The part of an interval that lies in one range.
-  struct Piece {
-    std::string start;
-    std::string end;
-    std::optional<uint64_t> unchanged_to;  // It is empty until "now" has a version.
-    bool answered = false;
-    std::optional<Instant> failing_since;
-  };
-  struct Watch {
-    CollectionInterval interval;
-    Instant waits_until;  // This leaves time for the last answers before `deadline`.
-    Instant deadline;
-    std::vector<Piece> pieces;
-    size_t pieces_done = 0;
-  };
+  struct Piece;
+  struct Watch;
 
-  void Ask(const ClockReading& now, CallId id, size_t index);
-  void OnAnswer(const ClockReading& now, CallId id, size_t index, const RangeAnswer& answer);
-  void OnFailure(const ClockReading& now, CallId id, size_t index, RangeAnswer answer);
-  void OnChanged(const ClockReading& now, CallId id, uint64_t version, bool needs_close);
-  void CloseAndAnswer(const ClockReading& now, CallId id, const CollectionInterval& interval,
-                      uint64_t version, uint64_t unchanged_to, Instant deadline);
-  void OnPieceDone(const ClockReading& now, CallId id);
-  static uint64_t UnchangedTo(const Watch& watch);
-  void Answer(const ClockReading& now, CallId id, uint64_t collection, bool changed,
-              uint64_t version);
+  // Asks for one piece until the time is over, or until it ends the whole watch.
+  Task<> Poll(Watch* watch, size_t index);
+  Promise<RangeAnswer> Send(const Watch& watch, size_t index) const;
+  // These return the pause before the piece is asked again, or nullopt if it is not.
+  std::optional<Duration> OnAnswer(Watch* watch, size_t index, RangeAnswer* answer);
+  std::optional<Duration> OnFailure(Watch* watch, Piece* piece, RangeAnswer failure);
+  // With `closes`, the ranges are closed at `version` first. If that fails, the answer has only the
+  // version `unchanged_to`.
+  Task<RangeAnswer> AnswerChanged(CollectionInterval interval, uint64_t version,
+                                  uint64_t unchanged_to, bool closes, Instant deadline);
+  RangeAnswer Encode(uint64_t collection, bool changed, uint64_t version) const;
+  RangeAnswer RefuseAtLimit() const;
 
-  const ChangeContext* const context_;
-  const Ended ended_;
-  std::map<CallId, Watch> watches_;
+  std::map<CallId, uint64_t> waiting_;  // It has the collection of each watch that asks its ranges.
 };
 
 }  // namespace rasputin::server

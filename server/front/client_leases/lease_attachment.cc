@@ -3,11 +3,13 @@
 #include "server/front/client_leases/lease_attachment.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kv/client_leases/lease_keys.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
@@ -19,15 +21,6 @@ namespace {
 using storage::v1::ClientLeaseRead;
 using storage::v1::TxnOperation;
 using Branch = google::protobuf::RepeatedPtrField<TxnOperation>;
-
-struct Attaching {
-  std::shared_ptr<storage::v1::Transaction> transaction;
-  std::map<uint64_t, uint64_t> versions;  // The living leases have these versions.
-  size_t unanswered = 0;
-  RangeAnswer failure;
-  bool is_foreign = false;
-  AttachDone done;
-};
 
 void AddHidden(TxnOperation::Kind kind, std::string key, uint64_t version, Branch* branch) {
   TxnOperation* operation = branch->Add();
@@ -67,34 +60,32 @@ bool NamesClientLeases(const storage::v1::Transaction& transaction) {
   return names(transaction.operations()) || names(transaction.otherwise());
 }
 
-void AttachKeys(const ClockReading& now, LeaseRanges* ranges, const Caller* caller,
-                std::shared_ptr<storage::v1::Transaction> transaction, Instant deadline,
-                AttachDone done) {
+Task<AttachAnswer> AttachKeys(LeaseRanges* ranges, const Caller* caller,
+                              storage::v1::Transaction* transaction, Instant deadline) {
   std::map<uint64_t, uint32_t> keys_by_lease;
   for (const Branch* branch : {&transaction->operations(), &transaction->otherwise()}) {
     for (const TxnOperation& operation : *branch) ++keys_by_lease[operation.lease_id()];
   }
   keys_by_lease.erase(0);
-  const auto job = std::make_shared<Attaching>();
-  job->transaction = std::move(transaction);
-  job->unanswered = keys_by_lease.size();
-  job->done = std::move(done);
+  std::vector<ClientLeaseRead> reads;
   for (const auto& [lease_id, keys] : keys_by_lease) {
-    ClientLeaseRead read = LeaseRanges::ReadFor(caller, ClientLeaseRead::KIND_DESCRIBE, lease_id);
-    read.set_attaches(keys);
-    const auto on_answer = [job, ranges, id = lease_id](const ClockReading& when,
-                                                        RangeAnswer answer,
-                                                        const LeaseRanges::Result& result) {
-      if (answer.response.outcome != range::Outcome::kOk) job->failure = std::move(answer);
-      if (result.state() == LeaseRanges::Result::STATE_ALIVE) job->versions[id] = result.version();
-      job->is_foreign |= result.state() == LeaseRanges::Result::STATE_FOREIGN;
-      if (--job->unanswered > 0) return;
-      Extend(*ranges, job->versions, job->transaction->mutable_operations());
-      Extend(*ranges, job->versions, job->transaction->mutable_otherwise());
-      job->done(when, job->failure, job->is_foreign);
-    };
-    ranges->Ask(now, read, deadline, on_answer);
+    reads.push_back(LeaseRanges::ReadFor(caller, ClientLeaseRead::KIND_DESCRIBE, lease_id));
+    reads.back().set_attaches(keys);
   }
+  const auto leases = co_await ranges->AskAll(reads, deadline);
+
+  AttachAnswer answer;
+  std::map<uint64_t, uint64_t> versions;  // The living leases have these versions.
+  for (size_t i = 0; i < leases.size(); ++i) {
+    const AnswerOr<LeaseRanges::Result>& lease = leases[i];
+    if (!lease.ok()) static_cast<RangeAnswer&>(answer) = lease;
+    if (lease->state() == LeaseRanges::Result::STATE_FOREIGN) answer.is_foreign = true;
+    if (lease->state() == LeaseRanges::Result::STATE_ALIVE)
+      versions[reads[i].lease_ids(0)] = lease->version();
+  }
+  Extend(*ranges, versions, transaction->mutable_operations());
+  Extend(*ranges, versions, transaction->mutable_otherwise());
+  co_return answer;
 }
 
 }  // namespace rasputin::server

@@ -6,12 +6,10 @@
 #ifndef RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_ATTACHMENT_H_
 #define RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_ATTACHMENT_H_
 
-#include <functional>
-#include <memory>
-
 #include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/dispatcher.h"
+#include "server/front/tasks/task.h"
 
 namespace rasputin::server {
 
@@ -19,13 +17,14 @@ class LeaseRanges;
 
 bool NamesClientLeases(const storage::v1::Transaction& transaction);
 
-// The transaction must name a lease. It is ready if the outcome is kOk and no lease `is_foreign`,
-// which means that it belongs to another user than `caller`. `caller` is not used after the return.
-using AttachDone =
-    std::function<void(const ClockReading& now, const RangeAnswer& answer, bool is_foreign)>;
-void AttachKeys(const ClockReading& now, LeaseRanges* ranges, const Caller* caller,
-                std::shared_ptr<storage::v1::Transaction> transaction, Instant deadline,
-                AttachDone done);
+struct AttachAnswer : RangeAnswer {
+  bool is_foreign = false;  // A lease belongs to another user than the caller.
+};
+
+// The transaction must name a lease. It is ready if the outcome is kOk and no lease is foreign.
+// `caller` may be null, and is not used after the task has first waited.
+Task<AttachAnswer> AttachKeys(LeaseRanges* ranges, const Caller* caller,
+                              storage::v1::Transaction* transaction, Instant deadline);
 
 }  // namespace rasputin::server
 

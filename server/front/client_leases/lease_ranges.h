@@ -1,30 +1,26 @@
 // Brings the requests about client leases to the ranges of the leases and of their keys.
 //
-// The class finds the collection of the leases, but does not create it (server/front/calls). A
-// callback is called exactly once, perhaps before the function returns. It is not thread-safe.
+// The class finds the collection of the leases, but does not create it (server/front/calls). It is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_RANGES_H_
 #define RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_RANGES_H_
 
+#include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <memory>
 #include <string>
 #include <vector>
 
-#include "client/route/router.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
-#include "server/front/directory/meta_client.h"
+#include "rasputin/type/v1/collection.pb.h"
 #include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class LeaseRanges {
+class LeaseRanges : public FrontPart {
  public:
   using Result = storage::v1::ClientLeaseResult;
-  // `result` is valid if the outcome is kOk.
-  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, Result result)>;
 
   enum class Verdict : uint8_t {
     kFailed,     // Its range has refused, or the deadline has passed.
@@ -43,15 +39,11 @@ class LeaseRanges {
     }
   };
   using Rows = std::vector<Row>;
-  // The rows come back in the same order. `failure` has the outcome kOk unless a row has failed.
-  using RowsDone =
-      std::function<void(const ClockReading& now, const RangeAnswer& failure, Rows rows)>;
 
-  // All pointers must outlive the object.
-  LeaseRanges(MetaClient* meta, Dispatcher* dispatcher, const client::Router* router);
+  using FrontPart::FrontPart;
 
-  // Finds the collection, whose id is 0 if it did not exist at the time of the call.
-  void FindCollection(const ClockReading& now, Instant deadline, MetaClient::CollectionDone done);
+  // Finds the collection, whose id is 0 if it did not exist when the task began.
+  Task<AnswerOr<type::v1::Collection>> FindCollection(Instant deadline);
   // Returns the id that FindCollection has found, or 0. It never changes after that.
   uint64_t collection_id() const { return collection_.id(); }
   // Returns the full key of a key in that collection.
@@ -62,34 +54,30 @@ class LeaseRanges {
                                               storage::v1::ClientLeaseRead::Kind kind,
                                               uint64_t lease_id);
   // Sends such a read. Unless it revokes, it waits while the lease has run out but not yet ended.
-  void Ask(const ClockReading& now, const storage::v1::ClientLeaseRead& read, Instant deadline,
-           Done done);
+  Task<AnswerOr<Result>> Ask(storage::v1::ClientLeaseRead read, Instant deadline);
+  // Sends several such reads side by side, and returns the answers in the same order.
+  Task<std::vector<AnswerOr<Result>>> AskAll(std::vector<storage::v1::ClientLeaseRead> reads,
+                                             Instant deadline);
   // Sends a read to the range of a full key.
-  void Read(const ClockReading& now, std::string full_key, const storage::v1::ClientLeaseRead& read,
-            Instant deadline, Done done);
+  Task<AnswerOr<Result>> Read(std::string full_key, storage::v1::ClientLeaseRead read,
+                              Instant deadline);
   // Sends a grant. It is never repeated, because a late copy would revive a lease that has ended.
-  void Grant(const ClockReading& now, const storage::v1::ClientLeaseGrant& grant, Instant deadline,
-             Done done);
+  Task<AnswerOr<Result>> Grant(storage::v1::ClientLeaseGrant grant, Instant deadline);
 
-  // These two send one request to each range of the rows, and repeat the rows that were locked.
-  void Change(const ClockReading& now, storage::v1::ClientLeaseEnd command, Rows rows,
-              Instant deadline, RowsDone done);
-  void CheckKeys(const ClockReading& now, Rows keys, Instant deadline, RowsDone done);
+  // These two send one request to each range of the rows, and repeat the rows that were locked. The
+  // outcome is kOk unless a row has failed. Even then, all rows come back in the same order.
+  Task<AnswerOr<Rows>> Change(storage::v1::ClientLeaseEnd command, Rows rows, Instant deadline);
+  Task<AnswerOr<Rows>> CheckKeys(Rows keys, Instant deadline);
 
  private:
   struct RowJob;
   using Places = std::vector<size_t>;  // Places in a job's rows, in the order of their keys.
 
-  void Send(const ClockReading& now, RangeCall call, Done done);
-  void Divide(const ClockReading& now, const std::shared_ptr<RowJob>& job, const Places& places);
-  void SendPart(const ClockReading& now, const std::shared_ptr<RowJob>& job, const Places& part);
-  void OnPart(const ClockReading& now, const std::shared_ptr<RowJob>& job, const Places& part,
-              RangeAnswer answer, const Result& result);
+  // Spawns one SendPart for each range of the rows.
+  void Divide(RowJob* job, const Places& places);
+  Task<> SendPart(RowJob* job, Places part);
 
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
-  MetaClient::Collection collection_;
+  type::v1::Collection collection_;
 };
 
 }  // namespace rasputin::server

@@ -6,63 +6,62 @@
 #ifndef RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_REAPER_H_
 #define RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_REAPER_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <set>
 
-#include "client/route/router.h"
-#include "server/front/admission/front_counters.h"
+#include "rasputin/storage/v1/client_lease.pb.h"
 #include "server/front/client_leases/lease_ranges.h"
 #include "server/front/client_leases/lease_sweeper.h"
-#include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class LeaseReaper {
+class LeaseReaper : public FrontPart {
  public:
-  // Each range is asked at least once in `period`. All pointers must outlive the object.
-  LeaseReaper(Duration period, const StorePort* store, Dispatcher* dispatcher,
-              const client::Router* router, LeaseRanges* ranges, LeaseSweeper* sweeper,
-              FrontCounters* counters);
+  LeaseReaper(const FrontContext& context, LeaseRanges* ranges, LeaseSweeper* sweeper);
 
-  // This may be called within the store's turn, for a range of any collection.
-  void OnLeader(RangeId range, StoreId leader);
-  // Looks at the ranges that the store has begun to lead. Returns true if there were any.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return !newly_led_.empty() && !finding_; }
+  void OnLeader(RangeId range, StoreId leader) override;
 
  private:
+  using Ids = LeaseSweeper::Ids;
+
   // Holds leases that wait for one kind of work.
   struct Backlog {
+    // Returns the first `count` waiting leases, or all if there are fewer.
+    Ids BeginJob(size_t count);
+    void EndJob(const Ids& leases);
+
     std::deque<uint64_t> waiting;
     std::set<uint64_t> known;  // These wait or are being worked on.
     int jobs = 0;
   };
 
-  void FindCollection(const ClockReading& now, uint64_t highest_seen);
-  void Poll(const ClockReading& now, RangeId range);
-  // Starts the work that a listing asks for, and arranges the next listing.
-  void OnDue(const ClockReading& now, RangeId range, const LeaseRanges::Result& due);
+  // Finds out which of the ranges that the store begins to lead hold client leases.
+  Task<> WatchLeaderships();
+  // Polls the newly led ranges of leases, and forgets those of other collections. Returns the
+  // highest collection id for which that is still open, or 0.
+  uint64_t SortNewlyLed(uint64_t searched_to);
+  // Asks the range for due leases again and again, for as long as this store leads it.
+  Task<> Poll(RangeId range);
+  Task<> End(storage::v1::ClientLeaseLeadership leadership, Ids leases);
   // `has_time` says that the event loop has just run a timer punctually.
-  void StartJobs(const ClockReading& now, bool has_time = false);
+  void StartJobs(bool has_time = false);
+  Task<> StartJobsAfterPause();
+  Task<> Sweep(Ids leases);
+  Task<> Prune(Ids leases);
 
-  const Duration period_;
-  const StorePort* const store_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
+  const Duration period_;  // Each range is asked at least once in this time.
   LeaseRanges* const ranges_;
   LeaseSweeper* const sweeper_;
-  FrontCounters* const counters_;
 
   std::set<RangeId> newly_led_;
-  bool finding_ = false;
-  // If the collection of the leases has an id up to this one, it has been found.
-  uint64_t searched_to_;
-  std::map<RangeId, uint64_t> polled_;  // The value is the number of leases in the range.
-  size_t ending_ = 0;                   // So many leases are named by ends without an answer.
-  bool pausing_ = false;                // A timer will try to start another sweep.
+  Condition began_to_lead_{scheduler_};
+  std::set<RangeId> polled_;
+  size_t ending_ = 0;     // So many leases are named by ends without an answer.
+  bool pausing_ = false;  // StartJobsAfterPause is under way.
   Backlog to_sweep_;
   Backlog to_prune_;
 };

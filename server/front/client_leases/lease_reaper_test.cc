@@ -93,7 +93,7 @@ class Reaper : public testing::Test {
   uint64_t Grant(uint64_t ttl_ms) {
     lease::v1::GrantRequest request;
     request.set_ttl_ms(ttl_ms);
-    const FakeCall call = cluster_.Call(1, Method::kGrantClientLease, request);
+    const FakeCall call = cluster_.Call(1, Rpc::kLeaseGrant, request);
     EXPECT_TRUE(call.ok()) << call.result->message;
     return call.Body<lease::v1::GrantResponse>().lease_id();
   }
@@ -181,16 +181,16 @@ TEST_F(Reaper, RenewalsPassAQueueThatRefusesOtherRequests) {
   cluster_.stores_that_hold.insert(1);
   std::deque<FakeCall> crowd(FairOptions().range_requests_max);
   for (FakeCall& call : crowd)
-    cluster_.Start(1, Method::kGetClientLease, request.SerializeAsString(), &call);
+    cluster_.Start(1, Rpc::kLeaseGet, request.SerializeAsString(), &call);
   cluster_.Settle();
   const auto refused = [&] {
     return cluster_.front(1).counters().refused[static_cast<size_t>(FairLimit::kRangeRequests)];
   };
   FakeCall renewal;
-  cluster_.Start(1, Method::kKeepClientLeaseAlive, request.SerializeAsString(), &renewal);
+  cluster_.Start(1, Rpc::kLeaseKeepAlive, request.SerializeAsString(), &renewal);
   cluster_.Settle();
   EXPECT_EQ(refused(), 0u);
-  cluster_.Start(1, Method::kGetClientLease, request.SerializeAsString(), &crowd.emplace_back());
+  cluster_.Start(1, Rpc::kLeaseGet, request.SerializeAsString(), &crowd.emplace_back());
   cluster_.Settle();
   EXPECT_EQ(refused(), 1u);
   cluster_.Release(1);
@@ -221,8 +221,7 @@ TEST_F(Reaper, AnUnavailableRangeKeepsOnlyItsOwnLeaseAndRevokeSaysSo) {
   Attach(revoke.lease_id(), "z");
   Attach(Grant(1000), "a");
   Pass(seconds(6));
-  EXPECT_EQ(cluster_.Call(2, Method::kRevokeClientLease, revoke).result->code,
-            absl::StatusCode::kUnknown);
+  EXPECT_EQ(cluster_.Call(2, Rpc::kLeaseRevoke, revoke).result->code, absl::StatusCode::kUnknown);
   EXPECT_EQ(CountRows(kKeys), 1);
   EXPECT_EQ(CountRows(kLeases), 2);
   cluster_.SetLeader(900, 3);
@@ -234,10 +233,10 @@ TEST_F(Reaper, KeepAliveLogsNothingAndWaitsForAnEndThatIsUnderWay) {
   lease::v1::KeepAliveRequest request;
   request.set_lease_id(Grant(1000));
   refuses_ = [] { return true; };
-  EXPECT_TRUE(cluster_.Call(2, Method::kKeepClientLeaseAlive, request).ok());
+  EXPECT_TRUE(cluster_.Call(2, Rpc::kLeaseKeepAlive, request).ok());
   Pass(seconds(2));
   FakeCall call;
-  cluster_.Start(2, Method::kKeepClientLeaseAlive, request.SerializeAsString(), &call);
+  cluster_.Start(2, Rpc::kLeaseKeepAlive, request.SerializeAsString(), &call);
   Pass(seconds(1));
   EXPECT_FALSE(call.result.has_value());
   refuses_ = [] { return false; };
@@ -258,7 +257,7 @@ TEST_F(Reaper, GrantsStopWhenAllRangesTogetherHoldTooManyLeases) {
   };
   lease::v1::GrantRequest request;
   request.set_ttl_ms(1000);
-  const CallResult result = *cluster_.Call(2, Method::kGrantClientLease, request).result;
+  const CallResult result = *cluster_.Call(2, Rpc::kLeaseGrant, request).result;
   EXPECT_EQ(result.code, absl::StatusCode::kResourceExhausted);
   EXPECT_NE(result.message.find("has 2000001 client leases"), std::string::npos) << result.message;
 }

@@ -8,52 +8,59 @@
 #define RASPUTIN_SERVER_FRONT_CLIENT_LEASES_LEASE_SWEEPER_H_
 
 #include <cstdint>
-#include <functional>
-#include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "server/front/admission/front_counters.h"
+#include "rasputin/storage/v1/client_lease.pb.h"
 #include "server/front/client_leases/lease_ranges.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class LeaseSweeper {
+class LeaseSweeper : public FrontPart {
  public:
   using Ids = std::vector<uint64_t>;
-  // Both pointers must outlive the object, and `ranges` must have found the collection.
-  LeaseSweeper(LeaseRanges* ranges, FrontCounters* counters);
+  struct Page {
+    LeaseRanges::Rows keys;  // The users' keys, with the versions of their attachments.
+    std::string resume_key;  // It is empty after the last page.
+  };
 
-  // Ends leases that have run out under `leadership`. `done` gets those that it has surely ended.
-  void End(const ClockReading& now, const storage::v1::ClientLeaseLeadership& leadership,
-           const Ids& leases, std::function<void(const ClockReading& now, const Ids& ended)> done);
-  // Deletes the keys of leases that have ended, and then their rows. A lease that meets a failure
-  // keeps its row, and does not keep the others from finishing. `leases` must not be empty.
-  void Sweep(const ClockReading& now, Ids leases,
-             std::function<void(const ClockReading& now, bool complete)> done);
+  // `ranges` must have found the collection before any method is called.
+  LeaseSweeper(const FrontContext& context, LeaseRanges* ranges)
+      : FrontPart(context), ranges_(ranges) {}
+
+  // Ends leases that have run out under `leadership`. Returns those that it has surely ended.
+  Task<Ids> End(storage::v1::ClientLeaseLeadership leadership, Ids leases);
+  // Deletes the keys of leases that have ended, and then their rows, also if the caller is
+  // cancelled. A lease that meets a failure keeps its row, and does not keep the others from
+  // finishing. The result is false then. `leases` must not be empty.
+  Task<bool> Sweep(Ids leases);
   // Removes the attachments of a living lease whose keys no longer name it.
-  void Prune(const ClockReading& now, uint64_t lease_id,
-             std::function<void(const ClockReading& now, bool complete)> done);
+  Task<> Prune(uint64_t lease_id);
 
-  // Reads a page of the attachments of ascending leases, from the key `start` on. `keys` has the
-  // users' keys with the versions of their attachments. After the last page, `resume_key` is empty.
-  using PageDone = std::function<void(const ClockReading& now, const RangeAnswer& answer,
-                                      LeaseRanges::Rows keys, const std::string& resume_key)>;
-  void ReadPage(const ClockReading& now, const Ids& leases, const std::string& start,
-                Instant deadline, PageDone done);
+  // Reads a page of the attachments of ascending leases, from the key `start` on.
+  Task<AnswerOr<Page>> ReadPage(Ids leases, std::string start, Instant deadline);
 
  private:
-  struct Walk;
+  struct Walk {
+    void NoteFailures(const LeaseRanges::Rows& rows);
 
-  void NextPage(const ClockReading& now, const std::shared_ptr<Walk>& walk);
-  void VisitKeys(const ClockReading& now, const std::shared_ptr<Walk>& walk,
-                 LeaseRanges::Rows keys);
-  void RemoveAttachments(const ClockReading& now, const std::shared_ptr<Walk>& walk,
-                         const LeaseRanges::Rows& keys);
-  void Finish(const ClockReading& now, const std::shared_ptr<Walk>& walk);
+    bool prunes = false;  // The keys are only checked, and not deleted.
+    std::set<uint64_t> unfinished;
+    uint64_t keys_kept = 0;
+  };
+
+  Task<bool> RemoveKeysAndRows(Ids leases);
+  // Goes through all attachments of ascending leases.
+  Task<> VisitPages(Walk* walk, Ids leases);
+  // Deletes or checks the keys, and removes the attachments of those that no longer name a lease.
+  Task<> VisitKeys(Walk* walk, LeaseRanges::Rows keys);
+  Task<AnswerOr<LeaseRanges::Rows>> TakeStep(storage::v1::ClientLeaseEnd::Step step,
+                                             LeaseRanges::Rows rows);
+  LeaseRanges::Rows RowsOf(const Ids& leases) const;
 
   LeaseRanges* const ranges_;
-  FrontCounters* const counters_;
 };
 
 }  // namespace rasputin::server

@@ -2,9 +2,7 @@
 
 #include "server/front/directory/admin_check.h"
 
-#include <memory>
 #include <utility>
-#include <vector>
 
 #include "client/identity/identity.h"
 #include "client/identity/token.h"
@@ -13,6 +11,7 @@
 namespace rasputin::server {
 namespace {
 
+using range::AccessKey;
 using range::AccessKind;
 using storage::v1::AccessEntry;
 
@@ -22,89 +21,48 @@ std::string JustBefore(std::string key) {
   return key + '\x7f';
 }
 
-class AdminCheck : public std::enable_shared_from_this<AdminCheck> {
- public:
-  AdminCheck(Administrator who, Instant deadline, MetaClient* meta, Dispatcher::Done done)
-      : who_(std::move(who)),
-        by_token_(client::IsTokenId(who_.credential_id)),
-        deadline_(deadline),
-        meta_(meta),
-        done_(std::move(done)) {}
+// The entry has no record if it does not exist.
+Task<AnswerOr<AccessEntry>> ReadAccessEntry(MetaClient* meta, std::string key, Instant deadline) {
+  storage::v1::MetaQuery query;
+  query.mutable_access()->mutable_list()->set_after_key(JustBefore(key));
+  query.set_limit(1);
+  const auto result = co_await meta->Query(std::move(query), deadline);
+  if (!result.ok()) co_return result;
+  const auto& entries = result->access().entries();
+  if (entries.empty() || entries[0].key() != key) co_return AccessEntry();
+  co_return entries[0];
+}
 
-  void Start(const ClockReading& now) {
-    Read(now, by_token_ ? AccessKind::kToken : AccessKind::kRefused, who_.credential_id,
-         &AdminCheck::OnCredential);
-  }
-
- private:
-  using Step = void (AdminCheck::*)(const ClockReading&, const AccessEntry&);
-
-  // Calls `next` with the entry, which has no record if it does not exist.
-  void Read(const ClockReading& now, AccessKind kind, const std::string& name, Step next) {
-    const std::string key = range::AccessKey(kind, name);
-    storage::v1::MetaQuery query;
-    query.mutable_access()->mutable_list()->set_after_key(JustBefore(key));
-    query.set_limit(1);
-    meta_->Query(
-        now, query, deadline_,
-        [self = shared_from_this(), key, next](const ClockReading& when, const RangeAnswer& answer,
-                                               const storage::v1::MetaQueryResult& result) {
-          if (answer.response.outcome != range::Outcome::kOk) {
-            return self->done_(when, answer);
-          }
-          const auto& entries = result.access().entries();
-          const bool found = !entries.empty() && entries[0].key() == key;
-          ((*self).*next)(when, found ? entries[0] : AccessEntry::default_instance());
-        });
-  }
-
-  void OnCredential(const ClockReading& now, const AccessEntry& entry) {
-    if (by_token_ ? !entry.has_token() : entry.has_refused()) return Refuse(now);
-    if (who_.user == client::kRootUser) return done_(now, RangeAnswer());
-    Read(now, AccessKind::kUser, who_.user, &AdminCheck::OnUser);
-  }
-
-  void OnUser(const ClockReading& now, const AccessEntry& entry) {
-    const auto& roles = entry.user().user().roles();
-    unread_roles_.assign(roles.begin(), roles.end());
-    ReadNextRole(now);
-  }
-
-  void ReadNextRole(const ClockReading& now) {
-    if (unread_roles_.empty()) return Refuse(now);
-    Read(now, AccessKind::kRole, unread_roles_.back(), &AdminCheck::OnRole);
-  }
-
-  void OnRole(const ClockReading& now, const AccessEntry& entry) {
-    for (const type::v1::Grant& grant : entry.role().grants()) {
-      if (grant.action() == type::v1::ACTION_ADMIN) return done_(now, RangeAnswer());
-    }
-    unread_roles_.pop_back();
-    ReadNextRole(now);
-  }
-
-  void Refuse(const ClockReading& now) const {
-    RangeAnswer answer;
-    answer.response.outcome = range::Outcome::kFailedPrecondition;
-    answer.response.message =
-        "the credential of this call or its right admin was revoked, so nothing was changed; ask "
-        "an administrator";
-    done_(now, std::move(answer));
-  }
-
-  const Administrator who_;
-  const bool by_token_;
-  const Instant deadline_;
-  MetaClient* const meta_;
-  const Dispatcher::Done done_;
-  std::vector<std::string> unread_roles_;
-};
+RangeAnswer RefuseRevoked() {
+  return RefusedAnswer(
+      range::Outcome::kFailedPrecondition,
+      "the credential of this call or its right admin was revoked, so nothing was changed; ask "
+      "an administrator");
+}
 
 }  // namespace
 
-void CheckAdministrator(const ClockReading& now, const Administrator& who, Instant deadline,
-                        MetaClient* meta, Dispatcher::Done done) {
-  std::make_shared<AdminCheck>(who, deadline, meta, std::move(done))->Start(now);
+Task<RangeAnswer> CheckAdministrator(Administrator who, Instant deadline, MetaClient* meta) {
+  const bool by_token = client::IsTokenId(who.credential_id);
+  const AccessKind kind = by_token ? AccessKind::kToken : AccessKind::kRefused;
+  const auto credential =
+      co_await ReadAccessEntry(meta, AccessKey(kind, who.credential_id), deadline);
+  if (!credential.ok()) co_return credential;
+  if (by_token ? !credential->has_token() : credential->has_refused()) co_return RefuseRevoked();
+  if (who.user == client::kRootUser) co_return RangeAnswer();
+
+  const auto user =
+      co_await ReadAccessEntry(meta, AccessKey(AccessKind::kUser, who.user), deadline);
+  if (!user.ok()) co_return user;
+  const auto& roles = user->user().user().roles();
+  for (auto name = roles.rbegin(); name != roles.rend(); ++name) {
+    const auto role = co_await ReadAccessEntry(meta, AccessKey(AccessKind::kRole, *name), deadline);
+    if (!role.ok()) co_return role;
+    for (const type::v1::Grant& grant : role->role().grants()) {
+      if (grant.action() == type::v1::ACTION_ADMIN) co_return RangeAnswer();
+    }
+  }
+  co_return RefuseRevoked();
 }
 
 }  // namespace rasputin::server

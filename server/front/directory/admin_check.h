@@ -20,9 +20,8 @@ struct Administrator {
 };
 
 // Answers with kOk, with kFailedPrecondition if the credential or the right is gone, or with the
-// outcome of a failed read. It sees every change that was committed before this call.
-void CheckAdministrator(const ClockReading& now, const Administrator& who, Instant deadline,
-                        MetaClient* meta, Dispatcher::Done done);
+// outcome of a failed read. It sees every change that was committed before the task began.
+Task<RangeAnswer> CheckAdministrator(Administrator who, Instant deadline, MetaClient* meta);
 
 }  // namespace rasputin::server
 

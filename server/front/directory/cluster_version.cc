@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/types/formats.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
@@ -21,43 +22,34 @@ constexpr uint64_t kManifestRoomBytes = 1 << 20;
 
 }  // namespace
 
-ClusterVersion::ClusterVersion(const FrontOptions* options, const FrontPorts& ports,
-                               MetaClient* meta)
-    : options_(options), ports_(ports), meta_(meta), in_force_(Recorded().in_force) {}
+ClusterVersion::ClusterVersion(const FrontContext& context, VersionPort* versions)
+    : FrontPart(context), versions_(versions), in_force_(Recorded().in_force) {}
 
 RecordedVersions ClusterVersion::Recorded() const {
-  if (ports_.versions != nullptr) return ports_.versions->recorded();
-  const storage::v1::StoreManifest& manifest = ports_.store->manifest();
+  if (versions_ != nullptr) return versions_->recorded();
+  const storage::v1::StoreManifest& manifest = store_->manifest();
   return {VersionOrFirst(manifest.format()), VersionOrFirst(manifest.cluster_version()), ""};
 }
 
-void ClusterVersion::Require(const ClockReading& now, uint32_t version, Instant deadline,
-                             Dispatcher::Done done) {
-  if (version <= in_force_) return done(now, RangeAnswer());
-  Read(now, deadline,
-       [version, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
-                                         uint32_t found) {
-         if (answer.response.outcome == Outcome::kOk && found < version) {
-           answer.response.outcome = Outcome::kFailedPrecondition;
-           answer.response.message = absl::StrCat(
-               "this needs cluster version ", version, ", and the cluster has version ", found,
-               ": upgrade all nodes, then run `rasputin cluster upgrade --finish`");
-         }
-         done(when, std::move(answer));
-       });
+Task<RangeAnswer> ClusterVersion::Require(uint32_t version, Instant deadline) {
+  if (version <= in_force_) co_return RangeAnswer();
+  const AnswerOr<uint32_t> found = co_await Read(deadline);
+  if (!found.ok() || *found >= version) co_return found;
+  co_return RefusedAnswer(
+      Outcome::kFailedPrecondition,
+      absl::StrCat("this needs cluster version ", version, ", and the cluster has version ", *found,
+                   ": upgrade all nodes, then run `rasputin cluster upgrade --finish`"));
 }
 
-void ClusterVersion::Read(const ClockReading& now, Instant deadline, ReadDone done) {
+Task<AnswerOr<uint32_t>> ClusterVersion::Read(Instant deadline) {
   storage::v1::MetaQuery query;
   query.set_stores(true);
   query.set_limit(1);
-  meta_->Query(now, query, deadline,
-               [this, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
-                                              const storage::v1::MetaQueryResult& result) {
-                 const uint32_t version = VersionOrFirst(result.cluster_version());
-                 if (answer.response.outcome == Outcome::kOk) Record(version, version);
-                 done(when, std::move(answer), version);
-               });
+  const auto result = co_await meta_->Query(std::move(query), deadline);
+  if (!result.ok()) co_return result;
+  const uint32_t version = VersionOrFirst(result->cluster_version());
+  Record(version, version);
+  co_return version;
 }
 
 void ClusterVersion::Record(uint32_t prepared, uint32_t in_force) {
@@ -65,7 +57,7 @@ void ClusterVersion::Record(uint32_t prepared, uint32_t in_force) {
   in_force_ = std::max(in_force_, in_force);
   const RecordedVersions recorded = Recorded();
   if (prepared <= recorded.prepared && in_force <= recorded.in_force) return;
-  if (ports_.versions != nullptr) ports_.versions->Record(prepared, in_force);
+  if (versions_ != nullptr) versions_->Record(prepared, in_force);
 }
 
 void ClusterVersion::Save(const admin::v1::StoreVersion& wanted) {
@@ -95,10 +87,10 @@ bool ClusterVersion::Holds() const {
 
 void ClusterVersion::Hold(uint32_t version) {
   // A late request must not replace the hold of a later version by a void one.
-  if (ports_.versions == nullptr || (version != 0 && version < Recorded().prepared)) return;
+  if (versions_ == nullptr || (version != 0 && version < Recorded().prepared)) return;
   const bool unchanged = version == hold_begun_at_ && version == Recorded().held_at;
   hold_begun_at_ = version;
-  if (!unchanged) ports_.versions->Hold(version);
+  if (!unchanged) versions_->Hold(version);
 }
 
 admin::v1::StoreVersion ClusterVersion::Describe(const ClockReading& now) const {

@@ -8,33 +8,25 @@
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 
 #include "rasputin/admin/v1/admin.pb.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class ClusterVersion {
+class ClusterVersion : public FrontPart {
  public:
-  // `version` is valid if the outcome is kOk.
-  using ReadDone =
-      std::function<void(const ClockReading& now, RangeAnswer answer, uint32_t version)>;
-
-  // All pointers must outlive the object.
-  ClusterVersion(const FrontOptions* options, const FrontPorts& ports, MetaClient* meta);
+  // `versions` may be null.
+  ClusterVersion(const FrontContext& context, VersionPort* versions);
 
   // Returns the highest version that this store has seen in force; see range/types/formats.h.
   uint32_t in_force() const { return in_force_; }
   // Answers with kOk if `version` is in force, and at once if that is known here. Otherwise the
   // outcome is kFailedPrecondition with advice for the user, or that of a failed read.
-  void Require(const ClockReading& now, uint32_t version, Instant deadline, Dispatcher::Done done);
+  Task<RangeAnswer> Require(uint32_t version, Instant deadline);
   // Reads the version from the meta range, whatever program leads it.
-  void Read(const ClockReading& now, Instant deadline, ReadDone done);
+  Task<AnswerOr<uint32_t>> Read(Instant deadline);
 
   // Begins to write both versions into the manifest, unless this program does not know them.
   void Record(uint32_t prepared, uint32_t in_force);
@@ -56,9 +48,7 @@ class ClusterVersion {
   bool Holds() const;
   void Hold(uint32_t version);
 
-  const FrontOptions* const options_;
-  const FrontPorts ports_;
-  MetaClient* const meta_;
+  VersionPort* const versions_;
   uint32_t in_force_;
   std::optional<Instant> started_;
   bool told_of_hold_ = false;

@@ -8,35 +8,35 @@
 #include <optional>
 #include <utility>
 
-namespace rasputin::server {
+#include "server/front/directory/meta_client.h"
 
-using range::Outcome;
+namespace rasputin::server {
 
 namespace {
 
-constexpr size_t kRangesPerWrite = 100;
+constexpr int kRangesPerWrite = 100;
 constexpr Duration kWriteDuration = std::chrono::seconds(10);
 constexpr Duration kPauseAfterFailure = std::chrono::milliseconds(500);
 
 }  // namespace
 
-DescriptorPublisher::DescriptorPublisher(StorePort* store, MetaClient* meta, Dispatcher* dispatcher)
-    : store_(store), meta_(meta), dispatcher_(dispatcher) {}
+DescriptorPublisher::DescriptorPublisher(const FrontContext& context) : FrontPart(context) {
+  tasks_.Spawn(Publish());
+}
 
-void DescriptorPublisher::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) {
+void DescriptorPublisher::OnDescriptor(const range::RangeDescriptor& descriptor, bool /*leads*/) {
   local_[descriptor.range_id()].current = descriptor.generation();
-  if (leads) OnLeader(RangeId(descriptor.range_id()), dispatcher_->self());
 }
 
 void DescriptorPublisher::OnLeader(RangeId range, StoreId leader) {
   const auto it = local_.find(range.value());
   if (it == local_.end()) return;
-  if (leader != dispatcher_->self()) {
+  if (leader != self_) {
     pending_.erase(range.value());
-    return;
+  } else if (it->second.published < it->second.current) {
+    pending_.insert(range.value());
+    pending_grew_.NotifyAll();
   }
-  if (it->second.published >= it->second.current) return;
-  pending_.insert(range.value());
 }
 
 // A removed replica needs no publishing. Either its range was absorbed, or it has a leader
@@ -44,53 +44,49 @@ void DescriptorPublisher::OnLeader(RangeId range, StoreId leader) {
 void DescriptorPublisher::OnRemoved(RangeId range) {
   local_.erase(range.value());
   pending_.erase(range.value());
-  removed_.push_back(range);
+  tasks_.Spawn(NoteIfAbsorbed(range));
 }
 
-bool DescriptorPublisher::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  // The next split must use an id above those of absorbed ranges; see MetaClient::AllocateRangeId.
-  for (const RangeId range : std::exchange(removed_, {})) {
-    if (store_->FindAbsorbed(range).has_value()) meta_->OnAbsorbed(range);
+// The next split must use an id above those of absorbed ranges; see MetaClient::AllocateRangeId.
+// This is a task, so that it asks the store only after the store's turn.
+Task<> DescriptorPublisher::NoteIfAbsorbed(RangeId range) {
+  if (store_->FindAbsorbed(range).has_value()) meta_->OnAbsorbed(range);
+  co_return;
+}
+
+Task<> DescriptorPublisher::Publish() {
+  while (true) {
+    while (pending_.empty()) co_await pending_grew_.Wait();
+    const storage::v1::MetaCommand write = NextWrite();
+    if (write.put_ranges().ranges().empty()) continue;
+    const auto written =
+        co_await meta_->Command(write, /*repeatable=*/true, now().boot + kWriteDuration);
+    if (!written.ok()) {
+      co_await Sleep(kPauseAfterFailure);
+      continue;
+    }
+    for (const range::RangeDescriptor& range : write.put_ranges().ranges()) {
+      const auto it = local_.find(range.range_id());
+      if (it == local_.end()) continue;  // The replica was removed meanwhile.
+      it->second.published = range.generation();
+      if (range.generation() >= it->second.current) pending_.erase(range.range_id());
+    }
   }
-  if (pending_.empty() || busy_) return true;
+}
+
+storage::v1::MetaCommand DescriptorPublisher::NextWrite() {
   storage::v1::MetaCommand command;
-  std::map<uint64_t, uint64_t> generations;
-  for (auto it = pending_.begin(); it != pending_.end() && generations.size() < kRangesPerWrite;) {
-    const uint64_t id = *it;
-    std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(id));
+  auto* ranges = command.mutable_put_ranges()->mutable_ranges();
+  for (auto it = pending_.begin(); it != pending_.end() && ranges->size() < kRangesPerWrite;) {
+    std::optional<ReplicaSummary> replica = store_->FindReplica(now(), RangeId(*it));
     if (!replica.has_value()) {  // The replica was removed in this turn.
       it = pending_.erase(it);
       continue;
     }
-    generations[id] = replica->descriptor.generation();
-    *command.mutable_put_ranges()->add_ranges() = std::move(replica->descriptor);
+    ranges->Add(std::move(replica->descriptor));
     ++it;
   }
-  if (generations.empty()) return true;
-  busy_ = true;
-  meta_->Command(now, command, /*repeatable=*/true, now.boot + kWriteDuration,
-                 [this, generations = std::move(generations)](
-                     const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-                   OnWritten(when, generations, answer.response.outcome == Outcome::kOk);
-                 });
-  return true;
-}
-
-void DescriptorPublisher::OnWritten(const ClockReading& now,
-                                    const std::map<uint64_t, uint64_t>& generations,
-                                    bool succeeded) {
-  if (!succeeded) {
-    dispatcher_->After(now, kPauseAfterFailure, [this](const ClockReading&) { busy_ = false; });
-    return;
-  }
-  busy_ = false;
-  for (const auto& [id, generation] : generations) {
-    const auto it = local_.find(id);
-    if (it == local_.end()) continue;  // The replica was removed meanwhile.
-    it->second.published = generation;
-    if (generation >= it->second.current) pending_.erase(id);
-  }
+  return command;
 }
 
 }  // namespace rasputin::server

@@ -6,11 +6,14 @@
 #include "server/front/directory/directory_follower.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <utility>
 
-namespace rasputin::server {
+#include "api/base/random/splitmix64.h"
+#include "server/front/directory/meta_client.h"
 
-using range::Outcome;
+namespace rasputin::server {
 
 namespace {
 
@@ -20,126 +23,83 @@ constexpr int kPeriodsMax = 4;
 
 // Adds up to a tenth, so that nodes that started together do not keep reading at the same time.
 Duration WithJitter(Duration wait, uint64_t seed) {
-  seed = (seed + 0x9e3779b97f4a7c15) * 0xbf58476d1ce4e5b9;
-  seed = (seed ^ (seed >> 31)) * 0x94d049bb133111eb;
-  return wait + Duration(wait.count() / 10 * static_cast<int64_t>((seed >> 40) % 1000) / 1000);
+  return wait +
+         Duration(wait.count() / 10 * static_cast<int64_t>(api::SplitMix64(seed) % 1000) / 1000);
 }
 
 }  // namespace
 
-DirectoryFollower::DirectoryFollower(const FrontOptions& options, MetaClient* meta,
-                                     Dispatcher* dispatcher, client::Router* router,
-                                     const FrontCounters* counters)
-    : period_(options.directory_period),
-      seed_(options.seed),
-      serves_keyspaces_(options.on_keyspaces != nullptr),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      router_(router),
-      counters_(counters),
-      copy_([router](uint64_t range_id) { return router->Leader(range_id); }),
-      due_(period_ > Duration::zero()),
-      wait_(period_) {}
-
-bool DirectoryFollower::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  Read(now);
-  return true;
+DirectoryFollower::DirectoryFollower(const FrontContext& context)
+    : FrontPart(context), copy_([this](uint64_t range_id) { return router_->Leader(range_id); }) {
+  if (options_->directory_period > Duration::zero()) tasks_.Spawn(Follow());
 }
 
-void DirectoryFollower::Read(const ClockReading& now) {
-  due_ = false;
-  busy_ = true;
-  ++reads_;
-  storage::v1::MetaQuery query;
-  query.set_changes_after(feed_position_);
-  query.set_limit(kRowsPerRead);
-  meta_->Query(
-      now, query, now.boot + kReadDuration,
-      [this](const ClockReading& when, RangeAnswer answer, storage::v1::MetaQueryResult result) {
-        OnRead(when, answer.response.outcome == Outcome::kOk, result);
-      });
-}
-
-void DirectoryFollower::OnRead(const ClockReading& now, bool succeeded,
-                               const storage::v1::MetaQueryResult& result) {
-  if (!succeeded) return ScheduleRead(now, false);
-  const bool changed = result.last_change() != feed_position_;
-  feed_position_ = result.last_change();
-  if (result.everything()) {
-    reloaded_.clear();
-    CollectRanges(result);
-    const std::string next = MetaClient::NextKey(result);
-    return next.empty() ? ReadStores(now) : ReadRangesFrom(now, next);
-  }
-  for (const uint64_t id : result.gone_range_ids()) router_->Forget(id);
-  copy_.Apply(result);
-  if (result.more()) return Read(now);
-  ScheduleRead(now, changed);
-}
-
-void DirectoryFollower::ReadRangesFrom(const ClockReading& now, const std::string& from) {
-  MetaClient::RangeWalk walk;
-  walk.from = from;
-  walk.read_duration = kReadDuration;
-  walk.page = [this](const ClockReading&, const storage::v1::MetaQueryResult& page) {
-    CollectRanges(page);
-    return true;
-  };
-  walk.done = [this](const ClockReading& when, const RangeAnswer& answer) {
-    if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
-    ReadStores(when);
-  };
-  meta_->WalkRanges(now, std::move(walk));
-}
-
-void DirectoryFollower::CollectRanges(const storage::v1::MetaQueryResult& page) {
-  for (const auto& range : page.ranges()) {
-    type::v1::RangeDescriptor& known = reloaded_[range.range_id()];
-    if (known.generation() <= range.generation()) known = range;
+Task<> DirectoryFollower::Follow() {
+  const Duration period = options_->directory_period;
+  const bool serves_keyspaces = options_->on_keyspaces != nullptr;
+  Duration wait = period;
+  uint64_t stale_routes_seen = 0;
+  while (true) {
+    const bool changed = co_await CatchUp();
+    has_tried_ = true;
+    const bool stale = counters_->stale_routes != stale_routes_seen;
+    stale_routes_seen = counters_->stale_routes;
+    const bool wanted = changed || serves_keyspaces || subscribers_ > 0 || stale;
+    wait = wanted ? period : std::min(wait * 2, period * kPeriodsMax);
+    co_await due_.Wait(now().boot + WithJitter(wait, options_->seed ^ reads_));
   }
 }
 
-void DirectoryFollower::ReadStores(const ClockReading& now) {
-  meta_->ReadStores(now, now.boot + kReadDuration,
-                    [this](const ClockReading& when, const RangeAnswer& answer,
-                           const std::vector<type::v1::StoreDescriptor>& stores) {
-                      if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
-                      copy_.Replace(std::exchange(reloaded_, {}), stores);
-                      ReadCollections(when);
-                    });
+Task<bool> DirectoryFollower::CatchUp() {
+  while (true) {
+    due_.Lower();
+    ++reads_;
+    storage::v1::MetaQuery query;
+    query.set_changes_after(feed_position_);
+    query.set_limit(kRowsPerRead);
+    auto result = co_await meta_->Query(std::move(query), now().boot + kReadDuration);
+    if (!result.ok()) co_return false;
+    const uint64_t last_change = result->last_change();
+    if (result->everything()) {
+      const bool reloaded = co_await Reload(std::move(*result));
+      // After a partial reload, the next read starts from the beginning.
+      feed_position_ = reloaded ? last_change : 0;
+      co_return reloaded;
+    }
+    const bool changed = last_change != feed_position_;
+    feed_position_ = last_change;
+    for (const uint64_t id : result->gone_range_ids()) router_->Forget(id);
+    copy_.Apply(*result);
+    if (!result->more()) co_return changed;
+  }
 }
 
-// The missed changes may include a dropped collection, so the router's collections are replaced.
-// One that is not listed is looked up by name when a client asks for it.
-void DirectoryFollower::ReadCollections(const ClockReading& now) {
-  meta_->ReadCollections(now, now.boot + kReadDuration,
-                         [this](const ClockReading& when, const RangeAnswer& answer,
-                                const std::vector<type::v1::Collection>& collections) {
-                           if (answer.response.outcome != Outcome::kOk) return AbortReload(when);
-                           router_->ForgetCollections();
-                           storage::v1::MetaQueryResult all;
-                           *all.mutable_collections() = {collections.begin(), collections.end()};
-                           meta_->Learn(all);
-                           ScheduleRead(when, true);
-                         });
-}
+Task<bool> DirectoryFollower::Reload(storage::v1::MetaQueryResult page) {
+  DirectoryCopy::Ranges ranges;
+  while (true) {
+    for (const auto& range : page.ranges()) {
+      type::v1::RangeDescriptor& known = ranges[range.range_id()];
+      if (known.generation() <= range.generation()) known = range;
+    }
+    const std::optional<std::string> from = MetaClient::NextKey(page);
+    if (!from.has_value()) break;
+    auto next = co_await meta_->ReadRanges(*from, now().boot + kReadDuration);
+    if (!next.ok()) co_return false;
+    page = std::move(*next);
+  }
+  const auto stores = co_await meta_->ReadStores(now().boot + kReadDuration);
+  if (!stores.ok()) co_return false;
+  copy_.Replace(std::exchange(ranges, {}), *stores);
 
-void DirectoryFollower::AbortReload(const ClockReading& now) {
-  feed_position_ = 0;
-  ScheduleRead(now, false);
-}
-
-void DirectoryFollower::ScheduleRead(const ClockReading& now, bool changed) {
-  busy_ = false;
-  has_tried_ = true;
-  const uint64_t stale = counters_->stale_routes;
-  const bool wanted =
-      changed || serves_keyspaces_ || subscribers_ > 0 || stale != stale_routes_seen_;
-  stale_routes_seen_ = stale;
-  wait_ = wanted ? period_ : std::min(wait_ * 2, period_ * kPeriodsMax);
-  dispatcher_->After(now, WithJitter(wait_, seed_ ^ reads_),
-                     [this, reads = reads_](const ClockReading&) { due_ |= reads == reads_; });
+  // The missed changes may include a dropped collection, so the router's collections are replaced.
+  // One that is not listed is looked up by name when a client asks for it.
+  const auto collections = co_await meta_->ReadCollections(now().boot + kReadDuration);
+  if (!collections.ok()) co_return false;
+  router_->ForgetCollections();
+  storage::v1::MetaQueryResult all;
+  all.mutable_collections()->Add(collections->begin(), collections->end());
+  meta_->Learn(all);
+  co_return true;
 }
 
 }  // namespace rasputin::server

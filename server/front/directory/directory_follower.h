@@ -13,57 +13,36 @@
 #include <cstdint>
 
 #include "server/front/directory/directory_copy.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class DirectoryFollower {
+class DirectoryFollower : public FrontPart {
  public:
-  DirectoryFollower(const FrontOptions& options, MetaClient* meta, Dispatcher* dispatcher,
-                    client::Router* router, const FrontCounters* counters);
-
-  // Starts a read if one is due, and returns whether it did.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return due_ && !busy_; }
+  explicit DirectoryFollower(const FrontContext& context);
 
   // While clients subscribe to the copy, the feed is read every period.
   void OnSubscriberCount(size_t count) { subscribers_ = count; }
   // Makes a read due now, unless the follower is turned off.
-  void ReadSoon() { due_ |= period_ > Duration::zero(); }
+  void ReadSoon() { due_.Raise(); }
   DirectoryCopy* copy() { return &copy_; }
   // Returns whether the first attempt to read the whole directory has ended, well or not.
   bool has_tried() const { return has_tried_; }
 
  private:
-  void Read(const ClockReading& now);
-  void OnRead(const ClockReading& now, bool succeeded, const storage::v1::MetaQueryResult& result);
-  // These steps reload the whole directory: ranges, then stores, then collections.
-  void ReadRangesFrom(const ClockReading& now, const std::string& from);
-  void CollectRanges(const storage::v1::MetaQueryResult& page);
-  void ReadStores(const ClockReading& now);
-  void ReadCollections(const ClockReading& now);
-  // Discards a partial reload, so that the next read starts from the beginning.
-  void AbortReload(const ClockReading& now);
-  void ScheduleRead(const ClockReading& now, bool changed);
+  Task<> Follow();
+  // Reads the feed to its end. Returns true if the last read has brought a change.
+  Task<bool> CatchUp();
+  // Reads the rest of the whole directory after its first page. Returns false if that fails.
+  Task<bool> Reload(storage::v1::MetaQueryResult page);
 
-  const Duration period_;
-  const uint64_t seed_;
-  const bool serves_keyspaces_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
-  const FrontCounters* const counters_;
   DirectoryCopy copy_;
+  Wakeup due_{scheduler_};
   size_t subscribers_ = 0;
-  DirectoryCopy::Ranges reloaded_;  // Collects the ranges during a reload.
-  uint64_t feed_position_ = 0;      // The position in the feed. It is 0 before the first read.
-  bool due_ = false;
-  bool busy_ = false;
-  bool has_tried_ = false;
-  Duration wait_;
+  uint64_t feed_position_ = 0;  // The position in the feed. It is 0 before the first read.
   uint64_t reads_ = 0;
-  uint64_t stale_routes_seen_ = 0;
+  bool has_tried_ = false;
 };
 
 }  // namespace rasputin::server

@@ -8,7 +8,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <memory>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -41,20 +41,10 @@ bool TimedOut(const ClockReading& now, Instant ends, const RangeAnswer& answer) 
   return IsNotExecuted(answer.response.outcome) && now.boot + kRetryAfterMax >= ends;
 }
 
-template <typename Message>
-absl::Cord Encode(const Message& message) {
-  return absl::Cord(message.SerializeAsString());
-}
-
-template <typename Message>
-Message DecodeAnswer(RangeAnswer* answer) {
-  Message message;
-  if (answer->response.outcome != Outcome::kOk) return message;
-  if (!message.ParseFromString(std::string(answer->response.body))) {
-    answer->response.outcome = Outcome::kOutcomeUnknown;
-    answer->response.message = "the meta range answered with something that cannot be read";
-  }
-  return message;
+RangeAnswer DirectoryIsLate() {
+  return RefusedAnswer(Outcome::kNotLeader,
+                       "the directory (range 1) did not answer in time: it needs a majority of its "
+                       "stores up and connected");
 }
 
 const RangeDescriptor* RangeHolding(const storage::v1::MetaQueryResult& result,
@@ -96,11 +86,9 @@ std::string PrintableName(const std::string& name) {
 
 }  // namespace
 
-MetaClient::MetaClient(const storage::v1::StoreManifest& manifest,
-                       const storage::v1::StoreBook& book, Dispatcher* dispatcher,
-                       client::Router* router, FrontCounters* counters)
-    : dispatcher_(dispatcher), router_(router), counters_(counters) {
-  const storage::v1::BootstrapRecord& record = manifest.bootstrap();
+MetaClient::MetaClient(const FrontContext& context) : FrontPart(context) {
+  const storage::v1::BootstrapRecord& record = store_->manifest().bootstrap();
+  const storage::v1::StoreBook& book = options_->book;
   for (const auto& range : record.ranges()) {
     if (range.range_id() == client::kMetaRangeId) meta_range_ = range;
     router_->Learn(range);
@@ -116,60 +104,43 @@ MetaClient::MetaClient(const storage::v1::StoreManifest& manifest,
   }
 }
 
-void MetaClient::LookUpOnce(const ClockReading& now, const std::string& full_key,
-                            Dispatcher::Found found) {
-  LookUp(now, full_key, Instant::min(),
-         [found = std::move(found)](const ClockReading& when, const RangeAnswer&,
-                                    const RangeDescriptor* range) { found(when, range); });
-}
-
-void MetaClient::EnsureMetaRoute() {
+const RangeDescriptor& MetaClient::MetaRange() {
   const RangeDescriptor* known = router_->Find(client::kMetaRangeId);
   if (known == nullptr) {
     router_->Learn(meta_range_);
   } else if (known->generation() > meta_range_.generation()) {
     meta_range_ = *known;
   }
-}
-
-const RangeDescriptor& MetaClient::MetaRange() {
-  EnsureMetaRoute();
   return meta_range_;
 }
 
-void MetaClient::Query(const ClockReading& now, const storage::v1::MetaQuery& query,
-                       Instant deadline, QueryDone done) {
-  EnsureMetaRoute();
-  ++counters_->directory_reads;
+RangeCall MetaClient::NewCall(kv::Operation operation, const google::protobuf::MessageLite& body,
+                              Instant deadline) {
+  MetaRange();
   RangeCall call;
-  call.operation = kv::Operation::kMetaRead;
-  call.body = Encode(query);
+  call.operation = operation;
+  call.body = absl::Cord(body.SerializeAsString());
   call.first_key = client::KeyPrefix(client::kMetaCollectionId);
-  call.repeatable = true;
   call.deadline = deadline;
-  dispatcher_->Send(now, std::move(call),
-                    [this, done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-                      auto result = DecodeAnswer<storage::v1::MetaQueryResult>(&answer);
-                      Learn(result);
-                      done(when, std::move(answer), std::move(result));
-                    });
+  return call;
 }
 
-void MetaClient::Command(const ClockReading& now, const storage::v1::MetaCommand& command,
-                         bool repeatable, Instant deadline, CommandDone done) {
-  EnsureMetaRoute();
-  RangeCall call;
-  call.operation = kv::Operation::kMeta;
-  call.body = Encode(command);
-  call.first_key = client::KeyPrefix(client::kMetaCollectionId);
+Task<AnswerOr<MetaClient::QueryResult>> MetaClient::Query(storage::v1::MetaQuery query,
+                                                          Instant deadline) {
+  ++counters_->directory_reads;
+  RangeCall call = NewCall(kv::Operation::kMetaRead, query, deadline);
+  call.repeatable = true;
+  AnswerOr<QueryResult> result = co_await dispatcher_->Ask<QueryResult>(std::move(call));
+  Learn(*result);
+  co_return result;
+}
+
+Task<AnswerOr<storage::v1::MetaResult>> MetaClient::Command(storage::v1::MetaCommand command,
+                                                            bool repeatable, Instant deadline) {
+  RangeCall call = NewCall(kv::Operation::kMeta, command, deadline);
   call.mutates = true;
   call.repeatable = repeatable;
-  call.deadline = deadline;
-  dispatcher_->Send(now, std::move(call),
-                    [done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-                      auto result = DecodeAnswer<storage::v1::MetaResult>(&answer);
-                      done(when, std::move(answer), std::move(result));
-                    });
+  co_return co_await dispatcher_->Ask<storage::v1::MetaResult>(std::move(call));
 }
 
 void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
@@ -192,242 +163,158 @@ void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
 }
 
 template <typename Row>
-void MetaClient::ReadRows(
-    const ClockReading& now, std::vector<Row> read, Instant deadline,
-    std::function<void(const ClockReading&, RangeAnswer, std::vector<Row>)> done) {
+Task<AnswerOr<std::vector<Row>>> MetaClient::ReadRows(Instant deadline) {
   storage::v1::MetaQuery query;
   RowTraits<Row>::Ask(&query);
-  const uint64_t from = read.empty() ? 0 : RowTraits<Row>::Id(read.back()) + 1;
-  query.set_from_id(from);
   query.set_limit(kPageRows);
-  Query(now, query, deadline,
-        [this, from, read = std::move(read), deadline, done = std::move(done)](
-            const ClockReading& when, RangeAnswer answer,
-            storage::v1::MetaQueryResult result) mutable {
-          if (answer.response.outcome != Outcome::kOk) return done(when, std::move(answer), {});
-          // A store of an older version answers with the first page whatever it is asked for.
-          bool has_new_rows = false;
-          for (const Row& row : RowTraits<Row>::Rows(result)) {
-            if (RowTraits<Row>::Id(row) < from) continue;
-            read.push_back(row);
-            has_new_rows = true;
-          }
-          if (!result.more() || !has_new_rows)
-            return done(when, std::move(answer), std::move(read));
-          ReadRows<Row>(when, std::move(read), deadline, std::move(done));
-        });
+  std::vector<Row> rows;
+  while (true) {
+    const AnswerOr<QueryResult> page = co_await Query(query, deadline);
+    if (!page.ok()) co_return page;
+    const size_t had = rows.size();
+    // A store of an older version answers with the first page whatever it is asked for.
+    for (const Row& row : RowTraits<Row>::Rows(*page)) {
+      if (RowTraits<Row>::Id(row) >= query.from_id()) rows.push_back(row);
+    }
+    if (!page->more() || rows.size() == had) co_return rows;
+    query.set_from_id(RowTraits<Row>::Id(rows.back()) + 1);
+  }
 }
 
-void MetaClient::ReadStores(const ClockReading& now, Instant deadline, StoresDone done) {
-  ReadRows<StoreDescriptor>(now, {}, deadline, std::move(done));
+Task<AnswerOr<std::vector<StoreDescriptor>>> MetaClient::ReadStores(Instant deadline) {
+  return ReadRows<StoreDescriptor>(deadline);
 }
 
-void MetaClient::ReadCollections(const ClockReading& now, Instant deadline, CollectionsDone done) {
-  ReadRows<Collection>(now, {}, deadline, std::move(done));
+Task<AnswerOr<std::vector<Collection>>> MetaClient::ReadCollections(Instant deadline) {
+  return ReadRows<Collection>(deadline);
 }
 
-std::string MetaClient::NextKey(const storage::v1::MetaQueryResult& page) {
-  if (!page.more() || page.ranges_size() == 0) return "";
-  return page.ranges(page.ranges_size() - 1).end_key();
-}
-
-void MetaClient::WalkRanges(const ClockReading& now, RangeWalk walk) {
-  ReadNextPage(now, std::make_shared<RangeWalk>(std::move(walk)));
-}
-
-void MetaClient::ReadNextPage(const ClockReading& now, std::shared_ptr<RangeWalk> walk) {
+Task<AnswerOr<MetaClient::QueryResult>> MetaClient::ReadRanges(std::string from, Instant deadline) {
   storage::v1::MetaQuery query;
-  query.set_ranges_from(walk->from);
+  query.set_ranges_from(std::move(from));
   query.set_limit(kPageRows);
-  Query(now, query, std::min(walk->deadline, now.boot + walk->read_duration),
-        [this, walk](const ClockReading& when, RangeAnswer answer,
-                     storage::v1::MetaQueryResult result) {
-          if (answer.response.outcome != Outcome::kOk) return walk->done(when, std::move(answer));
-          if (!walk->page(when, result)) return;
-          walk->from = NextKey(result);
-          if (walk->from.empty()) return walk->done(when, std::move(answer));
-          ReadNextPage(when, walk);
-        });
+  return Query(std::move(query), deadline);
 }
 
-template <typename Value>
-std::function<void(const ClockReading&, RangeAnswer, Value)> MetaClient::WithDeadline(
-    const ClockReading& now, Instant deadline,
-    std::function<void(const ClockReading&, RangeAnswer, Value)> done) {
-  auto waiting = std::make_shared<decltype(done)>(std::move(done));
-  const auto answer_once = [waiting](const ClockReading& when, RangeAnswer answer, Value value) {
-    if (*waiting == nullptr) return;
-    std::exchange(*waiting, nullptr)(when, std::move(answer), std::move(value));
-  };
-  dispatcher_->After(now, deadline - now.boot, [answer_once](const ClockReading& when) {
-    RangeAnswer late;
-    late.response.outcome = Outcome::kNotLeader;
-    late.response.message =
-        "the directory (range 1) did not answer in time: it needs a majority of its stores up and "
-        "connected";
-    answer_once(when, std::move(late), Value());
-  });
-  return answer_once;
+std::optional<std::string> MetaClient::NextKey(const QueryResult& page) {
+  if (!page.more() || page.ranges().empty()) return std::nullopt;
+  const std::string& end = page.ranges().rbegin()->end_key();
+  if (end.empty()) return std::nullopt;
+  return end;
 }
 
-void MetaClient::LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
-                        LookedUp done) {
-  range_waiters_.push_back({full_key, deadline, std::move(done)});
-  if (!lookup_under_way_) StartLookup(now, full_key);
+Task<AnswerOr<Collection>> MetaClient::FindCollection(std::string name, Instant deadline) {
+  if (name.empty()) name = kDefaultCollection;
+  if (const Collection* known = router_->FindCollection(name)) co_return *known;
+  while (true) {
+    const auto read = co_await collection_reads_.Join(name, ShareCollection(name), deadline);
+    if (read == nullptr) co_return DirectoryIsLate();
+    if (!read->timed_out) co_return read->answer;
+  }
 }
 
-void MetaClient::StartLookup(const ClockReading& now, const std::string& full_key) {
-  lookup_under_way_ = true;
+Task<MetaClient::SharedRead<Collection>> MetaClient::ShareCollection(std::string name) {
+  const Instant ends = now().boot + kLookupDuration;
+  SharedRead<Collection> read;
+  read.answer = co_await ReadCollection(std::move(name), ends);
+  read.timed_out = TimedOut(now(), ends, read.answer);
+  co_return read;
+}
+
+Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant deadline) {
+  if (name.empty()) name = kDefaultCollection;
+  storage::v1::MetaQuery query;
+  query.set_collection_name(name);
+  const AnswerOr<QueryResult> result = co_await Query(std::move(query), deadline);
+  if (!result.ok()) co_return result;
+  AnswerOr<Collection> found(result);
+  if (!result->collections().empty()) *found = result->collections(0);
+  if (found->id() == 0) {
+    found.response = range::Refuse(Outcome::kNotFound,
+                                   absl::StrCat("there is no collection ", PrintableName(name)));
+  } else if (found->dropping()) {
+    found.response =
+        range::Refuse(Outcome::kNotFound,
+                      absl::StrCat("the collection ", PrintableName(name), " is being dropped"));
+  } else if (!found->ready()) {
+    found.response = range::Refuse(Outcome::kFailedPrecondition,
+                                   "the collection is being created: wait, or create it again to "
+                                   "finish an interrupted creation");
+  }
+  co_return found;
+}
+
+Task<AnswerOr<RangeDescriptor>> MetaClient::FindRange(std::string full_key, Instant deadline) {
+  if (const RangeDescriptor* known = router_->Locate(full_key)) co_return *known;
+  co_return co_await LookUp(std::move(full_key), deadline, /*repeats=*/true);
+}
+
+void MetaClient::LookUpOnce(const std::string& full_key, Dispatcher::Found found) {
+  tasks_.Spawn(LookUpFor(full_key, std::move(found)));
+}
+
+Task<> MetaClient::LookUpFor(std::string full_key, Dispatcher::Found found) {
+  const auto range = co_await LookUp(std::move(full_key), Instant::max(), /*repeats=*/false);
+  found(now(), range.ok() ? &*range : nullptr);
+}
+
+Task<AnswerOr<RangeDescriptor>> MetaClient::LookUp(std::string full_key, Instant deadline,
+                                                   bool repeats) {
+  const std::monostate any_key;
+  while (true) {
+    const auto read = co_await lookups_.Join(any_key, ShareLookup(full_key), deadline);
+    if (read == nullptr) co_return DirectoryIsLate();
+    const RangeDescriptor* known = router_->Locate(full_key);
+    if (known == nullptr) known = RangeHolding(*read->answer, full_key);
+    if (known != nullptr) co_return *known;
+    if (!read->answer.ok() && !(read->timed_out && repeats)) co_return read->answer;
+    // Another key may lie beyond the page, so it gets a lookup of its own.
+    if (read->answer.ok() && read->key == full_key) {
+      co_return RefusedAnswer(Outcome::kNotFound, "the directory names no range for the key");
+    }
+  }
+}
+
+Task<MetaClient::SharedRead<MetaClient::QueryResult>> MetaClient::ShareLookup(
+    std::string full_key) {
   storage::v1::MetaQuery query;
   query.set_ranges_from(full_key);
   query.set_limit(kLookupRows);
-  const Instant ends = now.boot + kLookupDuration;
-  Query(now, query, ends,
-        [this, full_key, ends](const ClockReading& when, RangeAnswer answer,
-                               storage::v1::MetaQueryResult result) {
-          lookup_under_way_ = false;
-          auto waiting = std::exchange(range_waiters_, {});
-          for (RangeWaiter& one : waiting) {
-            const RangeDescriptor* known = router_->Locate(one.full_key);
-            if (known == nullptr) known = RangeHolding(result, one.full_key);
-            // Other keys may lie beyond this page, so they get a lookup of their own.
-            const bool beyond = one.full_key != full_key && answer.response.outcome == Outcome::kOk;
-            const bool again = TimedOut(when, ends, answer) && when.boot < one.deadline;
-            if (known == nullptr && (beyond || again)) {
-              LookUp(when, one.full_key, one.deadline, std::move(one.done));
-              continue;
-            }
-            if (known == nullptr) {
-              one.done(when, answer, nullptr);
-            } else {
-              const RangeDescriptor copy = *known;
-              one.done(when, answer, &copy);
-            }
-          }
-        });
+  const Instant ends = now().boot + kLookupDuration;
+  SharedRead<QueryResult> read;
+  read.key = std::move(full_key);
+  read.answer = co_await Query(std::move(query), ends);
+  read.timed_out = TimedOut(now(), ends, read.answer);
+  co_return read;
 }
 
-void MetaClient::FindCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                                CollectionDone done) {
-  const std::string wanted = name.empty() ? kDefaultCollection : name;
-  if (const Collection* known = router_->FindCollection(wanted); known != nullptr) {
-    const Collection copy = *known;
-    return done(now, RangeAnswer(), copy);
-  }
-  ShareRead(now, wanted, {deadline, WithDeadline(now, deadline, std::move(done))});
-}
-
-void MetaClient::ShareRead(const ClockReading& now, const std::string& name,
-                           CollectionWaiter caller) {
-  auto& waiters = collection_waiters_[name];
-  waiters.push_back(std::move(caller));
-  if (waiters.size() > 1) return;
-  const Instant ends = now.boot + kLookupDuration;
-  ReadCollection(
-      now, name, ends,
-      [this, name, ends](const ClockReading& when, RangeAnswer answer, Collection found) {
-        auto shared = collection_waiters_.extract(name);
-        const bool timed_out = TimedOut(when, ends, answer);
-        for (CollectionWaiter& one : shared.mapped()) {
-          if (timed_out && when.boot < one.deadline) {
-            ShareRead(when, name, std::move(one));
-          } else {
-            one.done(when, answer, found);
-          }
-        }
-      });
-}
-
-void MetaClient::ReadCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                                CollectionDone done) {
-  const std::string wanted = name.empty() ? kDefaultCollection : name;
-  storage::v1::MetaQuery query;
-  query.set_collection_name(wanted);
-  Query(now, query, deadline,
-        [done = std::move(done), shown = PrintableName(wanted)](
-            const ClockReading& when, RangeAnswer answer, storage::v1::MetaQueryResult result) {
-          Collection collection;
-          if (result.collections_size() > 0) collection = result.collections(0);
-          if (answer.response.outcome != Outcome::kOk) return done(when, std::move(answer), {});
-          if (collection.id() == 0) {
-            answer.response.outcome = Outcome::kNotFound;
-            answer.response.message = absl::StrCat("there is no collection ", shown);
-          } else if (collection.dropping()) {
-            answer.response.outcome = Outcome::kNotFound;
-            answer.response.message = absl::StrCat("the collection ", shown, " is being dropped");
-          } else if (!collection.ready()) {
-            answer.response.outcome = Outcome::kFailedPrecondition;
-            answer.response.message =
-                "the collection is being created: wait, or create it again to finish an "
-                "interrupted creation";
-          }
-          done(when, std::move(answer), std::move(collection));
-        });
-}
-
-void MetaClient::FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
-                           RangeDone done) {
-  if (const RangeDescriptor* known = router_->Locate(full_key); known != nullptr) {
-    const RangeDescriptor copy = *known;
-    return done(now, RangeAnswer(), copy);
-  }
-  LookUp(now, full_key, deadline,
-         [once = WithDeadline(now, deadline, std::move(done))](
-             const ClockReading& when, RangeAnswer answer, const RangeDescriptor* range) {
-           if (range != nullptr) return once(when, RangeAnswer(), *range);
-           if (answer.response.outcome == Outcome::kOk) {
-             answer.response.outcome = Outcome::kNotFound;
-             answer.response.message = "the directory names no range for the key";
-           }
-           once(when, std::move(answer), {});
-         });
-}
-
-void MetaClient::FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline,
-                               RangeDone done) {
-  if (const RangeDescriptor* known = router_->Find(range_id); known != nullptr) {
-    const RangeDescriptor copy = *known;
-    return done(now, RangeAnswer(), copy);
-  }
-  RangeWalk walk;
-  walk.deadline = deadline;
-  walk.page = [range_id, done](const ClockReading& when, const storage::v1::MetaQueryResult& page) {
-    for (const auto& range : page.ranges()) {
-      if (range.range_id() != range_id) continue;
-      done(when, RangeAnswer(), range);
-      return false;
+Task<AnswerOr<RangeDescriptor>> MetaClient::FindRangeById(uint64_t range_id, Instant deadline) {
+  if (const RangeDescriptor* known = router_->Find(range_id)) co_return *known;
+  for (std::optional<std::string> from = ""; from.has_value();) {
+    const AnswerOr<QueryResult> page = co_await ReadRanges(*from, deadline);
+    if (!page.ok()) co_return page;
+    for (const RangeDescriptor& range : page->ranges()) {
+      if (range.range_id() == range_id) co_return range;
     }
-    return true;
-  };
-  walk.done = [range_id, done](const ClockReading& when, RangeAnswer answer) {
-    if (answer.response.outcome == Outcome::kOk) {
-      answer.response.outcome = Outcome::kNotFound;
-      answer.response.message = absl::StrCat("there is no range ", range_id);
-    }
-    done(when, std::move(answer), {});
-  };
-  WalkRanges(now, std::move(walk));
+    from = NextKey(*page);
+  }
+  co_return RefusedAnswer(Outcome::kNotFound, absl::StrCat("there is no range ", range_id));
 }
 
-void MetaClient::AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done) {
+Task<AnswerOr<uint64_t>> MetaClient::AllocateRangeId(Instant deadline) {
   if (next_range_id_ < range_ids_end_ && next_range_id_ > highest_absorbed_) {
-    return done(now, RangeAnswer(), next_range_id_++);
+    co_return next_range_id_++;
   }
   storage::v1::MetaCommand command;
   command.mutable_allocate_ids()->set_range_ids(kRangeIdBlock);
-  Command(now, command, /*repeatable=*/true, deadline,
-          [this, done = std::move(done)](const ClockReading& when, RangeAnswer answer,
-                                         storage::v1::MetaResult result) {
-            if (answer.response.outcome != Outcome::kOk) return done(when, std::move(answer), 0);
-            // If two blocks were taken at once, the higher one stays. The rest of the other is
-            // never used.
-            const uint64_t end = result.first_id() + kRangeIdBlock;
-            if (end > range_ids_end_) {
-              next_range_id_ = result.first_id() + 1;
-              range_ids_end_ = end;
-            }
-            done(when, std::move(answer), result.first_id());
-          });
+  const auto block = co_await Command(std::move(command), /*repeatable=*/true, deadline);
+  if (!block.ok()) co_return block;
+  // If two blocks were taken at once, the higher one stays. The rest of the other is never used.
+  if (const uint64_t end = block->first_id() + kRangeIdBlock; end > range_ids_end_) {
+    next_range_id_ = block->first_id() + 1;
+    range_ids_end_ = end;
+  }
+  co_return block->first_id();
 }
 
 void MetaClient::OnAbsorbed(RangeId range) {

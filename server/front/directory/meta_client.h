@@ -13,146 +13,100 @@
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_META_CLIENT_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <memory>
+#include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
-#include "client/route/router.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/single_flight.h"
 
 namespace rasputin::server {
 
-class MetaClient {
+class MetaClient : public FrontPart {
  public:
   using Collection = type::v1::Collection;
-  using QueryDone = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                       storage::v1::MetaQueryResult result)>;
-  using CommandDone = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                         storage::v1::MetaResult result)>;
-  // The last argument of these callbacks is valid if `answer.response.outcome` is kOk.
-  using CollectionDone =
-      std::function<void(const ClockReading& now, RangeAnswer answer, Collection collection)>;
-  using RangeDone = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                       range::RangeDescriptor range)>;
-  using IdDone = std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t id)>;
-  using StoresDone = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                        std::vector<type::v1::StoreDescriptor> stores)>;
-  using CollectionsDone = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                             std::vector<Collection> collections)>;
-  struct RangeWalk {
-    std::string from;  // The full key at which the walk starts.
-    // `deadline` limits the whole walk, and `read_duration` limits each read.
-    Instant deadline = Instant::max();
-    Duration read_duration = std::chrono::hours(1);
-    // Receives each page. If it returns false, the walk ends and `done` is not called.
-    std::function<bool(const ClockReading& now, const storage::v1::MetaQueryResult& page)> page;
-    // This is called after the last page, or after the first read that fails.
-    std::function<void(const ClockReading& now, RangeAnswer answer)> done;
-  };
+  using QueryResult = storage::v1::MetaQueryResult;
 
-  // Fills the router from the manifest's bootstrap record, and then from `book`, which is newer but
-  // may be empty.
-  MetaClient(const storage::v1::StoreManifest& manifest, const storage::v1::StoreBook& book,
-             Dispatcher* dispatcher, client::Router* router, FrontCounters* counters);
+  // Fills the router from the manifest's bootstrap record, and then from FrontOptions::book, which
+  // is newer but may be empty.
+  explicit MetaClient(const FrontContext& context);
 
   // Makes one linearizable read of the meta range, and lets the router learn the result.
-  void Query(const ClockReading& now, const storage::v1::MetaQuery& query, Instant deadline,
-             QueryDone done);
+  Task<AnswerOr<QueryResult>> Query(storage::v1::MetaQuery query, Instant deadline);
   // Sends one command to the meta range. Set `repeatable` if executing it twice does no harm.
-  void Command(const ClockReading& now, const storage::v1::MetaCommand& command, bool repeatable,
-               Instant deadline, CommandDone done);
+  Task<AnswerOr<storage::v1::MetaResult>> Command(storage::v1::MetaCommand command, bool repeatable,
+                                                  Instant deadline);
 
   // These read all stores or all collections, page by page in the order of ids. A row that changes
   // meanwhile appears in either its old or its new state.
-  void ReadStores(const ClockReading& now, Instant deadline, StoresDone done);
-  void ReadCollections(const ClockReading& now, Instant deadline, CollectionsDone done);
-  // Reads the ranges that end after a key, page by page in key order. A range that changes
-  // meanwhile may appear in both states.
-  void WalkRanges(const ClockReading& now, RangeWalk walk);
-  // Returns the full key at which the next page of ranges starts, or "" after the last page.
-  static std::string NextKey(const storage::v1::MetaQueryResult& page);
+  Task<AnswerOr<std::vector<type::v1::StoreDescriptor>>> ReadStores(Instant deadline);
+  Task<AnswerOr<std::vector<Collection>>> ReadCollections(Instant deadline);
+  // Reads one page of the ranges that end after a full key, in key order. A range that changes
+  // between two pages may appear in both states.
+  Task<AnswerOr<QueryResult>> ReadRanges(std::string from, Instant deadline);
+  // Returns the full key at which the next page of ranges starts, or nullopt after the last page.
+  static std::optional<std::string> NextKey(const QueryResult& page);
 
   // Lets the router learn the ranges, stores and collections of a result.
-  void Learn(const storage::v1::MetaQueryResult& result);
+  void Learn(const QueryResult& result);
   // Returns the collections that were last read as being created, by id. The router has none of
   // them.
   const std::map<uint64_t, Collection>& unfinished() const { return unfinished_; }
 
-  // Finds a collection in the cache or the meta range. An empty name means `default`. The outcome
-  // is kNotFound if it does not exist or is being dropped, and kFailedPrecondition if it is being
-  // created. A collection that exists is passed to `done` even then. On a cache hit, `done` is
-  // called at once.
-  void FindCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                      CollectionDone done);
+  // Finds a collection in the cache, without waiting, or in the meta range. An empty name means
+  // `default`. The outcome is kNotFound if it does not exist or is being dropped, and
+  // kFailedPrecondition if it is being created. A collection that exists is returned even then.
+  Task<AnswerOr<Collection>> FindCollection(std::string name, Instant deadline);
   // Works like FindCollection, but always reads the meta range.
-  void ReadCollection(const ClockReading& now, const std::string& name, Instant deadline,
-                      CollectionDone done);
+  Task<AnswerOr<Collection>> ReadCollection(std::string name, Instant deadline);
   // Finds the range that holds a full key, in the cache or the meta range.
-  void FindRange(const ClockReading& now, const std::string& full_key, Instant deadline,
-                 RangeDone done);
+  Task<AnswerOr<range::RangeDescriptor>> FindRange(std::string full_key, Instant deadline);
   // Serves as the Dispatcher::Lookup. It does not repeat a failed read, because the dispatcher
   // retries.
-  void LookUpOnce(const ClockReading& now, const std::string& full_key, Dispatcher::Found found);
+  void LookUpOnce(const std::string& full_key, Dispatcher::Found found);
   // Finds a range in the cache, or by walking the directory. The outcome is kNotFound if there is
   // none.
-  void FindRangeById(const ClockReading& now, uint64_t range_id, Instant deadline, RangeDone done);
+  Task<AnswerOr<range::RangeDescriptor>> FindRangeById(uint64_t range_id, Instant deadline);
   // Returns the newest known descriptor of the meta range.
   const range::RangeDescriptor& MetaRange();
   // Allocates a unique range id from a block that this node has taken from the meta range. A
   // range refuses to split off a child whose id is below one that it has absorbed (see
   // range/README.md). So a new block is taken when a range with a higher id is known to have been
   // absorbed.
-  void AllocateRangeId(const ClockReading& now, Instant deadline, IdDone done);
+  Task<AnswerOr<uint64_t>> AllocateRangeId(Instant deadline);
   // Reports that a range was absorbed by its left neighbour.
   void OnAbsorbed(RangeId range);
   // Reports that a range has refused the id as too low. The rest of its block is discarded.
   void OnOldRangeId(uint64_t range_id);
 
  private:
-  // `range` is null if the directory names none or the read failed.
-  using LookedUp = std::function<void(const ClockReading& now, const RangeAnswer& answer,
-                                      const range::RangeDescriptor* range)>;
-  struct RangeWaiter {
-    std::string full_key;
-    Instant deadline;
-    LookedUp done;
-  };
-  struct CollectionWaiter {
-    Instant deadline;
-    CollectionDone done;
+  // The result of a read that several callers share.
+  template <typename Value>
+  struct SharedRead {
+    std::string key;
+    AnswerOr<Value> answer;
+    bool timed_out = false;
   };
 
-  // Joins the running lookup or starts one. A read that times out is repeated until `deadline`. A
-  // read that is refused is reported at once.
-  void LookUp(const ClockReading& now, const std::string& full_key, Instant deadline,
-              LookedUp done);
-  void StartLookup(const ClockReading& now, const std::string& full_key);
-  // Joins the running read of this collection, or starts one.
-  void ShareRead(const ClockReading& now, const std::string& name, CollectionWaiter caller);
-  // Wraps `done` so that it is called exactly once: with the answer, or with an error at the
-  // deadline.
-  template <typename Value>
-  std::function<void(const ClockReading&, RangeAnswer, Value)> WithDeadline(
-      const ClockReading& now, Instant deadline,
-      std::function<void(const ClockReading&, RangeAnswer, Value)> done);
+  // Joins the running lookup or starts one. With `repeats`, a read that times out is followed by
+  // the next. A read that is refused is reported at once.
+  Task<AnswerOr<range::RangeDescriptor>> LookUp(std::string full_key, Instant deadline,
+                                                bool repeats);
+  Task<> LookUpFor(std::string full_key, Dispatcher::Found found);
+  Task<SharedRead<QueryResult>> ShareLookup(std::string full_key);
+  Task<SharedRead<Collection>> ShareCollection(std::string name);
   template <typename Row>
-  void ReadRows(const ClockReading& now, std::vector<Row> read, Instant deadline,
-                std::function<void(const ClockReading&, RangeAnswer, std::vector<Row>)> done);
-  void ReadNextPage(const ClockReading& now, std::shared_ptr<RangeWalk> walk);
-  // Makes sure that the router has a route to the meta range, and remembers the newest one.
-  void EnsureMetaRoute();
+  Task<AnswerOr<std::vector<Row>>> ReadRows(Instant deadline);
+  // Returns a call to the meta range, to which the router then has a route.
+  RangeCall NewCall(kv::Operation operation, const google::protobuf::MessageLite& body,
+                    Instant deadline);
 
   range::RangeDescriptor meta_range_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
-  FrontCounters* const counters_;
-  std::vector<RangeWaiter> range_waiters_;
-  bool lookup_under_way_ = false;
-  // The callers that wait for each collection, by name.
-  std::map<std::string, std::vector<CollectionWaiter>> collection_waiters_;
+  SingleFlight<std::monostate, SharedRead<QueryResult>> lookups_{&tasks_};
+  SingleFlight<std::string, SharedRead<Collection>> collection_reads_{&tasks_};
   std::map<uint64_t, Collection> unfinished_;
   uint64_t next_range_id_ = 0;  // The block is used up when this equals range_ids_end_.
   uint64_t range_ids_end_ = 0;

@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstddef>
-#include <string>
 #include <utility>
 
 #include "absl/strings/cord.h"
 #include "range/meta/access_keys.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -20,112 +20,79 @@ using range::Outcome;
 constexpr Duration kFirstPause = std::chrono::milliseconds(1);
 constexpr Duration kPauseMax = std::chrono::milliseconds(200);
 
-RangeAnswer NeedsUpgrade() {
-  RangeAnswer answer;
-  answer.response.outcome = Outcome::kFailedPrecondition;
-  answer.response.message = range::kRightsNeedUpgrade;
-  return answer;
-}
-
-bool Confirms(const RangeAnswer& answer, const storage::v1::AccessPosition& change) {
-  storage::v1::AccessPosition confirmed;
-  return answer.response.outcome == Outcome::kOk &&
-         confirmed.ParseFromString(std::string(answer.response.body)) &&
-         range::Includes(confirmed, change);
-}
+RangeAnswer NoLongerWanted() { return RefusedAnswer(Outcome::kDeadlineExceeded, ""); }
 
 }  // namespace
 
-struct RightsChanger::Job : Request {
-  explicit Job(Request request) : Request(std::move(request)) {}
-
-  void Finish(const RangeAnswer& answer) const { done(answer, position.revision(), unconfirmed); }
-
-  storage::v1::AccessPosition position;
-  std::set<uint64_t> unconfirmed;
-  size_t stores_being_asked = 0;
-};
-
-RightsChanger::RightsChanger(const FrontOptions* options, MetaClient* meta, Dispatcher* dispatcher)
-    : options_(options), meta_(meta), dispatcher_(dispatcher) {}
-
-void RightsChanger::Change(const ClockReading& now, Request request) {
-  ReadHead(now, std::make_shared<Job>(std::move(request)));
+Task<AnswerOr<RightsChanger::Result>> RightsChanger::Change(Request request) {
+  return Shield(&tasks_, Drive(std::move(request)));
 }
 
-void RightsChanger::ReadHead(const ClockReading& now, const std::shared_ptr<Job>& job) {
+Task<AnswerOr<RightsChanger::Result>> RightsChanger::Drive(Request request) {
+  AnswerOr<storage::v1::MetaResult> sent;
+  bool too_old = false;
+  do {
+    const RangeAnswer prepared = co_await Prepare(&request);
+    if (!prepared.ok()) co_return prepared;
+    request.command.set_id(options_->secret_number() | 1);
+    request.command.set_now_seconds(static_cast<uint64_t>(now().wall_us / 1'000'000));
+    storage::v1::MetaCommand command;
+    *command.mutable_access() = request.command;
+    sent = co_await meta_->Command(std::move(command), /*repeatable=*/true, request.deadline);
+    too_old = sent.outcome() == Outcome::kSessionExpired && !sent.maybe_executed;
+  } while (too_old || sent->access().overtaken());
+  if (!sent.ok()) co_return sent;
+
+  const auto& made = sent->access();
+  Result result;
+  result.revision = made.position().revision();
+  result.unconfirmed_stores.insert(made.store_ids().begin(), made.store_ids().end());
+  request.deadline = std::min(request.deadline, now().boot + request.confirmation_wait);
+  TaskGroup questions(scheduler_);
+  for (const uint64_t store : result.unconfirmed_stores) {
+    questions.Spawn(
+        AskUntilConfirmed(&request, made.position(), StoreId(store), &result.unconfirmed_stores));
+  }
+  co_await questions.Join();
+  co_return result;
+}
+
+Task<RangeAnswer> RightsChanger::Prepare(Request* request) {
   storage::v1::MetaQuery query;
   query.mutable_access();
-  meta_->Query(now, query, job->deadline,
-               [this, job](const ClockReading& when, RangeAnswer answer,
-                           const storage::v1::MetaQueryResult& result) {
-                 Outcome& outcome = answer.response.outcome;
-                 if (!job->wanted()) outcome = Outcome::kDeadlineExceeded;
-                 // A leader of the old version calls the query invalid.
-                 if (outcome != Outcome::kOk && outcome != Outcome::kInvalidArgument) {
-                   return job->Finish(answer);
-                 }
-                 if (!result.access().changeable()) return job->Finish(NeedsUpgrade());
-                 *job->command.mutable_seen() = result.access().head();
-                 CheckAuthor(when, job);
-               });
+  const auto head = co_await meta_->Query(std::move(query), request->deadline);
+  if (!request->wanted()) co_return NoLongerWanted();
+  // A leader of the old version calls the query invalid.
+  if (!head.ok() && head.outcome() != Outcome::kInvalidArgument) co_return head;
+  if (!head->access().changeable()) {
+    co_return RefusedAnswer(Outcome::kFailedPrecondition, range::kRightsNeedUpgrade);
+  }
+  *request->command.mutable_seen() = head->access().head();
+  if (!request->administrator.has_value()) co_return RangeAnswer();
+
+  // This must follow the read of the head. A revocation that the check misses is then newer than
+  // `seen`, so the command cannot undo it.
+  const RangeAnswer author =
+      co_await CheckAdministrator(*request->administrator, request->deadline, meta_);
+  if (!request->wanted()) co_return NoLongerWanted();
+  co_return author;
 }
 
-// This must follow ReadHead. A revocation that the check misses is then newer than `seen`, so the
-// command cannot undo it.
-void RightsChanger::CheckAuthor(const ClockReading& now, const std::shared_ptr<Job>& job) {
-  if (!job->administrator.has_value()) return Send(now, job);
-  CheckAdministrator(now, *job->administrator, job->deadline, meta_,
-                     [this, job](const ClockReading& when, RangeAnswer answer) {
-                       if (!job->wanted()) answer.response.outcome = Outcome::kDeadlineExceeded;
-                       if (answer.response.outcome != Outcome::kOk) return job->Finish(answer);
-                       Send(when, job);
-                     });
-}
-
-void RightsChanger::Send(const ClockReading& now, const std::shared_ptr<Job>& job) {
-  job->command.set_id(options_->secret_number() | 1);
-  job->command.set_now_seconds(static_cast<uint64_t>(now.wall_us / 1'000'000));
-  storage::v1::MetaCommand command;
-  *command.mutable_access() = job->command;
-  meta_->Command(now, command, /*repeatable=*/true, job->deadline,
-                 [this, job](const ClockReading& when, const RangeAnswer& answer,
-                             const storage::v1::MetaResult& result) {
-                   const Outcome outcome = answer.response.outcome;
-                   const bool too_old =
-                       outcome == Outcome::kSessionExpired && !answer.maybe_executed;
-                   if (too_old || result.access().overtaken()) return ReadHead(when, job);
-                   const auto& stores = result.access().store_ids();
-                   job->position = result.access().position();
-                   if (outcome != Outcome::kOk || stores.empty()) return job->Finish(answer);
-                   job->deadline = std::min(job->deadline, when.boot + job->confirmation_wait);
-                   job->unconfirmed.insert(stores.begin(), stores.end());
-                   job->stores_being_asked = job->unconfirmed.size();
-                   for (const uint64_t store : job->unconfirmed)
-                     Ask(when, job, StoreId(store), kFirstPause);
-                 });
-}
-
-void RightsChanger::Ask(const ClockReading& now, const std::shared_ptr<Job>& job, StoreId store,
-                        Duration pause) {
+Task<> RightsChanger::AskUntilConfirmed(const Request* request, storage::v1::AccessPosition change,
+                                        StoreId store, std::set<uint64_t>* unconfirmed) {
   RangeCall call;
   call.kind = ForwardKind::kRights;
   call.store = store;
-  call.body = absl::Cord(job->position.SerializeAsString());
+  call.body = absl::Cord(change.SerializeAsString());
   call.repeatable = true;
-  call.deadline = job->deadline;
-  dispatcher_->Send(now, std::move(call),
-                    [this, job, store, pause](const ClockReading& when, const RangeAnswer& answer) {
-                      if (Confirms(answer, job->position)) {
-                        job->unconfirmed.erase(store.value());
-                      } else if (when.boot + pause < job->deadline && job->wanted()) {
-                        return dispatcher_->After(
-                            when, pause, [this, job, store, pause](const ClockReading& later) {
-                              Ask(later, job, store, std::min(pause * 3 / 2, kPauseMax));
-                            });
-                      }
-                      if (--job->stores_being_asked == 0) job->Finish(RangeAnswer());
-                    });
+  call.deadline = request->deadline;
+  for (Duration pause = kFirstPause;; pause = std::min(pause * 3 / 2, kPauseMax)) {
+    const auto confirmed = co_await dispatcher_->Ask<storage::v1::AccessPosition>(call);
+    if (confirmed.ok() && range::Includes(*confirmed, change)) break;
+    if (now().boot + pause >= request->deadline || !request->wanted()) co_return;
+    co_await Sleep(pause);
+  }
+  unconfirmed->erase(store.value());
 }
 
 }  // namespace rasputin::server

@@ -9,19 +9,16 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <set>
 
 #include "rasputin/storage/v1/access.pb.h"
 #include "server/front/directory/admin_check.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class RightsChanger {
+class RightsChanger : public FrontPart {
  public:
   struct Request {
     storage::v1::AccessCommand command;  // The changer sets `id`, `seen` and `now_seconds`.
@@ -29,32 +26,29 @@ class RightsChanger {
     std::optional<Administrator> administrator;
     Instant deadline;
     Duration confirmation_wait{};
-    // Once this returns false, no new command is sent and no store is asked again.
+    // Once this returns false, no new command is sent and no store is asked again. It must not
+    // borrow from the caller's task.
     std::function<bool()> wanted;
-    // It is called once. The last two arguments are valid if the outcome is kOk.
-    std::function<void(const RangeAnswer& answer, uint64_t revision,
-                       const std::set<uint64_t>& unconfirmed_stores)>
-        done;
+  };
+  struct Result {
+    uint64_t revision = 0;
+    std::set<uint64_t> unconfirmed_stores;
   };
 
-  // All pointers must outlive the changer.
-  RightsChanger(const FrontOptions* options, MetaClient* meta, Dispatcher* dispatcher);
+  using FrontPart::FrontPart;
 
-  // FrontOptions::secret_number must be set.
-  void Change(const ClockReading& now, Request request);
+  // FrontOptions::secret_number must be set. The change goes on if the caller is cancelled, so that
+  // the stores hear of a command that was sent. A caller that limits the running changes must
+  // therefore count them in a shielded task.
+  Task<AnswerOr<Result>> Change(Request request);
 
  private:
-  struct Job;
-
-  void ReadHead(const ClockReading& now, const std::shared_ptr<Job>& job);
-  void CheckAuthor(const ClockReading& now, const std::shared_ptr<Job>& job);
-  void Send(const ClockReading& now, const std::shared_ptr<Job>& job);
-  // If the store does not confirm, it is asked again after `pause`.
-  void Ask(const ClockReading& now, const std::shared_ptr<Job>& job, StoreId store, Duration pause);
-
-  const FrontOptions* const options_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
+  Task<AnswerOr<Result>> Drive(Request request);
+  // Sets the command's `seen`, and checks its author.
+  Task<RangeAnswer> Prepare(Request* request);
+  // Removes the store from `unconfirmed` if it confirms the change in time.
+  Task<> AskUntilConfirmed(const Request* request, storage::v1::AccessPosition change,
+                           StoreId store, std::set<uint64_t>* unconfirmed);
 };
 
 }  // namespace rasputin::server

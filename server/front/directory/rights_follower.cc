@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "range/meta/access_keys.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 namespace {
@@ -24,45 +25,45 @@ constexpr Duration kRetryPeriod = std::chrono::seconds(1);
 
 }  // namespace
 
-RightsFollower::RightsFollower(Duration period, RightsPort* port, MetaClient* meta)
-    : period_(period), port_(port), meta_(meta) {
-  if (port_ != nullptr) *next_.mutable_after() = port_->Confirmed();
+RightsFollower::RightsFollower(const FrontContext& context, RightsPort* port)
+    : FrontPart(context), port_(port) {
+  if (port_ == nullptr) return;
+  *next_.mutable_after() = port_->Confirmed();
+  tasks_.Spawn(Follow());
 }
 
 storage::v1::AccessPosition RightsFollower::OnChange(const storage::v1::AccessPosition& change) {
   if (port_ == nullptr) return {};
-  if (!range::Includes(next_.after(), change)) due_ = Instant::min();
+  if (!range::Includes(next_.after(), change)) due_.Raise();
   return port_->Confirmed();
 }
 
-Instant RightsFollower::NextDeadline() const {
-  return port_ == nullptr || busy_ ? Instant::max() : due_;
+Task<> RightsFollower::Follow() {
+  const Duration period = options_->rights_period;
+  while (true) {
+    due_.Lower();
+    const Instant began = now().boot;
+    const bool succeeded = co_await ReadPage();
+    const Duration wait = succeeded ? period : std::min(period, kRetryPeriod);
+    co_await due_.Wait(began + wait);
+  }
 }
 
-bool RightsFollower::Run(const ClockReading& now) {
-  if (now.boot < NextDeadline()) return false;
-  busy_ = true;
-  due_ = now.boot + period_;
+Task<bool> RightsFollower::ReadPage() {
+  const ClockReading asked_at = now();
   storage::v1::MetaQuery query;
   *query.mutable_access()->mutable_changes() = next_;
   query.set_limit(entries_.empty() ? kFirstPageEntries : kPageEntries);
-  meta_->Query(now, query, now.boot + kReadDuration,
-               [this, now](const ClockReading&, const RangeAnswer& answer,
-                           storage::v1::MetaQueryResult result) {
-                 busy_ = false;
-                 const range::Outcome outcome = answer.response.outcome;
-                 // A leader that does not know the query proves that the cluster has no rights yet.
-                 const bool old_leader =
-                     outcome == range::Outcome::kInvalidArgument && next_.after().revision() == 0;
-                 if (outcome == range::Outcome::kOk || old_leader) {
-                   return OnPage(now, std::move(*result.mutable_access()));
-                 }
-                 due_ = std::min(due_, now.boot + kRetryPeriod);
-               });
-  return true;
+  auto result = co_await meta_->Query(std::move(query), asked_at.boot + kReadDuration);
+  // A leader that does not know the query proves that the cluster has no rights yet.
+  const bool old_leader =
+      result.outcome() == range::Outcome::kInvalidArgument && next_.after().revision() == 0;
+  if (!result.ok() && !old_leader) co_return false;
+  TakePage(asked_at, std::move(*result->mutable_access()));
+  co_return true;
 }
 
-void RightsFollower::OnPage(const ClockReading& asked_at, storage::v1::AccessPage page) {
+void RightsFollower::TakePage(const ClockReading& asked_at, storage::v1::AccessPage page) {
   const storage::v1::AccessPosition& position = page.head().position();
   if (page.from_start()) {
     from_start_ = true;
@@ -75,7 +76,7 @@ void RightsFollower::OnPage(const ClockReading& asked_at, storage::v1::AccessPag
     entries_[entry.key()].Swap(&entry);
   }
   if (page.more()) {
-    due_ = Instant::min();
+    due_.Raise();
     return;
   }
   RightsUpdate update;

@@ -11,31 +11,28 @@
 #include <string>
 
 #include "rasputin/storage/v1/access.pb.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class RightsFollower {
+class RightsFollower : public FrontPart {
  public:
   // If `port` is null, nothing is read or confirmed.
-  RightsFollower(Duration period, RightsPort* port, MetaClient* meta);
+  RightsFollower(const FrontContext& context, RightsPort* port);
 
   // Has the rights read at once if they lack `change`. Returns RightsPort::Confirmed.
   storage::v1::AccessPosition OnChange(const storage::v1::AccessPosition& change);
 
-  // Starts a read if one is due, and returns whether it did.
-  bool Run(const ClockReading& now);
-  Instant NextDeadline() const;
-
  private:
-  void OnPage(const ClockReading& asked_at, storage::v1::AccessPage page);
+  Task<> Follow();
+  // Returns false if the read has failed.
+  Task<bool> ReadPage();
+  void TakePage(const ClockReading& asked_at, storage::v1::AccessPage page);
 
-  const Duration period_;
   RightsPort* const port_;
-  MetaClient* const meta_;
-  Instant due_ = Instant::min();
-  bool busy_ = false;
+  Wakeup due_{scheduler_};
   storage::v1::AccessChangesQuery next_;
   // These two gather the pages that the port has not got yet.
   bool from_start_ = false;

@@ -2,74 +2,51 @@
 
 #include "server/front/directory/store_poll.h"
 
-#include <memory>
-#include <string>
+#include <algorithm>
 #include <utility>
-
-#include "absl/strings/cord.h"
 
 namespace rasputin::server {
 
-namespace {
+StorePoll::StorePoll(const FrontContext& context,
+                     const std::vector<type::v1::StoreDescriptor>& stores)
+    : FrontContext(context) {
+  for (const auto& store : stores) *stores_.Add()->mutable_store() = store;
+}
 
-void NoteAnswer(ForwardKind kind, const range::Response& response, admin::v1::StoreStatus* store) {
-  if (response.outcome != range::Outcome::kOk) return;
+Task<> StorePoll::Survey(Instant deadline) {
+  TaskGroup questions(scheduler_);
+  for (admin::v1::StoreStatus& store : stores_) {
+    questions.Spawn(Ask(&store, ForwardKind::kStoreStatus, absl::Cord(), deadline));
+  }
+  co_await questions.Join();
+}
+
+Task<> StorePoll::Tell(admin::v1::StoreVersion wanted, uint32_t known_min, Instant deadline) {
+  const absl::Cord body(wanted.SerializeAsString());
+  TaskGroup questions(scheduler_);
+  for (admin::v1::StoreStatus& store : stores_) {
+    if (!store.reachable() || store.version().known() < known_min) continue;
+    questions.Spawn(Ask(&store, ForwardKind::kRecordVersion, body, deadline));
+  }
+  co_await questions.Join();
+}
+
+Task<> StorePoll::Ask(admin::v1::StoreStatus* store, ForwardKind kind, absl::Cord body,
+                      Instant deadline) {
+  RangeCall call;
+  call.kind = kind;
+  call.store = StoreId(store->store().store_id());
+  call.body = std::move(body);
+  call.deadline = std::min(deadline, now().boot + options_->status_wait);
+  RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
   admin::v1::StoreStatus said;
-  const std::string body(response.body);
-  const bool parsed = kind == ForwardKind::kStoreStatus
-                          ? said.ParseFromString(body)
-                          : said.mutable_version()->ParseFromString(body);
-  if (!parsed) return;
-  store->set_reachable(true);
-  store->set_allocated_version(said.release_version());
-}
-
-void AskEach(const ClockReading& now, Dispatcher* dispatcher, RangeCall call,
-             const std::vector<admin::v1::StoreStatus*>& stores, Dispatcher::Timer done) {
-  if (stores.empty()) return done(now);
-  const auto answers_left = std::make_shared<size_t>(stores.size());
-  for (admin::v1::StoreStatus* store : stores) {
-    store->set_reachable(false);
-    call.store = StoreId(store->store().store_id());
-    dispatcher->Send(now, call,
-                     [answers_left, done, kind = call.kind, store](const ClockReading& when,
-                                                                   const RangeAnswer& answer) {
-                       NoteAnswer(kind, answer.response, store);
-                       if (--*answers_left == 0) done(when);
-                     });
+  if (kind == ForwardKind::kStoreStatus) {
+    ParseAnswer(/*mutates=*/false, &answer, &said);
+  } else {
+    ParseAnswer(/*mutates=*/false, &answer, said.mutable_version());
   }
-}
-
-}  // namespace
-
-StoreStatuses StatusesOf(const std::vector<type::v1::StoreDescriptor>& stores) {
-  StoreStatuses statuses;
-  for (const auto& store : stores) *statuses.Add()->mutable_store() = store;
-  return statuses;
-}
-
-void SurveyStores(const ClockReading& now, Dispatcher* dispatcher, Instant deadline,
-                  StoreStatuses* stores, Dispatcher::Timer done) {
-  RangeCall call;
-  call.kind = ForwardKind::kStoreStatus;
-  call.deadline = deadline;
-  std::vector<admin::v1::StoreStatus*> asked;
-  for (admin::v1::StoreStatus& store : *stores) asked.push_back(&store);
-  AskEach(now, dispatcher, std::move(call), asked, std::move(done));
-}
-
-void TellStores(const ClockReading& now, Dispatcher* dispatcher, Instant deadline,
-                const admin::v1::StoreVersion& wanted, uint32_t known_min, StoreStatuses* stores,
-                Dispatcher::Timer done) {
-  RangeCall call;
-  call.kind = ForwardKind::kRecordVersion;
-  call.body = absl::Cord(wanted.SerializeAsString());
-  call.deadline = deadline;
-  std::vector<admin::v1::StoreStatus*> asked;
-  for (admin::v1::StoreStatus& store : *stores) {
-    if (store.reachable() && store.version().known() >= known_min) asked.push_back(&store);
-  }
-  AskEach(now, dispatcher, std::move(call), asked, std::move(done));
+  store->set_reachable(answer.ok());
+  if (answer.ok()) store->set_allocated_version(said.release_version());
 }
 
 }  // namespace rasputin::server

@@ -1,6 +1,6 @@
 // Asks all stores where they stand in an upgrade, or tells them what to save.
 //
-// The functions are not thread-safe.
+// An object serves one task, and keeps what each store has said last. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_STORE_POLL_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_STORE_POLL_H_
@@ -9,9 +9,10 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/directory/upgrade_plan.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
@@ -19,19 +20,25 @@ namespace rasputin::server {
 inline constexpr Duration kSaveDuration = std::chrono::seconds(5);
 inline constexpr Duration kSavePause = std::chrono::milliseconds(100);
 
-StoreStatuses StatusesOf(const std::vector<type::v1::StoreDescriptor>& stores);
+class StorePoll : private FrontContext {
+ public:
+  StorePoll(const FrontContext& context, const std::vector<type::v1::StoreDescriptor>& stores);
 
-// Notes in `stores` who answers before `deadline`, and with which versions. Then it calls `done`.
-// `stores` must live until then.
-void SurveyStores(const ClockReading& now, Dispatcher* dispatcher, Instant deadline,
-                  StoreStatuses* stores, Dispatcher::Timer done);
+  // Notes who answers within FrontOptions::status_wait and before `deadline`, and with which
+  // versions.
+  Task<> Survey(Instant deadline);
+  // Does the same with the request `wanted`; see ClusterVersion::Save. An older program ends the
+  // whole stream at a kind of request that it does not know. So only those stores are asked that
+  // have just shown that they know `known_min`. The others stay as they are.
+  Task<> Tell(admin::v1::StoreVersion wanted, uint32_t known_min, Instant deadline);
 
-// Does the same with the request `wanted`; see ClusterVersion::Save. An older program ends the
-// whole stream at a kind of request that it does not know. So only those stores are asked that have
-// just shown that they know `known_min`. The others stay as they are.
-void TellStores(const ClockReading& now, Dispatcher* dispatcher, Instant deadline,
-                const admin::v1::StoreVersion& wanted, uint32_t known_min, StoreStatuses* stores,
-                Dispatcher::Timer done);
+  const StoreStatuses& stores() const { return stores_; }
+
+ private:
+  Task<> Ask(admin::v1::StoreStatus* store, ForwardKind kind, absl::Cord body, Instant deadline);
+
+  StoreStatuses stores_;
+};
 
 }  // namespace rasputin::server
 

@@ -11,10 +11,11 @@
 #include <utility>
 
 #include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
-using range::Outcome;
 using type::v1::StoreDescriptor;
 
 namespace {
@@ -32,75 +33,42 @@ bool SameAddressesAndLabels(const StoreDescriptor& a, const StoreDescriptor& b) 
 
 }  // namespace
 
-StoreWatch::StoreWatch(const FrontOptions& options, const storage::v1::StoreManifest& manifest,
-                       StoresPort* port, const ClusterVersion* cluster_version, MetaClient* meta,
-                       Dispatcher* dispatcher, client::Router* router)
-    : period_(options.stores_period),
-      own_(options.own_store),
-      cluster_id_(manifest.cluster_id()),
-      port_(port),
-      cluster_version_(cluster_version),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      router_(router),
-      due_(period_ > Duration::zero()) {}
-
-bool StoreWatch::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  due_ = false;
-  busy_ = true;
-  ++reads_;
-  meta_->ReadStores(now, now.boot + kReadDuration,
-                    [this](const ClockReading& when, const RangeAnswer& answer,
-                           const std::vector<StoreDescriptor>& stores) {
-                      OnRead(when, answer.response.outcome == Outcome::kOk, stores);
-                    });
-  return true;
+StoreWatch::StoreWatch(const FrontContext& context, StoresPort* port)
+    : FrontPart(context), port_(port) {
+  if (options_->stores_period > Duration::zero()) tasks_.Spawn(Watch());
 }
 
-void StoreWatch::OnRead(const ClockReading& now, bool succeeded,
-                        const std::vector<StoreDescriptor>& stores) {
-  busy_ = false;
-  pausing_ = true;
-  dispatcher_->After(now, kPauseAfterRead, [this](const ClockReading&) { pausing_ = false; });
-  ScheduleRead(now, succeeded ? period_ : kPauseAfterRead);
-  if (!succeeded) return;
-  router_->ReplaceStores(stores);
-  if (port_ != nullptr) port_->OnStores(stores, meta_->MetaRange());
-  if (MustRegister(stores)) Register(now);
+Task<> StoreWatch::Watch() {
+  while (true) {
+    due_.Lower();
+    auto stores = co_await meta_->ReadStores(now().boot + kReadDuration);
+    if (!stores.ok()) {
+      co_await Sleep(kPauseAfterRead);
+      continue;
+    }
+    const Instant read_at = now().boot;
+    router_->ReplaceStores(*stores);
+    if (port_ != nullptr) port_->OnStores(*stores, meta_->MetaRange());
+    co_await Register(std::move(*stores));
+    co_await SleepUntil(read_at + kPauseAfterRead);
+    co_await due_.Wait(read_at + options_->stores_period);
+  }
 }
 
-void StoreWatch::ScheduleRead(const ClockReading& now, Duration wait) {
-  dispatcher_->After(now, wait, [this, reads = reads_](const ClockReading&) {
-    if (reads == reads_) ReadSoon();
+Task<> StoreWatch::Register(std::vector<StoreDescriptor> stores) {
+  StoreDescriptor own = options_->own_store;
+  if (own.store_id() == 0) co_return;
+  // No row has a field that the programs of the cluster's version do not know.
+  if (version_->in_force() < range::kKeyspacesClusterVersion) own.clear_etcd_port();
+  const auto row = std::find_if(stores.begin(), stores.end(), [&own](const auto& store) {
+    return store.store_id() == own.store_id();
   });
-}
-
-// No row has a field that the programs of the cluster's version do not know.
-StoreDescriptor StoreWatch::OwnRow() const {
-  StoreDescriptor row = own_;
-  if (cluster_version_->in_force() < range::kKeyspacesClusterVersion) row.clear_etcd_port();
-  return row;
-}
-
-bool StoreWatch::MustRegister(const std::vector<StoreDescriptor>& stores) const {
-  if (own_.store_id() == 0) return false;
-  const auto row = std::find_if(stores.begin(), stores.end(), [this](const auto& store) {
-    return store.store_id() == own_.store_id();
-  });
-  return row != stores.end() && !SameAddressesAndLabels(*row, OwnRow());
-}
-
-void StoreWatch::Register(const ClockReading& now) {
-  busy_ = true;
+  if (row == stores.end() || SameAddressesAndLabels(*row, own)) co_return;
   storage::v1::MetaCommand command;
-  *command.mutable_put_store()->mutable_store() = OwnRow();
-  command.mutable_put_store()->set_cluster_id(cluster_id_);
-  meta_->Command(now, command, /*repeatable=*/true, now.boot + kReadDuration,
-                 [this](const ClockReading&, RangeAnswer, storage::v1::MetaResult) {
-                   busy_ = false;
-                   ReadSoon();
-                 });
+  *command.mutable_put_store()->mutable_store() = std::move(own);
+  command.mutable_put_store()->set_cluster_id(store_->manifest().cluster_id());
+  co_await meta_->Command(std::move(command), /*repeatable=*/true, now().boot + kReadDuration);
+  ReadSoon();
 }
 
 }  // namespace rasputin::server

@@ -7,12 +7,13 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "server/front/directory/store_poll.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/directory/upgrade_plan.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -22,165 +23,108 @@ namespace {
 
 constexpr Duration kAttemptDuration = std::chrono::seconds(20);
 
-}  // namespace
-
-struct Upgrader::Attempt {
-  void End(const ClockReading& now, const RangeAnswer& answer = {}) const {
-    done(now, answer, result);
-  }
-  void Refuse(const ClockReading& now, std::string message) const {
-    RangeAnswer answer;
-    answer.response.outcome = Outcome::kFailedPrecondition;
-    answer.response.message = std::move(message);
-    End(now, answer);
-  }
-
-  Instant deadline;
-  bool only_if_due = false;
-  Done done;
-  admin::v1::FinishUpgradeResponse result;
-  StoreStatuses stores;
-  uint32_t target = 0;
-  Instant record_until;
-};
-
-Upgrader::Upgrader(const FrontOptions* options, const StorePort* store, ClusterVersion* version,
-                   MetaClient* meta, Dispatcher* dispatcher)
-    : options_(options),
-      store_(store),
-      version_(version),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      hold_(options, version, meta, dispatcher) {}
-
-void Upgrader::Run(const ClockReading& now) {
-  if (started_) return;
-  started_ = true;
-  version_->Start(now);
-  if (options_->upgrade.period > Duration::zero()) ScheduleLook(now);
+RangeAnswer RefuseUpgrade(const admin::v1::UpgradeStatus& status) {
+  const bool more = status.obstacles_size() > 1;
+  return RefusedAnswer(
+      Outcome::kFailedPrecondition,
+      absl::StrCat("the upgrade cannot be finished, because ", status.obstacles(0),
+                   more ? "; `rasputin cluster upgrade` names more such stores" : ""));
 }
 
-void Upgrader::ScheduleLook(const ClockReading& now) {
-  dispatcher_->After(now, options_->upgrade.period,
-                     [this](const ClockReading& when) { Look(when); });
+RangeAnswer RefuseUnconfirmed(const admin::v1::StoreStatus& store, uint32_t version) {
+  const std::string& error = store.version().write_error();
+  return RefusedAnswer(
+      Outcome::kFailedPrecondition,
+      absl::StrCat("store ", store.store().store_id(), " has not confirmed cluster version ",
+                   version, error.empty() ? "" : absl::StrCat(" (", error, ")"),
+                   ", and other stores may already refuse the older program: see to that "
+                   "store, then repeat the command"));
+}
+
+}  // namespace
+
+Upgrader::Upgrader(const FrontContext& context) : FrontPart(context), hold_(context) {
+  tasks_.Spawn(Watch());
 }
 
 // Even a store whose manifest has the newest version looks once. A meta range that was recovered
 // from a minority may have lost the raise.
-void Upgrader::Look(const ClockReading& now) {
-  version_->Read(
-      now, now.boot + kAttemptDuration,
-      [this](const ClockReading& when, const RangeAnswer& answer, uint32_t version) {
-        if (answer.response.outcome != Outcome::kOk) return ScheduleLook(when);
-        hold_.Adopt(when);
-        const admin::v1::StoreVersion own = version_->Describe(when);
-        if (std::min(version, own.in_force()) >= own.known()) return;
-        const std::optional<ReplicaSummary> meta =
-            store_->FindReplica(when, RangeId(client::kMetaRangeId));
-        if (!meta.has_value() || !meta->serving) return ScheduleLook(when);
-        Begin(when, when.boot + kAttemptDuration, /*only_if_due=*/true,
-              [this](const ClockReading& ended, const auto&, const auto&) { ScheduleLook(ended); });
-      });
-}
-
-void Upgrader::Finish(const ClockReading& now, Instant deadline, Done done) {
-  Begin(now, deadline, /*only_if_due=*/false, std::move(done));
-}
-
-void Upgrader::Begin(const ClockReading& now, Instant deadline, bool only_if_due, Done done) {
-  const auto attempt = std::make_shared<Attempt>();
-  attempt->deadline = deadline;
-  attempt->only_if_due = only_if_due;
-  attempt->done = std::move(done);
-  version_->Read(
-      now, deadline,
-      [this, attempt](const ClockReading& when, const RangeAnswer& answer, uint32_t version) {
-        if (answer.response.outcome != Outcome::kOk) return attempt->End(when, answer);
-        attempt->result.set_previous_version(version);
-        attempt->result.set_cluster_version(version);
-        Survey(when, attempt);
-      });
-}
-
-void Upgrader::Survey(const ClockReading& now, const AttemptPtr& attempt) {
-  meta_->ReadStores(now, attempt->deadline,
-                    [this, attempt](const ClockReading& when, const RangeAnswer& answer,
-                                    const std::vector<type::v1::StoreDescriptor>& stores) {
-                      if (answer.response.outcome != Outcome::kOk)
-                        return attempt->End(when, answer);
-                      attempt->stores = StatusesOf(stores);
-                      AskAll(when, attempt, &Upgrader::Decide);
-                    });
-}
-
-void Upgrader::Decide(const ClockReading& now, const AttemptPtr& attempt) {
-  const UpgradePlan plan = PlanUpgrade(attempt->result.cluster_version(), attempt->stores);
-  if (const int count = plan.status.obstacles_size(); count > 0) {
-    return attempt->Refuse(
-        now, absl::StrCat("the upgrade cannot be finished, because ", plan.status.obstacles(0),
-                          count > 1 ? "; `rasputin cluster upgrade` names more such stores" : ""));
+Task<> Upgrader::Watch() {
+  version_->Start(now());
+  if (options_->upgrade.period <= Duration::zero()) co_return;
+  while (true) {
+    co_await Sleep(options_->upgrade.period);
+    const auto version = co_await version_->Read(now().boot + kAttemptDuration);
+    if (!version.ok()) continue;
+    tasks_.Spawn(hold_.Adopt());
+    const admin::v1::StoreVersion own = version_->Describe(now());
+    if (std::min(*version, own.in_force()) >= own.known()) co_return;
+    const std::optional<ReplicaSummary> meta =
+        store_->FindReplica(now(), RangeId(client::kMetaRangeId));
+    if (!meta.has_value() || !meta->serving) continue;
+    co_await Attempt(now().boot + kAttemptDuration, /*only_if_due=*/true);
   }
+}
+
+Task<AnswerOr<Upgrader::Result>> Upgrader::Finish(Instant deadline) {
+  return Shield(&tasks_, Attempt(deadline, /*only_if_due=*/false));
+}
+
+Task<AnswerOr<Upgrader::Result>> Upgrader::Attempt(Instant deadline, bool only_if_due) {
+  const auto version = co_await version_->Read(deadline);
+  if (!version.ok()) co_return version;
+  const auto listed = co_await meta_->ReadStores(deadline);
+  if (!listed.ok()) co_return listed;
+  StorePoll poll(*this, *listed);
+  co_await poll.Survey(deadline);
+
+  const UpgradePlan plan = PlanUpgrade(*version, poll.stores());
+  if (!plan.status.obstacles().empty()) co_return RefuseUpgrade(plan.status);
+  Result result;
+  result.set_previous_version(*version);
+  result.set_cluster_version(*version);
   const bool due = plan.status.has_finishes_in_seconds() && plan.status.finishes_in_seconds() == 0;
-  if (plan.target == 0 || (attempt->only_if_due && !due)) return attempt->End(now);
-  attempt->target = plan.target;
-  attempt->record_until = now.boot + kSaveDuration;
-  Record(now, attempt);
-}
+  if (plan.target == 0 || (only_if_due && !due)) co_return result;
 
-void Upgrader::Record(const ClockReading& now, const AttemptPtr& attempt) {
   admin::v1::StoreVersion wanted;
-  wanted.set_prepared(attempt->target);
-  wanted.set_in_force(attempt->result.cluster_version());
-  if (!attempt->only_if_due) wanted.set_held_at(wanted.in_force());
-  TellStores(now, dispatcher_, AnswerDeadline(now, *attempt), wanted, attempt->target,
-             &attempt->stores,
-             [this, attempt](const ClockReading& when) { CheckRecorded(when, attempt); });
-}
+  wanted.set_prepared(plan.target);
+  wanted.set_in_force(*version);
+  if (!only_if_due) wanted.set_held_at(*version);
+  const RangeAnswer prepared = co_await Record(&poll, wanted, deadline);
+  if (!prepared.ok()) co_return prepared;
 
-void Upgrader::CheckRecorded(const ClockReading& now, const AttemptPtr& attempt) {
-  const bool raised = attempt->result.cluster_version() == attempt->target;
-  // What a store knows is not enough: it could be restarted with an older program at any moment.
-  const auto behind =
-      std::find_if(attempt->stores.begin(), attempt->stores.end(), [&](const auto& store) {
-        return (raised ? store.version().in_force() : store.version().prepared()) < attempt->target;
-      });
-  if (behind == attempt->stores.end()) return raised ? attempt->End(now) : Raise(now, attempt);
-  if (now.boot + kSavePause < std::min(attempt->record_until, attempt->deadline)) {
-    return dispatcher_->After(now, kSavePause, [this, attempt](const ClockReading& when) {
-      AskAll(when, attempt, &Upgrader::Record);
-    });
-  }
-  // A store that has missed the announcement reads the version at its next look.
-  if (raised) return attempt->End(now);
-  const std::string& error = behind->version().write_error();
-  attempt->Refuse(
-      now, absl::StrCat("store ", behind->store().store_id(), " has not confirmed cluster version ",
-                        attempt->target, error.empty() ? "" : absl::StrCat(" (", error, ")"),
-                        ", and other stores may already refuse the older program: see to that "
-                        "store, then repeat the command"));
-}
-
-void Upgrader::Raise(const ClockReading& now, const AttemptPtr& attempt) {
   storage::v1::MetaCommand command;
   storage::v1::RaiseVersion* raise = command.mutable_raise_version();
-  raise->set_version(attempt->target);
-  for (const auto& store : attempt->stores) raise->add_prepared_store_ids(store.store().store_id());
-  meta_->Command(now, command, /*repeatable=*/true, attempt->deadline,
-                 [this, attempt](const ClockReading& when, const RangeAnswer& answer, const auto&) {
-                   if (answer.response.outcome != Outcome::kOk) return attempt->End(when, answer);
-                   attempt->result.set_cluster_version(attempt->target);
-                   attempt->record_until = when.boot + kSaveDuration;
-                   Record(when, attempt);
-                 });
+  raise->set_version(plan.target);
+  for (const auto& store : poll.stores()) raise->add_prepared_store_ids(store.store().store_id());
+  const auto raised = co_await meta_->Command(std::move(command), /*repeatable=*/true, deadline);
+  if (!raised.ok()) co_return raised;
+  result.set_cluster_version(plan.target);
+
+  // A store that misses the announcement reads the version at its next look.
+  wanted.set_in_force(plan.target);
+  if (!only_if_due) wanted.set_held_at(plan.target);
+  co_await Record(&poll, wanted, deadline);
+  co_return result;
 }
 
-void Upgrader::AskAll(const ClockReading& now, const AttemptPtr& attempt, Step next) {
-  SurveyStores(now, dispatcher_, AnswerDeadline(now, *attempt), &attempt->stores,
-               [this, attempt, next](const ClockReading& when) { (this->*next)(when, attempt); });
-}
-
-Instant Upgrader::AnswerDeadline(const ClockReading& now, const Attempt& attempt) const {
-  return std::min(attempt.deadline, now.boot + options_->status_wait);
+Task<RangeAnswer> Upgrader::Record(StorePoll* poll, admin::v1::StoreVersion wanted,
+                                   Instant deadline) {
+  const uint32_t target = wanted.prepared();
+  const bool raised = wanted.in_force() == target;
+  // What a store knows is not enough: it could be restarted with an older program at any moment.
+  const auto is_behind = [raised, target](const admin::v1::StoreStatus& store) {
+    return (raised ? store.version().in_force() : store.version().prepared()) < target;
+  };
+  const Instant until = std::min(now().boot + kSaveDuration, deadline);
+  while (true) {
+    co_await poll->Tell(wanted, target, deadline);
+    const auto behind = std::find_if(poll->stores().begin(), poll->stores().end(), is_behind);
+    if (behind == poll->stores().end()) co_return RangeAnswer();
+    if (now().boot + kSavePause >= until) co_return RefuseUnconfirmed(*behind, target);
+    co_await Sleep(kSavePause);
+    co_await poll->Survey(deadline);
+  }
 }
 
 }  // namespace rasputin::server

@@ -1,43 +1,45 @@
-// Takes the calls that concern keyspaces of etcd, and hands each to its service.
+// Owns the parts that serve the calls which concern keyspaces of etcd.
 //
-// It resolves the keyspace first, and refuses a caller without any grant on it. It also refuses a
-// call with `hasleader` while no leader is known. The class is deterministic and not thread-safe.
+// The calls reach those parts through link/etcd_handler.h. The class is deterministic and not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_ETCD_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_ETCD_CALLS_H_
 
-#include <memory>
 #include <vector>
 
 #include "server/front/calls/items.h"
 #include "server/front/calls/upkeep.h"
+#include "server/front/etcd/cluster/cluster_service.h"
+#include "server/front/etcd/keys/key_service.h"
+#include "server/front/etcd/leases/keyspace_reaper.h"
+#include "server/front/etcd/leases/lease_service.h"
+#include "server/front/etcd/link/keyspaces.h"
+#include "server/front/etcd/locks/lock_service.h"
+#include "server/front/etcd/transfer/transfer_service.h"
+#include "server/front/etcd/watch/watch_service.h"
 #include "server/front/ports/keyspace_report.h"
-#include "server/front/ports/ports.h"
 
 namespace rasputin::server {
 
 class EtcdCalls {
  public:
-  // All pointers must outlive the object.
-  EtcdCalls(StorePort* store, Items* items, Upkeep* upkeep);
-  ~EtcdCalls();
+  EtcdCalls(const FrontContext& context, Items* items, Upkeep* upkeep);
 
-  static bool Serves(Method method) { return method >= Method::kEtcdRange; }
-
-  // `call.deadline` is Instant::max() if the client has set none.
-  void Start(const ClockReading& now, CallId id, ClientCall call);
-  // See EtcdService.
-  void Resume(const ClockReading& now, CallId id);
-  void Cancel(CallId id);
-  void OnLeader(RangeId range, StoreId leader);
-  bool Run(const ClockReading& now);
-  bool HasWork() const;
-
-  std::vector<KeyspaceReport> ListReports() const;
+  // The front end must run this service in each turn.
+  WatchService& watches() { return watches_; }
+  const WatchService& watches() const { return watches_; }
+  std::vector<KeyspaceReport> ListReports() const { return keyspaces_.ListReports(); }
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  Keyspaces keyspaces_;
+  KeyService keys_;
+  WatchService watches_;
+  LeaseService leases_;
+  KeyspaceReaper reaper_;
+  ClusterService cluster_;
+  LockService locks_;
+  TransferService transfer_;
 };
 
 }  // namespace rasputin::server

@@ -75,7 +75,7 @@ class BeforeUpgradeTest : public ::testing::Test {
     admin::v1::UpdateCollectionRequest request;
     request.mutable_options()->set_history_retention_ms(retention_ms);
     request.mutable_options()->set_real_time_order(real_time_order);
-    return cluster_.Call(1, Method::kUpdateCollection, request);
+    return cluster_.Call(1, Rpc::kCollectionUpdateCollection, request);
   }
 
   static txn::v1::SnapshotRequest SnapshotOf(uint64_t at, const std::string& end = "") {
@@ -84,7 +84,7 @@ class BeforeUpgradeTest : public ::testing::Test {
     request.set_at(at);
     return request;
   }
-  FakeCall Prolong(uint64_t at) { return cluster_.Call(3, Method::kSnapshot, SnapshotOf(at)); }
+  FakeCall Prolong(uint64_t at) { return cluster_.Call(3, Rpc::kTxnSnapshot, SnapshotOf(at)); }
 
   FakeCluster cluster_{3, Options()};
 };
@@ -113,12 +113,12 @@ TEST_F(BeforeUpgradeTest, NothingNewReachesARange) {
   create.set_type(type::v1::COLLECTION_TYPE_KV);
   create.mutable_options()->set_real_time_order(true);
   for (const FakeCall& call :
-       {cluster_.Call(1, Method::kSet, *set), cluster_.Call(1, Method::kGet, *get),
-        cluster_.Call(1, Method::kBatch, batch), cluster_.Call(1, Method::kScan, scan),
-        cluster_.Call(1, Method::kCreateCollection, create), Update(1, false), Prolong(0)}) {
+       {cluster_.Call(1, Rpc::kKvSet, *set), cluster_.Call(1, Rpc::kKvGet, *get),
+        cluster_.Call(1, Rpc::kKvBatch, batch), cluster_.Call(1, Rpc::kKvScan, scan),
+        cluster_.Call(1, Rpc::kCollectionCreateCollection, create), Update(1, false), Prolong(0)}) {
     ExpectError(call, StatusCode::kFailedPrecondition, "cluster upgrade --finish");
   }
-  const FakeCall piped = cluster_.Call(1, Method::kPipeline, pipeline);
+  const FakeCall piped = cluster_.Call(1, Rpc::kKvPipeline, pipeline);
   EXPECT_NE(piped.encoded_pages.at(0).find("cluster upgrade --finish"), std::string::npos);
 }
 
@@ -134,7 +134,7 @@ class HistoryTest : public BeforeUpgradeTest {
     cluster_.ApplyToMeta(raise);
     admin::v1::SplitRangeRequest split;
     split.set_split_key("m");
-    EXPECT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
+    EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
     right_ = cluster_.RangeOf(client::FullKey(2, "m"))->range_id();
     cluster_.intercept = [this](StoreId store, const range::Request& request) {
       return Play(store, request);
@@ -201,7 +201,7 @@ class HistoryTest : public BeforeUpgradeTest {
   }
 
   uint64_t Snapshot(const std::string& end = "") {
-    const FakeCall call = cluster_.Call(3, Method::kSnapshot, SnapshotOf(0, end));
+    const FakeCall call = cluster_.Call(3, Rpc::kTxnSnapshot, SnapshotOf(0, end));
     EXPECT_TRUE(call.ok()) << call.result->message;
     return call.Body<txn::v1::SnapshotResponse>().version();
   }
@@ -212,18 +212,18 @@ class HistoryTest : public BeforeUpgradeTest {
     request.set_at(at);
     request.set_snapshot(at == 0);
     scan_.takes_pages = false;
-    cluster_.Start(2, Method::kScan, request.SerializeAsString(), &scan_, hours(9));
+    cluster_.Start(2, Rpc::kKvScan, request.SerializeAsString(), &scan_, hours(9));
     Pass(seconds(1));
   }
   void TakePage() {
-    cluster_.front(2).Resume(cluster_.now, scan_.id);
+    cluster_.front(2).Resume(scan_.id);
     Pass(seconds(1));
   }
 
   FakeCall Merge() {
     admin::v1::MergeRangesRequest request;
     request.set_range_id(kLeft);
-    return cluster_.Call(3, Method::kMergeRanges, request);
+    return cluster_.Call(3, Rpc::kClusterMergeRanges, request);
   }
 
   uint64_t right_ = 0;
@@ -253,7 +253,7 @@ TEST_F(HistoryTest, ASnapshotIsGivenOnlyWhenEveryRangeIsClosedAtIt) {
     refusal->outcome = range::Outcome::kNotLeader;
     return refusal;
   };
-  EXPECT_FALSE(cluster_.Call(3, Method::kSnapshot, SnapshotOf(0)).ok());
+  EXPECT_FALSE(cluster_.Call(3, Rpc::kTxnSnapshot, SnapshotOf(0)).ok());
   EXPECT_EQ(windows_[kLeft].commands.size(), 1u);
 }
 
@@ -298,7 +298,7 @@ TEST_F(HistoryTest, ThousandsOfClientsShareAFewCommandsAndOneHold) {
   std::deque<FakeCall> calls(2000);
   for (FakeCall& call : calls) {
     call.takes_pages = false;
-    cluster_.Start(3, Method::kScan, request.SerializeAsString(), &call, hours(1));
+    cluster_.Start(3, Rpc::kKvScan, request.SerializeAsString(), &call, hours(1));
   }
   cluster_.Settle();
   Pass(minutes(2));
@@ -324,7 +324,7 @@ TEST_F(HistoryTest, TheLimitedScansOfALibraryWriteNothingToTheRangesAhead) {
   request.set_at(Snapshot());
   request.set_limit(3);
   windows_[right_].commands.clear();
-  EXPECT_EQ(cluster_.Call(2, Method::kScan, request).pages.size(), 3u);
+  EXPECT_EQ(cluster_.Call(2, Rpc::kKvScan, request).pages.size(), 3u);
   Pass(seconds(1));
   EXPECT_TRUE(windows_[right_].commands.empty());
 }
@@ -368,7 +368,7 @@ TEST_F(HistoryTest, WrongRequestsAreRefused) {
   ExpectError(Prolong(UINT64_MAX), StatusCode::kInvalidArgument, "in the future");
   ExpectError(Update(UINT64_MAX, false), StatusCode::kInvalidArgument, "100 years");
   txn::v1::SnapshotRequest request;
-  const auto call = [&] { return cluster_.Call(1, Method::kSnapshot, request); };
+  const auto call = [&] { return cluster_.Call(1, Rpc::kTxnSnapshot, request); };
   ExpectError(call(), StatusCode::kInvalidArgument, "no intervals");
   request.add_intervals()->set_collection("absent");
   ExpectError(call(), StatusCode::kNotFound, "'absent'");
@@ -382,9 +382,9 @@ TEST_F(HistoryTest, ACallBehindASlowOneEndsAtItsOwnDeadline) {
   Snapshot();
   cluster_.SetLeader(right_, 0);
   FakeCall slow, quick;
-  cluster_.Start(3, Method::kSnapshot, SnapshotOf(0).SerializeAsString(), &slow, seconds(50));
+  cluster_.Start(3, Rpc::kTxnSnapshot, SnapshotOf(0).SerializeAsString(), &slow, seconds(50));
   cluster_.Settle();
-  cluster_.Start(3, Method::kSnapshot, SnapshotOf(0).SerializeAsString(), &quick, seconds(1));
+  cluster_.Start(3, Rpc::kTxnSnapshot, SnapshotOf(0).SerializeAsString(), &quick, seconds(1));
   Pass(seconds(1));
   ExpectError(quick, StatusCode::kDeadlineExceeded, "in time");
   cluster_.SetLeader(right_, 2);
@@ -430,14 +430,15 @@ TEST_F(HistoryTest, ADropThatMeetsLocksSaysThatItHasBegun) {
   create.set_name("new");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
   create.mutable_options()->set_history_retention_ms(9);
-  ASSERT_TRUE(cluster_.Call(1, Method::kCreateCollection, create).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kCollectionCreateCollection, create).ok());
   EXPECT_EQ(windows_.rbegin()->second.retention_ms, 9u);
   admin::v1::DropCollectionRequest drop;
   drop.set_name("new");
   answers_[Operation::kDropRange].outcome = range::Outcome::kLocked;
-  ExpectError(cluster_.Call(1, Method::kDropCollection, drop), StatusCode::kAborted, "has begun");
+  ExpectError(cluster_.Call(1, Rpc::kCollectionDropCollection, drop), StatusCode::kAborted,
+              "has begun");
   answers_.clear();
-  EXPECT_TRUE(cluster_.Call(1, Method::kDropCollection, drop).ok());
+  EXPECT_TRUE(cluster_.Call(1, Rpc::kCollectionDropCollection, drop).ok());
 }
 
 TEST_F(HistoryTest, CombinedSetsKeepTheirOwnTimesToLive) {
@@ -453,7 +454,7 @@ TEST_F(HistoryTest, CombinedSetsKeepTheirOwnTimesToLive) {
     set->set_key(std::to_string(ttl));
     set->set_expires_after_ms(ttl);
   }
-  cluster_.Call(3, Method::kPipeline, pipeline);
+  cluster_.Call(3, Rpc::kKvPipeline, pipeline);
   ASSERT_EQ(batch.operations_size(), 2);
   EXPECT_EQ(batch.operations(0).set().expires_after_ms(), 0u);
   EXPECT_EQ(batch.operations(1).set().expires_after_ms(), 300u);
@@ -485,11 +486,11 @@ TEST_F(HistoryTest, InRealTimeOrderEveryAnswerOfAnyNodeWaitsForItsVersion) {
   kv::v1::BatchRequest batch;
   for (const char* one : {"a", "z"}) batch.add_operations()->mutable_set()->set_key(one);
   std::deque<FakeCall> calls;
-  for (const Method method : {Method::kGet, Method::kSet, Method::kDelete, Method::kScan}) {
+  for (const Rpc method : {Rpc::kKvGet, Rpc::kKvSet, Rpc::kKvDelete, Rpc::kKvScan}) {
     cluster_.Start(3, method, key.SerializeAsString(), &calls.emplace_back());
   }
-  cluster_.Start(3, Method::kBatch, batch.SerializeAsString(), &calls.emplace_back());
-  cluster_.Start(3, Method::kSnapshot, SnapshotOf(0).SerializeAsString(), &calls.emplace_back());
+  cluster_.Start(3, Rpc::kKvBatch, batch.SerializeAsString(), &calls.emplace_back());
+  cluster_.Start(3, Rpc::kTxnSnapshot, SnapshotOf(0).SerializeAsString(), &calls.emplace_back());
   cluster_.Settle();
   Pass(milliseconds(6));
   for (const FakeCall& call : calls) EXPECT_FALSE(call.result.has_value());
@@ -498,7 +499,7 @@ TEST_F(HistoryTest, InRealTimeOrderEveryAnswerOfAnyNodeWaitsForItsVersion) {
 
   absent.set_read_version(version + 3'600'000 * kMs);
   answers_[Operation::kGet] = Answer(absent);
-  EXPECT_TRUE(cluster_.Call(3, Method::kGet, key).ok()) << "a wrong clock costs only the order";
+  EXPECT_TRUE(cluster_.Call(3, Rpc::kKvGet, key).ok()) << "a wrong clock costs only the order";
 }
 
 }  // namespace

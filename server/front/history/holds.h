@@ -1,69 +1,74 @@
 // Takes snapshots [T-18], and keeps the history that this node's clients need [T-6].
 //
 // All clients of a collection share one hold in each of its ranges, which this class renews.
-// README.md gives the rules. Callbacks are never called from within the function that takes them.
-// The class reads no rows, and is not thread-safe.
+// README.md gives the rules. The class reads no rows, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_HISTORY_HOLDS_H_
 #define RASPUTIN_SERVER_FRONT_HISTORY_HOLDS_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <memory>
+#include <optional>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/history/collection_interval.h"
+#include "server/front/history/range_closer.h"
 #include "server/front/ports/history_name.h"
-#include "server/front/routing/dispatcher.h"
-
-namespace rasputin::storage::v1 {
-class HoldRequest;
-}  // namespace rasputin::storage::v1
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class RangeCloser;
-
-using HoldId = uint64_t;  // No hold has the id 0. Unknown ids are ignored.
-
 enum class HoldFor : uint8_t { kSnapshot, kScan, kSubscription };
 
-class Holds {
+class Holds : public FrontPart {
  public:
-  // `version` is valid if the outcome is kOk.
-  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, uint64_t version)>;
+  // One client's hold. After Take it keeps the intervals readable, until `lasts` after its
+  // destruction or after the death of this node.
+  class Hold {
+   public:
+    Hold(Holds* holds, HoldFor reader, std::vector<CollectionInterval> intervals, Duration lasts);
+    Hold(const Hold&) = delete;
+    Hold& operator=(const Hold&) = delete;
+    ~Hold() { holds_->Release(this); }
 
-  // All pointers must outlive the object.
-  Holds(const FrontOptions* options, StorePort* store, ClusterVersion* cluster_version,
-        Dispatcher* dispatcher, RangeCloser* closer);
-  ~Holds();
+    // Holds `from` and above, and returns that version. With `from` 0 it takes a snapshot and holds
+    // that. Among the failures are kHistoryGone and that of ClusterVersion::Require. Only a hold
+    // that has failed may be taken again. The hold must outlive the task.
+    Task<AnswerOr<uint64_t>> Take(uint64_t from, Instant deadline) {
+      return holds_->Take(this, from, deadline);
+    }
+    // Moves the hold up to `from`, and sends nothing. The former position stays readable for
+    // `lasts`, because the client may never receive what was sent to it.
+    void Advance(uint64_t from);
+    // Reports whether the client takes nothing at present. A hold is not renewed while that has
+    // lasted for HistoryOptions::subscription_hold.
+    void SetStalled(const ClockReading& now, bool stalled);
 
-  // Keeps the intervals readable at `from` and above, until `lasts` after Release or after the
-  // death of this node. With `from` 0 it takes a snapshot and holds that. `done` gets the version
-  // that is held. Among the failures are kHistoryGone and that of ClusterVersion::Require. A hold
-  // that has failed needs no Release.
-  HoldId Take(const ClockReading& now, HoldFor reader, std::vector<CollectionInterval> intervals,
-              uint64_t from, Duration lasts, Instant deadline, Done done);
-  // Moves the hold up to `from`, and sends nothing. The former position stays readable for `lasts`,
-  // because the client may never receive what was sent to it.
-  void Advance(HoldId id, uint64_t from);
-  // Reports whether the client takes nothing at present. A hold is not renewed while that has
-  // lasted for HistoryOptions::subscription_hold.
-  void SetStalled(const ClockReading& now, HoldId id, bool stalled);
-  // Ends the renewals. If Take has not answered yet, its `done` is not called.
-  void Release(HoldId id);
-  // Tells the ranges of the readers that have finished [T-62]. Call it in each turn.
-  void Run(const ClockReading& now);
+   private:
+    friend class Holds;
+
+    Holds* const holds_;
+    const HoldFor reader_;
+    const std::vector<CollectionInterval> intervals_;
+    const Duration period_;
+    const Duration duration_;  // Each renewal covers the next period, and then `lasts`.
+    uint64_t from_ = 0;
+    std::optional<std::multimap<Instant, Hold*>::iterator> renewal_;
+    std::optional<Instant> stalled_since_;
+    bool wished_ = false;   // The hold is among the wishes of its books.
+    bool running_ = false;  // Its books count the reader.
+    bool taken_ = false;    // Take has succeeded.
+    bool ended_ = false;    // An operator has ended it.
+    bool lapsed_ = false;   // A renewal was left out because the client was stalled.
+  };
+
+  Holds(const FrontContext& context, RangeCloser* closer);
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
   // It needs cluster version 3, which a successful Take proves.
-  void Close(const ClockReading& now, CollectionInterval interval, uint64_t at, Instant deadline,
-             Dispatcher::Done done);
+  Task<RangeAnswer> Close(CollectionInterval interval, uint64_t at, Instant deadline);
 
   // Returns how far `version` lies behind the store's clock, or zero.
   Duration AgeOf(const ClockReading& now, uint64_t version) const;
@@ -71,9 +76,8 @@ class Holds {
   // so the code is UNAVAILABLE. It is INVALID_ARGUMENT only if no clock shows such a time.
   absl::Status CheckNotAhead(const ClockReading& now, uint64_t version) const;
   // Answers kInvalidArgument if the position `after` lies far ahead of the store's clock and of all
-  // ranges of the interval. It needs cluster version 3, and may call `done` at once.
-  void CheckPosition(const ClockReading& now, const CollectionInterval& interval, uint64_t after,
-                     Instant deadline, Dispatcher::Done done);
+  // ranges of the interval. It needs cluster version 3.
+  Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
   // Returns the name of a collection's present history [T-41].
   HistoryName NameOf(uint64_t collection) const;
   // Returns whether clients may get such names. Older programs refuse a request that has one.
@@ -81,52 +85,61 @@ class Holds {
   // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
   RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
                               uint64_t retention_ms) const;
-  // If the outcome is kHistoryGone, tells the user why `version` was not kept. `id` may be 0.
-  void Explain(const ClockReading& now, HoldId id, uint64_t version, RangeAnswer* answer) const;
+  // If the outcome is kHistoryGone, tells the user why `version` was not kept. `hold` may be null.
+  void Explain(const ClockReading& now, const Hold* hold, uint64_t version,
+               RangeAnswer* answer) const;
 
  private:
-  struct Hold;
-  struct Book;
+  // What this node needs of one collection's history.
+  struct Book {
+    void Expire(Instant now) { promises.erase(promises.begin(), promises.upper_bound(now)); }
 
-  Hold* Find(HoldId id) const;
-  Book& BookOf(uint64_t collection);
+    // Maps an instant to the lowest version that must stay readable until then.
+    std::map<Instant, uint64_t> promises;
+    // The holds that are being taken. They become promises only if they succeed.
+    std::multiset<uint64_t> wished_from;
+    std::multiset<Duration> wished_durations;
+    std::map<HoldFor, uint64_t> running;      // Counts the readers, and has no zeros.
+    Instant snapshot_until = Instant::min();  // A client may be reading a snapshot until then.
+    uint64_t ended_before = 0;
+  };
+
   // A hold is in use for this long after a renewal, which is time enough for the next.
-  Duration UseDuration() const { return options_.renewal_period * 3 / 2; }
+  Duration UseDuration() const { return history_.renewal_period * 3 / 2; }
   bool IsTooOld(const ClockReading& now, uint64_t version) const;
-  // These are the steps of Take.
-  void Begin(const ClockReading& now, HoldId id, Instant deadline);
-  void OnClosed(const ClockReading& now, HoldId id, uint64_t floor, uint64_t horizon,
-                bool floors_differ);
-  // Fails after the ranges have got the hold, and takes it back.
-  void Refuse(const ClockReading& now, HoldId id, RangeAnswer answer);
-  void Fail(const ClockReading& now, HoldId id, RangeAnswer answer);
+
+  Task<AnswerOr<uint64_t>> Take(Hold* hold, uint64_t from, Instant deadline);
+  // Brings a wished hold to its ranges. A snapshot gets its version from them.
+  Task<RangeAnswer> Place(Hold* hold, bool is_snapshot, Instant deadline);
+  // Ends the wish and the renewals. The promises stay.
+  void Release(Hold* hold);
+  void SetWished(Hold* hold, bool wished);
   void SetRunning(Hold* hold, bool running);
+  void MakePromise(const Hold& hold);
   // [T-63] Takes back what an operator has ended. The key is the collection id. Returns whether any
   // of it was news.
-  bool LearnEnds(const ClockReading& now, const std::map<uint64_t, uint64_t>& ended_before);
-  void SetWished(Hold* hold, bool wished);
-  void Promise(const ClockReading& now, const Hold& hold);
-  // Returns the one hold that covers all wishes and promises for the collection.
-  storage::v1::HoldRequest JointHold(const ClockReading& now, uint64_t collection);
-  // Brings the joint holds to the ranges of the intervals, without waiting for them.
-  void Send(const ClockReading& now, const std::vector<CollectionInterval>& intervals, uint64_t at);
-  void WatchRenewals(const ClockReading& now);
-  void Renew(const ClockReading& now);
+  bool LearnEnds(const std::map<uint64_t, uint64_t>& ended_before);
 
-  const HistoryOptions options_;
+  // Returns the one hold that covers all wishes and promises for the collection.
+  storage::v1::HoldRequest JointHold(uint64_t collection);
+  RangeCloser::Request RequestWithHold(uint64_t at);
+  // Brings the joint holds to the ranges of the intervals.
+  Task<> Send(std::vector<CollectionInterval> intervals);
+  Task<> KeepRenewing();
+  void RenewDue();
+  // Tells the ranges of the readers that have finished [T-62].
+  Task<> KeepReportingReleases();
+
+  const HistoryOptions& history_ = options_->history;
   const uint64_t holder_;  // Stands for this process in the windows.
-  StorePort* const store_;
-  ClusterVersion* const cluster_version_;
-  Dispatcher* const dispatcher_;
   RangeCloser* const closer_;
-  HoldId next_id_ = 1;
   uint64_t next_sequence_ = 1;
-  std::map<HoldId, std::unique_ptr<Hold>> holds_;
-  std::map<uint64_t, std::unique_ptr<Book>> books_;  // The key is the collection id.
-  std::set<std::pair<Instant, HoldId>> renewals_;
+  std::map<uint64_t, Book> books_;          // The key is the collection id.
+  std::multimap<Instant, Hold*> renewals_;  // It has all holds that are taken or being taken.
+  Instant next_round_ = Instant::max();     // No renewal is due earlier.
+  Condition round_moved_{scheduler_};
   std::vector<CollectionInterval> released_;  // Their ranges still count a reader that has gone.
-  Instant next_release_ = Instant::min();
-  Instant timer_at_ = Instant::max();
+  Condition has_released_{scheduler_};
 };
 
 }  // namespace rasputin::server

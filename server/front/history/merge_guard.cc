@@ -3,15 +3,16 @@
 #include "server/front/history/merge_guard.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
-#include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/history/version_time.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -52,79 +53,78 @@ bool MayLoseHistory(const CloseResult& range, const CloseResult& other) {
   });
 }
 
+RangeCall GuardCall(const range::RangeDescriptor& range, uint64_t floor, uint64_t from,
+                    Duration lasts, Instant deadline) {
+  storage::v1::CloseCommand command;
+  command.mutable_hold()->set_holder(kHolder);
+  command.mutable_hold()->set_sequence(floor);
+  command.mutable_hold()->set_from(from);
+  command.mutable_hold()->set_duration_ms(WholeMs(lasts));
+  return CloseCall(command, range.start_key(), deadline);
+}
+
 }  // namespace
 
-struct MergeGuard::Pair {
-  std::array<range::RangeDescriptor, 2> ranges;
-  std::array<CloseResult, 2> windows;
-  int unanswered = 2;
-  RangeAnswer answer;
-  Instant deadline;
-  Dispatcher::Done done;
-};
-
-MergeGuard::MergeGuard(const FrontOptions* options, const ClusterVersion* cluster_version,
-                       Dispatcher* dispatcher)
-    : options_(options->history), cluster_version_(cluster_version), dispatcher_(dispatcher) {}
-
-void MergeGuard::Check(const ClockReading& now, const range::RangeDescriptor& left,
-                       const range::RangeDescriptor& right, Instant deadline,
-                       Dispatcher::Done done) {
-  if (cluster_version_->in_force() < range::kTransactionsClusterVersion || left.dropped() ||
-      right.dropped()) {
-    return done(now, RangeAnswer());
-  }
-  const auto pair = std::make_shared<Pair>();
-  pair->ranges = {left, right};
-  pair->deadline = deadline;
-  pair->done = std::move(done);
-  for (const size_t side : {0, 1}) {
-    dispatcher_->Send(now, CloseCall({}, pair->ranges[side].start_key(), deadline),
-                      [this, pair, side](const ClockReading& when, RangeAnswer answer) {
-                        pair->windows[side] = ReadCloseResult(&answer);
-                        if (answer.response.outcome != Outcome::kOk) {
-                          pair->answer = std::move(answer);
-                        }
-                        if (--pair->unanswered == 0) Judge(when, *pair);
-                      });
+Task<RangeAnswer> MergeGuard::Check(range::RangeDescriptor left, range::RangeDescriptor right,
+                                    Instant deadline) {
+  if (version_->in_force() < range::kTransactionsClusterVersion) co_return RangeAnswer();
+  if (left.dropped() || right.dropped()) co_return RangeAnswer();
+  const Pair<range::RangeDescriptor> ranges = {std::move(left), std::move(right)};
+  while (true) {
+    const AnswerOr<Pair<CloseResult>> windows = co_await ReadWindows(ranges, deadline);
+    if (!windows.ok()) co_return windows;
+    const std::optional<RangeAnswer> verdict = co_await Guard(ranges, *windows, deadline);
+    if (verdict.has_value()) co_return *verdict;
   }
 }
 
-void MergeGuard::Judge(const ClockReading& now, const Pair& pair) {
-  RangeAnswer answer = pair.answer;
-  if (answer.response.outcome != Outcome::kOk) return pair.done(now, std::move(answer));
+Task<AnswerOr<MergeGuard::Pair<CloseResult>>> MergeGuard::ReadWindows(
+    Pair<range::RangeDescriptor> ranges, Instant deadline) {
+  std::vector<Task<RangeAnswer>> reads;
+  for (const range::RangeDescriptor& range : ranges) {
+    reads.push_back(dispatcher_->Send(CloseCall({}, range.start_key(), deadline)));
+  }
+  const std::vector<RangeAnswer> answers = co_await WhenAll(scheduler_, std::move(reads));
+  Pair<CloseResult> windows;
+  for (size_t side = 0; side < 2; ++side) {
+    const AnswerOr<CloseResult> window = ReadCloseResult(answers[side]);
+    if (!window.ok()) co_return window;
+    windows[side] = *window;
+  }
+  co_return windows;
+}
+
+Task<std::optional<RangeAnswer>> MergeGuard::Guard(Pair<range::RangeDescriptor> ranges,
+                                                   Pair<CloseResult> windows, Instant deadline) {
+  const Duration renewal = options_->history.renewal_period;
   // A subscription that keeps up has moved past a version after this time.
-  const Duration passing = options_.subscription_hold + 3 * options_.renewal_period;
-  for (const size_t side : {0, 1}) {
-    const CloseResult& own = pair.windows[side];
-    const bool needed = WouldLoseHistory(pair.windows[1 - side], own);
-    const bool unsure = !needed && MayLoseHistory(pair.windows[1 - side], own);
+  const Duration passing = options_->history.subscription_hold + 3 * renewal;
+  RangeAnswer verdict;
+  for (size_t side = 0; side < 2; ++side) {
+    const CloseResult& own = windows[side];
+    const CloseResult& other = windows[1 - side];
+    const bool needed = WouldLoseHistory(other, own);
+    const bool unsure = !needed && MayLoseHistory(other, own);
     if (!needed && !unsure && !IsGuarded(own)) continue;
     // A hold that has done its work only has to outlast the merge.
-    storage::v1::CloseCommand command;
-    command.mutable_hold()->set_holder(kHolder);
-    command.mutable_hold()->set_sequence(own.floor());
-    command.mutable_hold()->set_from(needed ? own.horizon() : pair.windows[1 - side].horizon());
-    command.mutable_hold()->set_duration_ms(
-        WholeMs(needed ? 2 * passing : 2 * options_.renewal_period));
-    RangeCall call = CloseCall(command, pair.ranges[side].start_key(), pair.deadline);
+    RangeCall call = GuardCall(ranges[side], own.floor(), (needed ? own : other).horizon(),
+                               2 * (needed ? passing : renewal), deadline);
     if (unsure) {
-      auto check_again = [this, pair](const ClockReading& when, const RangeAnswer&) {
-        Check(when, pair.ranges[0], pair.ranges[1], pair.deadline, pair.done);
-      };
-      return dispatcher_->Send(now, std::move(call), std::move(check_again));
+      co_await dispatcher_->Send(std::move(call));
+      co_return std::nullopt;
     }
-    dispatcher_->Send(now, std::move(call), [](const ClockReading&, const RangeAnswer&) {});
+    // The command leaves before any of the merge, and nobody waits for its answer.
+    dispatcher_->Send(now(), std::move(call), Promise<RangeAnswer>(scheduler_));
     if (!needed) continue;
-    answer.response.outcome = Outcome::kFailedPrecondition;
-    answer.response.retry_after = options_.renewal_period;
-    answer.response.message =
+    verdict = RefusedAnswer(
+        Outcome::kFailedPrecondition,
         absl::StrCat("a snapshot or a subscription needs history of range ",
-                     pair.ranges[1 - side].range_id(), " from before that of range ",
-                     pair.ranges[side].range_id(), " begins: try again when it has ended, or in ",
-                     std::chrono::ceil<std::chrono::seconds>(passing).count(), " s");
+                     ranges[1 - side].range_id(), " from before that of range ",
+                     ranges[side].range_id(), " begins: try again when it has ended, or in ",
+                     std::chrono::ceil<std::chrono::seconds>(passing).count(), " s"));
+    verdict.response.retry_after = renewal;
   }
-  pair.done(now, std::move(answer));
+  co_return verdict;
 }
 
 }  // namespace rasputin::server

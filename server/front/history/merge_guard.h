@@ -7,30 +7,32 @@
 #ifndef RASPUTIN_SERVER_FRONT_HISTORY_MERGE_GUARD_H_
 #define RASPUTIN_SERVER_FRONT_HISTORY_MERGE_GUARD_H_
 
-#include "server/front/directory/cluster_version.h"
-#include "server/front/routing/dispatcher.h"
+#include <array>
+#include <optional>
+
+#include "rasputin/storage/v1/history.pb.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class MergeGuard {
+class MergeGuard : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  MergeGuard(const FrontOptions* options, const ClusterVersion* cluster_version,
-             Dispatcher* dispatcher);
+  using FrontPart::FrontPart;
 
-  // Answers kOk if the ranges may merge now, perhaps at once. If a hold is in the way, the outcome
-  // is kFailedPrecondition with a `retry_after`.
-  void Check(const ClockReading& now, const range::RangeDescriptor& left,
-             const range::RangeDescriptor& right, Instant deadline, Dispatcher::Done done);
+  // Answers kOk if the ranges may merge now. If a hold is in the way, the outcome is
+  // kFailedPrecondition with a `retry_after`.
+  Task<RangeAnswer> Check(range::RangeDescriptor left, range::RangeDescriptor right,
+                          Instant deadline);
 
  private:
-  struct Pair;
+  template <typename T>
+  using Pair = std::array<T, 2>;  // The left one comes first.
 
-  void Judge(const ClockReading& now, const Pair& pair);
-
-  const HistoryOptions options_;
-  const ClusterVersion* const cluster_version_;
-  Dispatcher* const dispatcher_;
+  Task<AnswerOr<Pair<storage::v1::CloseResult>>> ReadWindows(Pair<range::RangeDescriptor> ranges,
+                                                             Instant deadline);
+  // Places the guard's holds, and judges. Returns nullopt if the windows must be read again.
+  Task<std::optional<RangeAnswer>> Guard(Pair<range::RangeDescriptor> ranges,
+                                         Pair<storage::v1::CloseResult> windows, Instant deadline);
 };
 
 }  // namespace rasputin::server

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
@@ -50,108 +51,108 @@ RangeCall CloseCall(const storage::v1::CloseCommand& command, std::string full_k
   return call;
 }
 
-storage::v1::CloseResult ReadCloseResult(RangeAnswer* answer) {
-  storage::v1::CloseResult result;
-  range::Response& response = answer->response;
-  answer->maybe_executed = false;
-  if (response.outcome == Outcome::kOutcomeUnknown) {
-    response.outcome = Outcome::kNotLeader;
-    response.message = "the range did not answer in time: try again";
-  } else if (response.outcome == Outcome::kOk &&
-             !result.ParseFromString(std::string(response.body))) {
-    response.outcome = Outcome::kDataLoss;
-    response.message = "the range answered with something that cannot be read";
+AnswerOr<storage::v1::CloseResult> ReadCloseResult(RangeAnswer answer) {
+  answer.maybe_executed = false;
+  if (answer.outcome() == Outcome::kOutcomeUnknown) {
+    answer.response.outcome = Outcome::kNotLeader;
+    answer.response.message = "the range did not answer in time: try again";
   }
-  return result;
+  return DecodeAnswer<storage::v1::CloseResult>(std::move(answer));
 }
 
-// The full keys from `start` to just before `end`, in one collection.
-struct RangeCloser::Span {
-  std::string start;
-  std::string end;
-};
-
+// What one call of Close shares with the lanes.
 struct RangeCloser::Job {
+  explicit Job(Scheduler* scheduler) : answered(scheduler) {}
+
+  // Queues the keys of the intervals, in order and without overlaps.
+  void AddSpans(const std::vector<CollectionInterval>& intervals);
+  void NoteAnswer(const Span& span, const AnswerOr<storage::v1::CloseResult>& closed);
   void NoteFailure(const RangeAnswer& failure) {
-    if (answer.response.outcome == Outcome::kOk) answer = failure;
+    if (answer.ok()) answer = failure;
   }
 
   Request request;
   Instant deadline;
-  Done done;
-  Jobs::iterator place;
   std::list<Span> waiting;
   size_t under_way = 0;
-  bool looking_up = false;
-  bool continuing = false;
-  bool ended = false;
+  Condition answered;
   RangeAnswer answer;
   Result result;
 };
 
-struct RangeCloser::Waiter {
-  std::weak_ptr<Job> job;
-  Span span;
-};
-
-RangeCloser::RangeCloser(MetaClient* meta, Dispatcher* dispatcher)
-    : meta_(meta), dispatcher_(dispatcher) {}
-
-RangeCloser::~RangeCloser() = default;
-
-void RangeCloser::Close(const ClockReading& now, const std::vector<CollectionInterval>& intervals,
-                        Request request, Instant deadline, Done done) {
-  CHECK(!intervals.empty());
+void RangeCloser::Job::AddSpans(const std::vector<CollectionInterval>& intervals) {
   std::map<std::string, std::string> ends;
   for (const auto& [collection, start, end] : intervals) {
     std::string& known = ends[client::FullKey(collection, start)];
     known = std::max(known, end.empty() ? client::KeyPrefix(collection + 1)
                                         : client::FullKey(collection, std::max(end, start + '\0')));
   }
-  auto job = std::make_shared<Job>();
   for (const auto& [start, end] : ends) {
-    if (job->waiting.empty() || start >= job->waiting.back().end) {
-      job->waiting.push_back({start, end});
-    } else if (end > job->waiting.back().end) {
-      job->waiting.back().end = end;
+    if (waiting.empty() || start >= waiting.back().end) {
+      waiting.push_back({start, end});
+    } else if (end > waiting.back().end) {
+      waiting.back().end = end;
     }
   }
+}
+
+void RangeCloser::Job::NoteAnswer(const Span& span,
+                                  const AnswerOr<storage::v1::CloseResult>& closed) {
+  --under_way;
+  answered.NotifyAll();
+  if (!closed.ok()) return NoteFailure(closed);
+  const std::string& end = closed.descriptor.end_key();
+  if (!client::KeyInBounds(span.start, closed.descriptor.start_key(), end)) {
+    return waiting.push_back(span);
+  }
+  result.floors_differ |= result.floor != 0 && result.floor != closed->floor();
+  result.floor = std::max(result.floor, closed->floor());
+  result.horizon = std::max(result.horizon, closed->horizon());
+  if (closed->start_version() > result.start.version) {
+    result.start = kv::HistoryStart::Of(closed->start_cause(), closed->start_version());
+  }
+  if (request.hold == nullptr) GatherHolds(closed->window(), &result.holds);
+  if (closed->ended_before() != 0) {
+    uint64_t& ended_before = result.ended_before[client::CollectionOf(span.start)];
+    ended_before = std::max(ended_before, closed->ended_before());
+  }
+  if (!end.empty() && end < span.end) waiting.push_back({end, span.end});
+}
+
+Task<AnswerOr<RangeCloser::Result>> RangeCloser::Close(std::vector<CollectionInterval> intervals,
+                                                       Request request, Instant deadline) {
+  CHECK(!intervals.empty());
+  const auto job = std::make_shared<Job>(scheduler_);
   job->request = std::move(request);
   job->deadline = deadline;
-  job->done = std::move(done);
-  job->place = jobs_.emplace(deadline + kGrace, job);
-  WatchDeadlines(now);
-  Continue(now, job);
-}
-
-// Cached lookups call back at once, so this function loops instead of recursing.
-void RangeCloser::Continue(const ClockReading& now, const std::shared_ptr<Job>& job) {
-  if (job->ended || std::exchange(job->continuing, true)) return;
-  while (!job->looking_up && job->under_way < kUnderWayMax && !job->waiting.empty()) {
-    job->looking_up = true;
-    const Span span = std::move(job->waiting.front());
-    job->waiting.pop_front();
-    meta_->FindRange(now, span.start, job->deadline,
-                     [this, job, span](const ClockReading& when, RangeAnswer answer,
-                                       const range::RangeDescriptor& range) {
-                       job->looking_up = false;
-                       // A gap in the directory passes, and does not mean a dropped collection.
-                       if (answer.response.outcome == Outcome::kNotFound) {
-                         answer.response.outcome = Outcome::kNotLeader;
-                       }
-                       if (answer.response.outcome != Outcome::kOk) {
-                         job->NoteFailure(answer);
-                       } else if (!job->ended) {
-                         Enqueue(when, job, span, range);
-                       }
-                       Continue(when, job);
-                     });
+  job->AddSpans(std::exchange(intervals, {}));
+  while (true) {
+    while (!job->waiting.empty() && job->under_way < kUnderWayMax) {
+      Span span = std::move(job->waiting.front());
+      job->waiting.pop_front();
+      AnswerOr<range::RangeDescriptor> range = co_await meta_->FindRange(span.start, deadline);
+      // A gap in the directory passes, and does not mean a dropped collection.
+      if (range.outcome() == Outcome::kNotFound) range.response.outcome = Outcome::kNotLeader;
+      if (range.ok()) {
+        Enqueue(job, std::move(span), *range);
+      } else {
+        job->NoteFailure(range);
+      }
+    }
+    if (job->under_way == 0) break;
+    // The job may wait behind a command that has a later deadline.
+    const bool in_time = co_await job->answered.Wait(deadline + kGrace);
+    if (!in_time) {
+      job->NoteFailure(RefusedAnswer(Outcome::kDeadlineExceeded,
+                                     "a range did not answer in time, because it has no leader or "
+                                     "a transaction is unfinished: try again"));
+      break;
+    }
   }
-  job->continuing = false;
-  if (!job->looking_up && job->under_way == 0) End(now, job);
+  co_return AnswerOr<Result>(std::move(job->answer), std::move(job->result));
 }
 
-void RangeCloser::Enqueue(const ClockReading& now, const std::shared_ptr<Job>& job, Span span,
+void RangeCloser::Enqueue(const std::shared_ptr<Job>& job, Span span,
                           const range::RangeDescriptor& range) {
   const uint64_t collection = client::CollectionOf(span.start);
   // One waiter stands for all the following spans that begin in the same range.
@@ -171,99 +172,40 @@ void RangeCloser::Enqueue(const ClockReading& now, const std::shared_ptr<Job>& j
                      request.end_before};
   const auto [place, was_idle] = lanes_.try_emplace(lane);
   place->second.push_back({job, std::move(span)});
-  if (!was_idle) return;
-  // The callers of the present turn share the first command.
-  dispatcher_->After(now, Duration::zero(),
-                     [this, lane](const ClockReading& when) { SendNext(when, lane); });
+  if (was_idle) tasks_.Spawn(Drain(lane));
 }
 
-void RangeCloser::SendNext(const ClockReading& now, const Lane& lane) {
-  std::vector<Waiter> waiters;
+Task<> RangeCloser::Drain(Lane lane) {
+  while (true) {
+    // All tasks that are ready run first, so that their calls share the command.
+    co_await Sleep(Duration::zero());
+    std::vector<Waiter> waiters = std::exchange(lanes_.at(lane), {});
+    std::erase_if(waiters, [](const Waiter& waiter) { return waiter.job.expired(); });
+    if (waiters.empty()) break;
+    RangeAnswer answer = co_await dispatcher_->Send(SharedCall(waiters));
+    const AnswerOr<storage::v1::CloseResult> closed = ReadCloseResult(std::move(answer));
+    for (const Waiter& waiter : waiters) {
+      if (const std::shared_ptr<Job> job = waiter.job.lock()) job->NoteAnswer(waiter.span, closed);
+    }
+  }
+  lanes_.erase(lane);
+}
+
+RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) {
   storage::v1::CloseCommand command;
-  Instant deadline = now.boot;
-  for (Waiter& waiter : std::exchange(lanes_.at(lane), {})) {
+  Instant deadline = Instant::min();
+  for (const Waiter& waiter : waiters) {
     const std::shared_ptr<Job> job = waiter.job.lock();
-    if (job == nullptr) continue;
     command.set_at(std::max(command.at(), job->request.at));
     deadline = std::max(deadline, job->deadline);
-    waiters.push_back(std::move(waiter));
-  }
-  if (waiters.empty()) {
-    lanes_.erase(lane);
-    return;
   }
   const Request request = waiters[0].job.lock()->request;
   const std::string& key = waiters[0].span.start;
   command.set_await_locks(request.await_locks);
   command.set_end_before(request.end_before);
   if (request.retention_ms) command.mutable_retention()->set_duration_ms(*request.retention_ms);
-  if (request.hold) *command.mutable_hold() = request.hold(now, client::CollectionOf(key));
-  RangeCall call = CloseCall(command, key, deadline);
-  dispatcher_->Send(
-      now, std::move(call),
-      [this, lane, waiters = std::move(waiters)](const ClockReading& when, RangeAnswer answer) {
-        OnAnswer(when, waiters, std::move(answer));
-        SendNext(when, lane);
-      });
-}
-
-void RangeCloser::OnAnswer(const ClockReading& now, const std::vector<Waiter>& waiters,
-                           RangeAnswer answer) {
-  const storage::v1::CloseResult closed = ReadCloseResult(&answer);
-  const std::string& end = answer.descriptor.end_key();
-  for (const auto& [weak_job, span] : waiters) {
-    const std::shared_ptr<Job> job = weak_job.lock();
-    if (job == nullptr) continue;
-    --job->under_way;
-    if (answer.response.outcome != Outcome::kOk) {
-      job->NoteFailure(answer);
-    } else if (!client::KeyInBounds(span.start, answer.descriptor.start_key(), end)) {
-      job->waiting.push_back(span);
-    } else {
-      Result& result = job->result;
-      result.floors_differ |= result.floor != 0 && result.floor != closed.floor();
-      result.floor = std::max(result.floor, closed.floor());
-      result.horizon = std::max(result.horizon, closed.horizon());
-      if (closed.start_version() > result.start.version) {
-        result.start = kv::HistoryStart::Of(closed.start_cause(), closed.start_version());
-      }
-      if (job->request.hold == nullptr) GatherHolds(closed.window(), &result.holds);
-      if (closed.ended_before() != 0) {
-        uint64_t& ended_before = result.ended_before[client::CollectionOf(span.start)];
-        ended_before = std::max(ended_before, closed.ended_before());
-      }
-      if (!end.empty() && end < span.end) job->waiting.push_back({end, span.end});
-    }
-    Continue(now, job);
-  }
-}
-
-void RangeCloser::End(const ClockReading& now, const std::shared_ptr<Job>& job) {
-  job->ended = true;
-  jobs_.erase(job->place);
-  if (job->done != nullptr) job->done(now, job->answer, job->result);
-}
-
-// A job may wait behind a command that has a later deadline. One timer serves all jobs, because a
-// timer for each would outlive it by its whole deadline.
-void RangeCloser::WatchDeadlines(const ClockReading& now) {
-  if (jobs_.empty() || jobs_.begin()->first >= timer_at_) return;
-  timer_at_ = jobs_.begin()->first;
-  dispatcher_->After(now, timer_at_ - now.boot, [this, at = timer_at_](const ClockReading& when) {
-    if (at != timer_at_) return;
-    RangeAnswer late;
-    late.response.outcome = Outcome::kDeadlineExceeded;
-    late.response.message =
-        "a range did not answer in time, because it has no leader or a transaction is unfinished: "
-        "try again";
-    while (!jobs_.empty() && jobs_.begin()->first <= when.boot) {
-      const std::shared_ptr<Job> job = jobs_.begin()->second;
-      job->NoteFailure(late);
-      End(when, job);
-    }
-    timer_at_ = Instant::max();
-    WatchDeadlines(when);
-  });
+  if (request.hold) *command.mutable_hold() = request.hold(client::CollectionOf(key));
+  return CloseCall(command, key, deadline);
 }
 
 }  // namespace rasputin::server

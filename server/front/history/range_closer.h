@@ -14,13 +14,13 @@
 #include <optional>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "kv/history/history_start.h"
 #include "rasputin/storage/v1/history.pb.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/history/collection_interval.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
@@ -29,9 +29,9 @@ RangeCall CloseCall(const storage::v1::CloseCommand& command, std::string full_k
                     Instant deadline);
 // Decodes the answer to such a call. A close changes no key, so an unknown outcome becomes a
 // refusal that may be retried.
-storage::v1::CloseResult ReadCloseResult(RangeAnswer* answer);
+AnswerOr<storage::v1::CloseResult> ReadCloseResult(RangeAnswer answer);
 
-class RangeCloser {
+class RangeCloser : public FrontPart {
  public:
   // See storage.v1.CloseCommand.
   struct Request {
@@ -39,7 +39,7 @@ class RangeCloser {
     bool await_locks = false;
     std::optional<uint64_t> retention_ms;
     // Gives this node's hold when a command leaves. It is null or the same for all callers.
-    std::function<storage::v1::HoldRequest(const ClockReading& now, uint64_t collection)> hold;
+    std::function<storage::v1::HoldRequest(uint64_t collection)> hold;
     uint64_t end_before = 0;
   };
   struct Result {
@@ -51,41 +51,41 @@ class RangeCloser {
     std::map<uint64_t, storage::v1::Hold> holds;
     std::map<uint64_t, uint64_t> ended_before;  // The key is the collection id [T-63].
   };
-  // After a failure, `answer` is the first one. The other ranges were still tried.
-  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, Result result)>;
 
-  // Both must outlive the closer.
-  RangeCloser(MetaClient* meta, Dispatcher* dispatcher);
-  ~RangeCloser();
+  using FrontPart::FrontPart;
 
-  // The intervals may overlap, and there must be one. An empty interval stands for its start.
-  // `done` may be null, and is never called from within Close.
-  void Close(const ClockReading& now, const std::vector<CollectionInterval>& intervals,
-             Request request, Instant deadline, Done done);
+  // The intervals may overlap, and there must be one. An empty interval stands for its start. A
+  // failure is the first one; the other ranges were still tried, and the result is theirs. If the
+  // task is cancelled, some ranges may get no command.
+  Task<AnswerOr<Result>> Close(std::vector<CollectionInterval> intervals, Request request,
+                               Instant deadline);
+  // Does the same for all ranges of a collection.
+  Task<AnswerOr<Result>> CloseCollection(uint64_t collection, Request request, Instant deadline) {
+    return Close({{collection, "", ""}}, std::move(request), deadline);
+  }
 
  private:
-  struct Span;
+  // The full keys from `start` to just before `end`, in one collection.
+  struct Span {
+    std::string start;
+    std::string end;
+  };
   struct Job;
-  struct Waiter;
-  using Jobs = std::multimap<Instant, std::shared_ptr<Job>>;
+  struct Waiter {
+    std::weak_ptr<Job> job;  // It has expired if its caller waits no longer.
+    Span span;
+  };
   // Commands are shared within a lane: collection, range, and the kind of request. So neither a
   // lock nor a version that is ahead delays the renewal of a hold.
   using Lane = std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>, uint64_t>;
 
-  // Divides the job's spans among lanes, and ends the job when nothing is left.
-  void Continue(const ClockReading& now, const std::shared_ptr<Job>& job);
-  void Enqueue(const ClockReading& now, const std::shared_ptr<Job>& job, Span span,
-               const range::RangeDescriptor& range);
-  void SendNext(const ClockReading& now, const Lane& lane);
-  void OnAnswer(const ClockReading& now, const std::vector<Waiter>& waiters, RangeAnswer answer);
-  void End(const ClockReading& now, const std::shared_ptr<Job>& job);
-  void WatchDeadlines(const ClockReading& now);
+  void Enqueue(const std::shared_ptr<Job>& job, Span span, const range::RangeDescriptor& range);
+  // Sends the commands of a lane, one after the other, until nobody waits.
+  Task<> Drain(Lane lane);
+  // Returns the call that serves all of the waiters. There must be one, and none may have expired.
+  static RangeCall SharedCall(const std::vector<Waiter>& waiters);
 
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  Jobs jobs_;                                  // The key is the deadline.
   std::map<Lane, std::vector<Waiter>> lanes_;  // Lists the busy lanes with those who come next.
-  Instant timer_at_ = Instant::max();
 };
 
 }  // namespace rasputin::server

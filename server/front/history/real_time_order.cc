@@ -4,11 +4,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <string>
 #include <utility>
+#include <vector>
 
 #include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -26,24 +29,12 @@ constexpr Duration kTellPause = std::chrono::milliseconds(20);
 
 }  // namespace
 
-struct RealTimeOrder::Announcement {
-  Collection collection;
-  Instant tell_until;
-  Instant deadline;
-  Dispatcher::Timer done;
-  size_t untold = 0;
-};
-
-RealTimeOrder::RealTimeOrder(const FrontOptions* options, StorePort* store,
-                             const ClusterVersion* cluster_version, MetaClient* meta,
-                             Dispatcher* dispatcher, const client::Router* router)
-    : options_(options),
-      store_(store),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      router_(router),
-      default_unknown_(options->directory_period > Duration::zero() &&
-                       cluster_version->in_force() >= range::kTransactionsClusterVersion) {}
+RealTimeOrder::RealTimeOrder(const FrontContext& context)
+    : FrontPart(context),
+      default_unknown_(options_->directory_period > Duration::zero() &&
+                       version_->in_force() >= range::kTransactionsClusterVersion) {
+  if (default_unknown_) tasks_.Spawn(ReadDefault());
+}
 
 bool RealTimeOrder::AppliesTo(uint64_t collection_id) const {
   const std::string* name = router_->CollectionName(collection_id);
@@ -57,79 +48,67 @@ Duration RealTimeOrder::WaitFor(const ClockReading& now, uint64_t version) const
                   kAheadMax + 2 * distance);
 }
 
-void RealTimeOrder::WhenPast(const ClockReading& now, uint64_t version, Dispatcher::Timer then) {
-  const Duration wait = WaitFor(now, version);
-  if (wait == Duration::zero()) return then(now);
-  dispatcher_->After(now, wait, std::move(then));
+Task<> RealTimeOrder::WhenPast(uint64_t version) {
+  const Duration wait = WaitFor(now(), version);
+  if (wait > Duration::zero()) co_await Sleep(wait);
 }
 
 uint64_t RealTimeOrder::Latest(const ClockReading& now) const {
   return store_->ClockVersion(now) + VersionsIn(options_->history.clock_distance_max);
 }
 
-void RealTimeOrder::Announce(const ClockReading& now, const Collection& collection,
-                             Instant deadline, Dispatcher::Timer done) {
-  const auto stores = router_->Stores();
-  if (stores.empty()) return done(now);
-  const auto news = std::make_shared<Announcement>(
-      Announcement{collection, std::min(deadline, now.boot + options_->status_wait), deadline,
-                   std::move(done), stores.size()});
-  for (const auto& store : stores) Tell(now, news, StoreId(store.store_id()));
+Task<> RealTimeOrder::Announce(Collection collection, Instant deadline) {
+  const Instant until = std::min(deadline, now().boot + options_->status_wait);
+  const absl::Cord news(collection.SerializeAsString());
+  std::vector<Task<bool>> tellings;
+  for (const auto& store : router_->Stores()) {
+    tellings.push_back(Tell(StoreId(store.store_id()), news, until));
+  }
+  if (tellings.empty()) co_return;
+  co_await Shield(&tasks_, WhenAll(scheduler_, std::move(tellings)));
+  if (!collection.options().real_time_order()) co_return;
+  co_await SleepUntil(std::min(deadline, now().boot + options_->history.permit_duration));
 }
 
-void RealTimeOrder::Tell(const ClockReading& now, const std::shared_ptr<Announcement>& news,
-                         StoreId store) {
+Task<bool> RealTimeOrder::Tell(StoreId store, absl::Cord collection, Instant until) {
   RangeCall call;
   call.kind = ForwardKind::kCollectionChanged;
   call.store = store;
-  call.body = absl::Cord(news->collection.SerializeAsString());
+  call.body = std::move(collection);
   call.repeatable = true;
-  call.deadline = news->tell_until;
-  dispatcher_->Send(
-      now, std::move(call), [this, news, store](const ClockReading& when, const RangeAnswer& told) {
-        if (told.response.outcome != Outcome::kOk && when.boot + kTellPause < news->tell_until) {
-          return dispatcher_->After(
-              when, kTellPause,
-              [this, news, store](const ClockReading& later) { Tell(later, news, store); });
-        }
-        if (--news->untold > 0) return;
-        if (!news->collection.options().real_time_order()) return news->done(when);
-        dispatcher_->After(when,
-                           std::min(options_->history.permit_duration, news->deadline - when.boot),
-                           news->done);
-      });
+  call.deadline = until;
+  Backoff pauses(scheduler_, kTellPause, kTellPause);
+  do {
+    const RangeAnswer told = co_await dispatcher_->Send(call);
+    if (told.ok()) co_return true;
+  } while (co_await pauses.Wait(until));
+  co_return false;
 }
 
 // The store reads the collection instead of taking it over, because the message may be late.
-range::Response RealTimeOrder::OnAnnounced(const ClockReading& now, const absl::Cord& body) {
-  range::Response response;
+range::Response RealTimeOrder::OnAnnounced(const absl::Cord& body) {
   Collection told;
-  if (!told.ParseFromString(std::string(body))) {
-    response.outcome = Outcome::kInvalidArgument;
-    return response;
-  }
+  if (!told.ParseFromString(std::string(body))) return range::Refuse(Outcome::kInvalidArgument, "");
   const Collection* known = router_->FindCollection(told.name());
   if (known != nullptr && known->options().real_time_order() == told.options().real_time_order()) {
-    return response;
+    return {};
   }
-  dispatcher_->After(now, Duration::zero(), [this, name = told.name()](const ClockReading& when) {
-    meta_->ReadCollection(when, name, when.boot + kReadDuration,
-                          [](const ClockReading&, const RangeAnswer&, const Collection&) {});
-  });
-  response.outcome = Outcome::kFailedPrecondition;
-  return response;
+  tasks_.Spawn(Read(told.name()));
+  return range::Refuse(Outcome::kFailedPrecondition, "");
 }
 
-void RealTimeOrder::ReadDefault(const ClockReading& now) {
-  reading_ = true;
-  meta_->ReadCollection(
-      now, "", now.boot + kReadDuration,
-      [this](const ClockReading& when, const RangeAnswer& answer, const Collection&) {
-        default_unknown_ = answer.response.outcome != Outcome::kOk;
-        if (!default_unknown_) return;
-        dispatcher_->After(when, kReadPause,
-                           [this](const ClockReading& later) { ReadDefault(later); });
-      });
+Task<bool> RealTimeOrder::Read(std::string name) {
+  const auto read = co_await meta_->ReadCollection(std::move(name), now().boot + kReadDuration);
+  co_return read.ok();
+}
+
+Task<> RealTimeOrder::ReadDefault() {
+  while (true) {
+    const bool known = co_await Read("");
+    if (known) break;
+    co_await Sleep(kReadPause);
+  }
+  default_unknown_ = false;
 }
 
 }  // namespace rasputin::server

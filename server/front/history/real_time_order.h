@@ -7,21 +7,16 @@
 #define RASPUTIN_SERVER_FRONT_HISTORY_REAL_TIME_ORDER_H_
 
 #include <cstdint>
-#include <memory>
+#include <string>
 
 #include "client/route/full_key.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class RealTimeOrder {
+class RealTimeOrder : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  RealTimeOrder(const FrontOptions* options, StorePort* store,
-                const ClusterVersion* cluster_version, MetaClient* meta, Dispatcher* dispatcher,
-                const client::Router* router);
+  explicit RealTimeOrder(const FrontContext& context);
 
   // These return true if answers about the collection must wait, or if that is not known.
   bool AppliesTo(const type::v1::Collection& collection) const {
@@ -32,34 +27,26 @@ class RealTimeOrder {
 
   // Returns how long an answer that shows `version` must still wait, which may be zero.
   Duration WaitFor(const ClockReading& now, uint64_t version) const;
-  // Calls `then` after that time, or at once.
-  void WhenPast(const ClockReading& now, uint64_t version, Dispatcher::Timer then);
+  // Waits for that time.
+  Task<> WhenPast(uint64_t version);
   // Returns the highest version that any clock within the distance may have given by now.
   uint64_t Latest(const ClockReading& now) const;
 
-  // Calls `done` when every store that answers in time knows the collection's present option.
-  void Announce(const ClockReading& now, const type::v1::Collection& collection, Instant deadline,
-                Dispatcher::Timer done);
+  // Ends when every store that answers in time knows the collection's present option. They are told
+  // even if the task is cancelled.
+  Task<> Announce(type::v1::Collection collection, Instant deadline);
   // Answers ForwardKind::kCollectionChanged.
-  range::Response OnAnnounced(const ClockReading& now, const absl::Cord& body);
-  // The first call reads `default`, of which a node starts with the cluster's first record.
-  void Run(const ClockReading& now) {
-    if (default_unknown_ && !reading_) ReadDefault(now);
-  }
+  range::Response OnAnnounced(const absl::Cord& body);
 
  private:
-  struct Announcement;
+  // Returns whether the store has confirmed the news by `until`.
+  Task<bool> Tell(StoreId store, absl::Cord collection, Instant until);
+  // Returns whether the router has learnt the present state of the collection.
+  Task<bool> Read(std::string name);
+  // Reads `default`, of which a node starts with the cluster's first record.
+  Task<> ReadDefault();
 
-  void Tell(const ClockReading& now, const std::shared_ptr<Announcement>& news, StoreId store);
-  void ReadDefault(const ClockReading& now);
-
-  const FrontOptions* const options_;
-  StorePort* const store_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
   bool default_unknown_;
-  bool reading_ = false;
 };
 
 }  // namespace rasputin::server

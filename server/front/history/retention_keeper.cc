@@ -6,12 +6,14 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "server/front/directory/meta_client.h"
 #include "server/front/history/range_closer.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
-using range::Outcome;
 using type::v1::Collection;
 
 namespace {
@@ -21,73 +23,66 @@ constexpr int kRangesPerSlice = 128;
 constexpr Duration kSlicePause = std::chrono::milliseconds(10);
 constexpr Duration kRepairDuration = std::chrono::seconds(10);
 
+uint64_t RetentionOf(const Collection& collection) {
+  return collection.options().history_retention_ms();
+}
+
 }  // namespace
 
-RetentionKeeper::RetentionKeeper(const FrontOptions* options, const StorePort* store,
-                                 MetaClient* meta, Dispatcher* dispatcher,
-                                 const client::Router* router, RangeCloser* closer)
-    : period_(options->history.retention_period),
-      store_(store),
-      meta_(meta),
-      dispatcher_(dispatcher),
-      router_(router),
-      closer_(closer) {}
-
-void RetentionKeeper::Apply(const ClockReading& now, const Collection& collection, Instant deadline,
-                            Dispatcher::Done done) {
-  RangeCloser::Request request;
-  request.retention_ms = collection.options().history_retention_ms();
-  closer_->Close(now, {{collection.id(), "", ""}}, std::move(request), deadline,
-                 [this, collection, deadline, done = std::move(done)](
-                     const ClockReading& when, RangeAnswer answer, RangeCloser::Result) {
-                   if (answer.response.outcome != Outcome::kOk)
-                     return done(when, std::move(answer));
-                   // These commands may have overtaken those of a later update.
-                   ApplyUnless(when, collection, collection.options().history_retention_ms(),
-                               deadline, done);
-                 });
+RetentionKeeper::RetentionKeeper(const FrontContext& context, RangeCloser* closer)
+    : FrontPart(context), closer_(closer) {
+  if (options_->history.retention_period > Duration::zero()) tasks_.Spawn(KeepChecking());
 }
 
-void RetentionKeeper::ApplyUnless(const ClockReading& now, const Collection& collection,
-                                  uint64_t present_ms, Instant deadline, Dispatcher::Done done) {
-  meta_->ReadCollection(now, collection.name(), deadline,
-                        [this, id = collection.id(), present_ms, deadline, done = std::move(done)](
-                            const ClockReading& when, RangeAnswer answer, const Collection& found) {
-                          if (found.id() != id) return done(when, std::move(answer));
-                          if (found.options().history_retention_ms() == present_ms) {
-                            return done(when, RangeAnswer());
-                          }
-                          Apply(when, found, deadline, done);
-                        });
+Task<RangeAnswer> RetentionKeeper::Apply(Collection collection, Instant deadline) {
+  return Shield(&tasks_, Spread(std::move(collection), deadline));
 }
 
-void RetentionKeeper::Start(const ClockReading& now) {
-  started_ = true;
-  if (period_ > Duration::zero()) CheckSome(now);
-}
-
-void RetentionKeeper::CheckSome(const ClockReading& now) {
-  if (unchecked_.empty()) unchecked_ = store_->ListLed(now);
-  for (int i = 0; i < kRangesPerSlice && !unchecked_.empty(); ++i) {
-    Check(now, unchecked_.back().range);
-    unchecked_.pop_back();
+Task<RangeAnswer> RetentionKeeper::Spread(Collection collection, Instant deadline) {
+  while (true) {
+    RangeCloser::Request request;
+    request.retention_ms = RetentionOf(collection);
+    const auto closed = co_await closer_->CloseCollection(collection.id(), request, deadline);
+    if (!closed.ok()) co_return closed;
+    // These commands may have overtaken those of a later update.
+    const auto newest = co_await meta_->ReadCollection(collection.name(), deadline);
+    if (newest->id() != collection.id()) co_return newest;
+    if (RetentionOf(*newest) == RetentionOf(collection)) co_return RangeAnswer();
+    collection = *newest;
   }
-  dispatcher_->After(now, unchecked_.empty() ? period_ : kSlicePause,
-                     [this](const ClockReading& when) { CheckSome(when); });
+}
+
+Task<> RetentionKeeper::KeepChecking() {
+  while (true) {
+    std::vector<LedRange> unchecked = store_->ListLed(now());
+    for (int checked = 0; !unchecked.empty(); ++checked) {
+      if (checked > 0 && checked % kRangesPerSlice == 0) co_await Sleep(kSlicePause);
+      Check(unchecked.back().range);
+      unchecked.pop_back();
+    }
+    co_await Sleep(options_->history.retention_period);
+  }
 }
 
 // The cache only raises the suspicion. Trusting a stale one would throw history away.
-void RetentionKeeper::Check(const ClockReading& now, RangeId range) {
-  const std::optional<ReplicaSummary> replica = store_->FindReplica(now, range);
+void RetentionKeeper::Check(RangeId range) {
+  const std::optional<ReplicaSummary> replica = store_->FindReplica(now(), range);
   if (!replica.has_value() || replica->descriptor.dropped()) return;
   const uint64_t id = replica->descriptor.collection_id();
   const std::string* name = router_->CollectionName(id);
   const Collection* cached = name == nullptr ? nullptr : router_->FindCollection(*name);
   const uint64_t present_ms = replica->versions.retention_ms;
-  if (cached == nullptr || cached->options().history_retention_ms() == present_ms) return;
-  if (!repairing_.insert(id).second) return;
-  ApplyUnless(now, *cached, present_ms, now.boot + kRepairDuration,
-              [this, id](const ClockReading&, const RangeAnswer&) { repairing_.erase(id); });
+  if (cached == nullptr || RetentionOf(*cached) == present_ms) return;
+  if (repairing_.insert(id).second) tasks_.Spawn(Repair(*cached, present_ms));
+}
+
+Task<> RetentionKeeper::Repair(Collection cached, uint64_t present_ms) {
+  const Instant deadline = now().boot + kRepairDuration;
+  const auto newest = co_await meta_->ReadCollection(cached.name(), deadline);
+  if (newest->id() == cached.id() && RetentionOf(*newest) != present_ms) {
+    co_await Spread(*newest, deadline);
+  }
+  repairing_.erase(cached.id());
 }
 
 }  // namespace rasputin::server

@@ -9,45 +9,30 @@
 
 #include <cstdint>
 #include <set>
-#include <vector>
 
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class RangeCloser;
 
-class RetentionKeeper {
+class RetentionKeeper : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  RetentionKeeper(const FrontOptions* options, const StorePort* store, MetaClient* meta,
-                  Dispatcher* dispatcher, const client::Router* router, RangeCloser* closer);
+  RetentionKeeper(const FrontContext& context, RangeCloser* closer);
 
-  // Gives all ranges the retention of `collection`, or a newer one. It needs cluster version 3.
-  void Apply(const ClockReading& now, const type::v1::Collection& collection, Instant deadline,
-             Dispatcher::Done done);
-  // The first call starts the regular comparisons.
-  void Run(const ClockReading& now) {
-    if (!started_) Start(now);
-  }
+  // Gives all ranges the retention of `collection`, or a newer one. It needs cluster version 3, and
+  // goes on if the task is cancelled.
+  Task<RangeAnswer> Apply(type::v1::Collection collection, Instant deadline);
 
  private:
-  void Start(const ClockReading& now);
-  void CheckSome(const ClockReading& now);
-  void Check(const ClockReading& now, RangeId range);
+  // Does the work of Apply.
+  Task<RangeAnswer> Spread(type::v1::Collection collection, Instant deadline);
+  Task<> KeepChecking();
+  void Check(RangeId range);
   // Reads the collection, and applies it unless its retention is `present_ms`.
-  void ApplyUnless(const ClockReading& now, const type::v1::Collection& collection,
-                   uint64_t present_ms, Instant deadline, Dispatcher::Done done);
+  Task<> Repair(type::v1::Collection cached, uint64_t present_ms);
 
-  const Duration period_;
-  const StorePort* const store_;
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
   RangeCloser* const closer_;
-  bool started_ = false;
-  std::vector<LedRange> unchecked_;
   std::set<uint64_t> repairing_;  // These collections are being repaired.
 };
 

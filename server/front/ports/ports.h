@@ -23,7 +23,7 @@
 #include "range/types/request.h"
 #include "range/types/store_summary.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/ports/method.h"
+#include "server/front/ports/rpc.h"
 
 namespace rasputin::server {
 
@@ -60,7 +60,7 @@ class CallCompletion {
   virtual void Done(CallResult result) = 0;
   // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
   // `method` is their single call, or kPipeline if they have none.
-  virtual void OnOperations(Method /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
+  virtual void OnOperations(Rpc /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}
   // The messages of one pipeline share a number that no other stream has. 0 means no stream.
   virtual uint64_t stream_number() const { return 0; }
   // Takes the messages that have arrived behind the request. If there are none and the stream goes
@@ -105,7 +105,7 @@ struct Caller {
 };
 
 struct ClientCall {
-  Method method = Method::kGet;
+  Rpc method = Rpc::kKvGet;
   absl::Cord request;                 // The encoded request message, verbatim.
   Instant deadline = Instant::max();  // With max(), FrontOptions::call_duration_max applies.
   CallCompletion* completion = nullptr;

@@ -8,11 +8,16 @@
 #include "server/front/range_changes/range_merger.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "range/load/merge_decider.h"
 #include "range/types/merge.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/range_changes/range_command.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -41,21 +46,16 @@ RangeAnswer Refusal(std::string message) {
 }
 
 template <typename Message>
-RangeCall CommandTo(const RangeDescriptor& range, kv::Operation operation, const Message& body,
-                    Instant deadline) {
-  RangeCall call;
-  call.operation = operation;
-  call.body = absl::Cord(body.SerializeAsString());
-  call.first_key = range.start_key();
-  call.mutates = true;
-  call.repeatable = true;
-  call.deadline = deadline;
+RangeCall PinnedCommand(kv::Operation operation, const RangeDescriptor& range, const Message& body,
+                        Instant deadline) {
+  RangeCall call = RangeCommand(operation, range.start_key(), body, deadline);
+  call.pinned = range;
   return call;
 }
 
 // Returns true if the command was not executed and never will be.
 bool IsRefusal(const RangeAnswer& answer) {
-  switch (answer.response.outcome) {
+  switch (answer.outcome()) {
     case Outcome::kFailedPrecondition:
     case Outcome::kInvalidArgument:
     case Outcome::kNotFound:
@@ -65,323 +65,285 @@ bool IsRefusal(const RangeAnswer& answer) {
   }
 }
 
-}  // namespace
+// The end of one attempt to merge.
+struct MergeVerdict : RangeAnswer {
+  MergeVerdict(RangeAnswer answer, bool passing = false)
+      : RangeAnswer(std::move(answer)), may_pass(passing) {}
 
-struct RangeMerger::MergeState {
-  uint64_t left_id = 0;
-  uint64_t wanted_right = 0;  // 0 accepts any neighbour.
-  bool waits = false;
-  Instant deadline;
-  Done done;  // This is null for the rollback of an orphaned merge.
-  int rounds = 0;
-  int window_checks = 0;
-  RangeDescriptor left;  // The descriptor after the last step.
-  RangeDescriptor right;
-  uint64_t right_generation = 0;  // The generation that the left range has noted.
-  storage::v1::FreezeResult frozen;
-  std::string failure;  // The reason for the rollback.
+  bool may_pass;  // Nothing was changed, and a later attempt may not meet the obstacle.
 };
 
-RangeMerger::RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router,
-                         MergeGuard* guard)
-    : meta_(meta), dispatcher_(dispatcher), router_(router), guard_(guard) {}
-
-void RangeMerger::Merge(const ClockReading& now, const Request& wanted, Instant deadline,
-                        Done done) {
-  auto state = std::make_shared<MergeState>();
-  state->left_id = wanted.left;
-  state->wanted_right = wanted.right;
-  state->waits = wanted.waits;
-  state->deadline = deadline;
-  state->done = std::move(done);
-  ClaimLeftRange(now, std::move(state));
+MergeVerdict RefusalForNow(std::string message) {
+  return MergeVerdict(Refusal(std::move(message)), /*passing=*/true);
 }
 
-void RangeMerger::ClaimLeftRange(const ClockReading& now, std::shared_ptr<MergeState> state) {
-  if (busy_.insert(state->left_id).second) return FindBoth(now, std::move(state));
-  if (!state->waits || now.boot + kRoundPause >= state->deadline) {
-    return state->done(
-        now, Refusal(absl::StrCat("a merge of range ", state->left_id, " is under way")), {});
+// Takes the steps of one merge, or of its rollback. The caller has claimed the left range.
+class MergeSteps : private FrontContext {
+ public:
+  MergeSteps(const FrontContext& context, MergeGuard* guard, RangeMerger::Request wanted)
+      : FrontContext(context), guard_(guard), wanted_(wanted) {}
+
+  Task<MergeVerdict> Attempt(Instant deadline);
+  // Rolls back the merge that `left` notes.
+  Task<> RollBackNoted(RangeDescriptor left);
+
+  const RangeDescriptor& left() const { return left_; }
+
+ private:
+  Task<MergeVerdict> FindBoth(Instant deadline);
+  // The expected range is not the neighbour. Asks the stores in turn whether it was absorbed.
+  Task<MergeVerdict> AskWhetherMerged(Instant deadline);
+  Task<MergeVerdict> CheckObstacles(Instant deadline);
+  Task<MergeVerdict> Execute(Instant deadline);
+  Task<AnswerOr<storage::v1::FreezeResult>> Freeze(Instant deadline);
+  Task<RangeAnswer> Publish();
+  // Answers kOk if it turns out that the merge has happened.
+  Task<RangeAnswer> RollBack(std::string why);
+  // Ends a merge that the left range has abandoned.
+  Task<> ThawAndClearNote();
+
+  MergeGuard* const guard_;
+  const RangeMerger::Request wanted_;
+  int window_checks_ = 0;
+  RangeDescriptor left_;  // The descriptor after the last step.
+  RangeDescriptor right_;
+  uint64_t right_generation_ = 0;  // The generation that the left range has noted.
+};
+
+Task<MergeVerdict> MergeSteps::Attempt(Instant deadline) {
+  const MergeVerdict found = co_await FindBoth(deadline);
+  if (!found.ok()) co_return found;
+  const bool is_last = left_.end_key().empty();
+  if (wanted_.right != 0 && (is_last || wanted_.right != right_.range_id())) {
+    co_return co_await AskWhetherMerged(deadline);
   }
-  dispatcher_->After(now, kRoundPause,
-                     [this, state](const ClockReading& when) { ClaimLeftRange(when, state); });
+  if (is_last) co_return Refusal(absl::StrCat("range ", wanted_.left, " has no right neighbour"));
+  const MergeVerdict checked = co_await CheckObstacles(deadline);
+  if (!checked.ok()) co_return checked;
+  co_return co_await Execute(deadline);
 }
 
 // Reads both ranges from the directory, because the cached neighbour may be long out of date.
-void RangeMerger::FindBoth(const ClockReading& now, std::shared_ptr<MergeState> state) {
-  meta_->FindRangeById(
-      now, state->left_id, state->deadline,
-      [this, state](const ClockReading& when, RangeAnswer answer, RangeDescriptor range) {
-        if (answer.response.outcome != Outcome::kOk) return Finish(when, state, std::move(answer));
-        storage::v1::MetaQuery query;
-        query.set_ranges_from(range.start_key());
-        query.set_limit(2);
-        meta_->Query(when, query, state->deadline,
-                     [this, state](const ClockReading& later, RangeAnswer found,
-                                   const storage::v1::MetaQueryResult&) {
-                       if (found.response.outcome != Outcome::kOk) {
-                         return Finish(later, state, std::move(found));
-                       }
-                       OnFound(later, state);
-                     });
-      });
-}
+Task<MergeVerdict> MergeSteps::FindBoth(Instant deadline) {
+  const auto cached = co_await meta_->FindRangeById(wanted_.left, deadline);
+  if (!cached.ok()) co_return cached;
+  storage::v1::MetaQuery query;
+  query.set_ranges_from(cached->start_key());
+  query.set_limit(2);
+  const auto read = co_await meta_->Query(std::move(query), deadline);
+  if (!read.ok()) co_return read;
 
-void RangeMerger::OnFound(const ClockReading& now, std::shared_ptr<MergeState> state) {
-  const RangeDescriptor* left = router_->Find(state->left_id);
-  const bool is_last = left != nullptr && left->end_key().empty();
-  const RangeDescriptor* right =
-      left == nullptr || is_last ? nullptr : router_->Locate(left->end_key());
-  if (!is_last && (right == nullptr || right->start_key() != left->end_key())) {
-    return RetryOrFail(now, state,
-                       Refusal(absl::StrCat("the directory does not show the right neighbour of "
-                                            "range ",
-                                            state->left_id, " yet: try again")));
-  }
-  state->left = *left;
-  if (right != nullptr) state->right = *right;
-  const uint64_t wanted = state->wanted_right;
-  if (wanted != 0 && (is_last || wanted != right->range_id())) {
-    std::vector<StoreId> stores;
-    for (const uint64_t store : range::StoresOf(state->left)) {
-      const bool leads = store == router_->Leader(state->left_id);
-      stores.insert(leads ? stores.begin() : stores.end(), StoreId(store));
+  if (const RangeDescriptor* left = router_->Find(wanted_.left)) {
+    left_ = *left;
+    if (left_.end_key().empty()) co_return RangeAnswer();
+    const RangeDescriptor* right = router_->Locate(left_.end_key());
+    if (right != nullptr && right->start_key() == left_.end_key()) {
+      right_ = *right;
+      right_generation_ = right->generation();
+      co_return RangeAnswer();
     }
-    return AskWhetherMerged(now, state, std::move(stores), true);
   }
-  if (is_last) {
-    return Finish(now, state,
-                  Refusal(absl::StrCat("range ", state->left_id, " has no right neighbour")));
-  }
-  state->right_generation = right->generation();
-  std::string obstacle = range::MergeObstacle(state->left, state->right);
-  if (obstacle.empty()) obstacle = range::StoresObstacle(state->left, state->right);
-  if (obstacle.empty()) return CheckWindows(now, state);
-  const bool noted = left->has_merge() && left->merge().right_range_id() == wanted;
-  const bool frozen =
-      right->has_frozen_by() && right->frozen_by().left_range_id() == state->left_id;
-  if (state->waits && (noted || frozen)) return RetryOrFail(now, state, Refusal(obstacle));
-  Finish(now, state, Refusal(obstacle));
+  co_return RefusalForNow(absl::StrCat("the directory does not show the right neighbour of range ",
+                                       wanted_.left, " yet: try again"));
 }
 
 // Each store that has applied a merge remembers it. The left range's leader is one of them.
-void RangeMerger::AskWhetherMerged(const ClockReading& now, std::shared_ptr<MergeState> state,
-                                   std::vector<StoreId> stores, bool all_answered) {
-  if (stores.empty()) {
-    std::string text = absl::StrCat("range ", state->wanted_right,
-                                    " is not the right neighbour of range ", state->left_id);
-    if (!all_answered) {
-      return RetryOrFail(now, state,
-                         Refusal(absl::StrCat(text,
-                                              ", and not every store that would know has said "
-                                              "whether it was: try again")));
+Task<MergeVerdict> MergeSteps::AskWhetherMerged(Instant deadline) {
+  std::vector<StoreId> stores;
+  for (const uint64_t store : range::StoresOf(left_)) {
+    const bool leads = store == router_->Leader(wanted_.left);
+    stores.insert(leads ? stores.begin() : stores.end(), StoreId(store));
+  }
+  bool all_answered = true;
+  for (const StoreId store : stores) {
+    RangeCall call;
+    call.kind = ForwardKind::kDescribeRange;
+    call.range = RangeId(wanted_.right);
+    call.store = store;
+    call.repeatable = true;
+    call.deadline = std::min(deadline, now().boot + kAskDuration);
+    const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
+    const auto& absorber = answer.response.descriptors;
+    if (answer.outcome() == Outcome::kNotFound && !absorber.empty()) {
+      if (absorber[0].range_id() == wanted_.left) co_return RangeAnswer();
+      co_return Refusal(answer.response.message);
     }
-    const bool is_last = state->left.end_key().empty();
-    absl::StrAppend(&text, is_last ? ", which has none"
-                                   : absl::StrCat("; that is range ", state->right.range_id()));
-    return Finish(now, state, Refusal(std::move(text)));
+    all_answered &= answer.ok() || answer.outcome() == Outcome::kNotFound;
   }
-  RangeCall call;
-  call.kind = ForwardKind::kDescribeRange;
-  call.range = RangeId(state->wanted_right);
-  call.store = stores.front();
-  call.repeatable = true;
-  call.deadline = std::min(state->deadline, now.boot + kAskDuration);
-  stores.erase(stores.begin());
-  dispatcher_->Send(now, std::move(call),
-                    [this, state, stores = std::move(stores), all_answered](
-                        const ClockReading& when, const RangeAnswer& answer) {
-                      const auto& known = answer.response.descriptors;
-                      const bool answered = answer.response.outcome == Outcome::kOk ||
-                                            answer.response.outcome == Outcome::kNotFound;
-                      if (answer.response.outcome != Outcome::kNotFound || known.empty()) {
-                        return AskWhetherMerged(when, state, stores, all_answered && answered);
-                      }
-                      if (known[0].range_id() == state->left_id) {
-                        return Finish(when, state, RangeAnswer());
-                      }
-                      Finish(when, state, Refusal(answer.response.message));
-                    });
+  const std::string text =
+      absl::StrCat("range ", wanted_.right, " is not the right neighbour of range ", wanted_.left);
+  if (!all_answered) {
+    co_return RefusalForNow(absl::StrCat(
+        text, ", and not every store that would know has said whether it was: try again"));
+  }
+  if (left_.end_key().empty()) co_return Refusal(absl::StrCat(text, ", which has none"));
+  co_return Refusal(absl::StrCat(text, "; that is range ", right_.range_id()));
 }
 
-void RangeMerger::RetryOrFail(const ClockReading& now, std::shared_ptr<MergeState> state,
-                              RangeAnswer answer) {
-  if ((!state->waits && ++state->rounds >= kRoundsMax) ||
-      now.boot + kRoundPause >= state->deadline) {
-    return Finish(now, state, std::move(answer));
+Task<MergeVerdict> MergeSteps::CheckObstacles(Instant deadline) {
+  std::string obstacle = range::MergeObstacle(left_, right_);
+  if (obstacle.empty()) obstacle = range::StoresObstacle(left_, right_);
+  if (!obstacle.empty()) {
+    const bool noted = left_.has_merge() && left_.merge().right_range_id() == wanted_.right;
+    const bool frozen =
+        right_.has_frozen_by() && right_.frozen_by().left_range_id() == wanted_.left;
+    const bool passing = wanted_.waits && (noted || frozen);
+    co_return MergeVerdict(Refusal(obstacle), passing);
   }
-  if (!state->waits) {
-    return dispatcher_->After(now, kRoundPause,
-                              [this, state](const ClockReading& when) { FindBoth(when, state); });
-  }
-  // Release the range while waiting, because this node may have to roll back the other merge.
-  busy_.erase(state->left_id);
-  needs_timers_ |= noted_.count(state->left_id) != 0;
-  dispatcher_->After(now, kRoundPause,
-                     [this, state](const ClockReading& when) { ClaimLeftRange(when, state); });
+  // A hold may be in the way only because its renewal has reached one range before the other. So
+  // the windows are checked a few times, but not until the deadline, since each check writes to the
+  // logs.
+  const RangeAnswer windows = co_await guard_->Check(left_, right_, deadline);
+  const bool passing = IsRefusal(windows) && ++window_checks_ < kWindowChecksMax;
+  co_return MergeVerdict(windows, passing);
 }
 
-// A hold may be in the way only because its renewal has reached one range before the other. So the
-// windows are checked a few times, but not until the deadline, since each check writes to the logs.
-void RangeMerger::CheckWindows(const ClockReading& now, const std::shared_ptr<MergeState>& state) {
-  guard_->Check(now, state->left, state->right, state->deadline,
-                [this, state](const ClockReading& when, RangeAnswer answer) {
-                  if (answer.response.outcome == Outcome::kOk) return Begin(when, state);
-                  if (IsRefusal(answer) && ++state->window_checks < kWindowChecksMax) {
-                    return RetryOrFail(when, state, std::move(answer));
-                  }
-                  Finish(when, state, std::move(answer));
-                });
-}
-
-void RangeMerger::Begin(const ClockReading& now, std::shared_ptr<MergeState> state) {
+Task<MergeVerdict> MergeSteps::Execute(Instant deadline) {
   storage::v1::MergeBegin begin;
-  *begin.mutable_right() = state->right;
-  RangeCall call = CommandTo(state->left, kv::Operation::kMergeBegin, begin, state->deadline);
-  call.pinned = state->left;
-  dispatcher_->Send(now, std::move(call),
-                    [this, state](const ClockReading& when, RangeAnswer answer) {
-                      if (answer.response.outcome == Outcome::kRangeMismatch) {
-                        answer.response.outcome = Outcome::kFailedPrecondition;
-                        answer.response.message =
-                            absl::StrCat("range ", state->left_id, " keeps changing: try again");
-                        return RetryOrFail(when, state, std::move(answer));
-                      }
-                      if (IsRefusal(answer)) return Finish(when, state, std::move(answer));
-                      if (answer.response.outcome != Outcome::kOk) {
-                        if (!answer.maybe_executed) return Finish(when, state, std::move(answer));
-                        return Abandon(when, state, std::move(answer));
-                      }
-                      state->left.set_generation(state->left.generation() + 1);
-                      state->left.mutable_merge()->set_right_range_id(state->right.range_id());
-                      state->left.mutable_merge()->set_right_generation(state->right_generation);
-                      Freeze(when, state);
-                    });
-}
+  *begin.mutable_right() = right_;
+  RangeAnswer begun =
+      co_await dispatcher_->Send(PinnedCommand(kv::Operation::kMergeBegin, left_, begin, deadline));
+  if (begun.outcome() == Outcome::kRangeMismatch) {
+    begun.response.outcome = Outcome::kFailedPrecondition;
+    begun.response.message = absl::StrCat("range ", wanted_.left, " keeps changing: try again");
+    co_return MergeVerdict(begun, /*passing=*/true);
+  }
+  if (!begun.ok()) {
+    if (IsRefusal(begun) || !begun.maybe_executed) co_return begun;
+    co_return co_await RollBack(begun.response.message);
+  }
+  left_.set_generation(left_.generation() + 1);
+  left_.mutable_merge()->set_right_range_id(right_.range_id());
+  left_.mutable_merge()->set_right_generation(right_generation_);
 
-void RangeMerger::Freeze(const ClockReading& now, std::shared_ptr<MergeState> state) {
-  storage::v1::FreezeRange freeze;
-  freeze.set_left_range_id(state->left_id);
-  for (const uint64_t store : range::StoresOf(state->left)) freeze.add_store_ids(store);
-  RangeCall call = CommandTo(state->right, kv::Operation::kFreeze, freeze,
-                             std::min(state->deadline, now.boot + kFreezeDuration));
-  call.pinned = state->right;
-  dispatcher_->Send(now, std::move(call),
-                    [this, state](const ClockReading& when, RangeAnswer answer) {
-                      if (answer.response.outcome == Outcome::kOk &&
-                          state->frozen.ParseFromString(std::string(answer.response.body))) {
-                        return Absorb(when, state);
-                      }
-                      // An attempt whose answer was lost may have frozen the range. Repeating the
-                      // freeze at the new generation returns its result.
-                      const RangeDescriptor* known = router_->Find(state->right.range_id());
-                      const bool is_frozen = known != nullptr && known->has_frozen_by() &&
-                                             known->frozen_by().left_range_id() == state->left_id &&
-                                             known->generation() == state->right_generation + 1;
-                      if (is_frozen && state->right.generation() == state->right_generation) {
-                        state->right = *known;
-                        return Freeze(when, state);
-                      }
-                      Abandon(when, state, std::move(answer));
-                    });
-}
+  const auto frozen = co_await Freeze(deadline);
+  if (!frozen.ok()) co_return co_await RollBack(frozen.response.message);
 
-void RangeMerger::Absorb(const ClockReading& now, std::shared_ptr<MergeState> state) {
   storage::v1::MergeRanges merge;
-  *merge.mutable_frozen() = state->frozen;
-  RangeCall call = CommandTo(state->left, kv::Operation::kMerge, merge, now.boot + kAbsorbDuration);
-  call.pinned = state->left;
-  dispatcher_->Send(
-      now, std::move(call), [this, state](const ClockReading& when, RangeAnswer answer) {
-        if (answer.response.outcome != Outcome::kOk) {
-          return Abandon(when, state, std::move(answer));
-        }
-        const RangeDescriptor& frozen = state->frozen.right();
-        state->left.clear_merge();
-        state->left.set_end_key(frozen.end_key());
-        state->left.set_generation(std::max(state->left.generation(), frozen.generation()) + 1);
-        router_->Learn(state->left);
-        meta_->OnAbsorbed(RangeId(frozen.range_id()));
-        Publish(when, state);
-      });
+  *merge.mutable_frozen() = *frozen;
+  const RangeAnswer merged = co_await dispatcher_->Send(
+      PinnedCommand(kv::Operation::kMerge, left_, merge, now().boot + kAbsorbDuration));
+  if (!merged.ok()) co_return co_await RollBack(merged.response.message);
+  const RangeDescriptor& absorbed = frozen->right();
+  left_.clear_merge();
+  left_.set_end_key(absorbed.end_key());
+  left_.set_generation(std::max(left_.generation(), absorbed.generation()) + 1);
+  router_->Learn(left_);
+  meta_->OnAbsorbed(RangeId(absorbed.range_id()));
+  co_return co_await Publish();
+}
+
+Task<AnswerOr<storage::v1::FreezeResult>> MergeSteps::Freeze(Instant deadline) {
+  storage::v1::FreezeRange freeze;
+  freeze.set_left_range_id(wanted_.left);
+  for (const uint64_t store : range::StoresOf(left_)) freeze.add_store_ids(store);
+  while (true) {
+    const Instant until = std::min(deadline, now().boot + kFreezeDuration);
+    const auto frozen = co_await dispatcher_->Ask<storage::v1::FreezeResult>(
+        PinnedCommand(kv::Operation::kFreeze, right_, freeze, until));
+    if (frozen.ok()) co_return frozen;
+    // An attempt whose answer was lost may have frozen the range. Repeating the freeze at the new
+    // generation returns its result.
+    const RangeDescriptor* known = router_->Find(right_.range_id());
+    const bool is_frozen = known != nullptr && known->has_frozen_by() &&
+                           known->frozen_by().left_range_id() == wanted_.left &&
+                           known->generation() == right_generation_ + 1;
+    if (!is_frozen || right_.generation() != right_generation_) co_return frozen;
+    right_ = *known;
+  }
 }
 
 // The merge succeeds even if this write fails. The leader's DescriptorPublisher then publishes it.
-void RangeMerger::Publish(const ClockReading& now, std::shared_ptr<MergeState> state) {
+Task<RangeAnswer> MergeSteps::Publish() {
   storage::v1::MetaCommand command;
-  *command.mutable_put_ranges()->add_ranges() = state->left;
-  meta_->Command(
-      now, command, /*repeatable=*/true, now.boot + kPublishDuration,
-      [this, state](const ClockReading& when, const RangeAnswer&, const storage::v1::MetaResult&) {
-        Finish(when, state, RangeAnswer());
-      });
+  *command.mutable_put_ranges()->add_ranges() = left_;
+  co_await meta_->Command(std::move(command), /*repeatable=*/true, now().boot + kPublishDuration);
+  co_return RangeAnswer();
 }
 
-void RangeMerger::Abandon(const ClockReading& now, std::shared_ptr<MergeState> state,
-                          const RangeAnswer& reason) {
-  const std::string why =
-      reason.response.message.empty() ? "a step had no answer in time" : reason.response.message;
+Task<RangeAnswer> MergeSteps::RollBack(std::string why) {
+  if (why.empty()) why = "a step had no answer in time";
   storage::v1::MergeAbandon abandon;
-  abandon.set_right_range_id(state->right.range_id());
-  abandon.set_right_generation(state->right_generation);
-  dispatcher_->Send(
-      now,
-      CommandTo(state->left, kv::Operation::kMergeAbandon, abandon, now.boot + kRollbackDuration),
-      [this, state, why](const ClockReading& when, RangeAnswer answer) {
-        if (answer.response.outcome != Outcome::kOk && !IsRefusal(answer)) {
-          answer.response.outcome = Outcome::kOutcomeUnknown;
-          answer.response.message =
-              absl::StrCat(why, "; the merge may happen yet, or the leader of range ",
-                           state->left_id, " gives it up");
-          return Finish(when, state, std::move(answer));
-        }
-        // If only the answer to the merge was lost, the left range holds the right one's keys by
-        // now.
-        const RangeDescriptor* holder = router_->Locate(state->right.start_key());
-        if (holder != nullptr && holder->range_id() == state->left_id) {
-          state->left = *holder;
-          return Publish(when, state);
-        }
-        state->failure = absl::StrCat("the merge was given up: ", why);
-        // If the left range was absorbed, the note was its absorber's, whose leader rolls it back.
-        if (answer.response.outcome == Outcome::kOk && answer.range == RangeId(state->left_id)) {
-          return Thaw(when, state);
-        }
-        Finish(when, state, Refusal(state->failure));  // Somebody else has ended the merge.
-      });
+  abandon.set_right_range_id(right_.range_id());
+  abandon.set_right_generation(right_generation_);
+  RangeAnswer answer = co_await dispatcher_->Send(RangeCommand(
+      kv::Operation::kMergeAbandon, left_.start_key(), abandon, now().boot + kRollbackDuration));
+  if (!answer.ok() && !IsRefusal(answer)) {
+    answer.response.outcome = Outcome::kOutcomeUnknown;
+    answer.response.message = absl::StrCat(
+        why, "; the merge may happen yet, or the leader of range ", wanted_.left, " gives it up");
+    co_return answer;
+  }
+  // If only the answer to the merge was lost, the left range holds the right one's keys by now.
+  const RangeDescriptor* holder = router_->Locate(right_.start_key());
+  if (holder != nullptr && holder->range_id() == wanted_.left) {
+    left_ = *holder;
+    co_return co_await Publish();
+  }
+  // After a refusal, somebody else has ended the merge. If the left range was absorbed, the note
+  // was its absorber's, whose leader rolls it back.
+  if (answer.ok() && answer.range == RangeId(wanted_.left)) co_await ThawAndClearNote();
+  co_return Refusal(absl::StrCat("the merge was given up: ", why));
 }
 
-void RangeMerger::Thaw(const ClockReading& now, std::shared_ptr<MergeState> state) {
+Task<> MergeSteps::ThawAndClearNote() {
   storage::v1::ThawRange thaw;
-  thaw.set_left_range_id(state->left_id);
-  thaw.set_right_generation(state->right_generation);
-  dispatcher_->Send(
-      now, CommandTo(state->right, kv::Operation::kThaw, thaw, now.boot + kRollbackDuration),
-      [this, state](const ClockReading& when, const RangeAnswer& answer) {
-        if (answer.response.outcome == Outcome::kOk) return ClearNote(when, state);
-        Finish(when, state, Refusal(state->failure));
-      });
-}
-
-void RangeMerger::ClearNote(const ClockReading& now, std::shared_ptr<MergeState> state) {
+  thaw.set_left_range_id(wanted_.left);
+  thaw.set_right_generation(right_generation_);
+  const RangeAnswer thawed = co_await dispatcher_->Send(
+      RangeCommand(kv::Operation::kThaw, right_.start_key(), thaw, now().boot + kRollbackDuration));
+  if (!thawed.ok()) co_return;
   storage::v1::MergeEnd end;
-  end.set_right_range_id(state->right.range_id());
-  end.set_right_generation(state->right_generation);
-  dispatcher_->Send(
-      now, CommandTo(state->left, kv::Operation::kMergeEnd, end, now.boot + kRollbackDuration),
-      [this, state](const ClockReading& when, const RangeAnswer&) {
-        Finish(when, state, Refusal(state->failure));
-      });
+  end.set_right_range_id(right_.range_id());
+  end.set_right_generation(right_generation_);
+  co_await dispatcher_->Send(RangeCommand(kv::Operation::kMergeEnd, left_.start_key(), end,
+                                          now().boot + kRollbackDuration));
 }
 
-void RangeMerger::Finish(const ClockReading& now, const std::shared_ptr<MergeState>& state,
-                         RangeAnswer answer) {
-  busy_.erase(state->left_id);
+Task<> MergeSteps::RollBackNoted(RangeDescriptor left) {
+  left_ = std::move(left);
+  right_generation_ = left_.merge().right_generation();
+  right_.set_range_id(left_.merge().right_range_id());
+  right_.set_start_key(left_.end_key());
+  if (left_.merge().abandoned()) {
+    // The left range may have split since then, so the right one is found by its id.
+    const auto right =
+        co_await meta_->FindRangeById(right_.range_id(), now().boot + kRollbackDuration);
+    if (!right.ok()) co_return;
+    right_ = *right;
+  }
+  co_await RollBack("its driver has stopped");
+}
+
+}  // namespace
+
+Task<AnswerOr<RangeDescriptor>> RangeMerger::Merge(Request wanted, Instant deadline) {
+  return Shield(&tasks_, Drive(wanted, deadline, Claim(wanted.left)));
+}
+
+Task<AnswerOr<RangeDescriptor>> RangeMerger::Drive(Request wanted, Instant deadline, bool claimed) {
+  MergeSteps steps(*this, guard_, wanted);
+  for (int round = 1;; ++round) {
+    if (claimed) {
+      const MergeVerdict verdict = co_await steps.Attempt(deadline);
+      const bool repeats = verdict.may_pass && (wanted.waits || round < kRoundsMax) &&
+                           now().boot + kRoundPause < deadline;
+      // Whoever waits releases the range, because this node may have to roll back the other merge.
+      if (!repeats || wanted.waits) Release(wanted.left);
+      if (verdict.ok()) co_return steps.left();
+      if (!repeats) co_return verdict;
+    } else if (!wanted.waits || now().boot + kRoundPause >= deadline) {
+      co_return Refusal(absl::StrCat("a merge of range ", wanted.left, " is under way"));
+    }
+    co_await Sleep(kRoundPause);
+    if (wanted.waits) claimed = Claim(wanted.left);
+  }
+}
+
+void RangeMerger::Release(uint64_t left_range_id) {
+  busy_.erase(left_range_id);
   // A merge that is still noted needs a new grace period.
-  needs_timers_ |= noted_.count(state->left_id) != 0;
-  if (state->done == nullptr) return;
-  const bool merged = answer.response.outcome == Outcome::kOk;
-  state->done(now, std::move(answer), merged ? state->left : RangeDescriptor());
+  tasks_.Spawn(RollBackIfOrphaned(left_range_id));
 }
 
 void RangeMerger::OnDescriptor(const RangeDescriptor& descriptor, bool leads) {
@@ -392,56 +354,33 @@ void RangeMerger::OnDescriptor(const RangeDescriptor& descriptor, bool leads) {
   NotedMerge& noted = noted_[descriptor.range_id()];
   noted.left = descriptor;
   noted.leads = leads;
-  needs_timers_ |= leads;
 }
 
 void RangeMerger::OnLeader(RangeId range, StoreId leader) {
   const auto it = noted_.find(range.value());
   if (it == noted_.end()) return;
-  it->second.leads = leader == dispatcher_->self();
-  needs_timers_ |= it->second.leads;
+  it->second.leads = leader == self_;
+  if (it->second.leads) tasks_.Spawn(RollBackIfOrphaned(range.value()));
 }
 
 void RangeMerger::OnRemoved(RangeId range) { noted_.erase(range.value()); }
 
-bool RangeMerger::Run(const ClockReading& now) {
-  if (!needs_timers_) return false;
-  needs_timers_ = false;
-  bool worked = false;
-  for (auto& [id, noted] : noted_) {
-    if (!noted.leads || noted.timer_set || IsBusy(id)) continue;
-    noted.timer_set = true;
-    worked = true;
-    dispatcher_->After(
-        now, kGrace, [this, range = id](const ClockReading& when) { RollBackOrphan(when, range); });
-  }
-  return worked;
-}
+Task<> RangeMerger::RollBackIfOrphaned(uint64_t left_range_id) {
+  auto it = noted_.find(left_range_id);
+  if (it == noted_.end() || !it->second.leads || it->second.in_grace) co_return;
+  if (IsBusy(left_range_id)) co_return;
+  it->second.in_grace = true;
+  co_await Sleep(kGrace);
 
-void RangeMerger::RollBackOrphan(const ClockReading& now, uint64_t left_range_id) {
-  const auto it = noted_.find(left_range_id);
-  if (it == noted_.end()) return;
-  it->second.timer_set = false;
-  if (!it->second.leads || !busy_.insert(left_range_id).second) return;
-  const RangeDescriptor& left = it->second.left;
-  auto state = std::make_shared<MergeState>();
-  state->left_id = left_range_id;
-  state->left = left;
-  state->right_generation = left.merge().right_generation();
-  state->right.set_range_id(left.merge().right_range_id());
-  if (!left.merge().abandoned()) {
-    state->right.set_start_key(left.end_key());
-    return Abandon(now, std::move(state), Refusal("its driver has stopped"));
-  }
-  // The left range may have split since it abandoned the merge, so the right one is found by its
-  // id.
-  meta_->FindRangeById(
-      now, state->right.range_id(), now.boot + kRollbackDuration,
-      [this, state](const ClockReading& when, RangeAnswer answer, RangeDescriptor right) {
-        if (answer.response.outcome != Outcome::kOk) return Finish(when, state, std::move(answer));
-        state->right = std::move(right);
-        Abandon(when, state, Refusal("its driver has stopped"));
-      });
+  it = noted_.find(left_range_id);
+  if (it == noted_.end()) co_return;
+  it->second.in_grace = false;
+  if (!it->second.leads || !Claim(left_range_id)) co_return;
+  Request orphan;
+  orphan.left = left_range_id;
+  MergeSteps steps(*this, guard_, orphan);
+  co_await steps.RollBackNoted(it->second.left);
+  Release(left_range_id);
 }
 
 }  // namespace rasputin::server

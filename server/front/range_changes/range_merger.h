@@ -12,29 +12,16 @@
 #define RASPUTIN_SERVER_FRONT_RANGE_CHANGES_RANGE_MERGER_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <memory>
 #include <set>
-#include <string>
-#include <vector>
 
-#include "server/front/directory/meta_client.h"
 #include "server/front/history/merge_guard.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class RangeMerger {
+class RangeMerger : public FrontPart {
  public:
-  // `merged` is set only with kOk. kFailedPrecondition means that the merge did not happen, and the
-  // message says why. After kOutcomeUnknown it may still happen, or the range's leader rolls it
-  // back.
-  using Done = std::function<void(const ClockReading& now, RangeAnswer answer,
-                                  range::RangeDescriptor merged)>;
-
-  RangeMerger(MetaClient* meta, Dispatcher* dispatcher, client::Router* router, MergeGuard* guard);
-
   struct Request {
     uint64_t left = 0;  // The id of the left range.
     // The id of the expected neighbour, or 0 for any. The merge is refused if the neighbour is
@@ -44,60 +31,39 @@ class RangeMerger {
     bool waits = false;
   };
 
-  // Merges the left range with its right neighbour.
-  void Merge(const ClockReading& now, const Request& wanted, Instant deadline, Done done);
+  RangeMerger(const FrontContext& context, MergeGuard* guard) : FrontPart(context), guard_(guard) {}
+
+  // Merges the left range with its right neighbour, and returns the merged range.
+  // kFailedPrecondition means that the merge did not happen, and the message says why. After
+  // kOutcomeUnknown it may still happen, or the range's leader rolls it back. IsBusy is true as
+  // soon as this is called, and the merge goes on if the caller is cancelled.
+  Task<AnswerOr<range::RangeDescriptor>> Merge(Request wanted, Instant deadline);
   // Returns true if this node drives or rolls back a merge of this left range.
   bool IsBusy(uint64_t left_range_id) const { return busy_.count(left_range_id) != 0; }
 
-  // These take the events of range::Observer. They may be called within the store's turn.
-  void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads);
-  void OnLeader(RangeId range, StoreId leader);
-  void OnRemoved(RangeId range);
-
-  // Starts the grace periods of noted merges. Returns true if it started any.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return needs_timers_; }
+  void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) override;
+  void OnLeader(RangeId range, StoreId leader) override;
+  void OnRemoved(RangeId range) override;
 
  private:
-  struct MergeState;
   // A range of this store that notes a merge.
   struct NotedMerge {
     range::RangeDescriptor left;
     bool leads = false;
-    bool timer_set = false;  // The grace period is running.
+    bool in_grace = false;  // The grace period is running.
   };
 
-  // These are the steps of a merge, in order.
-  void ClaimLeftRange(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void FindBoth(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void OnFound(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void CheckWindows(const ClockReading& now, const std::shared_ptr<MergeState>& state);
-  void Begin(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void Freeze(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void Absorb(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void Publish(const ClockReading& now, std::shared_ptr<MergeState> state);
-  // The expected range is not the neighbour. Asks `stores` in turn whether it was already absorbed.
-  void AskWhetherMerged(const ClockReading& now, std::shared_ptr<MergeState> state,
-                        std::vector<StoreId> stores, bool all_answered);
-  // Starts again after a pause. If time or attempts have run out, the caller gets `answer`.
-  void RetryOrFail(const ClockReading& now, std::shared_ptr<MergeState> state, RangeAnswer answer);
-  // These are the steps of a rollback, in order.
-  void Abandon(const ClockReading& now, std::shared_ptr<MergeState> state,
-               const RangeAnswer& reason);
-  void Thaw(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void ClearNote(const ClockReading& now, std::shared_ptr<MergeState> state);
-  void Finish(const ClockReading& now, const std::shared_ptr<MergeState>& state,
-              RangeAnswer answer);
+  // Repeats the attempt while it meets obstacles that may pass.
+  Task<AnswerOr<range::RangeDescriptor>> Drive(Request wanted, Instant deadline, bool claimed);
+  // Makes the left range busy. Returns false if it is so already.
+  bool Claim(uint64_t left_range_id) { return busy_.insert(left_range_id).second; }
+  void Release(uint64_t left_range_id);
   // Rolls back a merge that is still noted after the grace period, unless this node drives it.
-  void RollBackOrphan(const ClockReading& now, uint64_t left_range_id);
+  Task<> RollBackIfOrphaned(uint64_t left_range_id);
 
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
   MergeGuard* const guard_;
   std::set<uint64_t> busy_;               // The left ranges for which IsBusy is true.
   std::map<uint64_t, NotedMerge> noted_;  // The key is the id of the left range.
-  bool needs_timers_ = false;             // Some noted range may need a timer.
 };
 
 }  // namespace rasputin::server

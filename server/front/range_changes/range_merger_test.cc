@@ -30,7 +30,7 @@ class RangeMergerTest : public ::testing::Test {
   RangeMergerTest() {
     admin::v1::SplitRangeRequest split;
     split.set_split_key("m");
-    EXPECT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
+    EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
     right_ = cluster_.RangeOf(Full("m"))->range_id();
     // With two leaders, every driver must send at least one step to another node.
     cluster_.SetLeader(right_, 2);
@@ -42,14 +42,14 @@ class RangeMergerTest : public ::testing::Test {
     admin::v1::MergeRangesRequest request;
     request.set_range_id(left);
     request.set_right_range_id(right);
-    return cluster_.Call(store, Method::kMergeRanges, request);
+    return cluster_.Call(store, Rpc::kClusterMergeRanges, request);
   }
 
   bool Set(uint64_t store, const std::string& key) {
     kv::v1::SetRequest request;
     request.set_key(key);
     request.set_value("v");
-    return cluster_.Call(store, Method::kSet, request).ok();
+    return cluster_.Call(store, Rpc::kKvSet, request).ok();
   }
 
   // Expects that both ranges serve and that no trace of a merge is left.
@@ -203,7 +203,7 @@ TEST_P(DriverCrash, IsSettledByTheLeaderOfTheLeftRangeWithinSeconds) {
   };
   admin::v1::MergeRangesRequest request;
   request.set_range_id(kLeft);
-  cluster_.Start(3, Method::kMergeRanges, request.SerializeAsString(), &lost);
+  cluster_.Start(3, Rpc::kClusterMergeRanges, request.SerializeAsString(), &lost);
   cluster_.Settle();
   ASSERT_TRUE(crashed);
   cluster_.BreakConnectionsOf(3);
@@ -235,7 +235,7 @@ TEST_F(RangeMergerTest, ANewLeaderOfTheLeftRangeGivesUpWhatItFindsNoted) {
   };
   admin::v1::MergeRangesRequest request;
   request.set_range_id(kLeft);
-  cluster_.Start(3, Method::kMergeRanges, request.SerializeAsString(), &lost);
+  cluster_.Start(3, Rpc::kClusterMergeRanges, request.SerializeAsString(), &lost);
   cluster_.Settle();
   cluster_.BreakConnectionsOf(3);
   cluster_.RestartFront(3);
@@ -254,7 +254,7 @@ TEST_F(RangeMergerTest, ARequestThatMeetsAFrozenRangeWaitsAndIsServedByWhatAbsor
   cluster_.intercept = [&](StoreId,
                            const range::Request& request) -> std::optional<range::Response> {
     if (request.operation != Operation::kMerge || set.id != 0) return std::nullopt;
-    cluster_.Start(1, Method::kSet, write.SerializeAsString(), &set);
+    cluster_.Start(1, Rpc::kKvSet, write.SerializeAsString(), &set);
     range::Response response;  // The range seems to have no leader for a moment.
     response.outcome = Outcome::kNotLeader;
     response.retry_after = milliseconds(300);
@@ -271,7 +271,7 @@ TEST_F(RangeMergerTest, TwoMergesOfOneRangeAtOnceAreOneMerge) {
   admin::v1::MergeRangesRequest request;
   request.set_range_id(kLeft);
   for (uint64_t i = 0; i < 2; ++i) {
-    cluster_.Start(i + 1, Method::kMergeRanges, request.SerializeAsString(), &calls[i]);
+    cluster_.Start(i + 1, Rpc::kClusterMergeRanges, request.SerializeAsString(), &calls[i]);
   }
   for (auto& call : calls) cluster_.RunUntilDone(call);
   EXPECT_EQ(calls[0].ok() + calls[1].ok(), 1);
@@ -282,7 +282,7 @@ TEST_F(RangeMergerTest, TwoMergesOfOneRangeAtOnceAreOneMerge) {
 TEST_F(RangeMergerTest, ANeighbourThatIsNamedIsAbsorbedOnce) {
   admin::v1::SplitRangeRequest split;
   split.set_split_key("t");
-  ASSERT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
   const uint64_t next = cluster_.RangeOf(Full("t"))->range_id();
   EXPECT_TRUE(Merge(3, kLeft, right_).ok());
   const FakeCall again = Merge(2, kLeft, right_);
@@ -300,7 +300,7 @@ TEST_F(RangeMergerTest, ANeighbourThatIsNamedIsAbsorbedOnce) {
 TEST_F(RangeMergerTest, AnotherRangeThanTheNeighbourIsRefused) {
   admin::v1::SplitRangeRequest split;
   split.set_split_key("t");
-  ASSERT_TRUE(cluster_.Call(1, Method::kSplitRange, split).ok());
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
   const uint64_t last = cluster_.RangeOf(Full("t"))->range_id();
   const struct {
     uint64_t left;
@@ -330,7 +330,7 @@ TEST_F(RangeMergerTest, TwoMergesThatNameTheSameNeighbourBothSucceed) {
   request.set_range_id(kLeft);
   request.set_right_range_id(right_);
   for (uint64_t i = 0; i < 3; ++i) {
-    cluster_.Start(i / 2 + 1, Method::kMergeRanges, request.SerializeAsString(), &calls[i]);
+    cluster_.Start(i / 2 + 1, Rpc::kClusterMergeRanges, request.SerializeAsString(), &calls[i]);
   }
   for (auto& call : calls) {
     cluster_.RunUntilDone(call);
@@ -350,7 +350,7 @@ TEST_F(RangeMergerTest, ARepetitionAfterItsDriverHasCrashedSucceeds) {
   admin::v1::MergeRangesRequest request;
   request.set_range_id(kLeft);
   request.set_right_range_id(right_);
-  cluster_.Start(3, Method::kMergeRanges, request.SerializeAsString(), &lost);
+  cluster_.Start(3, Rpc::kClusterMergeRanges, request.SerializeAsString(), &lost);
   cluster_.Settle();
   cluster_.BreakConnectionsOf(3);
   cluster_.RestartFront(3);

@@ -9,15 +9,18 @@
 
 #include "server/front/range_changes/range_splitter.h"
 
-#include <memory>
 #include <utility>
 
 #include "kv/types/table.h"
 #include "range/types/descriptor.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/range_changes/range_command.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
 using range::Outcome;
+using storage::v1::SplitCommand;
 
 namespace {
 
@@ -31,193 +34,136 @@ enum class RefusalCause : uint8_t {
 };
 
 // Infers from the descriptor why the range refused the split.
-RefusalCause WhyRefused(const range::RangeDescriptor& range, const std::string& full_key,
-                        uint64_t collection_id) {
-  if (range.range_id() == 0) return RefusalCause::kPermanent;
+RefusalCause WhyRefused(const RangeAnswer& answer, const SplitCommand& split) {
+  const range::RangeDescriptor& range = answer.descriptor;
+  if (answer.outcome() != Outcome::kFailedPrecondition || range.range_id() == 0) {
+    return RefusalCause::kPermanent;
+  }
   const bool merging = range.has_merge() && !range.merge().abandoned();
   if (merging || range.has_frozen_by() || range::ToConfiguration(range).IsJoint()) {
     return RefusalCause::kTemporary;
   }
-  return range::ValidateSplit(range, full_key, collection_id).ok() ? RefusalCause::kIdTooLow
-                                                                   : RefusalCause::kPermanent;
+  const bool valid =
+      range::ValidateSplit(range, split.split_key(), split.child_collection_id()).ok();
+  return valid ? RefusalCause::kIdTooLow : RefusalCause::kPermanent;
+}
+
+SplitCommand NewSplit(std::string full_key, uint64_t collection_id) {
+  SplitCommand split;
+  split.set_split_key(std::move(full_key));
+  split.set_child_collection_id(collection_id);
+  return split;
+}
+
+RangeCall SplitCall(const SplitCommand& split, Instant deadline) {
+  RangeCall call = RangeCommand(kv::Operation::kSplit, split.split_key(), split, deadline);
+  call.wants_descriptor = true;
+  return call;
+}
+
+// The answer is the range that holds the key by now, which may have absorbed the vacant one.
+RangeCall ClaimCall(const SplitCommand& split, Instant deadline) {
+  storage::v1::ThawRange thaw;
+  thaw.mutable_claim()->set_collection_id(split.child_collection_id());
+  thaw.mutable_claim()->set_collection_type(split.child_collection_type());
+  return RangeCommand(kv::Operation::kThaw, split.split_key(), thaw, deadline);
 }
 
 }  // namespace
 
-struct RangeSplitter::SplitState {
-  std::string full_key;
-  uint64_t collection_id = 0;
-  type::v1::CollectionType new_type = type::v1::COLLECTION_TYPE_UNSPECIFIED;
-  bool claims = false;
-  bool child_is_vacant = false;
-  Instant deadline;
-  Done done;
-  uint64_t child_id = 0;
-  int ids_taken = 0;
-  SplitRanges ranges;
-};
-
-RangeSplitter::RangeSplitter(MetaClient* meta, Dispatcher* dispatcher, client::Router* router)
-    : meta_(meta), dispatcher_(dispatcher), router_(router) {}
-
-void RangeSplitter::Split(const ClockReading& now, const std::string& full_key,
-                          uint64_t collection_id, Instant deadline, Done done) {
-  auto state = std::make_shared<SplitState>();
-  state->full_key = full_key;
-  state->collection_id = collection_id;
-  state->deadline = deadline;
-  state->done = std::move(done);
-  Start(now, std::move(state));
+Task<AnswerOr<SplitRanges>> RangeSplitter::Split(std::string full_key, uint64_t collection_id,
+                                                 Instant deadline) {
+  SplitCommand split = NewSplit(std::move(full_key), collection_id);
+  return Shield(&tasks_, Drive(std::move(split), /*claims=*/false, deadline));
 }
 
-void RangeSplitter::BeginCollection(const ClockReading& now, const type::v1::Collection& collection,
-                                    Instant deadline, Done done) {
-  auto state = std::make_shared<SplitState>();
-  state->full_key = range::CollectionPrefix(collection.id());
-  state->collection_id = collection.id();
-  state->claims = true;
+Task<AnswerOr<SplitRanges>> RangeSplitter::BeginCollection(const type::v1::Collection& collection,
+                                                           Instant deadline) {
+  SplitCommand split = NewSplit(range::CollectionPrefix(collection.id()), collection.id());
   // Older programs would leave the type out of their descriptors.
-  if (kv::HasItems(collection.type())) state->new_type = collection.type();
-  state->deadline = deadline;
-  state->done = std::move(done);
-  Start(now, std::move(state));
+  if (kv::HasItems(collection.type())) split.set_child_collection_type(collection.type());
+  return Shield(&tasks_, Drive(std::move(split), /*claims=*/true, deadline));
 }
 
-void RangeSplitter::SplitOffVacant(const ClockReading& now, uint64_t collection_id,
-                                   Instant deadline, Done done) {
-  auto state = std::make_shared<SplitState>();
-  state->full_key = range::CollectionPrefix(collection_id);
-  state->collection_id = collection_id;
-  state->child_is_vacant = true;
-  state->deadline = deadline;
-  state->done = std::move(done);
-  Start(now, std::move(state));
+Task<AnswerOr<SplitRanges>> RangeSplitter::SplitOffVacant(uint64_t collection_id,
+                                                          Instant deadline) {
+  SplitCommand split = NewSplit(range::CollectionPrefix(collection_id), collection_id);
+  split.set_child_is_vacant(true);
+  return Shield(&tasks_, Drive(std::move(split), /*claims=*/false, deadline));
 }
 
-void RangeSplitter::Start(const ClockReading& now, std::shared_ptr<SplitState> state) {
-  const auto* known = router_->Locate(state->full_key);
-  if (known != nullptr && known->start_key() == state->full_key &&
-      known->collection_id() == state->collection_id) {
-    return TakeExisting(now, std::move(state), *known);
+Task<AnswerOr<SplitRanges>> RangeSplitter::Drive(SplitCommand split, bool claims,
+                                                 Instant deadline) {
+  int ids_taken = 0;
+  while (true) {
+    const auto ranges = co_await FindOrSplit(split, &ids_taken, deadline);
+    if (!ranges.ok()) co_return ranges;
+    const bool found_vacant = ranges->left.range_id() == 0 && ranges->right.vacant();
+    if (!claims || !found_vacant) co_return co_await Publish(*ranges, deadline);
+
+    const auto holder =
+        co_await dispatcher_->Ask<range::RangeDescriptor>(ClaimCall(split, deadline));
+    if (holder.ok()) {
+      router_->Learn(*holder);
+    } else if (holder.outcome() == Outcome::kFailedPrecondition && now().boot + kPause < deadline) {
+      co_await Sleep(kPause);
+    } else {
+      co_return holder;
+    }
   }
-  Begin(now, std::move(state));
 }
 
-void RangeSplitter::Begin(const ClockReading& now, std::shared_ptr<SplitState> state) {
-  ++state->ids_taken;
-  meta_->AllocateRangeId(now, state->deadline,
-                         [this, state](const ClockReading& when, RangeAnswer answer, uint64_t id) {
-                           if (answer.response.outcome != Outcome::kOk)
-                             return state->done(when, std::move(answer), {});
-                           state->child_id = id;
-                           SendSplit(when, state);
-                         });
-}
-
-void RangeSplitter::SendSplit(const ClockReading& now, std::shared_ptr<SplitState> state) {
-  storage::v1::SplitCommand command;
-  command.set_split_key(state->full_key);
-  command.set_child_range_id(state->child_id);
-  command.set_child_collection_id(state->collection_id);
-  command.set_child_collection_type(state->new_type);
-  command.set_child_is_vacant(state->child_is_vacant);
-  RangeCall call;
-  call.operation = kv::Operation::kSplit;
-  call.body = absl::Cord(command.SerializeAsString());
-  call.first_key = state->full_key;
-  call.mutates = true;
-  call.repeatable = true;
-  call.wants_descriptor = true;
-  call.deadline = state->deadline;
-  dispatcher_->Send(
-      now, std::move(call), [this, state](const ClockReading& when, RangeAnswer answer) {
-        if (answer.response.outcome != Outcome::kOk)
-          return OnRefused(when, state, std::move(answer));
-        storage::v1::SplitResult result;
-        if (!result.ParseFromString(std::string(answer.response.body))) {
-          answer.response.outcome = Outcome::kOutcomeUnknown;
-          answer.response.message = "the range answered with something that cannot be read";
-          return state->done(when, std::move(answer), {});
-        }
-        router_->Learn(result.left());
-        router_->Learn(result.right());
-        state->ranges.left = result.left();
-        state->ranges.right = result.right();
-        Publish(when, state);
-      });
-}
-
-void RangeSplitter::OnRefused(const ClockReading& now, std::shared_ptr<SplitState> state,
-                              RangeAnswer answer) {
-  const bool refused = answer.response.outcome == Outcome::kFailedPrecondition ||
-                       answer.response.outcome == Outcome::kInvalidArgument ||
-                       answer.response.outcome == Outcome::kAlreadyExists;
-  const auto* range = router_->Locate(state->full_key);
-  if (!refused) return state->done(now, std::move(answer), {});
-  if (range != nullptr && range->start_key() == state->full_key &&
-      range->collection_id() == state->collection_id) {
-    return TakeExisting(now, std::move(state), *range);
+Task<AnswerOr<SplitRanges>> RangeSplitter::FindOrSplit(SplitCommand split, int* ids_taken,
+                                                       Instant deadline) {
+  if (const std::optional<SplitRanges> found = FindChild(split)) co_return *found;
+  while (true) {
+    if (split.child_range_id() == 0) {
+      ++*ids_taken;
+      const auto id = co_await meta_->AllocateRangeId(deadline);
+      if (!id.ok()) co_return id;
+      split.set_child_range_id(*id);
+    }
+    const auto made =
+        co_await dispatcher_->Ask<storage::v1::SplitResult>(SplitCall(split, deadline));
+    if (made.ok()) {
+      router_->Learn(made->left());
+      router_->Learn(made->right());
+      const SplitRanges ranges = {made->left(), made->right()};
+      co_return ranges;
+    }
+    const bool refused = made.outcome() == Outcome::kFailedPrecondition ||
+                         made.outcome() == Outcome::kInvalidArgument ||
+                         made.outcome() == Outcome::kAlreadyExists;
+    if (!refused) co_return made;
+    if (const std::optional<SplitRanges> found = FindChild(split)) co_return *found;
+    const RefusalCause cause = WhyRefused(made, split);
+    if (cause == RefusalCause::kIdTooLow) {
+      meta_->OnOldRangeId(split.child_range_id());
+      if (*ids_taken >= kIdsMax) co_return made;
+      split.clear_child_range_id();
+    } else if (cause == RefusalCause::kTemporary && now().boot + kPause < deadline) {
+      co_await Sleep(kPause);
+    } else {
+      co_return made;
+    }
   }
-  const bool precondition = answer.response.outcome == Outcome::kFailedPrecondition;
-  switch (precondition ? WhyRefused(answer.descriptor, state->full_key, state->collection_id)
-                       : RefusalCause::kPermanent) {
-    case RefusalCause::kTemporary:
-      if (now.boot + kPause >= state->deadline) break;
-      return dispatcher_->After(
-          now, kPause, [this, state](const ClockReading& when) { SendSplit(when, state); });
-    case RefusalCause::kIdTooLow:
-      meta_->OnOldRangeId(state->child_id);
-      if (state->ids_taken >= kIdsMax) break;
-      return Begin(now, std::move(state));
-    case RefusalCause::kPermanent:
-      break;
+}
+
+std::optional<SplitRanges> RangeSplitter::FindChild(const SplitCommand& split) const {
+  const range::RangeDescriptor* known = router_->Locate(split.split_key());
+  if (known == nullptr || known->start_key() != split.split_key() ||
+      known->collection_id() != split.child_collection_id()) {
+    return std::nullopt;
   }
-  state->done(now, std::move(answer), {});
+  return SplitRanges{{}, *known};
 }
 
-void RangeSplitter::TakeExisting(const ClockReading& now, std::shared_ptr<SplitState> state,
-                                 const range::RangeDescriptor& range) {
-  if (state->claims && range.vacant()) return SendClaim(now, std::move(state));
-  state->ranges.right = range;
-  Publish(now, std::move(state));
-}
-
-// The answer is the range that holds the key by now, which may have absorbed the vacant one.
-void RangeSplitter::SendClaim(const ClockReading& now, std::shared_ptr<SplitState> state) {
-  storage::v1::ThawRange command;
-  command.mutable_claim()->set_collection_id(state->collection_id);
-  command.mutable_claim()->set_collection_type(state->new_type);
-  RangeCall call;
-  call.operation = kv::Operation::kThaw;
-  call.body = absl::Cord(command.SerializeAsString());
-  call.first_key = state->full_key;
-  call.mutates = true;
-  call.repeatable = true;
-  call.deadline = state->deadline;
-  dispatcher_->Send(
-      now, std::move(call), [this, state](const ClockReading& when, RangeAnswer answer) {
-        const Outcome outcome = answer.response.outcome;
-        if (outcome == Outcome::kFailedPrecondition && when.boot + kPause < state->deadline) {
-          return dispatcher_->After(
-              when, kPause, [this, state](const ClockReading& later) { Start(later, state); });
-        }
-        if (outcome != Outcome::kOk) return state->done(when, std::move(answer), {});
-        range::RangeDescriptor range;
-        if (range.ParseFromString(std::string(answer.response.body))) router_->Learn(range);
-        Start(when, state);
-      });
-}
-
-void RangeSplitter::Publish(const ClockReading& now, std::shared_ptr<SplitState> state) {
+Task<AnswerOr<SplitRanges>> RangeSplitter::Publish(SplitRanges ranges, Instant deadline) {
   storage::v1::MetaCommand command;
-  if (state->ranges.left.range_id() != 0) {
-    *command.mutable_put_ranges()->add_ranges() = state->ranges.left;
-  }
-  *command.mutable_put_ranges()->add_ranges() = state->ranges.right;
-  meta_->Command(now, command, /*repeatable=*/true, state->deadline,
-                 [state](const ClockReading& when, RangeAnswer answer, storage::v1::MetaResult) {
-                   state->done(when, std::move(answer), state->ranges);
-                 });
+  if (ranges.left.range_id() != 0) *command.mutable_put_ranges()->add_ranges() = ranges.left;
+  *command.mutable_put_ranges()->add_ranges() = ranges.right;
+  const auto written = co_await meta_->Command(std::move(command), /*repeatable=*/true, deadline);
+  co_return AnswerOr<SplitRanges>(written, std::move(ranges));
 }
 
 }  // namespace rasputin::server

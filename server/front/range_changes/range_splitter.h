@@ -2,17 +2,18 @@
 // directory.
 //
 // A split succeeds if a range already begins at the key. So an interrupted split is finished by
-// repeating it. A running merge or change of members is waited for until the deadline. The class
-// does not decide where to split, and is not thread-safe.
+// repeating it. A running merge or change of members is waited for until the deadline. A split goes
+// on if its caller is cancelled. The class does not decide where to split, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_RANGE_CHANGES_RANGE_SPLITTER_H_
 #define RASPUTIN_SERVER_FRONT_RANGE_CHANGES_RANGE_SPLITTER_H_
 
-#include <functional>
+#include <cstdint>
+#include <optional>
 #include <string>
 
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
@@ -22,43 +23,32 @@ struct SplitRanges {
   range::RangeDescriptor right;
 };
 
-class RangeSplitter {
+class RangeSplitter : public FrontPart {
  public:
-  using Done = std::function<void(const ClockReading& now, RangeAnswer answer, SplitRanges ranges)>;
-
-  RangeSplitter(MetaClient* meta, Dispatcher* dispatcher, client::Router* router);
+  using FrontPart::FrontPart;
 
   // Makes a range of `collection_id` begin at `full_key`, and publishes it. If the range refuses,
-  // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason.
-  void Split(const ClockReading& now, const std::string& full_key, uint64_t collection_id,
-             Instant deadline, Done done);
+  // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason. The ranges are
+  // also returned if only the publishing has failed.
+  Task<AnswerOr<SplitRanges>> Split(std::string full_key, uint64_t collection_id, Instant deadline);
   // Works like Split for the first range of a collection, and gives it the collection's type. It
   // claims a vacant range that begins there.
-  void BeginCollection(const ClockReading& now, const type::v1::Collection& collection,
-                       Instant deadline, Done done);
+  Task<AnswerOr<SplitRanges>> BeginCollection(const type::v1::Collection& collection,
+                                              Instant deadline);
   // Works like Split at the prefix of a collection that need not exist yet. A new range is vacant.
   // kIntegrityClusterVersion must be in force.
-  void SplitOffVacant(const ClockReading& now, uint64_t collection_id, Instant deadline, Done done);
+  Task<AnswerOr<SplitRanges>> SplitOffVacant(uint64_t collection_id, Instant deadline);
 
  private:
-  struct SplitState;
-
-  // Only publishes the range if it is known to exist.
-  void Start(const ClockReading& now, std::shared_ptr<SplitState> state);
-  // Allocates an id for the child, then sends the split.
-  void Begin(const ClockReading& now, std::shared_ptr<SplitState> state);
-  void SendSplit(const ClockReading& now, std::shared_ptr<SplitState> state);
-  void OnRefused(const ClockReading& now, std::shared_ptr<SplitState> state, RangeAnswer answer);
-  // Goes on with a range that begins at the key already.
-  void TakeExisting(const ClockReading& now, std::shared_ptr<SplitState> state,
-                    const range::RangeDescriptor& range);
-  void SendClaim(const ClockReading& now, std::shared_ptr<SplitState> state);
-  // Writes the ranges to the directory, then answers.
-  void Publish(const ClockReading& now, std::shared_ptr<SplitState> state);
-
-  MetaClient* const meta_;
-  Dispatcher* const dispatcher_;
-  client::Router* const router_;
+  // The child's id in `split` is not set yet.
+  Task<AnswerOr<SplitRanges>> Drive(storage::v1::SplitCommand split, bool claims, Instant deadline);
+  // Sends the split, unless a range is known to begin at its key.
+  Task<AnswerOr<SplitRanges>> FindOrSplit(storage::v1::SplitCommand split, int* ids_taken,
+                                          Instant deadline);
+  // Returns the range that the split would make, if the router has it already.
+  std::optional<SplitRanges> FindChild(const storage::v1::SplitCommand& split) const;
+  // Writes the ranges to the directory.
+  Task<AnswerOr<SplitRanges>> Publish(SplitRanges ranges, Instant deadline);
 };
 
 }  // namespace rasputin::server

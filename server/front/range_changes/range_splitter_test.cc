@@ -31,7 +31,7 @@ class RangeSplitterTest : public ::testing::Test {
  protected:
   // Starts a merge of range 2 with its right neighbour, which stalls until `freezes_` is true.
   void BeginMerge() {
-    Start(Method::kSplitRange, SplitAt("m"), &split_);
+    Start(Rpc::kClusterSplitRange, SplitAt("m"), &split_);
     cluster_.RunUntilDone(split_);
     ASSERT_TRUE(split_.ok()) << split_.result->message;
     cluster_.intercept = [this](StoreId,
@@ -44,12 +44,12 @@ class RangeSplitterTest : public ::testing::Test {
     };
     admin::v1::MergeRangesRequest merge;
     merge.set_range_id(2);
-    Start(Method::kMergeRanges, merge.SerializeAsString(), &merge_);
+    Start(Rpc::kClusterMergeRanges, merge.SerializeAsString(), &merge_);
     cluster_.Settle();
     ASSERT_TRUE(cluster_.RangeOf(Full("a"))->has_merge());
   }
 
-  void Start(Method method, const std::string& request, FakeCall* call,
+  void Start(Rpc method, const std::string& request, FakeCall* call,
              Duration timeout = seconds(10)) {
     cluster_.Start(1, method, request, call, timeout);
   }
@@ -58,7 +58,7 @@ class RangeSplitterTest : public ::testing::Test {
   uint64_t SplitThrough(uint64_t node, const std::string& key) {
     admin::v1::SplitRangeRequest split;
     split.set_split_key(key);
-    const FakeCall call = cluster_.Call(node, Method::kSplitRange, split);
+    const FakeCall call = cluster_.Call(node, Rpc::kClusterSplitRange, split);
     EXPECT_TRUE(call.ok()) << call.result->message;
     return cluster_.RangeOf(Full(key))->range_id();
   }
@@ -72,7 +72,7 @@ class RangeSplitterTest : public ::testing::Test {
 TEST_F(RangeSplitterTest, WaitsForTheEndOfAMerge) {
   BeginMerge();
   FakeCall split;
-  Start(Method::kSplitRange, SplitAt("c"), &split);
+  Start(Rpc::kClusterSplitRange, SplitAt("c"), &split);
   cluster_.Advance(milliseconds(300));
   EXPECT_FALSE(split.result.has_value());
   freezes_ = true;
@@ -86,9 +86,10 @@ TEST_F(RangeSplitterTest, WaitsForTheEndOfAMerge) {
 TEST_F(RangeSplitterTest, DoesNotWaitBeyondItsDeadline) {
   BeginMerge();
   FakeCall split;
-  Start(Method::kSplitRange, SplitAt("c"), &split, milliseconds(500));
-  cluster_.Advance(milliseconds(500));
-  ASSERT_TRUE(split.result.has_value());
+  Start(Rpc::kClusterSplitRange, SplitAt("c"), &split, milliseconds(500));
+  const Instant deadline = cluster_.now.boot + milliseconds(500);
+  cluster_.RunUntilDone(split);
+  EXPECT_LT(cluster_.now.boot, deadline);
   EXPECT_EQ(split.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_NE(split.result->message.find("being merged"), std::string::npos);
 }
@@ -111,7 +112,7 @@ TEST_F(RangeSplitterTest, ACollectionIsCreatedThoughTheRangeOfItsKeysIsBeingMerg
   create.set_name("orders");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
   FakeCall call;
-  Start(Method::kCreateCollection, create.SerializeAsString(), &call);
+  Start(Rpc::kCollectionCreateCollection, create.SerializeAsString(), &call);
   cluster_.RunUntilDone(call);
   EXPECT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(refusals, 0);
@@ -133,7 +134,7 @@ TEST_F(RangeSplitterTest, TakesAnotherIdIfTheChildWasAbsorbedAgain) {
     return response;
   };
   FakeCall split;
-  Start(Method::kSplitRange, SplitAt("m"), &split);
+  Start(Rpc::kClusterSplitRange, SplitAt("m"), &split);
   cluster_.RunUntilDone(split);
   ASSERT_TRUE(split.ok()) << split.result->message;
   const auto* right = cluster_.RangeOf(Full("m"));
@@ -149,7 +150,7 @@ TEST_F(RangeSplitterTest, TheFirstIdIsHighEnoughAfterAMergeOfAYoungerRange) {
   ASSERT_GT(right, left + 100) << "of another block";
   admin::v1::MergeRangesRequest merge;
   merge.set_range_id(left);
-  ASSERT_TRUE(cluster_.Call(3, Method::kMergeRanges, merge).ok());
+  ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterMergeRanges, merge).ok());
   const uint64_t asked = cluster_.requests_executed(Operation::kSplit);
   const uint64_t child = SplitThrough(1, "m");
   EXPECT_GT(child, right);
@@ -166,14 +167,14 @@ TEST_F(RangeSplitterTest, AMergeThatTheNodeHasNotHeardOfCostsOneMoreAttempt) {
   admin::v1::CreateCollectionRequest create;
   create.set_name("orders");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
-  const FakeCall call = cluster_.Call(1, Method::kCreateCollection, create);
+  const FakeCall call = cluster_.Call(1, Rpc::kCollectionCreateCollection, create);
   EXPECT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(cluster_.requests_executed(Operation::kSplit), asked + 2);
 }
 
 TEST_F(RangeSplitterTest, WhatStaysIsRefusedAtOnce) {
   FakeCall split;
-  Start(Method::kSplitRange, SplitAt("m"), &split);
+  Start(Rpc::kClusterSplitRange, SplitAt("m"), &split);
   cluster_.RunUntilDone(split);
   ASSERT_TRUE(split.ok());
   cluster_.intercept = [](StoreId,
@@ -185,7 +186,7 @@ TEST_F(RangeSplitterTest, WhatStaysIsRefusedAtOnce) {
     return response;
   };
   FakeCall refused;
-  Start(Method::kSplitRange, SplitAt("t"), &refused);
+  Start(Rpc::kClusterSplitRange, SplitAt("t"), &refused);
   cluster_.Advance(milliseconds(1));
   ASSERT_TRUE(refused.result.has_value());
   EXPECT_EQ(refused.result->code, absl::StatusCode::kInvalidArgument);

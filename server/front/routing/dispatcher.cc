@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "api/base/random/splitmix64.h"
 #include "client/route/full_key.h"
 #include "range/types/paced.h"
 #include "server/front/routing/dispatcher_internal.h"
@@ -31,12 +32,7 @@ constexpr Duration kLeaderPollMax = std::chrono::milliseconds(100);
 
 // Each process starts its ids at another random number. Otherwise a late reply to this store's
 // previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
-uint64_t FirstId(uint64_t seed) {
-  uint64_t z = seed + 0x9e3779b97f4a7c15u;
-  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-  z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-  return ((z ^ (z >> 31)) >> 2) + 1;
-}
+uint64_t FirstId(uint64_t seed) { return (api::SplitMix64(seed) >> 2) + 1; }
 
 // Returns whether the store that answered has an older range at the key than the pinned one.
 bool LagsBehind(const RangeCall& call, const Response& response) {
@@ -50,11 +46,22 @@ bool LagsBehind(const RangeCall& call, const Response& response) {
 
 }  // namespace
 
-Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
-                       client::Router* router, FrontCounters* counters,
+void ParseAnswer(bool mutates, RangeAnswer* answer, google::protobuf::MessageLite* message) {
+  if (!answer->ok()) return;
+  const absl::string_view body = answer->response.body.Flatten();
+  if (message->ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
+  message->Clear();
+  answer->response = range::Refuse(
+      mutates ? Outcome::kOutcomeUnknown : Outcome::kDataLoss,
+      "a store sent an answer that cannot be read: run `rasputin doctor`, and report this");
+}
+
+Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
+                       Admission* admission, client::Router* router, FrontCounters* counters,
                        StoreRequestHandler* handler, Lookup lookup)
     : options_(options),
       ports_(ports),
+      scheduler_(scheduler),
       admission_(admission),
       self_(ports.store->manifest().store_id()),
       router_(router),
@@ -85,10 +92,15 @@ void Dispatcher::SetTimer(PendingCall* pending, Instant at) {
   pending->timer = due_.insert(due_.end(), {at, pending->id});  // Most are the latest so far.
 }
 
-void Dispatcher::After(const ClockReading& now, Duration delay, Timer timer) {
-  const uint64_t id = next_id_++;
-  timers_.emplace(id, std::move(timer));
-  due_.insert({now.boot + delay, id});
+Promise<RangeAnswer> Dispatcher::Post(RangeCall&& call) {
+  Promise<RangeAnswer> answer(scheduler_);
+  Send(scheduler_->now(), std::move(call), answer);
+  return answer;
+}
+
+Task<RangeAnswer> Dispatcher::Send(RangeCall call) {
+  const Promise<RangeAnswer> answer = Post(std::move(call));
+  co_return co_await answer.Take();
 }
 
 void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
@@ -120,7 +132,7 @@ void Dispatcher::TrySend(const ClockReading& now, PendingCall* pending,
   // What the directory says is tried even if the cache believes that it is out of date: the range
   // itself will say what is true.
   if (range == nullptr) range = found;
-  if (range == nullptr) return LookUp(now, pending);
+  if (range == nullptr) return LookUp(pending);
   SendToRange(now, pending, range);
 }
 
@@ -295,10 +307,10 @@ void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreI
   OnFailure(now, pending, Failure::kNotSent, false, Unreachable(store));
 }
 
-void Dispatcher::LookUp(const ClockReading& now, PendingCall* pending) {
+void Dispatcher::LookUp(PendingCall* pending) {
   pending->state = PendingCall::State::kLookingUp;
   SetTimer(pending, pending->call.deadline);
-  lookup_(now, pending->call.first_key,
+  lookup_(pending->call.first_key,
           [this, id = pending->id](const ClockReading& when, const range::RangeDescriptor* range) {
             PendingCall* waiting = Find(id);
             if (waiting == nullptr || waiting->state != PendingCall::State::kLookingUp) return;
@@ -570,12 +582,6 @@ void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
   if (PendingCall* pending = Find(id); pending != nullptr) {
     pending->timer.reset();
     return OnCallTimer(now, pending);
-  }
-  const auto timer = timers_.find(id);
-  if (timer != timers_.end()) {
-    const Timer run = std::move(timer->second);
-    timers_.erase(timer);
-    return run(now);
   }
   remote_attempts_.erase(id);  // A relayed request or a probe has timed out.
 }

@@ -25,12 +25,16 @@
 #include "absl/container/flat_hash_map.h"
 #include "client/route/retry_policy.h"
 #include "client/route/router.h"
+#include "google/protobuf/message_lite.h"
 #include "server/front/admission/admission.h"
 #include "server/front/admission/front_counters.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_options.h"
 #include "server/front/routing/peer_reach.h"
 #include "server/front/routing/store_request_handler.h"
+#include "server/front/tasks/scheduler.h"
+#include "server/front/tasks/task.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -62,6 +66,9 @@ struct RangeCall : range::RangeRequest {
 };
 
 struct RangeAnswer {
+  bool ok() const { return response.outcome == range::Outcome::kOk; }
+  range::Outcome outcome() const { return response.outcome; }
+
   range::Response response;
   // The descriptor that the last attempt was routed by, if RangeCall::wants_descriptor was set.
   range::RangeDescriptor descriptor;
@@ -75,6 +82,36 @@ struct RangeAnswer {
   bool maybe_executed = false;
   bool unreachable = false;  // The last attempt failed for lack of a connection or a route.
 };
+
+// An answer with the value that it brings. After a failure the value is empty, unless its source
+// says otherwise. Any answer converts to this type, so that a task can pass a failure on.
+template <typename T>
+struct AnswerOr : RangeAnswer {
+  AnswerOr() = default;
+  AnswerOr(const RangeAnswer& answer) : RangeAnswer(answer) {}
+  AnswerOr(RangeAnswer&& answer) : RangeAnswer(std::move(answer)) {}
+  AnswerOr(RangeAnswer answer, T brought)
+      : RangeAnswer(std::move(answer)), value(std::move(brought)) {}
+  AnswerOr(T brought) : value(std::move(brought)) {}
+
+  T& operator*() { return value; }
+  const T& operator*() const { return value; }
+  T* operator->() { return &value; }
+  const T* operator->() const { return &value; }
+
+  T value{};
+};
+
+// Parses the body of a successful answer. If that fails, the outcome is unknown for a mutation, and
+// kDataLoss for a read.
+void ParseAnswer(bool mutates, RangeAnswer* answer, google::protobuf::MessageLite* message);
+
+template <typename Message>
+AnswerOr<Message> DecodeAnswer(RangeAnswer answer, bool mutates = false) {
+  AnswerOr<Message> decoded(std::move(answer));
+  ParseAnswer(mutates, &decoded, &decoded.value);
+  return decoded;
+}
 
 // Returns a failure that the front end has found itself.
 inline RangeAnswer RefusedAnswer(range::Outcome outcome, std::string message) {
@@ -105,21 +142,31 @@ class Dispatcher {
   // it. It calls Found with the range, or with null on failure. It never calls Found before it
   // returns.
   using Found = std::function<void(const ClockReading& now, const range::RangeDescriptor* range)>;
-  using Lookup = std::function<void(const ClockReading& now, const std::string& full_key, Found)>;
-  using Timer = std::function<void(const ClockReading& now)>;
+  using Lookup = std::function<void(const std::string& full_key, Found)>;
 
   // All pointers must outlive the dispatcher. Requests reach the local store through `admission`.
-  Dispatcher(const FrontOptions& options, const FrontPorts& ports, Admission* admission,
-             client::Router* router, FrontCounters* counters, StoreRequestHandler* handler,
-             Lookup lookup);
+  Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
+             Admission* admission, client::Router* router, FrontCounters* counters,
+             StoreRequestHandler* handler, Lookup lookup);
   ~Dispatcher();
 
-  // `done` is called exactly once, from Run, with the final outcome. A caller that has just
-  // located `call.first_key` in the router may pass the result as `located`.
+  // Returns the final outcome. The request goes on if the task is cancelled.
+  Task<RangeAnswer> Send(RangeCall call);
+  // Sends the call, and decodes its answer.
+  template <typename Message>
+  Task<AnswerOr<Message>> Ask(RangeCall call) {
+    const bool mutates = call.mutates;
+    const Promise<RangeAnswer> answer = Post(std::move(call));
+    AnswerOr<Message> decoded = co_await answer.Take();
+    ParseAnswer(mutates, &decoded, &decoded.value);
+    co_return decoded;
+  }
+  // Sends the call at once, from within a task. It saves the frame of Send.
+  Promise<RangeAnswer> Post(RangeCall&& call);
+  // This form is for the calls of a single step. `done` is called exactly once, from Run. A caller
+  // that has just located `call.first_key` in the router may pass the result as `located`.
   void Send(const ClockReading& now, RangeCall call, Done done,
             const range::RangeDescriptor* located = nullptr);
-  // Calls `timer` from the first Run at or after now + delay.
-  void After(const ClockReading& now, Duration delay, Timer timer);
 
   void OnForward(const ClockReading& now, StoreId from, ForwardRequest request);
   void OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply);
@@ -159,7 +206,7 @@ class Dispatcher {
   void SendTo(const ClockReading& now, PendingCall* pending, StoreId store);
   void SubmitLocally(const ClockReading& now, PendingCall* pending);
   void ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store);
-  void LookUp(const ClockReading& now, PendingCall* pending);
+  void LookUp(PendingCall* pending);
   StoreId ChooseStore(const ClockReading& now, PendingCall* pending,
                       const range::RangeDescriptor& range);
   // Returns where a store request is sent: to its store, or to a relay.
@@ -208,6 +255,7 @@ class Dispatcher {
 
   const FrontOptions options_;
   const FrontPorts ports_;
+  Scheduler* const scheduler_;
   Admission* const admission_;
   const StoreId self_;
   client::Router* const router_;
@@ -216,18 +264,17 @@ class Dispatcher {
   const Lookup lookup_;
 
   PeerReach reach_;
-  uint64_t next_id_;  // Calls, attempts and timers share this sequence.
+  uint64_t next_id_;  // Calls and attempts share this sequence.
   // The hash maps are never iterated.
   absl::flat_hash_map<uint64_t, std::unique_ptr<PendingCall>> pending_calls_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<LocalAttempt>> local_attempts_;
   std::map<uint64_t, RemoteAttempt> remote_attempts_;
-  absl::flat_hash_map<uint64_t, Timer> timers_;
   struct Parked {
     uint64_t requests = 0;
     uint64_t bytes = 0;
   };
   std::map<uint64_t, Parked> parked_;  // The key is the collection id.
-  // Holds the timeouts of calls, relays and probes, and the timers.
+  // Holds the timeouts of calls, relays and probes.
   std::set<std::pair<Instant, uint64_t>> due_;
 
   struct Finished {

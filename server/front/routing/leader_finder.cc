@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -12,78 +11,43 @@
 
 namespace rasputin::server {
 
-using range::Outcome;
-using range::RangeDescriptor;
-
-// The state of one search.
-struct LeaderFinder::Search {
-  RangeId range;
-  Instant deadline;
-  bool briefly = true;
-  Reported done;
-  std::vector<StoreId> remaining;  // The members that are still to be asked, in order.
-  std::optional<admin::v1::DescribeRangeResponse> first_report;
-  RangeAnswer failure;  // The last failed answer.
-
-  // Asks this store next, if it is still to be asked.
-  void Prefer(StoreId store) {
+Task<AnswerOr<LeaderFinder::Report>> LeaderFinder::Find(range::RangeDescriptor range,
+                                                        Instant deadline, bool briefly) {
+  std::vector<StoreId> remaining;
+  for (const auto& replica : range.replicas()) remaining.emplace_back(replica.store_id());
+  const auto ask_next = [&remaining](StoreId store) {
     const auto it = std::find(remaining.begin(), remaining.end(), store);
     if (it != remaining.end()) std::rotate(remaining.begin(), it, it + 1);
-  }
-};
+  };
+  ask_next(self_);
+  ask_next(StoreId(router_->Leader(range.range_id())));
 
-LeaderFinder::LeaderFinder(const FrontOptions& options, Dispatcher* dispatcher,
-                           client::Router* router)
-    : attempt_wait_(options.attempt_wait), dispatcher_(dispatcher), router_(router) {}
-
-void LeaderFinder::Find(const ClockReading& now, const RangeDescriptor& range, Instant deadline,
-                        bool briefly, Reported done) {
-  auto search = std::make_shared<Search>();
-  search->range = RangeId(range.range_id());
-  search->deadline = deadline;
-  search->briefly = briefly;
-  search->done = std::move(done);
-  for (const auto& replica : range.replicas()) {
-    search->remaining.push_back(StoreId(replica.store_id()));
+  std::optional<Report> first;
+  RangeAnswer failure;
+  while (!remaining.empty()) {
+    RangeCall call;
+    call.kind = ForwardKind::kDescribeRange;
+    call.range = RangeId(range.range_id());
+    if (briefly) call.body = absl::Cord(kBriefly);
+    call.store = remaining.front();
+    call.repeatable = true;
+    call.deadline = std::min(deadline, now().boot + options_->attempt_wait);
+    remaining.erase(remaining.begin());
+    AnswerOr<Report> report = co_await dispatcher_->Ask<Report>(std::move(call));
+    if (!report.ok()) {
+      failure = std::move(report);
+      continue;
+    }
+    router_->Learn(report->range());
+    if (report->serving()) {
+      router_->LearnLeader(report->range().range_id(), report->store_id());
+      co_return std::move(*report);
+    }
+    ask_next(StoreId(report->leader_store_id()));
+    if (!first.has_value()) first = std::move(*report);
   }
-  search->Prefer(dispatcher_->self());
-  search->Prefer(StoreId(router_->Leader(range.range_id())));
-  AskNext(now, std::move(search));
-}
-
-void LeaderFinder::AskNext(const ClockReading& now, std::shared_ptr<Search> search) {
-  if (search->remaining.empty()) {
-    RangeAnswer answer = std::move(search->failure);
-    if (search->first_report.has_value()) answer.response.outcome = Outcome::kOk;
-    return search->done(now, std::move(answer),
-                        search->first_report.value_or(admin::v1::DescribeRangeResponse()));
-  }
-  RangeCall call;
-  call.kind = ForwardKind::kDescribeRange;
-  call.range = search->range;
-  if (search->briefly) call.body = absl::Cord(kBriefly);
-  call.store = search->remaining.front();
-  call.repeatable = true;
-  call.deadline = std::min(search->deadline, now.boot + attempt_wait_);
-  search->remaining.erase(search->remaining.begin());
-  dispatcher_->Send(now, std::move(call),
-                    [this, search](const ClockReading& when, RangeAnswer answer) {
-                      admin::v1::DescribeRangeResponse report;
-                      if (answer.response.outcome == Outcome::kOk &&
-                          report.ParseFromString(std::string(answer.response.body))) {
-                        router_->Learn(report.range());
-                        if (report.serving()) {
-                          router_->LearnLeader(report.range().range_id(), report.store_id());
-                          return search->done(when, RangeAnswer(), std::move(report));
-                        }
-                        search->Prefer(StoreId(report.leader_store_id()));
-                        if (!search->first_report.has_value())
-                          search->first_report = std::move(report);
-                      } else {
-                        search->failure = std::move(answer);
-                      }
-                      AskNext(when, search);
-                    });
+  if (first.has_value()) co_return *std::move(first);
+  co_return failure;
 }
 
 }  // namespace rasputin::server

@@ -2,28 +2,31 @@
 
 #include "server/front/tasks/condition.h"
 
+#include <utility>
+
 namespace rasputin::server {
 
 Condition::Waiter::Waiter(Condition* condition, Instant deadline)
-    : Pause(condition->scheduler_, deadline),
-      condition_(condition),
-      position_(condition->waiters_.insert(condition->waiters_.end(), this)) {}
-
-Condition::Waiter::~Waiter() {
-  if (condition_ != nullptr) condition_->waiters_.erase(position_);
-}
-
-Condition::~Condition() {
-  for (Waiter* waiter : waiters_) waiter->condition_ = nullptr;
+    : Pause(condition->scheduler_, deadline) {
+  condition->waiters_.PushBack(&link_);
 }
 
 void Condition::NotifyAll() {
-  for (Waiter* waiter : waiters_) {
-    waiter->condition_ = nullptr;
+  while (Waiter* waiter = waiters_.front()) {
+    waiter->link_.Leave();
     waiter->notified_ = true;
     waiter->SetReady();
   }
-  waiters_.clear();
+}
+
+void Wakeup::Raise() {
+  is_raised_ = true;
+  raised_.NotifyAll();
+}
+
+Task<bool> Wakeup::Wait(Instant deadline) {
+  if (!is_raised_) co_await raised_.Wait(deadline);
+  co_return std::exchange(is_raised_, false);
 }
 
 }  // namespace rasputin::server

@@ -9,17 +9,19 @@ namespace rasputin::server {
 void Scheduler::Timer::Set(Instant at) {
   Clear();
   if (at == Instant::max()) return;
+  if (at == Instant::min()) return scheduler_->ready_.PushBack(&ready_);
   entry_ = scheduler_->queue_.insert({{at, ++scheduler_->sequence_}, this}).first;
 }
 
 void Scheduler::Timer::SetBeforeAllOthers() {
   Clear();
-  entry_ = scheduler_->queue_.insert({{Instant::min(), -++scheduler_->sequence_}, this}).first;
+  scheduler_->ready_.PushFront(&ready_);
 }
 
 void Scheduler::Timer::Clear() {
   if (entry_.has_value()) scheduler_->queue_.erase(*entry_);
   entry_.reset();
+  ready_.Leave();
 }
 
 void Scheduler::Pause::await_suspend(std::coroutine_handle<> task) {
@@ -29,14 +31,16 @@ void Scheduler::Pause::await_suspend(std::coroutine_handle<> task) {
   Set(until_);
 }
 
-Scheduler::~Scheduler() { CHECK(queue_.empty()) << "the scheduler outlives its tasks"; }
+Scheduler::~Scheduler() {
+  CHECK(NextDeadline() == Instant::max()) << "the scheduler outlives its tasks";
+}
 
 bool Scheduler::Run(const ClockReading& now) {
   CHECK(running_ == nullptr) << "a task does not run other tasks";
   now_ = now;
   bool worked = false;
-  while (!queue_.empty() && NextDeadline() <= now.boot) {
-    Timer* timer = queue_.begin()->second;
+  while (NextDeadline() <= now.boot) {
+    Timer* timer = ready_.front() != nullptr ? ready_.front() : queue_.begin()->second;
     timer->Clear();
     timer->Fire();
     worked = true;
@@ -45,6 +49,7 @@ bool Scheduler::Run(const ClockReading& now) {
 }
 
 Instant Scheduler::NextDeadline() const {
+  if (ready_.front() != nullptr) return Instant::min();
   return queue_.empty() ? Instant::max() : queue_.begin()->first.first;
 }
 

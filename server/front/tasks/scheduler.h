@@ -8,12 +8,14 @@
 #define RASPUTIN_SERVER_FRONT_TASKS_SCHEDULER_H_
 
 #include <coroutine>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "consensus/core/types.h"
+#include "server/front/tasks/ring.h"
 
 namespace rasputin::server {
 
@@ -49,6 +51,7 @@ class Scheduler {
     // It may destroy the object.
     virtual void Fire() = 0;
 
+    Ring<Timer>::Link ready_{this};
     std::optional<Queue::iterator> entry_;
   };
 
@@ -77,6 +80,8 @@ class Scheduler {
   // Takes all steps that are due, including those that they cause. Returns true if there were any.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const;
+  // Counts the tasks in all groups.
+  size_t tasks() const { return tasks_; }
 
   // Only a task may ask, because the time is stale between two calls of Run.
   const ClockReading& now() const;
@@ -89,8 +94,10 @@ class Scheduler {
   void Resume(std::coroutine_handle<> task, const TaskGroup* group);
 
   ClockReading now_;
-  Timer::Queue queue_;
+  Ring<Timer> ready_;
+  Timer::Queue queue_;  // It has the timers that wait for a time.
   int64_t sequence_ = 0;
+  size_t tasks_ = 0;
   const TaskGroup* running_ = nullptr;  // The running task belongs to this group.
 };
 

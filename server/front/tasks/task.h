@@ -8,6 +8,7 @@
 
 #include <glog/logging.h>
 
+#include <concepts>
 #include <coroutine>
 #include <cstdlib>
 #include <optional>
@@ -21,7 +22,10 @@ namespace rasputin::server {
 template <typename T>
 class TaskResult {
  public:
-  void return_value(T value) { value_.emplace(std::move(value)); }
+  template <std::convertible_to<T> Value = T>
+  void return_value(Value&& value) {
+    value_.emplace(std::forward<Value>(value));
+  }
   T Take() { return *std::move(value_); }
 
  private:

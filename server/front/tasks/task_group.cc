@@ -19,6 +19,7 @@ void TaskGroup::Spawn(Task<> task) {
   const auto member = members_.emplace(members_.end(), this);
   member->task.emplace(Supervise(std::move(task), member));
   member->SetReady();
+  ++scheduler_->tasks_;
 }
 
 void TaskGroup::Cancel() {
@@ -41,6 +42,7 @@ Task<> TaskGroup::Supervise(Task<> task, Members::iterator member) {
 
 void TaskGroup::End(Members::iterator member) {
   member->ended = true;
+  --scheduler_->tasks_;
   ended_.splice(ended_.end(), members_, member);
   SetBeforeAllOthers();
   shrunk_.NotifyAll();

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <list>
 #include <optional>
+#include <utility>
 
 #include "server/front/tasks/condition.h"
 #include "server/front/tasks/scheduler.h"
@@ -25,6 +26,10 @@ class TaskGroup : private Scheduler::Timer {
 
   // The task begins behind those that are ready already.
   void Spawn(Task<> task);
+  template <typename T>
+  void Spawn(Task<T> task) {
+    Spawn(DropResult(std::move(task)));
+  }
   // Destroys all present tasks. If a task calls this, it happens as soon as that waits or ends.
   void Cancel();
   // Waits until at most `size` tasks are left. Returns false if the deadline came first.
@@ -32,6 +37,7 @@ class TaskGroup : private Scheduler::Timer {
   Task<bool> Join(Instant deadline = Instant::max()) { return AwaitAtMost(0, deadline); }
 
   size_t size() const { return members_.size(); }
+  Scheduler* scheduler() const { return scheduler_; }
 
  private:
   struct Member : Scheduler::Timer {
@@ -44,6 +50,10 @@ class TaskGroup : private Scheduler::Timer {
   };
   using Members = std::list<Member>;
 
+  template <typename T>
+  static Task<> DropResult(Task<T> task) {
+    co_await task;
+  }
   Task<> Supervise(Task<> task, Members::iterator member);
   void End(Members::iterator member);
   // Destroys the ended tasks.

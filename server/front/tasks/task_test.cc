@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "server/front/tasks/semaphore.h"
+#include "server/front/tasks/single_flight.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -149,7 +151,7 @@ TEST_F(Tasks, WorkInAnotherGroupOutlivesItsCaller) {
   const auto caller = [&]() -> Task<> {
     const Promise<int> done(&scheduler_);
     lasting.Spawn(work(done));
-    co_await done.Get();
+    co_await done.Take();
     Note("never");
   };
   group_.Spawn(caller());
@@ -186,6 +188,82 @@ TEST_F(Tasks, AConditionWakesOnlyThoseThatWaitAndMayEndBeforeThem) {
   condition.reset();
   RunUntil(4);
   EXPECT_EQ(notes_, "late1 woken2 woken2 late4 ");
+  EXPECT_TRUE(NothingIsLeft());
+}
+
+TEST_F(Tasks, PeekAtAPromiseUntilTheirDeadline) {
+  const Promise<int> promise(&scheduler_);
+  const auto peek = [&]() -> Task<> {
+    for (const int deadline : {1, 9, 9}) {
+      const int* value = co_await promise.Peek(At(deadline));
+      Note(value == nullptr ? "late" : std::to_string(*value) + "at");
+    }
+  };
+  group_.Spawn(peek());
+  RunUntil(2);
+  promise.Set(7);
+  RunUntil(2);
+  EXPECT_EQ(notes_, "late1 7at2 7at2 ");
+}
+
+TEST_F(Tasks, AShieldedOneGoesOnWithoutItsCaller) {
+  TaskGroup callers(&scheduler_);
+  callers.Spawn(Shield(&group_, Number(2)));
+  RunUntil(1);
+  callers.Cancel();
+  EXPECT_EQ(scheduler_.tasks(), 1u);
+  RunUntil(2);
+  EXPECT_EQ(notes_, "n2 ");
+  EXPECT_TRUE(NothingIsLeft());
+}
+
+TEST_F(Tasks, AWakeupIsKeptUntilOneLooks) {
+  Wakeup wakeup(&scheduler_);
+  const auto look = [&]() -> Task<> {
+    while (co_await wakeup.Wait(At(3))) Note("woken");
+    Note("late");
+  };
+  wakeup.Raise();
+  wakeup.Raise();
+  group_.Spawn(look());
+  RunUntil(1);
+  wakeup.Raise();
+  RunUntil(3);
+  EXPECT_EQ(notes_, "woken0 woken1 late3 ");
+}
+
+TEST_F(Tasks, GetPermitsInOrderAndGiveThemBackWhenCancelled) {
+  Semaphore semaphore(&scheduler_, 1);
+  const auto work = [&](std::string name, int deadline) -> Task<> {
+    const Semaphore::Permit permit = co_await semaphore.Acquire(At(deadline));
+    Note(permit == nullptr ? "late" : name);
+    if (permit != nullptr) co_await scheduler_.Sleep(milliseconds(5));
+  };
+  TaskGroup cancelled(&scheduler_);
+  cancelled.Spawn(work("a", 99));
+  cancelled.Spawn(work("b", 99));
+  group_.Spawn(work("c", 99));
+  group_.Spawn(work("d", 4));
+  group_.Spawn(work("e", 99));
+  RunUntil(2);
+  cancelled.Cancel();
+  RunUntil(12);
+  EXPECT_EQ(notes_, "a0 c2 late4 e7 ");
+  EXPECT_TRUE(NothingIsLeft());
+}
+
+TEST_F(Tasks, ShareOneFlightThatOutlivesTheirDeadlines) {
+  SingleFlight<int, std::unique_ptr<int>> flights(&group_);
+  const auto ask = [&](int ms, int deadline) -> Task<> {
+    const auto result = co_await flights.Join(7, Number(ms), At(deadline));
+    Note(result == nullptr ? "late" : std::to_string(**result) + "at");
+  };
+  group_.Spawn(ask(3, 1));
+  group_.Spawn(ask(9, 99));
+  RunUntil(3);
+  group_.Spawn(ask(2, 99));
+  RunUntil(5);
+  EXPECT_EQ(notes_, "late1 n3 3at3 n5 2at5 ");
   EXPECT_TRUE(NothingIsLeft());
 }
 

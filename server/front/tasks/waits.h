@@ -26,17 +26,6 @@ namespace rasputin::server {
 // A callback whose value one task awaits. Copies share the value, and may outlive that task.
 template <typename T>
 class Promise {
- public:
-  explicit Promise(Scheduler* scheduler) : state_(std::make_shared<State>(scheduler)) {}
-
-  void operator()(const ClockReading&, T value) const { Set(std::move(value)); }
-  void Set(T value) const {
-    CHECK(!state_->value.has_value()) << "a promise is kept once";
-    state_->value.emplace(std::move(value));
-    state_->kept.NotifyAll();
-  }
-  Task<T> Get() const { return Await(state_); }
-
  private:
   struct State {
     explicit State(Scheduler* scheduler) : kept(scheduler) {}
@@ -44,13 +33,54 @@ class Promise {
     std::optional<T> value;
   };
 
-  static Task<T> Await(std::shared_ptr<State> state) {
-    if (!state->value.has_value()) co_await state->kept.Wait();
-    co_return std::move(state->value).value();
+ public:
+  struct [[nodiscard]] Peeker : Condition::Waiter {
+    Peeker(State* state, Instant deadline) : Waiter(&state->kept, deadline), value(&state->value) {}
+    bool await_ready() const { return value->has_value(); }
+    T* await_resume() const { return value->has_value() ? &**value : nullptr; }
+
+    std::optional<T>* const value;
+  };
+  struct [[nodiscard]] Taker : Peeker {
+    using Peeker::Peeker;
+    T await_resume() const { return std::move(*this->value).value(); }
+  };
+
+  explicit Promise(Scheduler* scheduler) : state_(std::make_shared<State>(scheduler)) {}
+
+  void operator()(const ClockReading&, T&& value) const { Set(std::move(value)); }
+  template <typename Value = T>
+  void Set(Value&& value) const {
+    CHECK(!state_->value.has_value()) << "a promise is kept once";
+    state_->value.emplace(std::forward<Value>(value));
+    state_->kept.NotifyAll();
   }
+  // Await the results of these two at once, while this object exists. The first gives the value.
+  // The second gives a pointer to it, or null if the deadline came first.
+  Taker Take() const { return Taker(state_.get(), Instant::max()); }
+  Peeker Peek(Instant deadline) const { return Peeker(state_.get(), deadline); }
+  // Does what Take does as a task, which costs more.
+  Task<T> Get() const { return Await(*this); }
+
+ private:
+  static Task<T> Await(Promise promise) { co_return co_await promise.Take(); }
 
   std::shared_ptr<State> state_;
 };
+
+template <typename T>
+Task<> KeepPromise(Task<T> task, Promise<T> promise) {
+  promise.Set(co_await task);
+}
+
+// Runs the task in `owner`, where it goes on even if whoever awaits the result is cancelled. So the
+// task must not borrow anything from that caller.
+template <typename T>
+Task<T> Shield(TaskGroup* owner, Task<T> task) {
+  const Promise<T> promise(owner->scheduler());
+  owner->Spawn(KeepPromise(std::move(task), promise));
+  return promise.Get();
+}
 
 // Lets a TaskGroup run a task that has a result.
 template <typename T>

@@ -286,7 +286,7 @@ void FakeCluster::RestartFront(uint64_t store) {
   nodes_[store] = std::move(node);
 }
 
-void FakeCluster::Start(uint64_t store, Method method, const std::string& request, FakeCall* call,
+void FakeCluster::Start(uint64_t store, Rpc method, const std::string& request, FakeCall* call,
                         Duration timeout) {
   ClientCall client_call;
   client_call.method = method;
@@ -438,8 +438,7 @@ void FakeCluster::TellObservers(uint64_t range) {
   }
 }
 
-void FakeCluster::CrashDuring(uint64_t store, Method method, const std::string& request,
-                              int answers) {
+void FakeCluster::CrashDuring(uint64_t store, Rpc method, const std::string& request, int answers) {
   FakeCall lost;
   const auto hold = [&] {
     for (const auto& [other, node] : nodes_) {

@@ -79,11 +79,11 @@ class FakeCluster {
   // Returns the port of a fake store. It is valid until RestartFront.
   StorePort* store_port(uint64_t store);
   // Starts a call at the node of `store` without running it.
-  void Start(uint64_t store, Method method, const std::string& request, FakeCall* call,
+  void Start(uint64_t store, Rpc method, const std::string& request, FakeCall* call,
              Duration timeout = std::chrono::seconds(10));
   // Starts a call and runs the cluster until it is answered; CHECKs that it is.
   template <typename Request>
-  FakeCall Call(uint64_t store, Method method, const Request& request) {
+  FakeCall Call(uint64_t store, Rpc method, const Request& request) {
     FakeCall call;
     Start(store, method, request.SerializeAsString(), &call);
     RunUntilDone(call);
@@ -95,8 +95,7 @@ class FakeCluster {
                                       const type::v1::CollectionOptions& options = {});
   // The next four concern streams in which both sides send, and each settles the cluster. This one
   // starts a stream without a deadline.
-  void Open(uint64_t store, Method method, const google::protobuf::MessageLite& first,
-            FakeCall* call);
+  void Open(uint64_t store, Rpc method, const google::protobuf::MessageLite& first, FakeCall* call);
   void Send(const google::protobuf::MessageLite& message, FakeCall* call);
   void EndInput(FakeCall* call);
   // Lets the page follow that waits because of `takes_pages`.
@@ -112,7 +111,7 @@ class FakeCluster {
   void RestartFront(uint64_t store);
   // Starts the call, and restarts the front end just before it would get answer number `answers`
   // from another store. That request was executed, but the call never learns it.
-  void CrashDuring(uint64_t store, Method method, const std::string& request, int answers);
+  void CrashDuring(uint64_t store, Rpc method, const std::string& request, int answers);
 
   // Splits a range in the true state, without telling observers or the directory.
   range::RangeDescriptor SplitSilently(const std::string& full_key, uint64_t child_id);

@@ -21,14 +21,14 @@ type::v1::Collection FakeCluster::CreateKeyspace(const std::string& name,
   request.set_name(name);
   request.set_type(type::v1::COLLECTION_TYPE_ETCD);
   *request.mutable_options() = options;
-  const FakeCall call = Call(1, Method::kCreateCollection, request);
+  const FakeCall call = Call(1, Rpc::kCollectionCreateCollection, request);
   CHECK(call.ok()) << call.result->message;
   const auto response = call.Body<admin::v1::CreateCollectionResponse>();
   keyspace = response.collection().id();
   return response.collection();
 }
 
-void FakeCluster::Open(uint64_t store, Method method, const google::protobuf::MessageLite& first,
+void FakeCluster::Open(uint64_t store, Rpc method, const google::protobuf::MessageLite& first,
                        FakeCall* call) {
   call->input.ended = false;
   Start(store, method, first.SerializeAsString(), call, Duration::max());
@@ -52,7 +52,7 @@ void FakeCluster::TakeWaitingPage(FakeCall* call) {
 }
 
 void FakeCluster::Resume(const FakeCall& call) {
-  if (!call.result.has_value()) front(call.store).Resume(now, call.id);
+  if (!call.result.has_value()) front(call.store).Resume(call.id);
   Settle();
 }
 

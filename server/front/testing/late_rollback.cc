@@ -26,7 +26,7 @@ bool Serves(FakeCluster* cluster, uint64_t store, const std::string& key) {
   kv::v1::SetRequest set;
   set.set_key(key);
   set.set_value("v");
-  return cluster->Call(store, Method::kSet, set).ok();
+  return cluster->Call(store, Rpc::kKvSet, set).ok();
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ std::string RollsBackLate() {
   const auto split_at = [&](const std::string& key) {
     admin::v1::SplitRangeRequest split;
     split.set_split_key(key);
-    CHECK(cluster.Call(1, Method::kSplitRange, split).ok());
+    CHECK(cluster.Call(1, Rpc::kClusterSplitRange, split).ok());
     return cluster.RangeOf(Full(key))->range_id();
   };
   const uint64_t middle = split_at("m");
@@ -87,7 +87,7 @@ std::string RollsBackLate() {
   FakeCall call;
   admin::v1::MergeRangesRequest request;
   request.set_range_id(middle);
-  cluster.Start(3, Method::kMergeRanges, request.SerializeAsString(), &call);
+  cluster.Start(3, Rpc::kClusterMergeRanges, request.SerializeAsString(), &call);
   for (int i = 0; i < 600; ++i) cluster.Advance(std::chrono::milliseconds(100));
   CHECK(overtaken);
   CHECK_EQ(cluster.RangeCount(), 3u);

@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -89,266 +88,222 @@ bool HasGets(const Plan::Part& part) {
                      [](const auto& participant) { return participant.gets() > 0; });
 }
 
-class VotedAttempt : public std::enable_shared_from_this<VotedAttempt> {
- public:
-  VotedAttempt(const AttemptContext* context, Plan plan, VoteOrder order, Instant deadline,
-               AttemptDone done, std::function<void()> releasing, std::function<void()> cleaned)
-      : context_(*context),
-        plan_(std::move(plan)),
-        order_(std::move(order)),
-        deadline_(deadline),
-        done_(std::move(done)),
-        releasing_(std::move(releasing)),
-        cleaned_(std::move(cleaned)) {}
-
-  void Start(const ClockReading& now) {
-    const auto has_home = [](const Plan::Part& part) { return part.has_home; };
-    CHECK_EQ(std::count_if(plan_.parts.begin(), plan_.parts.end(), has_home), 1) << "[T-11]";
-    CHECK_EQ(order_.kind == VoteOrder::Kind::kByRank, order_.rank != 0) << "[T-15]";
-    const kv::AttemptId id = context_.numbers->Begin(plan_.outline.keys_size());
-    const uint64_t clock_ms = context_.store->ClockVersion(now) >> 16;
-    attempt_.set_client_id(id.client_id);
-    attempt_.set_first_sequence(id.first_sequence);
-    attempt_.set_issued_at_ms(clock_ms > kDatedBackMs ? clock_ms - kDatedBackMs : 1);
-    attempt_.set_coordinator_store(context_.dispatcher->self().value());
-    attempt_.set_rank(order_.rank);
-    if (order_.kind != VoteOrder::Kind::kAtOnce) ++context_.counters->ordered_attempts;
-    const auto contested = std::find_if(
-        plan_.parts.begin(), plan_.parts.end(),
-        [this](const Plan::Part& part) { return part.extent.first_key == order_.contested; });
-    if (contested != plan_.parts.end()) std::iter_swap(plan_.parts.begin(), contested);
-    first_goes_alone_ = order_.kind == VoteOrder::Kind::kByKey || contested != plan_.parts.end();
-    while (MayPrepareNext()) PrepareNext(now);
+// Returns what each part has seen.
+Task<std::vector<AttemptResult>> ReadParts(FrontContext context, const Plan* plan,
+                                           Instant deadline) {
+  ParallelCalls<size_t> reads(context);
+  for (size_t i = 0; i < plan->parts.size(); ++i) {
+    const Plan::Part& part = plan->parts[i];
+    reads.Send(
+        CallTo(part.extent, kv::Operation::kTxnRead, part.body.SerializeAsString(), deadline), i);
   }
-
- private:
-  bool MayPrepareNext() const {
-    if (sent_ == plan_.parts.size() || result_.kind != Kind::kDone) return false;
-    if (answered_ == sent_) return true;
-    if (order_.kind == VoteOrder::Kind::kByKey || (first_goes_alone_ && answered_ == 0))
-      return false;
-    // The last range learns exactly what is left, so an answer that is too large lacks a yes.
-    return !order_.reads_much || (sent_ + 1 < plan_.parts.size() && reads_ < kLargeReadsMax);
+  std::vector<AttemptResult> seen(plan->parts.size());
+  while (reads.under_way() > 0) {
+    auto read = co_await reads.Next();
+    seen[read.subject] = Interpret(plan->parts[read.subject], std::move(read.answer));
   }
+  co_return seen;
+}
 
-  void PrepareNext(const ClockReading& now) {
-    Plan::Part* part = &plan_.parts[sent_++];
-    if (order_.kind == VoteOrder::Kind::kByKey && sent_ > 1) {
-      CHECK_EQ(answered_ + 1, sent_) << "[T-15] one range is asked after the other";
-      CHECK(part[-1].extent.first_key < part->extent.first_key) << "[T-15] by ascending keys";
-    }
-    reads_ += HasGets(*part) ? 1 : 0;
-    *part->body.mutable_attempt() = attempt_;
-    part->body.set_home(plan_.outline.keys(0));
-    if (part->has_home) *part->body.mutable_outline() = plan_.outline;
-    part->body.set_waits(order_.kind != VoteOrder::Kind::kAtOnce);
-    part->body.set_holds_locks(part->body.waits() && (sent_ > 1 || !first_goes_alone_));
-    if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
-      part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
-    }
-    context_.dispatcher->Send(
-        now,
-        CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline_),
-        [self = shared_from_this(), part](const ClockReading& when, RangeAnswer answer) {
-          self->OnVotes(when, *part, std::move(answer));
-        });
-  }
+AttemptResult CombineAll(std::vector<AttemptResult> parts) {
+  AttemptResult all;
+  for (AttemptResult& one : parts) Combine(std::move(one), &all);
+  return all;
+}
 
-  void OnVotes(const ClockReading& now, const Plan::Part& part, RangeAnswer answer) {
-    CHECK_LT(answered_, sent_) << "[T-9] a range votes once";
-    const bool sent_before = answer.maybe_executed || answer.response.outcome == Outcome::kDataLoss;
-    AttemptResult one = Interpret(part, std::move(answer));
-    if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++context_.counters->votes_forgotten;
-    if (one.kind == Kind::kAnswered) ++context_.counters->answers_repeated;
-    if (one.kind == Kind::kConflict) one.contested = part.extent.first_key;
-    reads_ -= HasGets(part) ? 1 : 0;
-    // A missing or forgotten vote is a no only if no prepare can have been executed.
-    const bool lacks_vote = one.failure.has_value() || one.kind == Kind::kStale;
-    if (one.kind == Kind::kDone || (lacks_vote && sent_before)) {
-      NoteLocks(part, one.votes);
-    } else {
-      has_no_ = true;
-    }
-    Combine(std::move(one), &result_);
-    ++answered_;
-    if (get_bytes_ > kv::kTxnGetBytesMax) result_.kind = std::max(result_.kind, Kind::kTooLarge);
-    while (MayPrepareNext()) PrepareNext(now);
-    if (answered_ < sent_) return;
-    if (sent_ < plan_.parts.size()) has_no_ = true;  // The remaining ranges are never asked.
-    Decide(now);
-  }
+// An absent key has no version that would show a change, and neither has a gap in an interval.
+bool ShowsAbsence(const Plan& plan, const TxnRow& row) {
+  return row.version() == 0 || !plan.outline.ends(static_cast<int>(row.participant())).empty();
+}
 
-  void NoteLocks(const Plan::Part& part, const TxnVotes& votes) {
-    auto row = votes.rows().begin();
-    for (const auto& participant : part.body.participants()) {
-      const uint32_t number = participant.number();
-      locked_.push_back({participant.key(), plan_.outline.ends(static_cast<int>(number)), number});
-      if (row == votes.rows().end() || row->participant() != number) continue;
-      get_bytes_ += participant.gets() * row->value().size();
-      ++row;
+uint64_t HighestVersionSeen(const Plan& plan, const std::vector<AttemptResult>& parts) {
+  uint64_t version = 0;
+  for (const AttemptResult& part : parts) {
+    for (const TxnRow& row : part.votes.rows()) {
+      version = std::max(version, ShowsAbsence(plan, row) ? part.votes.version() : row.version());
     }
   }
+  return version;
+}
 
-  void Decide(const ClockReading& now) {
-    CHECK_EQ(answered_, sent_) << "[T-12] a prepare under way could take a lock that stays";
-    const uint64_t version = result_.kind == Kind::kDone ? kv::CommitVersionOf(result_.votes) : 0;
-    if (result_.kind == Kind::kDone && version == 0) {
-      result_.kind = Kind::kStale;
-      has_no_ = true;
-    }
-    auto cleaned = [self = shared_from_this()](const ClockReading&, bool) {
-      self->context_.numbers->End(kv::IdOf(self->attempt_));
-      self->cleaned_();
-    };
-    if (has_no_) {
-      context_.resolver->Undo(now, attempt_, std::move(locked_), std::move(cleaned));
-      return OnOutcome(now, TxnOutcome());
-    }
-    storage::v1::TxnResolve resolve;
-    *resolve.mutable_attempt() = attempt_;
-    resolve.set_home(plan_.outline.keys(0));
-    if (version == 0) {
-      // All votes may be yes, and a finisher may have seen them. So the home must agree to abort.
-      return context_.resolver->Resolve(
-          now, std::move(resolve), std::move(locked_),
-          [self = shared_from_this()](const ClockReading& when, const TxnOutcome& stands) {
-            self->OnOutcome(when, stands);
-          },
-          std::move(cleaned));
-    }
-    CHECK_EQ(answered_, plan_.parts.size()) << "[T-10] all ranges have voted";
-    CHECK_EQ(locked_.size(), static_cast<size_t>(plan_.outline.keys_size())) << "[T-10] with yes";
-    resolve.mutable_outcome()->set_committed_at(version);
-    if (plan_.outline.has_request_id()) {
-      resolve.mutable_outcome()->set_answer(
-          kv::EncodeRememberedAnswer(plan_.outline, result_.votes, version));
-    }
-    auto on_home = [self = shared_from_this()](const ClockReading&, const TxnOutcome& stands) {
-      if (!stands.unknown()) self->releasing_();
-    };
-    context_.resolver->Resolve(now, std::move(resolve), std::move(locked_), std::move(on_home),
-                               std::move(cleaned));
-    ++context_.counters->committed;
-    Report(now);
-  }
-
-  void OnOutcome(const ClockReading& now, const TxnOutcome& stands) {
-    CHECK(result_.kind != Kind::kDone) << "[T-10] only a decision to commit reports success";
-    if (stands.committed_at() == 0 && !stands.unknown()) {
-      ++context_.counters->aborted;
-      result_.aborted = attempt_;
-    } else if (plan_.writes && !stands.answer().empty()) {
-      ++context_.counters->committed;
-      result_.kind = Kind::kAnswered;
-      *result_.votes.mutable_outcome() = stands;
-    } else {
-      ++context_.counters->unknown;
-      result_.maybe_committed = plan_.writes;
-    }
-    Report(now);
-  }
-
-  void Report(const ClockReading& now) {
-    done_(now, plan_, std::move(result_));
-    plan_ = Plan();  // The values are not needed for cleaning up, which may take long.
-  }
-
-  const AttemptContext& context_;
-  Plan plan_;
-  const VoteOrder order_;
-  const Instant deadline_;
-  const AttemptDone done_;
-  const std::function<void()> releasing_;
-  const std::function<void()> cleaned_;
-  storage::v1::TxnAttempt attempt_;
-  bool first_goes_alone_ = false;
-  size_t sent_ = 0;  // This and `answered_` count parts.
-  size_t answered_ = 0;
-  size_t reads_ = 0;  // So many parts with gets are under way.
-  uint64_t get_bytes_ = 0;
-  AttemptResult result_;
-  bool has_no_ = false;           // The attempt can never commit.
-  std::vector<LockSite> locked_;  // The participants that have voted yes, or may have.
-};
-
-class LockFreeRead : public std::enable_shared_from_this<LockFreeRead> {
- public:
-  LockFreeRead(const AttemptContext* context, Plan plan, bool once, Instant deadline,
-               AttemptDone done)
-      : context_(*context),
-        plan_(std::move(plan)),
-        once_(once || plan_.parts.size() == 1),
-        deadline_(deadline),
-        done_(std::move(done)),
-        first_(plan_.parts.size()) {}
-
-  void ReadAll(const ClockReading& now) {
-    under_way_ = plan_.parts.size();
-    for (size_t i = 0; i < plan_.parts.size(); ++i) {
-      const Plan::Part& part = plan_.parts[i];
-      context_.dispatcher->Send(
-          now,
-          CallTo(part.extent, kv::Operation::kTxnRead, part.body.SerializeAsString(), deadline_),
-          [self = shared_from_this(), i](const ClockReading& when, RangeAnswer answer) {
-            self->OnRead(when, i, Interpret(self->plan_.parts[i], std::move(answer)));
-          });
-    }
-  }
-
- private:
-  // An absent key has no version that would show a change, and neither has a gap in an interval.
-  bool ShowsAbsence(const TxnRow& row) const {
-    return row.version() == 0 || !plan_.outline.ends(static_cast<int>(row.participant())).empty();
-  }
-
-  bool IsUnchanged(const TxnVotes& first, const TxnVotes& second) const {
-    return std::equal(first.rows().begin(), first.rows().end(), second.rows().begin(),
-                      second.rows().end(), [&](const TxnRow& before, const TxnRow& after) {
-                        return before.version() == after.version() &&
-                               before.expires() == after.expires() &&
-                               (!ShowsAbsence(before) || second.removed_at() <= first.version());
-                      });
-  }
-
-  void OnRead(const ClockReading& now, size_t part, AttemptResult one) {
-    if (one.kind == Kind::kDone && !once_) {
-      if (version_ == 0) {
-        first_[part] = std::exchange(one.votes, {});
-      } else if (!IsUnchanged(first_[part], one.votes)) {
-        one.kind = Kind::kConflict;
-      }
-    }
-    Combine(std::move(one), &result_);
-    if (--under_way_ > 0) return;
-    if (result_.kind == Kind::kDone && !once_) {
-      if (version_ == 0) return ReadAgain(now);
-      result_.votes.set_version(version_);
-    }
-    done_(now, plan_, std::move(result_));
-  }
-
-  void ReadAgain(const ClockReading& now) {
-    for (const TxnVotes& votes : first_) {
-      for (const TxnRow& row : votes.rows()) {
-        version_ = std::max(version_, ShowsAbsence(row) ? votes.version() : row.version());
-      }
-    }
-    for (Plan::Part& part : plan_.parts) part.body.set_closed_at(version_);
-    ReadAll(now);
-  }
-
-  const AttemptContext& context_;
-  Plan plan_;
-  const bool once_;
-  const Instant deadline_;
-  const AttemptDone done_;
-  std::vector<TxnVotes> first_;  // What each part's first read saw.
-  uint64_t version_ = 0;         // This is 0 during the first reads.
-  size_t under_way_ = 0;
-  AttemptResult result_;
-};
+bool IsUnchanged(const Plan& plan, const TxnVotes& first, const TxnVotes& second) {
+  return std::equal(
+      first.rows().begin(), first.rows().end(), second.rows().begin(), second.rows().end(),
+      [&](const TxnRow& before, const TxnRow& after) {
+        return before.version() == after.version() && before.expires() == after.expires() &&
+               (!ShowsAbsence(plan, before) || second.removed_at() <= first.version());
+      });
+}
 
 }  // namespace
+
+Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
+  plan_ = plan;
+  Begin();
+  // All answers are awaited, because a prepare under way could take a lock that stays [T-12].
+  while (true) {
+    while (MayPrepareNext()) PrepareNext(deadline);
+    if (prepares_.under_way() == 0) break;
+    auto vote = co_await prepares_.Next();
+    CountVotes(*vote.subject, std::move(vote.answer));
+  }
+  if (sent_ < plan->parts.size()) has_no_ = true;  // The remaining ranges are never asked.
+  const uint64_t version = result_.kind == Kind::kDone ? kv::CommitVersionOf(result_.votes) : 0;
+  if (result_.kind == Kind::kDone && version == 0) {
+    result_.kind = Kind::kStale;
+    has_no_ = true;
+  }
+
+  storage::v1::TxnResolve resolve;
+  *resolve.mutable_attempt() = attempt_;
+  resolve.set_home(plan->outline.keys(0));
+  if (has_no_) {
+    NoteOutcome(TxnOutcome());
+  } else if (version == 0) {
+    // All votes may be yes, and a finisher may have seen them. So the home must agree to abort.
+    ruling_ = co_await resolver_->ResolveHome(std::move(resolve), std::move(locked_));
+    NoteOutcome(ruling_.stands);
+  } else {
+    CHECK_EQ(locked_.size(), static_cast<size_t>(plan->outline.keys_size()))
+        << "[T-10] all participants have voted yes";
+    resolve.mutable_outcome()->set_committed_at(version);
+    if (plan->outline.has_request_id()) {
+      resolve.mutable_outcome()->set_answer(
+          kv::EncodeRememberedAnswer(plan->outline, result_.votes, version));
+    }
+    commit_ = std::move(resolve);
+    ++counters_->transactions.committed;
+  }
+  co_return std::move(result_);
+}
+
+Task<bool> VotedAttempt::CommitAtHome() {
+  if (!commit_.has_value()) co_return false;
+  ruling_ = co_await resolver_->ResolveHome(*std::move(commit_), std::move(locked_));
+  co_return !ruling_.stands.unknown();
+}
+
+Task<> VotedAttempt::CleanUp() {
+  if (has_no_) {
+    co_await resolver_->Undo(attempt_, std::move(locked_));
+  } else {
+    co_await resolver_->ResolveOthers(std::move(ruling_));
+  }
+  numbers_->End(kv::IdOf(attempt_));
+}
+
+void VotedAttempt::Begin() {
+  std::vector<Plan::Part>& parts = plan_->parts;
+  const auto has_home = [](const Plan::Part& part) { return part.has_home; };
+  CHECK_EQ(std::count_if(parts.begin(), parts.end(), has_home), 1) << "[T-11]";
+  CHECK_EQ(order_.kind == VoteOrder::Kind::kByRank, order_.rank != 0) << "[T-15]";
+  const kv::AttemptId id = numbers_->Begin(plan_->outline.keys_size());
+  const uint64_t clock_ms = store_->ClockVersion(now()) >> 16;
+  attempt_.set_client_id(id.client_id);
+  attempt_.set_first_sequence(id.first_sequence);
+  attempt_.set_issued_at_ms(clock_ms > kDatedBackMs ? clock_ms - kDatedBackMs : 1);
+  attempt_.set_coordinator_store(self_.value());
+  attempt_.set_rank(order_.rank);
+  if (order_.kind != VoteOrder::Kind::kAtOnce) ++counters_->transactions.ordered_attempts;
+  const auto contested = std::find_if(parts.begin(), parts.end(), [this](const Plan::Part& part) {
+    return part.extent.first_key == order_.contested;
+  });
+  if (contested != parts.end()) std::iter_swap(parts.begin(), contested);
+  first_goes_alone_ = order_.kind == VoteOrder::Kind::kByKey || contested != parts.end();
+}
+
+bool VotedAttempt::MayPrepareNext() const {
+  if (sent_ == plan_->parts.size() || result_.kind != Kind::kDone) return false;
+  if (prepares_.under_way() == 0) return true;
+  if (order_.kind == VoteOrder::Kind::kByKey || (first_goes_alone_ && sent_ == 1)) return false;
+  // The last range learns exactly what is left, so an answer that is too large lacks a yes.
+  return !order_.reads_much || (sent_ + 1 < plan_->parts.size() && reads_ < kLargeReadsMax);
+}
+
+void VotedAttempt::PrepareNext(Instant deadline) {
+  Plan::Part* part = &plan_->parts[sent_++];
+  if (order_.kind == VoteOrder::Kind::kByKey && sent_ > 1) {
+    CHECK_EQ(prepares_.under_way(), 0u) << "[T-15] one range is asked after the other";
+    CHECK(part[-1].extent.first_key < part->extent.first_key) << "[T-15] by ascending keys";
+  }
+  reads_ += HasGets(*part) ? 1 : 0;
+  *part->body.mutable_attempt() = attempt_;
+  part->body.set_home(plan_->outline.keys(0));
+  if (part->has_home) *part->body.mutable_outline() = plan_->outline;
+  part->body.set_waits(order_.kind != VoteOrder::Kind::kAtOnce);
+  part->body.set_holds_locks(part->body.waits() && (sent_ > 1 || !first_goes_alone_));
+  if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
+    part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
+  }
+  prepares_.Send(
+      CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline),
+      part);
+}
+
+void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
+  const bool sent_before = answer.maybe_executed || answer.outcome() == Outcome::kDataLoss;
+  AttemptResult one = Interpret(part, std::move(answer));
+  if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++counters_->transactions.votes_forgotten;
+  if (one.kind == Kind::kAnswered) ++counters_->transactions.answers_repeated;
+  if (one.kind == Kind::kConflict) one.contested = part.extent.first_key;
+  reads_ -= HasGets(part) ? 1 : 0;
+  // A missing or forgotten vote is a no only if no prepare can have been executed.
+  const bool lacks_vote = one.failure.has_value() || one.kind == Kind::kStale;
+  if (one.kind == Kind::kDone || (lacks_vote && sent_before)) {
+    NoteLocks(part, one.votes);
+  } else {
+    has_no_ = true;
+  }
+  Combine(std::move(one), &result_);
+  if (get_bytes_ > kv::kTxnGetBytesMax) result_.kind = std::max(result_.kind, Kind::kTooLarge);
+}
+
+void VotedAttempt::NoteLocks(const Plan::Part& part, const TxnVotes& votes) {
+  auto row = votes.rows().begin();
+  for (const auto& participant : part.body.participants()) {
+    const uint32_t number = participant.number();
+    locked_.push_back({participant.key(), plan_->outline.ends(static_cast<int>(number)), number});
+    if (row == votes.rows().end() || row->participant() != number) continue;
+    get_bytes_ += participant.gets() * row->value().size();
+    ++row;
+  }
+}
+
+void VotedAttempt::NoteOutcome(const TxnOutcome& stands) {
+  CHECK(result_.kind != Kind::kDone) << "[T-10] only a decision to commit reports success";
+  if (stands.committed_at() == 0 && !stands.unknown()) {
+    ++counters_->transactions.aborted;
+    result_.aborted = attempt_;
+  } else if (plan_->writes && !stands.answer().empty()) {
+    ++counters_->transactions.committed;
+    result_.kind = Kind::kAnswered;
+    *result_.votes.mutable_outcome() = stands;
+  } else {
+    ++counters_->transactions.unknown;
+    result_.maybe_committed = plan_->writes;
+  }
+}
+
+Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once,
+                                     Instant deadline) {
+  CHECK(!plan->writes && !plan->parts.empty()) << "[T-16]";
+  std::vector<AttemptResult> first = co_await ReadParts(context, plan, deadline);
+  const auto has_failed = [](const AttemptResult& part) { return part.kind != Kind::kDone; };
+  if (once || first.size() == 1 || std::any_of(first.begin(), first.end(), has_failed)) {
+    co_return CombineAll(std::move(first));
+  }
+  const uint64_t version = HighestVersionSeen(*plan, first);
+  for (Plan::Part& part : plan->parts) part.body.set_closed_at(version);
+  std::vector<AttemptResult> second = co_await ReadParts(context, plan, deadline);
+  for (size_t i = 0; i < second.size(); ++i) {
+    if (second[i].kind == Kind::kDone && !IsUnchanged(*plan, first[i].votes, second[i].votes)) {
+      second[i].kind = Kind::kConflict;
+    }
+  }
+  AttemptResult result = CombineAll(std::move(second));
+  if (result.kind == Kind::kDone) result.votes.set_version(version);
+  co_return result;
+}
 
 RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string body,
                  Instant deadline) {
@@ -367,21 +322,6 @@ RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string b
 bool IsDivided(const KeyExtent& extent, const RangeAnswer& answer) {
   return answer.must_split || (answer.response.outcome == Outcome::kFailedPrecondition &&
                                !extent.end.empty() && !extent.FitsInto(answer.descriptor));
-}
-
-void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
-                   VoteOrder order, Instant deadline, AttemptDone done,
-                   std::function<void()> releasing, std::function<void()> cleaned) {
-  std::make_shared<VotedAttempt>(context, std::move(plan), std::move(order), deadline,
-                                 std::move(done), std::move(releasing), std::move(cleaned))
-      ->Start(now);
-}
-
-void ReadWithoutLocks(const ClockReading& now, const AttemptContext* context, Plan plan, bool once,
-                      Instant deadline, AttemptDone done) {
-  CHECK(!plan.writes && !plan.parts.empty()) << "[T-16]";
-  std::make_shared<LockFreeRead>(context, std::move(plan), once, deadline, std::move(done))
-      ->ReadAll(now);
 }
 
 }  // namespace rasputin::server

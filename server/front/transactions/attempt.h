@@ -1,33 +1,27 @@
 // Tries once to run one branch of a transaction: by votes and locks, or by reads alone.
 //
-// The functions are not responsible for choosing the branch or for trying again (job.h). Their
-// callbacks are called from Dispatcher::Run. They are not thread-safe.
+// An attempt is not responsible for choosing the branch or for trying again (job.h). Nothing here
+// is thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_ATTEMPT_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_ATTEMPT_H_
 
+#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 #include "server/front/transactions/attempt_numbers.h"
+#include "server/front/transactions/parallel_calls.h"
 #include "server/front/transactions/plan.h"
 #include "server/front/transactions/resolver.h"
 
 namespace rasputin::server {
-
-// All pointers outlive the attempts.
-struct AttemptContext {
-  StorePort* store = nullptr;
-  Dispatcher* dispatcher = nullptr;
-  Resolver* resolver = nullptr;
-  AttemptNumbers* numbers = nullptr;
-  TransactionCounters* counters = nullptr;
-};
 
 struct AttemptResult {
   // If ranges answer differently, the highest kind counts.
@@ -67,21 +61,52 @@ struct VoteOrder {
   bool reads_much = false;  // Each range may use all that is left of the answer's size.
 };
 
-using AttemptDone =
-    std::function<void(const ClockReading& now, const Plan& plan, AttemptResult result)>;
+// Runs a branch by two-phase commit. Its task takes the three public steps in their order, and must
+// not be cancelled, because the locks would be left to a finisher.
+class VotedAttempt : public FrontContext {
+ public:
+  VotedAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
+               VoteOrder order)
+      : FrontContext(context), resolver_(resolver), numbers_(numbers), order_(std::move(order)) {}
 
-// Collects the votes until `deadline`. It calls `done` as soon as the result is certain, and
-// `cleaned` when the locks are gone or left to others. If `done` has reported a commit, `releasing`
-// may come between them: the home is resolved, and the other resolves leave in this same call of
-// Dispatcher::Run.
-void CommitByVotes(const ClockReading& now, const AttemptContext* context, Plan plan,
-                   VoteOrder order, Instant deadline, AttemptDone done,
-                   std::function<void()> releasing, std::function<void()> cleaned);
+  // Collects the votes until `deadline`, and returns as soon as the result is certain. The plan is
+  // not needed afterwards.
+  Task<AttemptResult> Decide(Plan* plan, Instant deadline);
+  // Returns true if the attempt has committed, and its home knows that now.
+  Task<bool> CommitAtHome();
+  // Ends when the locks are gone or left to others. Its resolves leave before it first waits.
+  Task<> CleanUp();
+
+ private:
+  // Gives the attempt its numbers, and puts the part first that is to be asked first.
+  void Begin();
+  bool MayPrepareNext() const;
+  void PrepareNext(Instant deadline);
+  void CountVotes(const Plan::Part& part, RangeAnswer answer);
+  void NoteLocks(const Plan::Part& part, const storage::v1::TxnVotes& votes);
+  // Takes note of what has become of an attempt that its coordinator could not commit.
+  void NoteOutcome(const storage::v1::TxnOutcome& stands);
+
+  Resolver* const resolver_;
+  AttemptNumbers* const numbers_;
+  const VoteOrder order_;
+  Plan* plan_ = nullptr;  // It is valid during Decide.
+  storage::v1::TxnAttempt attempt_;
+  ParallelCalls<const Plan::Part*> prepares_{*this};
+  bool first_goes_alone_ = false;
+  size_t sent_ = 0;   // So many parts have been asked.
+  size_t reads_ = 0;  // So many parts with gets are under way.
+  uint64_t get_bytes_ = 0;
+  AttemptResult result_;
+  bool has_no_ = false;           // The attempt can never commit.
+  std::vector<LockSite> locked_;  // The participants that have voted yes, or may have.
+  std::optional<storage::v1::TxnResolve> commit_;  // This is set if all have voted yes.
+  Resolver::Ruling ruling_;
+};
 
 // Runs a branch without writes and without locks [T-16]. With `once`, each range is read only once.
 // A failed comparison is then as certain as ever, but kDone is only a hint.
-void ReadWithoutLocks(const ClockReading& now, const AttemptContext* context, Plan plan, bool once,
-                      Instant deadline, AttemptDone done);
+Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once, Instant deadline);
 
 // Returns a repeatable call to the range that holds the extent.
 RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string body,

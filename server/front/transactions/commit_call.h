@@ -5,7 +5,6 @@
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_CALL_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_CALL_H_
 
-#include <functional>
 #include <memory>
 #include <optional>
 
@@ -20,8 +19,6 @@ struct CommitCall {
   std::shared_ptr<const storage::v1::Transaction> transaction;
   std::optional<kv::RequestId> id;  // The client id is already masked.
   Instant deadline;
-  // No further attempt begins once this returns false. It may be null.
-  std::function<bool()> is_wanted;
   // It has waited already [T-67], so it passes this node's other transactions.
   bool has_turn = false;
 };

@@ -10,60 +10,43 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
-#include <utility>
 
 #include "absl/strings/cord.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/commit_call.h"
 #include "server/front/transactions/key_queue.h"
 
 namespace rasputin::server {
 
-class ClusterVersion;
 class Job;
-struct JobContext;
 class Resolver;
 
-class Coordinator {
+class Coordinator : public FrontPart {
  public:
-  // All pointers must outlive the coordinator.
-  Coordinator(const FrontOptions* options, StorePort* store, MetaClient* meta,
-              Dispatcher* dispatcher, const client::Router* router, Resolver* resolver,
-              const ClusterVersion* cluster_version, FrontCounters* counters);
-  ~Coordinator();
+  Coordinator(const FrontContext& context, Resolver* resolver);
+  ~Coordinator() override;
 
-  // Calls `done` exactly once and by the deadline, perhaps before it returns. With kOk the body is
-  // a txn.v1.CommitResponse. Locks are cleaned up afterwards.
-  void Commit(const ClockReading& now, CommitCall call, Dispatcher::Done done);
+  // Answers by the deadline. With kOk the body is a txn.v1.CommitResponse. Locks are cleaned up
+  // afterwards. If the task is cancelled, no further attempt begins, but the running one is decided
+  // and cleaned up.
+  Task<RangeAnswer> Commit(CommitCall call);
   // Answers ForwardKind::kAttemptStatus.
   range::Response DescribeAttempt(const absl::Cord& attempt) const;
 
-  void CountWaits(const ClockReading& now, WaitTally* tally) const;
-
-  // Continues the jobs whose wait or time has ended. Returns true if there were any.
-  bool Run(const ClockReading& now);
-  Instant NextDeadline() const;
+  void CountWaits(const ClockReading& now, WaitTally* tally) const override;
 
  private:
-  struct Running {
-    std::shared_ptr<Job> job;
-    uint64_t bytes = 0;
-  };
+  Task<RangeAnswer> CommitAsJob(CommitCall call, bool maybe_executed);
+  Task<> RunJob(uint64_t ticket, uint64_t bytes, Promise<RangeAnswer> answered);
 
-  void StartJob(const ClockReading& now, CommitCall call, bool maybe_executed,
-                Dispatcher::Done done);
-  void OnEnd(uint64_t ticket);
-
+  Resolver* const resolver_;
   AttemptNumbers numbers_;
   KeyQueue queue_;
-  const std::unique_ptr<JobContext> context_;
   uint64_t next_ticket_ = 1;
-  std::map<uint64_t, Running> jobs_;  // By ticket.
+  std::map<uint64_t, std::unique_ptr<Job>> jobs_;  // By ticket, until they are cleaned up.
   uint64_t bytes_ = 0;
-  std::set<std::pair<Instant, uint64_t>> deadlines_;
 };
 
 }  // namespace rasputin::server

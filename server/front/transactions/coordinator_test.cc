@@ -22,6 +22,7 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/ports/range_store_port.h"
+#include "server/front/tasks/condition.h"
 #include "server/front/testing/fake_cluster.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/key_queue.h"
@@ -175,7 +176,7 @@ class Transactions : public ::testing::Test {
   }
 
   FakeCall& Start(int id, const google::protobuf::MessageLite& request, int timeout_ms = 15'000,
-                  Method method = Method::kCommit) {
+                  Rpc method = Rpc::kTxnCommit) {
     FakeCall& call = calls_.emplace_back();
     const ClockReading now = stores_.Now();
     call.id = nodes_[id]->front->Start(now, {method, absl::Cord(request.SerializeAsString()),
@@ -191,18 +192,18 @@ class Transactions : public ::testing::Test {
   }
   uint64_t LastVersion() const { return calls_.back().Body<CommitResponse>().version(); }
 
-  void Administer(Method method, const google::protobuf::MessageLite& request) {
+  void Administer(Rpc method, const google::protobuf::MessageLite& request) {
     EXPECT_EQ(Await(Start(1, request, 15'000, method)).result.value().message, "");
   }
   void Split(const std::string& key) {
     admin::v1::SplitRangeRequest request;
     request.set_split_key(key);
-    Administer(Method::kSplitRange, request);
+    Administer(Rpc::kClusterSplitRange, request);
   }
   void MergeFirstTwo() {
     admin::v1::MergeRangesRequest request;
     request.set_range_id(2);
-    Administer(Method::kMergeRanges, request);
+    Administer(Rpc::kClusterMergeRanges, request);
   }
 
   int LockRows() {
@@ -481,8 +482,8 @@ TEST_F(Transactions, HideTheExpiryOfARowThatTheySawWhileTheyCanCommit) {
     RunFor(10);
     EXPECT_EQ(Commit(3, Txn("c")), "ok 1");
     RunFor(50);
-    FakeCall* readers[] = {&Start(3, Txn("c f=1")), &Start(3, batch, 5000, Method::kBatch),
-                           &Start(3, Txn("c q=1")), &Start(3, get, 5000, Method::kGet),
+    FakeCall* readers[] = {&Start(3, Txn("c f=1")), &Start(3, batch, 5000, Rpc::kKvBatch),
+                           &Start(3, Txn("c q=1")), &Start(3, get, 5000, Rpc::kKvGet),
                            &Start(3, Txn("c")),     &Start(3, none)};
     RunFor(50);
     EXPECT_EQ(Commit(3, Txn("a d")), "ok _ _");
@@ -528,9 +529,9 @@ TEST_F(Transactions, DoNotFailASetThatWasCombinedWithOneOfALockedKey) {
   RunFor(10);
   kv::v1::SetRequest set;
   set.set_key("a");
-  FakeCall& locked = Start(3, set, 800, Method::kSet);
+  FakeCall& locked = Start(3, set, 800, Rpc::kKvSet);
   set.set_key("b");
-  EXPECT_TRUE(Await(Start(3, set, 800, Method::kSet)).ok());
+  EXPECT_TRUE(Await(Start(3, set, 800, Rpc::kKvSet)).ok());
   EXPECT_EQ(sent_[Operation::kBatch], 1);
   EXPECT_EQ(Show(Await(locked)), "ABORTED");
 }
@@ -636,6 +637,7 @@ TEST_F(Transactions, AreCleanedUpAfterACancelAndRefusedBeyondTheLimit) {
   LearnRoutes(2);
   const FakeCall& running = Start(2, Txn("a=1 i=1"));
   const FakeCall& queued = Start(2, Txn("a=2 i=2"));
+  nodes_[2]->front->Run(stores_.Now());
   for (const FakeCall* call : {&running, &queued}) nodes_[2]->front->Cancel(call->id);
   EXPECT_EQ(Commit(2, Txn("b=1 j=1")), "RESOURCE_EXHAUSTED");
   RunFor(80);
@@ -673,7 +675,7 @@ TEST_F(Transactions, AreUndoneIfACollectionIsDroppedBeforeItVotes) {
   admin::v1::CreateCollectionRequest create;
   create.set_name("c");
   create.set_type(type::v1::COLLECTION_TYPE_KV);
-  Administer(Method::kCreateCollection, create);
+  Administer(Rpc::kCollectionCreateCollection, create);
   CommitRequest request = Txn("a=1 k=1");
   request.mutable_operations(1)->set_collection("c");
   for (const int id : {2, 3}) EXPECT_EQ(Commit(id, request), "ok");
@@ -683,7 +685,7 @@ TEST_F(Transactions, AreUndoneIfACollectionIsDroppedBeforeItVotes) {
   Start(2, request);
   admin::v1::DropCollectionRequest drop;
   drop.set_name("c");
-  Administer(Method::kDropCollection, drop);
+  Administer(Rpc::kCollectionDropCollection, drop);
   Restart(2);
   EXPECT_EQ(Commit(3, Txn("a")), "ok 1");
   EXPECT_EQ(Commit(3, request), "NOT_FOUND");
@@ -728,8 +730,10 @@ TEST(AttemptNumbers, OpenAnotherClientIdOnlyToSpareVotesThatAreNeeded) {
 }
 
 TEST(KeyQueue, CountsAKeyAsSharedForSomeTurnsAfterAConflict) {
+  Scheduler scheduler;
+  Condition woken(&scheduler);
   KeyQueue queue;
-  for (uint64_t ticket = 1; ticket <= 40; ++ticket) queue.Enter(ticket, {{"a"}});
+  for (uint64_t ticket = 1; ticket <= 40; ++ticket) queue.Enter(ticket, {{"a"}}, &woken);
   EXPECT_FALSE(queue.HoldsSharedKey(1));
   queue.NoteConflict(1);
   for (uint64_t ticket = 1; ticket <= 40; ++ticket) {
@@ -739,16 +743,16 @@ TEST(KeyQueue, CountsAKeyAsSharedForSomeTurnsAfterAConflict) {
 }
 
 TEST(KeyQueue, DoesNotStarveATransactionWhoseKeysAreNeverFreeTogether) {
+  Scheduler scheduler;
+  Condition woken(&scheduler);
   KeyQueue queue;
-  ASSERT_TRUE(queue.Enter(10, {{"a"}}));
-  ASSERT_FALSE(queue.Enter(1, {{"a"}, {"b"}}));
-  for (uint64_t ticket = 11; ticket < 30 && !queue.HasWoken(); ++ticket) {
-    ASSERT_TRUE(queue.Enter(ticket, {{ticket % 2 == 0 ? "a" : "b"}}));
+  ASSERT_TRUE(queue.Enter(10, {{"a"}}, &woken));
+  ASSERT_FALSE(queue.Enter(1, {{"a"}, {"b"}}, &woken));
+  for (uint64_t ticket = 11; ticket < 30 && queue.IsWaiting(1); ++ticket) {
+    ASSERT_TRUE(queue.Enter(ticket, {{ticket % 2 == 0 ? "a" : "b"}}, &woken));
     queue.Leave(ticket - 1);
   }
-  const std::vector<KeyQueue::Woken> woken = queue.TakeWoken();
-  ASSERT_EQ(woken.size(), 1u);
-  EXPECT_TRUE(woken[0].has_keys);
+  EXPECT_TRUE(queue.HasKeys(1));
 }
 
 }  // namespace

@@ -2,14 +2,14 @@
 
 #include "server/front/transactions/finisher.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "kv/format/key.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/txn/answer.h"
@@ -17,8 +17,9 @@
 namespace rasputin::server {
 namespace {
 
+using storage::v1::TxnAttempt;
 using storage::v1::TxnCheckResult;
-using storage::v1::TxnOutline;
+using storage::v1::TxnResolve;
 
 // Returns the full key that a lock row belongs to.
 std::string LockedKey(absl::string_view row_key) {
@@ -32,95 +33,78 @@ std::string LockedKey(absl::string_view row_key) {
 
 bool Finisher::Run(const ClockReading& now) {
   if (store_->StaleLocksDue() > now.boot) return false;
-  const std::vector<range::StaleLock> reported = store_->TakeStaleLocks(now);
-  for (const range::StaleLock& stale : reported) TakeUp(now, stale);
-  return !reported.empty();
+  const std::vector<range::StaleLock> locks = store_->TakeStaleLocks(now);
+  for (const range::StaleLock& stale : locks) TakeUp(stale);
+  return !locks.empty();
 }
 
-void Finisher::TakeUp(const ClockReading& now, const range::StaleLock& stale) {
+void Finisher::TakeUp(const range::StaleLock& stale) {
   storage::v1::TxnLock lock;
-  if (tasks_.size() >= options_->transactions.transactions_max ||
+  if (reported_.size() >= options_->transactions.transactions_max ||
       !kv::DecodeLock(stale.row, &lock).ok())
     return;
-  const auto [it, is_new] = tasks_.try_emplace(kv::IdOf(lock.attempt()));
-  Task* task = &it->second;
-  task->found[stale.range].key = LockedKey(stale.row_key);
+  const auto [sites, is_new] = reported_.try_emplace(kv::IdOf(lock.attempt()));
+  sites->second[stale.range].key = LockedKey(stale.row_key);
   if (!is_new) return;
-  *task->resolve.mutable_attempt() = lock.attempt();
-  task->resolve.set_home(lock.home());
-  task->resolve.set_by_finisher(true);
-  const auto patience_ms = static_cast<uint64_t>(options_->transactions.finisher_patience /
-                                                 std::chrono::milliseconds(1));
-  if (store_->ClockVersion(now) >= kv::VersionAfter(lock.vote().version(), patience_ms))
-    return CheckHome(now, task);
-  AskCoordinator(now, task);
+  TxnResolve resolve;
+  *resolve.mutable_attempt() = lock.attempt();
+  resolve.set_home(lock.home());
+  resolve.set_by_finisher(true);
+  tasks_.Spawn(Finish(std::move(resolve), lock.vote().version()));
 }
 
-void Finisher::AskCoordinator(const ClockReading& now, Task* task) {
-  RangeCall call;
-  call.kind = ForwardKind::kAttemptStatus;
-  call.store = StoreId(task->resolve.attempt().coordinator_store());
-  call.body = absl::Cord(task->resolve.attempt().SerializeAsString());
-  call.deadline =
-      now.boot + std::min(options_->attempt_wait, options_->transactions.finisher_patience);
-  dispatcher_->Send(now, std::move(call),
-                    [this, task](const ClockReading& when, const RangeAnswer& answer) {
-                      const range::Response& status = answer.response;
-                      if (status.outcome == range::Outcome::kOk && !status.body.empty())
-                        return Drop(task);
-                      CheckHome(when, task);
-                    });
-}
+Task<> Finisher::Finish(TxnResolve resolve, uint64_t voted_at) {
+  const TxnAttempt attempt = resolve.attempt();
+  const absl::Cleanup forget = [&] { reported_.erase(kv::IdOf(attempt)); };
+  const bool is_left = co_await IsLeftToCoordinator(attempt, voted_at);
+  if (is_left) co_return;
 
-void Finisher::CheckHome(const ClockReading& now, Task* task) {
-  const auto on_home = [this, task](const ClockReading& when,
-                                    const std::optional<TxnCheckResult>& home) {
-    if (!home.has_value()) return Drop(task);
-    if (home->committed_at() != 0) {
-      task->resolve.mutable_outcome()->set_committed_at(home->committed_at());
-      return Resolve(when, task, home->outline());
-    }
-    if (home->has_outline()) return CheckAll(when, task, home->outline());
-    std::vector<LockSite> sites;
-    for (const auto& [range, site] : task->found) sites.push_back(site);
-    resolver_->Undo(when, task->resolve.attempt(), std::move(sites),
-                    [this, task](const ClockReading&, bool ok) {
-                      if (ok) ++counters_->finished_aborted;
-                      Drop(task);
-                    });
-  };
-  resolver_->Check(now, task->resolve.attempt(), {{task->resolve.home(), "", 0}}, on_home);
-}
-
-void Finisher::CheckAll(const ClockReading& now, Task* task, const TxnOutline& outline) {
-  CHECK_EQ(task->resolve.outcome().committed_at(), 0u) << "[T-13] the home is undecided";
-  auto on_all = [this, task, outline](const ClockReading& when,
-                                      const std::optional<TxnCheckResult>& all) {
-    if (!all.has_value()) return Drop(task);
+  const std::vector<LockSite> only_home = {{resolve.home(), "", 0}};
+  const std::optional<TxnCheckResult> home = co_await resolver_->Check(attempt, only_home);
+  if (!home.has_value()) co_return;
+  const storage::v1::TxnOutline& outline = home->outline();
+  if (home->committed_at() != 0) {
+    resolve.mutable_outcome()->set_committed_at(home->committed_at());
+  } else if (home->has_outline()) {
+    const std::optional<TxnCheckResult> all = co_await resolver_->Check(attempt, SitesOf(outline));
+    if (!all.has_value()) co_return;
     const bool all_yes = all->votes().verdict() == storage::v1::TxnVotes::VERDICT_YES;
     if (const uint64_t version = all_yes ? kv::CommitVersionOf(all->votes()) : 0; version != 0) {
-      task->resolve.mutable_outcome()->set_committed_at(version);
-      task->resolve.mutable_outcome()->set_answer(
+      resolve.mutable_outcome()->set_committed_at(version);
+      resolve.mutable_outcome()->set_answer(
           kv::EncodeRememberedAnswer(outline, all->votes(), version));
     }
-    Resolve(when, task, outline);
-  };
-  resolver_->Check(now, task->resolve.attempt(), SitesOf(outline), std::move(on_all));
+  } else {
+    co_await UndoReported(attempt);
+    co_return;
+  }
+
+  Resolver::Ruling ruling = co_await resolver_->ResolveHome(std::move(resolve), SitesOf(outline));
+  if (!ruling.stands.unknown()) {
+    TransactionCounters& counted = counters_->transactions;
+    ++(ruling.stands.committed_at() != 0 ? counted.finished_committed : counted.finished_aborted);
+  }
+  co_await resolver_->ResolveOthers(std::move(ruling));
 }
 
-void Finisher::Resolve(const ClockReading& now, Task* task, const TxnOutline& outline) {
-  resolver_->Resolve(
-      now, task->resolve, SitesOf(outline),
-      [this](const ClockReading&, const storage::v1::TxnOutcome& stands) {
-        if (stands.unknown()) return;
-        ++(stands.committed_at() != 0 ? counters_->finished_committed
-                                      : counters_->finished_aborted);
-      },
-      [this, task](const ClockReading&, bool) { Drop(task); });
+Task<bool> Finisher::IsLeftToCoordinator(TxnAttempt attempt, uint64_t voted_at) {
+  const Duration patience = options_->transactions.finisher_patience;
+  const auto patience_ms = static_cast<uint64_t>(patience / std::chrono::milliseconds(1));
+  if (store_->ClockVersion(now()) >= kv::VersionAfter(voted_at, patience_ms)) co_return false;
+  RangeCall call;
+  call.kind = ForwardKind::kAttemptStatus;
+  call.store = StoreId(attempt.coordinator_store());
+  call.body = absl::Cord(attempt.SerializeAsString());
+  call.deadline = now().boot + std::min(options_->attempt_wait, patience);
+  const RangeAnswer status = co_await dispatcher_->Send(std::move(call));
+  co_return status.ok() && !status.response.body.empty();
 }
 
-void Finisher::Drop(Task* task) {
-  CHECK_EQ(tasks_.erase(kv::IdOf(task->resolve.attempt())), 1u) << "[T-13] one task for an attempt";
+Task<> Finisher::UndoReported(TxnAttempt attempt) {
+  std::vector<LockSite> sites;
+  for (const auto& [range, site] : reported_.at(kv::IdOf(attempt))) sites.push_back(site);
+  const bool undone = co_await resolver_->Undo(attempt, std::move(sites));
+  if (undone) ++counters_->transactions.finished_aborted;
 }
 
 }  // namespace rasputin::server

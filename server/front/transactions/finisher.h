@@ -7,50 +7,37 @@
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_FINISHER_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_FINISHER_H_
 
+#include <cstdint>
 #include <map>
-#include <vector>
 
 #include "kv/locks/lock_table.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 #include "server/front/transactions/resolver.h"
 
 namespace rasputin::server {
 
-class Finisher {
+class Finisher : public FrontPart {
  public:
-  // All pointers must outlive the finisher.
-  Finisher(const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
-           Resolver* resolver, FrontCounters* counters)
-      : options_(options),
-        store_(store),
-        dispatcher_(dispatcher),
-        resolver_(resolver),
-        counters_(&counters->transactions) {}
+  Finisher(const FrontContext& context, Resolver* resolver)
+      : FrontPart(context), resolver_(resolver) {}
 
-  // Takes up the locks that the store reports. Returns true if there were any.
+  // Takes up the locks that the store reports. Returns true if there were any. The store announces
+  // no change of their time, so the front end asks in each turn.
   bool Run(const ClockReading& now);
   Instant NextDeadline() const { return store_->StaleLocksDue(); }
 
  private:
-  struct Task {
-    storage::v1::TxnResolve resolve;    // It names the attempt and its home.
-    std::map<RangeId, LockSite> found;  // One lock of each range that has reported the attempt.
-  };
+  void TakeUp(const range::StaleLock& stale);
+  // `resolve` names the attempt and its home. `voted_at` is the version of the reported lock.
+  Task<> Finish(storage::v1::TxnResolve resolve, uint64_t voted_at);
+  Task<bool> IsLeftToCoordinator(storage::v1::TxnAttempt attempt, uint64_t voted_at);
+  // Undoes the reported locks of an attempt whose home has no row.
+  Task<> UndoReported(storage::v1::TxnAttempt attempt);
 
-  void TakeUp(const ClockReading& now, const range::StaleLock& stale);
-  void AskCoordinator(const ClockReading& now, Task* task);
-  void CheckHome(const ClockReading& now, Task* task);
-  void CheckAll(const ClockReading& now, Task* task, const storage::v1::TxnOutline& outline);
-  void Resolve(const ClockReading& now, Task* task, const storage::v1::TxnOutline& outline);
-  void Drop(Task* task);
-
-  const FrontOptions* const options_;
-  StorePort* const store_;
-  Dispatcher* const dispatcher_;
   Resolver* const resolver_;
-  TransactionCounters* const counters_;
-  std::map<kv::AttemptId, Task> tasks_;
+  // Each attempt that is being finished has one lock here for each range that has reported it.
+  std::map<kv::AttemptId, std::map<RangeId, LockSite>> reported_;
 };
 
 }  // namespace rasputin::server

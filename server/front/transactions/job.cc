@@ -13,6 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "kv/txn/answer.h"
 #include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/ports/wait_tally.h"
 
 namespace rasputin::server {
@@ -46,6 +48,14 @@ RangeAnswer Conflict() {
       "other transactions held the keys until the deadline: try again; not executed");
 }
 
+RangeAnswer TooWide() {
+  return RefusedAnswer(
+      Outcome::kInvalidArgument,
+      absl::StrCat(
+          "the compared intervals fall into over ", kParticipantsMax,
+          " pieces in ranges, or their bounds have over 3 MiB: compare shorter intervals"));
+}
+
 RangeAnswer AnswerOf(std::string encoded) {
   if (encoded.empty()) return RefusedAnswer(Outcome::kNotFound, kv::kGuardFailedMessage);
   RangeAnswer answer;
@@ -69,94 +79,99 @@ void AdmitUnknown(RangeAnswer* answer) {
   answer->unreachable = false;
 }
 
-Job::Job(const JobContext* context, uint64_t ticket, CommitCall call, bool maybe_executed,
-         Dispatcher::Done done)
-    : context_(*context),
+Job::Job(const FrontContext& context, Shared shared, uint64_t ticket, CommitCall call,
+         bool maybe_executed)
+    : FrontContext(context),
+      resolver_(shared.resolver),
+      numbers_(shared.numbers),
+      queue_(shared.queue),
       ticket_(ticket),
       call_(std::move(call)),
-      done_(std::move(done)),
+      began_(now().boot),
+      attempts_until_(call_.deadline - std::min((call_.deadline - began_) / 10, kAbortReserveMax)),
+      rank_(RankOf(store_->ClockVersion(now()), ticket, self_)),
       shuns_queue_(call_.has_turn),
       maybe_executed_(maybe_executed) {}
 
-void Job::Start(const ClockReading& now) {
-  began_ = now.boot;
-  rank_ = RankOf(context_.store->ClockVersion(now), ticket_, context_.dispatcher->self());
-  attempts_until_ = call_.deadline - std::min((call_.deadline - now.boot) / 10, kAbortReserveMax);
-  Next(now);
+Task<RangeAnswer> Job::Run() {
+  RangeAnswer answer = co_await TryUntilAnswer();
+  answered_ = true;
+  answer.maybe_executed = false;
+  if (maybe_executed_ || undecided_) AdmitUnknown(&answer);
+  co_return answer;
+}
+
+Task<> Job::CleanUp() {
+  co_await attempts_.Join();
+  LeaveQueue();
 }
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
   const char* waits_for = nullptr;
-  if (context_.queue->IsWaiting(ticket_)) {
+  if (queue_->IsWaiting(ticket_)) {
     waits_for = "earlier transactions of this node that write the same keys";
   } else if (conflicts_ > 0) {
     waits_for = "transactions that have locked the same keys";
-  } else if (now.boot - began_ > context_.options->attempt_duration) {
+  } else if (now.boot - began_ > options_->transactions.attempt_duration) {
     waits_for = "a range that did not answer its earlier attempts";
   }
-  if (done_ == nullptr || waits_for == nullptr) return;
+  if (answered_ || waits_for == nullptr) return;
   tally->Add({admin::v1::WAITER_TRANSACTION, waits_for, 0, 0, now.boot - began_});
 }
 
-void Job::Wake(const ClockReading& now, bool has_keys) {
-  has_keys_ = has_keys;
-  doubts_ = !has_keys;
-  Next(now);
+Task<RangeAnswer> Job::TryUntilAnswer() {
+  while (now().boot < attempts_until_ && !abandoned_) {
+    Next next = co_await TryOnce();
+    if (auto* answer = std::get_if<RangeAnswer>(&next)) co_return std::move(*answer);
+    if (auto* conclusion = std::get_if<Conclusion>(&next)) {
+      co_return co_await Conclude(std::move(*conclusion));
+    }
+    if (std::get<Retry>(next) == Retry::kAfterPause) {
+      const Duration pause = std::chrono::milliseconds(std::min(pauses_++, kPauseMsMax));
+      co_await SleepUntil(std::min(now().boot + pause, call_.deadline));
+    } else if (std::get<Retry>(next) == Retry::kAfterQueue) {
+      co_await woken_.Wait(call_.deadline);
+      doubts_ = !queue_->HasKeys(ticket_);
+    }
+  }
+  co_return LastFailure();
 }
 
-void Job::Next(const ClockReading& now) {
-  if (done_ == nullptr) return;
-  if (now.boot >= attempts_until_ || (call_.is_wanted != nullptr && !call_.is_wanted()))
-    return GiveUp(now);
-  Plan plan = MakePlan(*call_.transaction, {failed_, doubts_ || guard_failed_}, *context_.router);
-  if (plan.state != Plan::State::kReady) return OnUnready(now, plan);
-  if (plan.parts.empty()) {
-    TxnVotes nothing;
-    nothing.set_version(context_.store->ClockVersion(now));
-    return OnDone(now, plan, nothing);
-  }
-  if (plan.writes) {
-    if (TakeKeys()) Vote(now, std::move(plan));
-    return;
-  }
-  const bool needs_locks = reads_much_ || differing_reads_ >= context_.options->lock_free_attempts;
-  if (doubts_ || plan.parts.size() == 1 || !needs_locks) return Read(now, std::move(plan));
-  ++context_.counters->locked_reads;
-  Vote(now, std::move(plan));
-}
-
-void Job::NextAfterPause(const ClockReading& now) {
-  const Duration pause = std::chrono::milliseconds(std::min(pauses_++, kPauseMsMax));
-  context_.dispatcher->After(
-      now, pause, [self = shared_from_this()](const ClockReading& when) { self->Next(when); });
-}
-
-void Job::OnUnready(const ClockReading& now, const Plan& plan) {
-  if (plan.state == Plan::State::kTooWide) {
-    return Answer(
-        now,
-        RefusedAnswer(
-            Outcome::kInvalidArgument,
-            absl::StrCat(
-                "the compared intervals fall into over ", kParticipantsMax,
-                " pieces in ranges, or their bounds have over 3 MiB: compare shorter intervals")));
-  }
+// The plan holds copies of the values, so the long waits are left to the caller.
+Task<Job::Next> Job::TryOnce() {
+  Plan plan = MakePlan(*call_.transaction, {failed_, doubts_ || guard_failed_}, *router_);
+  if (plan.state == Plan::State::kTooWide) co_return TooWide();
+  if (plan.state == Plan::State::kNeedsRoute) co_return co_await FindRoute(plan.unrouted);
   if (plan.state == Plan::State::kFailedDivided) {
     failed_.reset();
     guard_failed_ = false;
-    return Next(now);
+    co_return Retry::kAtOnce;
   }
-  auto on_found = [self = shared_from_this(), key = plan.unrouted](
-                      const ClockReading& when, RangeAnswer answer, const range::RangeDescriptor&) {
-    if (self->context_.router->Locate(key) != nullptr) return self->Next(when);
-    if (IsNotExecuted(answer.response.outcome)) self->NoteFailure(std::move(answer));
-    self->NextAfterPause(when);
-  };
-  context_.meta->FindRange(now, plan.unrouted, attempts_until_, std::move(on_found));
+  if (plan.parts.empty()) {
+    TxnVotes nothing;
+    nothing.set_version(store_->ClockVersion(now()));
+    co_return JudgeDone(plan, nothing);
+  }
+  if (plan.writes) {
+    if (!TakeKeys()) co_return Retry::kAfterQueue;
+  } else {
+    const bool needs_locks =
+        reads_much_ || differing_reads_ >= options_->transactions.lock_free_attempts;
+    if (doubts_ || plan.parts.size() == 1 || !needs_locks) co_return co_await Read(std::move(plan));
+    ++counters_->transactions.locked_reads;
+  }
+  co_return co_await Vote(std::make_shared<Plan>(std::move(plan)));
+}
+
+Task<Job::Next> Job::FindRoute(std::string key) {
+  const auto found = co_await meta_->FindRange(key, attempts_until_);
+  if (router_->Locate(key) != nullptr) co_return Retry::kAtOnce;
+  if (IsNotExecuted(found.outcome())) NoteFailure(found);
+  co_return Retry::kAfterPause;
 }
 
 bool Job::TakeKeys() {
-  if (has_keys_ || shuns_queue_) return true;
+  if (shuns_queue_ || queue_->HasKeys(ticket_)) return true;
   std::map<absl::string_view, const storage::v1::TxnComparison*> written;
   for (const auto* branch : {&call_.transaction->operations(), &call_.transaction->otherwise()}) {
     for (const auto& operation : *branch) {
@@ -172,146 +187,159 @@ bool Job::TakeKeys() {
   std::vector<KeyQueue::Wanted> keys;
   keys.reserve(written.size());
   for (const auto& [key, compared] : written) keys.push_back({std::string(key), compared});
-  has_keys_ = context_.queue->Enter(ticket_, std::move(keys));
-  if (has_keys_) return true;
+  if (queue_->Enter(ticket_, std::move(keys), &woken_)) return true;
   ++waits_;
-  ++context_.counters->queued;
+  ++counters_->transactions.queued;
   NoteFailure(Conflict());
   return false;
 }
 
-void Job::Read(const ClockReading& now, Plan plan) {
-  if (!doubts_) ++context_.counters->lock_free_reads;
-  const Instant deadline = std::min(attempts_until_, now.boot + context_.options->attempt_duration);
-  auto on_read = [this, self = shared_from_this()](const ClockReading& when, const Plan& read,
-                                                   AttemptResult result) {
-    if (result.kind == Kind::kConflict) ++differing_reads_;
-    OnResult(when, read, std::move(result));
-  };
-  ReadWithoutLocks(now, &context_, std::move(plan), /*once=*/doubts_, deadline, std::move(on_read));
+Instant Job::AttemptDeadline() const {
+  return std::min(attempts_until_, now().boot + options_->transactions.attempt_duration);
+}
+
+Task<Job::Next> Job::Read(Plan plan) {
+  if (!doubts_) ++counters_->transactions.lock_free_reads;
+  AttemptResult result =
+      co_await ReadWithoutLocks(*this, &plan, /*once=*/doubts_, AttemptDeadline());
+  if (result.kind == Kind::kConflict) ++differing_reads_;
+  co_return Judge(plan, std::move(result));
 }
 
 VoteOrder Job::OrderFor(const Plan& plan) const {
   // Without comparisons, a job has nothing to learn from an attempt that is bound to meet locks.
   const bool expects_locks =
-      call_.transaction->comparisons().empty() && context_.queue->HoldsSharedKey(ticket_);
-  if (!reads_much_ && !expects_locks && conflicts_ < context_.options->parallel_attempts) return {};
+      call_.transaction->comparisons().empty() && queue_->HoldsSharedKey(ticket_);
+  if (!reads_much_ && !expects_locks && conflicts_ < options_->transactions.parallel_attempts)
+    return {};
   const Duration time_in_turn = vote_time_ * static_cast<int64_t>(plan.parts.size() - 1);
   const bool suits_key_order =
       !lost_in_key_order_ && plan.parts.size() <= kPartsInKeyOrderMax &&
-      time_in_turn <= context_.options->attempt_duration / kKeyOrderTimeDivisor;
+      time_in_turn <= options_->transactions.attempt_duration / kKeyOrderTimeDivisor;
   // The leaders of older programs would let attempts wait for each other in a circle.
-  if (suits_key_order || context_.cluster_version->in_force() < range::kRecoveryClusterVersion) {
+  if (suits_key_order || version_->in_force() < range::kRecoveryClusterVersion) {
     return {VoteOrder::Kind::kByKey, 0, "", false};
   }
   return {VoteOrder::Kind::kByRank, rank_, contested_, reads_much_};
 }
 
-void Job::Vote(const ClockReading& now, Plan plan) {
-  if (plan.writes && call_.id.has_value()) {
-    type::v1::RequestId* id = plan.outline.mutable_request_id();
+Task<Job::Next> Job::Vote(std::shared_ptr<Plan> plan) {
+  if (plan->writes && call_.id.has_value()) {
+    type::v1::RequestId* id = plan->outline.mutable_request_id();
     id->set_client_id(call_.id->client_id);
     id->set_sequence(call_.id->sequence);
     id->set_acked_below(call_.id->acked_below);
     id->set_issued_at_ms(call_.id->issued_at_ms);
   }
   CHECK(!undecided_) << "[T-17] the attempt before may still commit";
-  CHECK(!plan.writes || has_keys_ || shuns_queue_) << "jobs that write one key take turns";
-  undecided_ = plan.writes;
-  ++unclean_attempts_;
-  const VoteOrder order = OrderFor(plan);
-  const Instant deadline = std::min(attempts_until_, now.boot + context_.options->attempt_duration);
-  CommitByVotes(
-      now, &context_, std::move(plan), order, deadline,
-      [this, self = shared_from_this(), kind = order.kind, began = now.boot](
-          const ClockReading& when, const Plan& voted, AttemptResult result) {
-        if (kind == VoteOrder::Kind::kAtOnce) vote_time_ = when.boot - began;
-        lost_in_key_order_ |= kind == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
-        contested_ = result.contested;
-        undecided_ = false;
-        maybe_executed_ |= result.maybe_committed;
-        if (voted.writes) aborted_ = result.aborted;
-        OnResult(when, voted, std::move(result));
-      },
-      [self = shared_from_this()] { self->ReleaseEarly(); },
-      [this, self = shared_from_this()] {
-        CHECK(unclean_attempts_ > 0) << "[T-12] an attempt is cleaned up once";
-        --unclean_attempts_;
-        Release();
-      });
+  CHECK(!plan->writes || shuns_queue_ || queue_->HasKeys(ticket_))
+      << "jobs that write one key take turns";
+  undecided_ = plan->writes;
+  const VoteOrder order = OrderFor(*plan);
+  const Instant began = now().boot;
+  const Promise<AttemptResult> decided(scheduler_);
+  attempts_.Spawn(RunAttempt(plan, order, decided));
+  // A home that is asked to abort may take longer than the client waits.
+  AttemptResult* const result = co_await decided.Peek(call_.deadline);
+  if (result == nullptr) co_return LastFailure();
+  if (order.kind == VoteOrder::Kind::kAtOnce) vote_time_ = now().boot - began;
+  lost_in_key_order_ |= order.kind == VoteOrder::Kind::kByKey && result->kind == Kind::kConflict;
+  contested_ = result->contested;
+  undecided_ = false;
+  maybe_executed_ |= result->maybe_committed;
+  if (plan->writes) aborted_ = result->aborted;
+  co_return Judge(*plan, std::move(*result));
 }
 
-void Job::OnResult(const ClockReading& now, const Plan& plan, AttemptResult result) {
-  if (done_ == nullptr) return;
+// Whoever is woken here continues only when this task next waits. So the prepares of the next
+// attempt or job follow the resolves into the same appends.
+Task<> Job::RunAttempt(std::shared_ptr<Plan> plan, VoteOrder order,
+                       Promise<AttemptResult> decided) {
+  VotedAttempt attempt(*this, resolver_, numbers_, std::move(order));
+  decided.Set(co_await attempt.Decide(plan.get(), AttemptDeadline()));
+  plan.reset();  // The values are not needed for cleaning up, which may take long.
+  const bool committed = co_await attempt.CommitAtHome();
+  // The keys pass on while the last resolves are under way. But the next prepares would vote no for
+  // a request that waits for the locks [T-14], so shared keys stay.
+  if (committed && answered_ && attempts_.size() == 1 && !queue_->HoldsSharedKey(ticket_)) {
+    LeaveQueue();
+  }
+  co_await attempt.CleanUp();
+  if (shuns_queue_ && attempts_.size() == 1) LeaveQueue();
+}
+
+Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
   // Only a request id keeps another attempt from executing the transaction twice.
-  if (maybe_executed_ && !call_.id.has_value()) return GiveUp(now);
+  if (maybe_executed_ && !call_.id.has_value()) return LastFailure();
   switch (result.kind) {
     case Kind::kDone:
-      return OnDone(now, plan, result.votes);
+      return JudgeDone(plan, result.votes);
     case Kind::kAnswered:
-      return Answer(now, AnswerOf(result.votes.outcome().answer()));
+      return AnswerOf(result.votes.outcome().answer());
     case Kind::kCannotAdd:
-      return Answer(now, RefusedAnswer(Outcome::kFailedPrecondition, kv::kCannotAddMessage));
+      return RefusedAnswer(Outcome::kFailedPrecondition, kv::kCannotAddMessage);
     case Kind::kRefused:
-      return Answer(now, *std::move(result.failure));
+      return *std::move(result.failure);
     case Kind::kComparisonFailed:
-      return OnComparisonFailed(now, plan, result.votes);
+      return JudgeFailedComparison(plan, result.votes);
     case Kind::kGuardFailed:
       guard_failed_ = true;
-      return Next(now);
+      return Retry::kAtOnce;
     case Kind::kTooLarge:
-      if (!std::exchange(reads_much_, true) && plan.parts.size() > 1) return Next(now);
-      return Answer(now, RefusedAnswer(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage));
+      if (!std::exchange(reads_much_, true) && plan.parts.size() > 1) return Retry::kAtOnce;
+      return RefusedAnswer(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage);
     case Kind::kConflict:
       ++conflicts_;
-      context_.queue->NoteConflict(ticket_);
+      queue_->NoteConflict(ticket_);
       NoteFailure(Conflict());
       doubts_ = plan.writes;
-      return result.failure.has_value() ? NextAfterPause(now) : Next(now);
+      return result.failure.has_value() ? Retry::kAfterPause : Retry::kAtOnce;
     case Kind::kUnavailable:
       NoteFailure(*std::move(result.failure));
       shuns_queue_ = true;
-      context_.queue->Leave(ticket_);
-      return NextAfterPause(now);
+      queue_->Leave(ticket_);
+      break;
     case Kind::kStale:
-      return NextAfterPause(now);
+      break;
   }
+  return Retry::kAfterPause;
 }
 
-void Job::OnDone(const ClockReading& now, const Plan& plan, const TxnVotes& seen) {
-  if (std::exchange(doubts_, false)) return Next(now);
-  if (guard_failed_) return Conclude(now, "", "");
+Job::Next Job::JudgeDone(const Plan& plan, const TxnVotes& seen) {
+  if (std::exchange(doubts_, false)) return Retry::kAtOnce;
+  if (guard_failed_) return Conclusion();
   std::string answer = kv::EncodeAnswer(plan.outline, seen, seen.version());
   CHECK_EQ(plan.outline.otherwise(), failed_.has_value()) << "[T-28] the branch that was chosen";
   if (plan.writes) {
     committed_at_ = seen.version();
-    return Answer(now, AnswerOf(std::move(answer)));
+    return AnswerOf(std::move(answer));
   }
-  Conclude(now, std::move(answer), kv::EncodeRememberedAnswer(plan.outline, seen, seen.version()));
+  return Conclusion{std::move(answer),
+                    kv::EncodeRememberedAnswer(plan.outline, seen, seen.version())};
 }
 
-void Job::OnComparisonFailed(const ClockReading& now, const Plan& plan, const TxnVotes& votes) {
+Job::Next Job::JudgeFailedComparison(const Plan& plan, const TxnVotes& votes) {
   doubts_ = guard_failed_ = reads_much_ = false;
   if (failed_.has_value()) {
     // The comparison that had failed holds again.
     failed_.reset();
     NoteFailure(Conflict());
-    return NextAfterPause(now);
+    return Retry::kAfterPause;
   }
   const auto& otherwise = call_.transaction->otherwise();
   if (std::none_of(otherwise.begin(), otherwise.end(), kv::Writes)) {
     shuns_queue_ = true;
-    Release();
+    if (attempts_.size() == 0) LeaveQueue();
   }
   if (!otherwise.empty()) {
     failed_ = plan.FailedComparison(votes);
-    return Next(now);
+    return Retry::kAtOnce;
   }
   storage::v1::TxnOutline outline;
   outline.set_otherwise(true);
   outline.set_failed_comparison(votes.failed_comparison());
   const std::string answer = kv::EncodeAnswer(outline, votes, votes.version());
-  Conclude(now, answer, answer);
+  return Conclusion{answer, answer};
 }
 
 // A call that merely ran out of time says less than the failure before it.
@@ -321,66 +349,37 @@ void Job::NoteFailure(RangeAnswer failure) {
     failure_ = std::move(failure);
 }
 
-void Job::Conclude(const ClockReading& now, std::string answer, std::string remembered) {
+RangeAnswer Job::LastFailure() const {
+  return failure_.value_or(RefusedAnswer(
+      Outcome::kDeadlineExceeded,
+      "not all ranges of the transaction answered before the deadline: try again; not executed"));
+}
+
+Task<RangeAnswer> Job::Conclude(Conclusion conclusion) {
   const std::string* home = HomeOf(*call_.transaction);
-  if (home == nullptr || !call_.id.has_value()) return Answer(now, AnswerOf(std::move(answer)));
+  if (home == nullptr || !call_.id.has_value()) co_return AnswerOf(std::move(conclusion.answer));
   storage::v1::Transaction body;
   body.mutable_remember()->set_home(*home);
-  body.mutable_remember()->set_answer(remembered);
+  body.mutable_remember()->set_answer(conclusion.remembered);
   *body.mutable_remember()->mutable_aborted() = aborted_;
   RangeCall call =
       CallTo({*home, *home, ""}, kv::Operation::kCommit, body.SerializeAsString(), call_.deadline);
   call.id = call_.id;
-  auto on_home = [self = shared_from_this(), answer = std::move(answer),
-                  remembered = std::move(remembered)](const ClockReading& when,
-                                                      RangeAnswer stands) mutable {
-    const bool is_ours =
-        stands.response.outcome == Outcome::kOk && stands.response.body == remembered;
-    self->Answer(when, is_ours ? AnswerOf(std::move(answer)) : std::move(stands));
-  };
-  context_.dispatcher->Send(now, std::move(call), std::move(on_home));
-}
-
-void Job::GiveUp(const ClockReading& now) {
-  Answer(now,
-         failure_.value_or(RefusedAnswer(Outcome::kDeadlineExceeded,
-                                         "not all ranges of the transaction answered before the "
-                                         "deadline: try again; not executed")));
-}
-
-void Job::Answer(const ClockReading& now, RangeAnswer answer) {
-  if (done_ == nullptr) return;
-  answer.maybe_executed = false;
-  if (maybe_executed_ || undecided_) AdmitUnknown(&answer);
-  const Dispatcher::Done done = std::exchange(done_, nullptr);
-  Release();
-  done(now, std::move(answer));
-}
-
-// The next job wakes after Dispatcher::Run, so its prepares follow the resolves into the same
-// appends. They would vote no for a request that waits for the locks [T-14], so shared keys stay.
-void Job::ReleaseEarly() {
-  if (done_ != nullptr || unclean_attempts_ > 1 || context_.queue->HoldsSharedKey(ticket_)) return;
-  LeaveQueue();
+  RangeAnswer stands = co_await dispatcher_->Send(std::move(call));
+  if (!stands.ok() || stands.response.body != conclusion.remembered) co_return stands;
+  co_return AnswerOf(std::move(conclusion.answer));
 }
 
 void Job::LeaveQueue() {
   KeyQueue::Committed committed;
   committed.version = committed_at_;
-  if (committed_at_ != 0 && has_keys_) {
+  if (committed_at_ != 0 && queue_->HasKeys(ticket_)) {
     const storage::v1::Transaction& transaction = *call_.transaction;
     for (const auto& operation : failed_ ? transaction.otherwise() : transaction.operations()) {
       if (kv::Writes(operation)) committed.writes[operation.key()] = &operation;
     }
   }
-  if (done_ == nullptr) has_keys_ = false;
-  context_.queue->Leave(ticket_, committed);
-}
-
-void Job::Release() {
-  if (unclean_attempts_ > 0) return;
-  if (done_ == nullptr || shuns_queue_) LeaveQueue();
-  if (done_ == nullptr) context_.on_end(ticket_);
+  queue_->Leave(ticket_, committed);
 }
 
 }  // namespace rasputin::server

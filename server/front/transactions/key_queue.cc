@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace rasputin::server {
 namespace {
@@ -44,11 +45,11 @@ bool IsInDoubt(const std::vector<KeyQueue::Wanted>& keys, const KeyQueue::Wanted
 
 }  // namespace
 
-bool KeyQueue::Enter(uint64_t ticket, std::vector<Wanted> keys) {
+bool KeyQueue::Enter(uint64_t ticket, std::vector<Wanted> keys, Condition* woken) {
   // A member waits for the first of its keys that is taken, and should hear of a compared one.
   std::partition(keys.begin(), keys.end(),
                  [](const Wanted& wanted) { return wanted.compared != nullptr; });
-  const auto [it, is_new] = members_.emplace(ticket, Member{std::move(keys)});
+  const auto [it, is_new] = members_.emplace(ticket, Member{std::move(keys), woken});
   CHECK(is_new);
   if (TryTake(ticket, &it->second)) return true;
   waiting_.insert(ticket);
@@ -108,13 +109,10 @@ void KeyQueue::PassOn(const std::string& key, const Committed& committed) {
     const uint64_t ticket = line.waiters.extract(line.waiters.begin()).value();
     Member& member = members_.at(ticket);
     const bool in_doubt = IsInDoubt(member.keys, *member.awaited, committed);
-    if (in_doubt) {
-      members_.erase(ticket);
-    } else if (!TryTake(ticket, &member)) {
-      continue;
-    }
+    if (!in_doubt && !TryTake(ticket, &member)) continue;
+    member.woken->NotifyAll();
     waiting_.erase(ticket);
-    woken_.push_back({ticket, /*has_keys=*/!in_doubt});
+    if (in_doubt) members_.erase(ticket);
   }
   if (line.holders == 0) lines_.erase(key);
 }

@@ -12,11 +12,12 @@
 #include <map>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "absl/container/node_hash_map.h"
 #include "absl/strings/string_view.h"
 #include "rasputin/storage/v1/txn.pb.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
@@ -33,15 +34,11 @@ class KeyQueue {
     std::map<absl::string_view, const storage::v1::TxnOperation*> writes;
     uint64_t version = 0;
   };
-  struct Woken {
-    uint64_t ticket = 0;
-    // If this is false, a comparison is in doubt, and the ticket has left the queue. All such
-    // transactions can then fail together, instead of taking a turn each.
-    bool has_keys = false;
-  };
 
-  // Returns true if the ticket has the keys now. Otherwise it waits, and is woken once.
-  bool Enter(uint64_t ticket, std::vector<Wanted> keys);
+  // Returns true if the ticket has the keys now. Otherwise it waits, and `woken` is notified once.
+  // If it has no keys then, a comparison is in doubt, and the ticket has left the queue. All such
+  // transactions can then fail together, instead of taking a turn each.
+  bool Enter(uint64_t ticket, std::vector<Wanted> keys, Condition* woken);
   // Releases the ticket's keys or ends its wait. It does nothing if the ticket is not here.
   void Leave(uint64_t ticket, const Committed& committed);
   void Leave(uint64_t ticket) { Leave(ticket, Committed()); }
@@ -51,12 +48,12 @@ class KeyQueue {
   bool HoldsSharedKey(uint64_t ticket) const;
 
   bool IsWaiting(uint64_t ticket) const { return waiting_.count(ticket) != 0; }
-  bool HasWoken() const { return !woken_.empty(); }
-  std::vector<Woken> TakeWoken() { return std::exchange(woken_, {}); }
+  bool HasKeys(uint64_t ticket) const { return members_.count(ticket) != 0 && !IsWaiting(ticket); }
 
  private:
   struct Member {
     std::vector<Wanted> keys;
+    Condition* woken = nullptr;
     const Wanted* awaited = nullptr;  // This is null while the member has its keys.
     int moves = 0;                    // Counts how often it found another key taken.
   };
@@ -70,10 +67,10 @@ class KeyQueue {
   bool TryTake(uint64_t ticket, Member* member);
   void PassOn(const std::string& key, const Committed& committed);
 
-  std::map<uint64_t, Member> members_;
+  // The two maps are never iterated.
+  absl::node_hash_map<uint64_t, Member> members_;
+  absl::node_hash_map<std::string, Line> lines_;
   std::set<uint64_t> waiting_;
-  std::map<std::string, Line> lines_;
-  std::vector<Woken> woken_;
 };
 
 }  // namespace rasputin::server

@@ -5,11 +5,11 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "client/route/full_key.h"
 #include "kv/txn/answer.h"
+#include "server/front/transactions/parallel_calls.h"
 
 namespace rasputin::server {
 namespace {
@@ -45,18 +45,40 @@ std::vector<LockSite> Outside(const range::RangeDescriptor& range, std::vector<L
   return left;
 }
 
-}  // namespace
+// A site without a route goes alone, and the dispatcher looks its range up.
+std::vector<std::vector<LockSite>> GroupByRange(std::vector<LockSite> sites,
+                                                const client::Router& router) {
+  std::stable_sort(sites.begin(), sites.end(),
+                   [](const LockSite& a, const LockSite& b) { return a.key < b.key; });
+  std::vector<std::vector<LockSite>> groups;
+  const range::RangeDescriptor* range = nullptr;
+  for (LockSite& site : sites) {
+    if (range == nullptr || !client::KeyInBounds(site.key, range->start_key(), range->end_key())) {
+      range = router.Locate(site.key);
+      groups.emplace_back();
+    }
+    groups.back().push_back(std::move(site));
+  }
+  return groups;
+}
 
-// One kind of command on its way to all ranges that have sites.
-struct Resolver::Round {
-  kv::Operation operation = kv::Operation::kNone;
-  std::function<std::string(const std::vector<LockSite>& sites)> encode;
-  std::function<bool(const absl::Cord& response)> decode;  // It may be null.
-  Done done;
-  Instant deadline;
-  size_t under_way = 0;
-  bool ok = true;
-};
+bool HasIntervals(const std::vector<LockSite>& sites) {
+  return std::any_of(sites.begin(), sites.end(),
+                     [](const LockSite& site) { return !site.end.empty(); });
+}
+
+std::string EncodeCheck(const TxnAttempt& attempt, const std::vector<LockSite>& sites) {
+  storage::v1::TxnCheck check;
+  *check.mutable_attempt() = attempt;
+  for (const LockSite& site : sites) {
+    storage::v1::TxnParticipant* participant = check.add_participants();
+    participant->set_number(site.number);
+    participant->set_key(site.key);
+  }
+  return check.SerializeAsString();
+}
+
+}  // namespace
 
 std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline) {
   std::vector<LockSite> sites;
@@ -66,158 +88,114 @@ std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline) {
   return sites;
 }
 
-void Resolver::Resolve(const ClockReading& now, TxnResolve resolve, std::vector<LockSite> sites,
-                       Decided decided, Done done) {
+Task<Resolver::Ruling> Resolver::ResolveHome(TxnResolve resolve, std::vector<LockSite> sites) {
   CHECK(!resolve.home().empty()) << "[T-12] the home is resolved first";
   RangeCall call = CallOf(kv::Operation::kResolve, resolve.SerializeAsString(), resolve.home(),
-                          now.boot + options_->attempt_duration);
+                          now().boot + options_->transactions.attempt_duration);
   call.wants_descriptor = true;
-  auto on_home = [this, resolve = std::move(resolve), sites = std::move(sites),
-                  decided = std::move(decided), done = std::move(done)](
-                     const ClockReading& when, const RangeAnswer& answer) mutable {
-    TxnOutcome stands;
-    const bool answered = answer.response.outcome == range::Outcome::kOk &&
-                          stands.ParseFromString(std::string(answer.response.body));
-    // A range forgets all votes when its collection is dropped.
-    if (!answered || answer.descriptor.dropped() ||
-        answer.descriptor.collection_id() != client::CollectionOf(resolve.home())) {
-      stands.set_unknown(true);
-    }
-    if (decided != nullptr) decided(when, stands);
-    if (!answered) return done(when, false);
-    resolve.clear_outcome();
-    resolve.mutable_outcome()->set_committed_at(stands.committed_at());
-    TxnResolve others = resolve;
-    others.clear_home();
-    Carry(when, others, Outside(answer.descriptor, std::move(sites)),
-          [this, resolve = std::move(resolve), done = std::move(done)](const ClockReading& then,
-                                                                       bool ok) {
-            if (ok && resolve.outcome().committed_at() != 0) EndLater(then, resolve);
-            done(then, ok);
-          });
-  };
-  dispatcher_->Send(now, std::move(call), std::move(on_home));
+  AnswerOr<TxnOutcome> answer = co_await dispatcher_->Ask<TxnOutcome>(std::move(call));
+  Ruling ruling;
+  ruling.stands = std::move(*answer);
+  // A range forgets all votes when its collection is dropped.
+  if (!answer.ok() || answer.descriptor.dropped() ||
+      answer.descriptor.collection_id() != client::CollectionOf(resolve.home())) {
+    ruling.stands.set_unknown(true);
+  }
+  if (!answer.ok()) co_return ruling;
+  resolve.clear_outcome();
+  resolve.mutable_outcome()->set_committed_at(ruling.stands.committed_at());
+  ruling.resolve = std::move(resolve);
+  ruling.others = Outside(answer.descriptor, std::move(sites));
+  co_return ruling;
 }
 
-void Resolver::Undo(const ClockReading& now, const TxnAttempt& attempt, std::vector<LockSite> sites,
-                    Done done) {
+Task<> Resolver::ResolveOthers(Ruling ruling) {
+  if (!ruling.resolve.has_value()) co_return;
+  TxnResolve carried = *ruling.resolve;
+  carried.clear_home();
+  const bool all_answered = co_await Carry(std::move(carried), std::move(ruling.others));
+  if (all_answered && ruling.resolve->outcome().committed_at() != 0) EndLater(*ruling.resolve);
+}
+
+Task<bool> Resolver::Undo(TxnAttempt attempt, std::vector<LockSite> sites) {
   TxnResolve resolve;
-  *resolve.mutable_attempt() = attempt;
-  Carry(now, resolve, std::move(sites), std::move(done));
+  *resolve.mutable_attempt() = std::move(attempt);
+  return Carry(std::move(resolve), std::move(sites));
 }
 
-void Resolver::Carry(const ClockReading& now, const TxnResolve& resolve,
-                     std::vector<LockSite> sites, Done done) {
+Task<bool> Resolver::Carry(TxnResolve resolve, std::vector<LockSite> sites) {
   CHECK(resolve.home().empty()) << "[T-12] only the home decides";
-  const auto round = NewRound(now, kv::Operation::kResolve, std::move(done));
-  round->encode = [body = resolve.SerializeAsString()](const std::vector<LockSite>&) {
-    return body;
-  };
-  Spread(now, round, std::move(sites));
+  const Encode encode = [&resolve](const auto&) { return resolve.SerializeAsString(); };
+  const Responses responses = co_await Spread(kv::Operation::kResolve, encode, std::move(sites));
+  co_return responses.has_value();
 }
 
-void Resolver::Check(const ClockReading& now, const TxnAttempt& attempt,
-                     std::vector<LockSite> sites, Checked done) {
+Task<std::optional<TxnCheckResult>> Resolver::Check(TxnAttempt attempt,
+                                                    std::vector<LockSite> sites) {
   // An interval counts as its start key [T-9].
   for (LockSite& site : sites) site.end.clear();
-  const auto all = std::make_shared<TxnCheckResult>();
-  all->mutable_votes()->set_verdict(TxnVotes::VERDICT_YES);
-  const auto round = NewRound(now, kv::Operation::kCheck,
-                              [all, done = std::move(done)](const ClockReading& when, bool ok) {
-                                done(when, ok ? std::optional(std::move(*all)) : std::nullopt);
-                              });
-  round->encode = [attempt](const std::vector<LockSite>& group) {
-    storage::v1::TxnCheck check;
-    *check.mutable_attempt() = attempt;
-    for (const LockSite& site : group) {
-      storage::v1::TxnParticipant* participant = check.add_participants();
-      participant->set_number(site.number);
-      participant->set_key(site.key);
-    }
-    return check.SerializeAsString();
-  };
-  round->decode = [all](const absl::Cord& response) {
+  const Encode encode = [&attempt](const auto& group) { return EncodeCheck(attempt, group); };
+  const Responses responses = co_await Spread(kv::Operation::kCheck, encode, std::move(sites));
+  if (!responses.has_value()) co_return std::nullopt;
+  TxnCheckResult all;
+  all.mutable_votes()->set_verdict(TxnVotes::VERDICT_YES);
+  for (const absl::Cord& response : *responses) {
     TxnCheckResult result;
-    if (!result.ParseFromString(std::string(response))) return false;
+    if (!result.ParseFromString(std::string(response))) co_return std::nullopt;
     if (result.votes().verdict() != TxnVotes::VERDICT_YES)
-      all->mutable_votes()->set_verdict(TxnVotes::VERDICT_NO);
-    kv::JoinVotes(result.votes(), all->mutable_votes());
-    if (!result.has_outline()) return true;
-    *all->mutable_outline() = result.outline();
-    all->set_committed_at(result.committed_at());
-    return true;
-  };
-  Spread(now, round, std::move(sites));
+      all.mutable_votes()->set_verdict(TxnVotes::VERDICT_NO);
+    kv::JoinVotes(result.votes(), all.mutable_votes());
+    if (!result.has_outline()) continue;
+    *all.mutable_outline() = result.outline();
+    all.set_committed_at(result.committed_at());
+  }
+  co_return all;
 }
 
-void Resolver::EndLater(const ClockReading& now, const TxnResolve& resolve) {
+void Resolver::EndLater(const TxnResolve& resolve) {
   CHECK_NE(resolve.outcome().committed_at(), 0u) << "[T-12] an abort has no outcome row";
-  if (ending_.empty()) {
-    dispatcher_->After(now, options_->end_delay,
-                       [this](const ClockReading& when) { EndAll(when); });
-  }
+  if (ending_.empty()) tasks_.Spawn(EndAllAfterDelay());
   ending_homes_.push_back({resolve.home(), "", static_cast<uint32_t>(ending_.size())});
   ending_.push_back(resolve.attempt());
 }
 
-void Resolver::EndAll(const ClockReading& now) {
-  const auto round = NewRound(now, kv::Operation::kEnd, [](const ClockReading&, bool) {});
-  round->encode = [attempts = std::exchange(ending_, {})](const std::vector<LockSite>& homes) {
+Task<> Resolver::EndAllAfterDelay() {
+  co_await Sleep(options_->transactions.end_delay);
+  const std::vector<TxnAttempt> attempts = std::exchange(ending_, {});
+  std::vector<LockSite> homes = std::exchange(ending_homes_, {});
+  const Encode encode = [&attempts](const std::vector<LockSite>& group) {
     storage::v1::TxnEnd end;
-    for (const LockSite& home : homes) *end.add_attempts() = attempts[home.number];
+    for (const LockSite& home : group) *end.add_attempts() = attempts[home.number];
     return end.SerializeAsString();
   };
-  Spread(now, round, std::exchange(ending_homes_, {}));
+  co_await Spread(kv::Operation::kEnd, encode, std::move(homes));
 }
 
-std::shared_ptr<Resolver::Round> Resolver::NewRound(const ClockReading& now,
-                                                    kv::Operation operation, Done done) const {
-  auto round = std::make_shared<Round>();
-  round->operation = operation;
-  round->done = std::move(done);
-  round->deadline = now.boot + options_->attempt_duration;
-  return round;
-}
-
-void Resolver::Spread(const ClockReading& now, const std::shared_ptr<Round>& round,
-                      std::vector<LockSite> sites) {
-  std::stable_sort(sites.begin(), sites.end(),
-                   [](const LockSite& a, const LockSite& b) { return a.key < b.key; });
-  for (auto first = sites.begin(); first != sites.end();) {
-    // A site without a route goes alone, and the dispatcher looks its range up.
-    const range::RangeDescriptor* range = router_->Locate(first->key);
-    const auto end = std::find_if(first + 1, sites.end(), [range](const LockSite& site) {
-      return range == nullptr ||
-             !client::KeyInBounds(site.key, range->start_key(), range->end_key());
-    });
-    Send(now, round, {std::make_move_iterator(first), std::make_move_iterator(end)});
-    first = end;
+Task<Resolver::Responses> Resolver::Spread(kv::Operation operation, Encode encode,
+                                           std::vector<LockSite> sites) {
+  const Instant deadline = now().boot + options_->transactions.attempt_duration;
+  ParallelCalls<std::vector<LockSite>> calls(*this);
+  Responses responses(std::in_place);
+  while (true) {
+    for (std::vector<LockSite>& group : GroupByRange(std::exchange(sites, {}), *router_)) {
+      RangeCall call = CallOf(operation, encode(group), group.front().key, deadline);
+      call.last_key = group.back().key;
+      call.wants_descriptor = HasIntervals(group);
+      calls.Send(std::move(call), std::move(group));
+    }
+    if (calls.under_way() == 0) co_return responses;
+    auto arrival = co_await calls.Next();
+    auto& [group, answer] = arrival;
+    if (answer.must_split) {
+      sites = std::move(group);
+    } else if (!answer.ok()) {
+      responses.reset();
+    } else {
+      if (responses.has_value()) responses->push_back(std::move(answer.response.body));
+      // After a split, an interval's lock continues in the next range.
+      if (HasIntervals(group)) sites = Outside(answer.descriptor, std::move(group));
+    }
   }
-  if (round->under_way == 0) round->done(now, round->ok);
-}
-
-void Resolver::Send(const ClockReading& now, const std::shared_ptr<Round>& round,
-                    std::vector<LockSite> sites) {
-  RangeCall call =
-      CallOf(round->operation, round->encode(sites), sites.front().key, round->deadline);
-  call.last_key = sites.back().key;
-  const bool has_intervals = std::any_of(sites.begin(), sites.end(),
-                                         [](const LockSite& site) { return !site.end.empty(); });
-  call.wants_descriptor = has_intervals;
-  ++round->under_way;
-  auto on_answer = [this, round, has_intervals, sites = std::move(sites)](
-                       const ClockReading& when, const RangeAnswer& answer) mutable {
-    CHECK_GT(round->under_way, 0u);
-    --round->under_way;
-    if (answer.must_split) return Spread(when, round, std::move(sites));
-    const bool ok = answer.response.outcome == range::Outcome::kOk &&
-                    (round->decode == nullptr || round->decode(answer.response.body));
-    round->ok &= ok;
-    // After a split, an interval's lock continues in the next range.
-    if (!ok || !has_intervals) sites.clear();
-    Spread(when, round, Outside(answer.descriptor, std::move(sites)));
-  };
-  dispatcher_->Send(now, std::move(call), std::move(on_answer));
 }
 
 }  // namespace rasputin::server

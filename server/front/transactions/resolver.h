@@ -8,14 +8,13 @@
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_RESOLVER_H_
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "client/route/router.h"
+#include "absl/strings/cord.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
@@ -29,51 +28,41 @@ struct LockSite {
 // Returns the sites of all participants. The home comes first.
 std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline);
 
-class Resolver {
+class Resolver : public FrontPart {
  public:
-  // `ok` says that all ranges have answered.
-  using Done = std::function<void(const ClockReading& now, bool ok)>;
-  // The outcome is unknown if the home did not answer.
-  using Decided =
-      std::function<void(const ClockReading& now, const storage::v1::TxnOutcome& stands)>;
-  using Checked =
-      std::function<void(const ClockReading& now, std::optional<storage::v1::TxnCheckResult> all)>;
+  // What the home has made of a resolve.
+  struct Ruling {
+    storage::v1::TxnOutcome stands;  // It is unknown if the home did not answer.
+    // This carries the outcome to the sites outside the home's range. It is missing without an
+    // answer.
+    std::optional<storage::v1::TxnResolve> resolve;
+    std::vector<LockSite> others;
+  };
 
-  // All pointers must outlive the resolver.
-  Resolver(const TransactionOptions* options, Dispatcher* dispatcher, const client::Router* router)
-      : options_(options), dispatcher_(dispatcher), router_(router) {}
+  using FrontPart::FrontPart;
 
-  // Sends `resolve` to its home, carries the outcome that stands there to all sites, and has the
-  // outcome row deleted later. `decided` may be null.
-  void Resolve(const ClockReading& now, storage::v1::TxnResolve resolve,
-               std::vector<LockSite> sites, Decided decided, Done done);
-  // Undoes the locks of an attempt that can never commit, in all ranges at once. `done` is called
-  // at once if there are no sites.
-  void Undo(const ClockReading& now, const storage::v1::TxnAttempt& attempt,
-            std::vector<LockSite> sites, Done done);
+  // Sends `resolve` to its home.
+  Task<Ruling> ResolveHome(storage::v1::TxnResolve resolve, std::vector<LockSite> sites);
+  // Carries the outcome that stands to the other sites, and has the outcome row deleted later.
+  Task<> ResolveOthers(Ruling ruling);
+  // Undoes the locks of an attempt that can never commit, in all ranges at once. Returns true if
+  // all have answered.
+  Task<bool> Undo(storage::v1::TxnAttempt attempt, std::vector<LockSite> sites);
   // Joins the results of all sites. There is no result unless all ranges have answered.
-  void Check(const ClockReading& now, const storage::v1::TxnAttempt& attempt,
-             std::vector<LockSite> sites, Checked done);
+  Task<std::optional<storage::v1::TxnCheckResult>> Check(storage::v1::TxnAttempt attempt,
+                                                         std::vector<LockSite> sites);
 
  private:
-  struct Round;
+  // Returns the body of the command for the sites in one range.
+  using Encode = std::function<std::string(const std::vector<LockSite>& sites)>;
+  using Responses = std::optional<std::vector<absl::Cord>>;
 
-  void Carry(const ClockReading& now, const storage::v1::TxnResolve& resolve,
-             std::vector<LockSite> sites, Done done);
-  void EndLater(const ClockReading& now, const storage::v1::TxnResolve& resolve);
-  void EndAll(const ClockReading& now);
+  Task<bool> Carry(storage::v1::TxnResolve resolve, std::vector<LockSite> sites);
+  void EndLater(const storage::v1::TxnResolve& resolve);
+  Task<> EndAllAfterDelay();
+  // Sends one command to each range that has sites. There are no responses unless all succeed.
+  Task<Responses> Spread(kv::Operation operation, Encode encode, std::vector<LockSite> sites);
 
-  std::shared_ptr<Round> NewRound(const ClockReading& now, kv::Operation operation,
-                                  Done done) const;
-  // Sends one command to each range that has sites.
-  void Spread(const ClockReading& now, const std::shared_ptr<Round>& round,
-              std::vector<LockSite> sites);
-  void Send(const ClockReading& now, const std::shared_ptr<Round>& round,
-            std::vector<LockSite> sites);
-
-  const TransactionOptions* const options_;
-  Dispatcher* const dispatcher_;
-  const client::Router* const router_;
   // The homes whose outcome rows are due. Their numbers are positions in `ending_`.
   std::vector<LockSite> ending_homes_;
   std::vector<storage::v1::TxnAttempt> ending_;

@@ -42,8 +42,8 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
   queue->second.waiters.emplace(place, completion);
   by_waiter_.emplace(place, queue);
   if (is_new) return PassOn(now, queue);
-  dispatcher_->After(now, milliseconds(std::min<uint64_t>(request.wait_ms(), kWaitMax.count())),
-                     [this, place](const ClockReading&) { GiveUp(place); });
+  const milliseconds wait(std::min<uint64_t>(request.wait_ms(), kWaitMax.count()));
+  tasks_.Spawn(GiveUpAt(now.boot + wait, place));
 }
 
 uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
@@ -61,10 +61,9 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   given_at = now.boot;
   by_turn_.emplace(turn, queue);
   CHECK_EQ(by_turn_.size(), queues_.size()) << "[T-67] each queue has one turn";
-  dispatcher_->After(now, kTurnDuration,
-                     [this, number = turn](const ClockReading& when) { End(when, number); });
+  tasks_.Spawn(EndAt(now.boot + kTurnDuration, turn));
   storage::v1::TxnTurn given;
-  given.set_store(dispatcher_->self().value());
+  given.set_store(self_.value());
   given.set_number(turn);
   range::Response response;
   response.body = given.SerializeAsString();
@@ -83,7 +82,13 @@ void TurnQueues::End(const ClockReading& now, uint64_t turn) {
   if (const auto found = by_turn_.find(turn); found != by_turn_.end()) PassOn(now, found->second);
 }
 
-void TurnQueues::GiveUp(Place place) {
+Task<> TurnQueues::EndAt(Instant at, uint64_t turn) {
+  co_await SleepUntil(at);
+  End(now(), turn);
+}
+
+Task<> TurnQueues::GiveUpAt(Instant at, Place place) {
+  co_await SleepUntil(at);
   const auto waiter = by_waiter_.extract(place);
   if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped()->Done({});
 }

@@ -15,18 +15,17 @@
 #include "absl/strings/cord.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 #include "server/front/transactions/key_reservations.h"
 
 namespace rasputin::server {
 
-class TurnQueues {
+class TurnQueues : public FrontPart {
  public:
   // No request waits longer than this.
   static constexpr std::chrono::milliseconds kWaitMax{1500};
 
-  // The dispatcher must outlive the object.
-  TurnQueues(uint64_t seed, Dispatcher* dispatcher) : last_number_(seed), dispatcher_(dispatcher) {}
+  using FrontPart::FrontPart;
 
   // Serves ForwardKind::kTurn. It answers exactly once, during this call or later.
   void Submit(const ClockReading& now, const absl::Cord& body, range::Completion* completion);
@@ -47,10 +46,11 @@ class TurnQueues {
   void PassOn(const ClockReading& now, Queues::iterator queue);
   void NoteResult(Instant now, const storage::v1::TxnTurn& ended);
   void End(const ClockReading& now, uint64_t turn);
-  void GiveUp(Place place);
+  // These two do nothing if the turn or the wait is over by then.
+  Task<> EndAt(Instant at, uint64_t turn);
+  Task<> GiveUpAt(Instant at, Place place);
 
-  uint64_t last_number_;
-  Dispatcher* const dispatcher_;
+  uint64_t last_number_ = options_->seed;
   Queues queues_;  // In each of them somebody has the turn.
   std::map<uint64_t, Queues::iterator> by_turn_;
   std::map<Place, Queues::iterator> by_waiter_;

@@ -1,4 +1,4 @@
-// Implements call_dispatch.h with a table of gRPC method paths.
+// See call_dispatch.h.
 
 #include "server/loop/intake/call_dispatch.h"
 
@@ -32,126 +32,6 @@ constexpr std::chrono::milliseconds kRetryAfter(100);
 // So many renewals of client leases are taken beyond the limits for calls [T-61].
 constexpr uint64_t kSpareRenewals = 4096;
 constexpr uint64_t kRenewalBytesMax = 64;
-
-struct FrontMethod {
-  const char* path;
-  Method method;
-};
-
-constexpr FrontMethod kFrontMethods[] = {
-    {"/rasputin.kv.v1.KvService/Get", Method::kGet},
-    {"/rasputin.kv.v1.KvService/Set", Method::kSet},
-    {"/rasputin.kv.v1.KvService/Cas", Method::kCas},
-    {"/rasputin.kv.v1.KvService/Delete", Method::kDelete},
-    {"/rasputin.kv.v1.KvService/Scan", Method::kScan},
-    {"/rasputin.kv.v1.KvService/Batch", Method::kBatch},
-    {"/rasputin.kv.v1.KvService/Pipeline", Method::kPipeline},
-    {"/rasputin.txn.v1.TxnService/Commit", Method::kCommit},
-    {"/rasputin.txn.v1.TxnService/AwaitTurn", Method::kAwaitTurn},
-    {"/rasputin.txn.v1.TxnService/Snapshot", Method::kSnapshot},
-    {"/rasputin.change.v1.ChangeService/Subscribe", Method::kSubscribe},
-    {"/rasputin.change.v1.ChangeService/Watch", Method::kWatch},
-    {"/rasputin.lease.v1.LeaseService/Grant", Method::kGrantClientLease},
-    {"/rasputin.lease.v1.LeaseService/KeepAlive", Method::kKeepClientLeaseAlive},
-    {"/rasputin.lease.v1.LeaseService/Revoke", Method::kRevokeClientLease},
-    {"/rasputin.lease.v1.LeaseService/Get", Method::kGetClientLease},
-    {"/rasputin.lease.v1.LeaseService/List", Method::kListClientLeases},
-    {"/rasputin.lock.v1.LockService/Acquire", Method::kLockAcquire},
-    {"/rasputin.lock.v1.LockService/Release", Method::kLockRelease},
-    {"/rasputin.log.v1.LogService/Produce", Method::kLogProduce},
-    {"/rasputin.log.v1.LogService/Poll", Method::kLogPoll},
-    {"/rasputin.log.v1.LogService/Append", Method::kLogAppend},
-    {"/rasputin.log.v1.LogService/Read", Method::kLogRead},
-    {"/rasputin.log.v1.LogService/Trim", Method::kLogTrim},
-    {"/rasputin.log.v1.LogService/Describe", Method::kLogDescribe},
-    {"/rasputin.log.v1.LogService/List", Method::kLogList},
-    {"/rasputin.log.v1.LogService/SetPosition", Method::kLogSetPosition},
-    {"/rasputin.log.v1.LogService/Join", Method::kLogJoin},
-    {"/rasputin.log.v1.LogService/Claim", Method::kLogClaim},
-    {"/rasputin.log.v1.LogService/Release", Method::kLogRelease},
-    {"/rasputin.object.v1.ObjectService/Put", Method::kObjectPut},
-    {"/rasputin.object.v1.ObjectService/Get", Method::kObjectGet},
-    {"/rasputin.object.v1.ObjectService/Stat", Method::kObjectStat},
-    {"/rasputin.object.v1.ObjectService/Delete", Method::kObjectDelete},
-    {"/rasputin.object.v1.ObjectService/List", Method::kObjectList},
-    {"/rasputin.object.v1.ObjectService/BeginUpload", Method::kObjectBeginUpload},
-    {"/rasputin.object.v1.ObjectService/PutPiece", Method::kObjectPutPiece},
-    {"/rasputin.object.v1.ObjectService/ProlongUpload", Method::kObjectProlongUpload},
-    {"/rasputin.object.v1.ObjectService/Publish", Method::kObjectPublish},
-    {"/rasputin.object.v1.ObjectService/AbortUpload", Method::kObjectAbortUpload},
-    {"/rasputin.timeseries.v1.TimeseriesService/Record", Method::kTimeseriesRecord},
-    {"/rasputin.timeseries.v1.TimeseriesService/Query", Method::kTimeseriesQuery},
-    {"/rasputin.timeseries.v1.TimeseriesService/Scan", Method::kTimeseriesScan},
-    {"/rasputin.timeseries.v1.TimeseriesService/ListMetrics", Method::kTimeseriesListMetrics},
-    {"/rasputin.timeseries.v1.TimeseriesService/DeleteSeries", Method::kTimeseriesDeleteSeries},
-    {"/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", Method::kOtlpExport},
-    {"/prometheus.RemoteStorage/Write", Method::kPrometheusWrite},
-    {"/prometheus.RemoteStorage/Read", Method::kPrometheusRead},
-    {"/rasputin.admin.v1.CollectionService/CreateCollection", Method::kCreateCollection},
-    {"/rasputin.admin.v1.CollectionService/GetCollection", Method::kGetCollection},
-    {"/rasputin.admin.v1.CollectionService/ListCollections", Method::kListCollections},
-    {"/rasputin.admin.v1.CollectionService/UpdateCollection", Method::kUpdateCollection},
-    {"/rasputin.admin.v1.CollectionService/DropCollection", Method::kDropCollection},
-    {"/rasputin.admin.v1.CollectionService/ListHolds", Method::kListHolds},
-    {"/rasputin.admin.v1.CollectionService/EndHolds", Method::kEndHolds},
-    {"/rasputin.admin.v1.DirectoryService/LookupRange", Method::kLookupRange},
-    {"/rasputin.admin.v1.DirectoryService/ListRanges", Method::kListRanges},
-    {"/rasputin.admin.v1.DirectoryService/FollowRanges", Method::kFollowRanges},
-    {"/rasputin.admin.v1.ClusterService/GetStatus", Method::kGetStatus},
-    {"/rasputin.admin.v1.ClusterService/ListStores", Method::kListStores},
-    {"/rasputin.admin.v1.ClusterService/DescribeRange", Method::kDescribeRange},
-    {"/rasputin.admin.v1.ClusterService/SplitRange", Method::kSplitRange},
-    {"/rasputin.admin.v1.ClusterService/MergeRanges", Method::kMergeRanges},
-    {"/rasputin.admin.v1.ClusterService/ListLoads", Method::kListLoads},
-    {"/rasputin.admin.v1.ClusterService/FinishUpgrade", Method::kFinishUpgrade},
-    {"/rasputin.admin.v1.ClusterService/HoldUpgrade", Method::kHoldUpgrade},
-    {"/rasputin.admin.v1.ClusterService/VerifyRange", Method::kVerifyRange},
-    {"/rasputin.admin.v1.ClusterService/TransferLease", Method::kTransferLease},
-    {"/rasputin.admin.v1.ClusterService/ChangeReplicas", Method::kChangeReplicas},
-    {"/rasputin.admin.v1.ClusterService/DecommissionStore", Method::kDecommissionStore},
-    {"/rasputin.admin.v1.ClusterService/GetPlan", Method::kGetPlan},
-    {"/rasputin.admin.v1.ClusterService/SetPlacement", Method::kSetPlacement},
-    {"/rasputin.admin.v1.ClusterService/DrainStore", Method::kDrainStore},
-    {"/rasputin.auth.v1.AuthService/PutRole", Method::kPutRole},
-    {"/rasputin.auth.v1.AuthService/DeleteRole", Method::kDeleteRole},
-    {"/rasputin.auth.v1.AuthService/ListRoles", Method::kListRoles},
-    {"/rasputin.auth.v1.AuthService/PutUser", Method::kPutUser},
-    {"/rasputin.auth.v1.AuthService/DeleteUser", Method::kDeleteUser},
-    {"/rasputin.auth.v1.AuthService/ListUsers", Method::kListUsers},
-    {"/rasputin.auth.v1.AuthService/CreateToken", Method::kCreateToken},
-    {"/rasputin.auth.v1.AuthService/DeleteToken", Method::kDeleteToken},
-    {"/rasputin.auth.v1.AuthService/ListTokens", Method::kListTokens},
-    {"/rasputin.auth.v1.AuthService/RefuseCertificate", Method::kRefuseCertificate},
-    {"/rasputin.auth.v1.AuthService/ListRefusedCertificates", Method::kListRefusedCertificates},
-    {"/rasputin.keyspace.v1.KeyspaceService/Describe", Method::kKeyspaceDescribe},
-    {"/rasputin.keyspace.v1.KeyspaceService/Dump", Method::kKeyspaceDump},
-    {"/rasputin.keyspace.v1.KeyspaceService/ListChanges", Method::kKeyspaceListChanges},
-    {"/rasputin.keyspace.v1.KeyspaceService/Load", Method::kKeyspaceLoad},
-    {"/rasputin.keyspace.v1.KeyspaceService/DeletePrefix", Method::kKeyspaceDeletePrefix},
-    {"/etcdserverpb.KV/Range", Method::kEtcdRange},
-    {"/etcdserverpb.KV/RangeStream", Method::kEtcdRangeStream},
-    {"/etcdserverpb.KV/Put", Method::kEtcdPut},
-    {"/etcdserverpb.KV/DeleteRange", Method::kEtcdDeleteRange},
-    {"/etcdserverpb.KV/Txn", Method::kEtcdTxn},
-    {"/etcdserverpb.KV/Compact", Method::kEtcdCompact},
-    {"/etcdserverpb.Watch/Watch", Method::kEtcdWatch},
-    {"/etcdserverpb.Lease/LeaseGrant", Method::kEtcdLeaseGrant},
-    {"/etcdserverpb.Lease/LeaseRevoke", Method::kEtcdLeaseRevoke},
-    {"/etcdserverpb.Lease/LeaseKeepAlive", Method::kEtcdLeaseKeepAlive},
-    {"/etcdserverpb.Lease/LeaseTimeToLive", Method::kEtcdLeaseTimeToLive},
-    {"/etcdserverpb.Lease/LeaseLeases", Method::kEtcdLeaseLeases},
-    {"/etcdserverpb.Cluster/MemberList", Method::kEtcdMemberList},
-    {"/etcdserverpb.Maintenance/Status", Method::kEtcdStatus},
-    {"/etcdserverpb.Maintenance/Alarm", Method::kEtcdAlarm},
-    {"/etcdserverpb.Maintenance/Defragment", Method::kEtcdDefragment},
-    {"/v3lockpb.Lock/Lock", Method::kEtcdLock},
-    {"/v3lockpb.Lock/Unlock", Method::kEtcdUnlock},
-    {"/v3electionpb.Election/Campaign", Method::kEtcdCampaign},
-    {"/v3electionpb.Election/Proclaim", Method::kEtcdProclaim},
-    {"/v3electionpb.Election/Leader", Method::kEtcdLeader},
-    {"/v3electionpb.Election/Observe", Method::kEtcdObserve},
-    {"/v3electionpb.Election/Resign", Method::kEtcdResign},
-};
 
 CallResult Answer(const google::protobuf::MessageLite& message) {
   CallResult result;
@@ -230,34 +110,20 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Ev
       refused_calls_(AddRefusedCounter(registry, "calls")),
       refused_followers_(AddRefusedCounter(registry, "followers")),
       refused_bytes_(AddRefusedCounter(registry, "call-bytes")) {
-  auto add = [this](const std::string& path, Target target, Method method) {
-    Route route;
-    // The label is "/package.Service/Method" without the package.
-    const size_t slash = path.rfind('/');
-    const size_t dot = path.rfind('.', slash);
-    route.label = path.substr(dot + 1);
-    route.target = target;
-    route.method = method;
-    if (const auto rpc = FindRpc(path); rpc.has_value()) route.demand = RuleOf(*rpc).demand;
-    route.seconds = AddRequestHistogram(registry_, route.label);
-    route_by_path_[path] = static_cast<int>(routes_.size());
-    routes_.push_back(std::move(route));
-  };
   registry_->AddGauge("rasputin_calls_under_way", "Calls of clients that have no answer yet.",
                       [this] { return static_cast<double>(bounds_.calls()); });
-  add("unknown", Target::kFront, Method::kGet);
-  for (const FrontMethod& method : kFrontMethods) add(method.path, Target::kFront, method.method);
-  add("/rasputin.admin.v1.ClusterService/Init", Target::kInit, Method::kGet);
-  for (const char* method :
-       {"WithdrawPromises", "ListAudit", "ListProblems", "GetOverview", "GetHeatMap"}) {
-    add(absl::StrCat("/rasputin.admin.v1.ClusterService/", method), Target::kSlow, Method::kGet);
+  AddRoute("unknown", RowOf(Rpc::kKvGet));
+  for (const char* path : kRpcPaths) {
+    const RpcRow& row = RowOf(*FindRpc(path));
+    if (row.target != Target::kPort) AddRoute(path, row);
   }
-  add("/rasputin.auth.v1.AuthService/WhoAmI", Target::kWhoAmI, Method::kGet);
-  for (const char* path : HealthService::kPaths) add(path, Target::kHealth, Method::kGet);
-  for (const char* version : {"v1", "v1alpha"}) {
-    add(absl::StrCat("/grpc.reflection.", version, ".ServerReflection/ServerReflectionInfo"),
-        Target::kReflection, Method::kGet);
-  }
+}
+
+void CallDispatch::AddRoute(const std::string& path, const RpcRow& row) {
+  // The label is "/package.Service/Method" without the package.
+  const std::string label = path.substr(path.rfind('.', path.rfind('/')) + 1);
+  route_by_path_[path] = static_cast<int>(routes_.size());
+  routes_.push_back({row, label, AddRequestHistogram(registry_, label)});
 }
 
 int CallDispatch::RouteOf(const std::string& path) {
@@ -288,12 +154,12 @@ std::unique_ptr<PipelineCall> CallDispatch::TakeStandIn(ServerCall* call) {
   return found.empty() ? nullptr : std::move(found.mapped());
 }
 
-void CallDispatch::OnOperations(PipelineCall* call, Method method, absl::StatusCode code,
+void CallDispatch::OnOperations(PipelineCall* call, Rpc method, absl::StatusCode code,
                                 uint32_t count) {
   if (call->at_front) bounds_.Leave(false, 0, count);
   // The first route is that of unknown methods.
   const auto route = std::find_if(routes_.begin() + 1, routes_.end(),
-                                  [method](const Route& one) { return one.method == method; });
+                                  [method](const Route& one) { return one.rpc == method; });
   Count(&*route, static_cast<int>(code), call->started(), count);
 }
 
@@ -303,11 +169,11 @@ bool CallDispatch::RefuseCaller(ServerCall* call, const Route& route) {
     if (call->principal->provisional() && rights_->IsRefused(call->caller->credential_id)) {
       status = KeyIsRefused();
     }
-  } else if (route.demand == Demand::kAdmin || route.demand == Demand::kUser) {
+  } else if (route.rule.demand == Demand::kAdmin || route.rule.demand == Demand::kUser) {
     // These are the only demands that an anonymous caller does not meet.
     absl::Cord unread;
     Denials denials;
-    status = CheckRequest(anonymous_, route.demand, &unread, &unread, &denials);
+    status = CheckRequest(anonymous_, route.rule.demand, &unread, &unread, &denials);
   }
   if (!status.ok()) call->Done(ToRefusal(status));
   return !status.ok();
@@ -317,7 +183,7 @@ bool CallDispatch::IsReadyFor(const ServerCall* call) const {
   if (!loop_->attached()) return false;
   if (call->principal == nullptr || !call->principal->provisional()) return true;
   // An operator needs the status to find out why the rights do not come.
-  if (routes_[call->method].method == Method::kGetStatus) return true;
+  if (routes_[call->method].rpc == Rpc::kClusterGetStatus) return true;
   // The copy may have come only since RefuseCaller.
   return rights_->generation() != 0 && !rights_->IsRefused(call->caller->credential_id);
 }
@@ -361,6 +227,8 @@ void CallDispatch::Dispatch(ServerCall* call) {
     case Target::kReflection:
       call->Page(catalog_->Reflect(call->TakeRequest()));
       break;
+    case Target::kPort:
+      LOG(FATAL) << "such a call has no route";
   }
 }
 
@@ -377,8 +245,8 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
     call->at_front = true;
     call->front_bytes = call->request_bytes();
     bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
-    loop_->StartCall(call, route.method);
-  } else if (route.method == Method::kGetStatus && !store_expected_ && lost_.empty()) {
+    loop_->StartCall(call, route.rpc);
+  } else if (route.rpc == Rpc::kClusterGetStatus && !store_expected_ && lost_.empty()) {
     call->Done(Answer(admin::v1::GetStatusResponse()));
   } else {
     HoldOrRefuse(call);
@@ -444,17 +312,12 @@ void CallDispatch::SetRetired(std::string text) {
 }
 
 bool CallDispatch::Follows(const ServerCall* call) const {
-  const Method method = routes_[call->method].method;
-  return method == Method::kFollowRanges || method == Method::kSubscribe ||
-         method == Method::kWatch || method == Method::kLogRead || method == Method::kEtcdWatch ||
-         method == Method::kEtcdLeaseKeepAlive || method == Method::kEtcdObserve ||
-         method == Method::kEtcdLock || method == Method::kEtcdCampaign ||
-         method == Method::kLockAcquire || method == Method::kLogPoll ||
-         method == Method::kAwaitTurn;
+  const Route& route = routes_[call->method];
+  return route.target == Target::kFront && route.Has(RpcRow::kEndless | RpcRow::kWaits);
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
-  if (routes_[call->method].method == Method::kKeepClientLeaseAlive &&
+  if (routes_[call->method].rpc == Rpc::kLeaseKeepAlive &&
       call->request_bytes() <= kRenewalBytesMax &&
       bounds_.calls() < bounds_.calls_max() + kSpareRenewals) {
     return false;

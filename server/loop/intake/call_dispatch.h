@@ -22,7 +22,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "server/front/access/principal.h"
 #include "server/front/access/rights_holder.h"
-#include "server/front/access/rules.h"
+#include "server/front/rpc_table.h"
 #include "server/loop/intake/call_bounds.h"
 #include "server/loop/intake/health_service.h"
 #include "server/loop/intake/held_calls.h"
@@ -92,24 +92,21 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
 
  private:
   static constexpr int kCodes = 17;  // gRPC has the status codes 0 to 16.
-  enum class Target { kFront, kInit, kSlow, kWhoAmI, kHealth, kReflection };
-  struct Route {
+  using Target = RpcRow::Target;
+  struct Route : RpcRow {
     std::string label;  // An example is "KvService/Get".
-    Target target = Target::kFront;
-    Method method = Method::kGet;
-    Demand demand = Demand::kNothing;
     Histogram* seconds = nullptr;
     std::array<Counter*, kCodes> outcomes{};
   };
 
+  void AddRoute(const std::string& path, const RpcRow& row);
   int RouteOf(const std::string& path);
   void Dispatch(ServerCall* call);
   // Dispatches a PipelineCall in place of a message of a pipeline.
   void OnPipelineMessage(ServerCall* message);
   // Returns the PipelineCall that stands in for the call, if there is one, and forgets it.
   std::unique_ptr<PipelineCall> TakeStandIn(ServerCall* call);
-  void OnOperations(PipelineCall* call, Method method, absl::StatusCode code,
-                    uint32_t count) override;
+  void OnOperations(PipelineCall* call, Rpc method, absl::StatusCode code, uint32_t count) override;
   // Adds `count` answers to the metrics.
   void Count(Route* route, int code, consensus::Instant started, uint32_t count);
   // Stops counting the call against the limits, if the front end had it.
@@ -128,7 +125,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   bool RefuseIfTooMany(ServerCall* call);
   // Counts the refusal of so many calls, and returns their error.
   CallResult Overloaded(CallBounds::Breach breach, uint64_t calls);
-  // Returns whether the call is a stream that follows the range directory.
+  // Returns whether the call may wait long on purpose, as a subscription does.
   bool Follows(const ServerCall* call) const;
   void ToSlow(ServerCall* call);
 

@@ -22,7 +22,6 @@ class HealthService {
   static constexpr char kCheckPath[] = "/grpc.health.v1.Health/Check";
   static constexpr char kListPath[] = "/grpc.health.v1.Health/List";
   static constexpr char kWatchPath[] = "/grpc.health.v1.Health/Watch";
-  static constexpr const char* kPaths[] = {kCheckPath, kListPath, kWatchPath};
 
   // `services` are the full names of what the port offers.
   explicit HealthService(const std::vector<std::string>& services);
@@ -30,7 +29,7 @@ class HealthService {
   // `is_ready` must be thread-safe and must not wait for the event loop. Set it before the first
   // call.
   void SetSource(std::function<bool()> is_ready) { is_ready_ = std::move(is_ready); }
-  // Takes a call of one of kPaths.
+  // Takes a call of one of the three paths.
   void Serve(ServerCall* call);
   // Must be told of each call whose client has gone.
   void Forget(ServerCall* call) { watchers_.erase(call); }

@@ -48,7 +48,7 @@ void PipelineCall::RefuseBeyond(uint64_t kept, const CallResult& error) {
 
 bool PipelineCall::Page(absl::Cord response) { return message_->Page(std::move(response)); }
 
-void PipelineCall::OnOperations(Method single, absl::StatusCode code, uint32_t count) {
+void PipelineCall::OnOperations(Rpc single, absl::StatusCode code, uint32_t count) {
   unanswered_ -= count;
   message_->OnOperations(single, code, count);
   observer_->OnOperations(this, single, code, count);

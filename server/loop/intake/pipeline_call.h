@@ -19,7 +19,7 @@ class PipelineCall final : public ServerCall {
   class Observer {
    public:
     // See CallCompletion::OnOperations.
-    virtual void OnOperations(PipelineCall* call, Method method, absl::StatusCode code,
+    virtual void OnOperations(PipelineCall* call, Rpc method, absl::StatusCode code,
                               uint32_t count) = 0;
 
    protected:
@@ -40,7 +40,7 @@ class PipelineCall final : public ServerCall {
 
   uint64_t stream_number() const override { return message_->stream_number(); }
   bool Page(absl::Cord response) override;
-  void OnOperations(Method single, absl::StatusCode code, uint32_t count) override;
+  void OnOperations(Rpc single, absl::StatusCode code, uint32_t count) override;
   void Done(CallResult result) override;
 
  private:

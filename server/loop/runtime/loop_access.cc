@@ -31,7 +31,7 @@ bool LoopAccess::RunWithin(consensus::Duration wait, const std::function<void()>
   return loop_->RunWithin(wait, work);
 }
 
-void LoopAccess::StartCall(Method method, const absl::Cord& request, consensus::Duration timeout,
+void LoopAccess::StartCall(Rpc method, const absl::Cord& request, consensus::Duration timeout,
                            const std::function<void(CallResult)>& done) {
   Run([&] {
     if (!loop_->attached()) return done(Unavailable("this node's store is not open"));
@@ -45,7 +45,7 @@ void LoopAccess::StartCall(Method method, const absl::Cord& request, consensus::
   });
 }
 
-CallResult LoopAccess::Call(Method method, const google::protobuf::MessageLite& request,
+CallResult LoopAccess::Call(Rpc method, const google::protobuf::MessageLite& request,
                             consensus::Duration timeout) {
   // The promise is shared because the answer may come after this function has given up.
   auto answer = std::make_shared<std::promise<CallResult>>();
@@ -104,7 +104,7 @@ std::optional<Arrival::View> LoopAccess::ArrivalView() {
 std::optional<admin::v1::DescribeRangeResponse> LoopAccess::DescribeRange(uint64_t range_id) {
   admin::v1::DescribeRangeRequest request;
   request.set_range_id(range_id);
-  const CallResult answer = Call(Method::kDescribeRange, request, kDescribeTimeout);
+  const CallResult answer = Call(Rpc::kClusterDescribeRange, request, kDescribeTimeout);
   admin::v1::DescribeRangeResponse report;
   if (answer.code != absl::StatusCode::kOk || !report.ParseFromString(std::string(answer.body))) {
     return std::nullopt;

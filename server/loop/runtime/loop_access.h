@@ -38,10 +38,10 @@ class LoopAccess {
 
   // Starts a call at the front end. `done` runs inside the event loop, and gets UNAVAILABLE if no
   // store is open. It is never called if the node stops first.
-  void StartCall(Method method, const absl::Cord& request, consensus::Duration timeout,
+  void StartCall(Rpc method, const absl::Cord& request, consensus::Duration timeout,
                  const std::function<void(CallResult)>& done);
   // Starts a call and waits for its result, for at most twice the timeout.
-  CallResult Call(Method method, const google::protobuf::MessageLite& request,
+  CallResult Call(Rpc method, const google::protobuf::MessageLite& request,
                   consensus::Duration timeout);
 
   // Returns whether a store is open and each of its replicas knows a leader.

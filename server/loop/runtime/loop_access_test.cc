@@ -20,7 +20,7 @@ constexpr std::chrono::seconds kTimeout(30);
 TEST(LoopAccess, AnswersWithoutAStore) {
   TestRuntime node;
   const CallResult result =
-      node.access().Call(Method::kListStores, admin::v1::ListStoresRequest(), kTimeout);
+      node.access().Call(Rpc::kClusterListStores, admin::v1::ListStoresRequest(), kTimeout);
   EXPECT_EQ(result.code, absl::StatusCode::kUnavailable);
   EXPECT_FALSE(node.access().RangesHaveLeaders());
   EXPECT_TRUE(node.access().ListReplicas().value().empty());
@@ -41,7 +41,7 @@ TEST(LoopAccess, ReturnsTheAnswerOfTheFrontEnd) {
   ASSERT_TRUE(node.Start().ok());
   ASSERT_EQ(node.OpenStore(), absl::OkStatus());
   const CallResult result =
-      node.access().Call(Method::kListStores, admin::v1::ListStoresRequest(), kTimeout);
+      node.access().Call(Rpc::kClusterListStores, admin::v1::ListStoresRequest(), kTimeout);
   admin::v1::ListStoresResponse list;
   ASSERT_TRUE(list.ParseFromString(std::string(result.body)));
   EXPECT_EQ(list.stores_size(), 1) << result.message;

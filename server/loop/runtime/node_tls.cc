@@ -28,7 +28,7 @@ std::unique_ptr<Handshaker> MakeHandshaker(const Flags& flags, const Trust* trus
 }  // namespace
 
 NodeTls::NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry* registry,
-                 Scheduler* scheduler)
+                 WorkScheduler* scheduler)
     : warning_(PlaintextWarning(flags)),
       scheduler_(scheduler),
       trust_(std::move(refused)),

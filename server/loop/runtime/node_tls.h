@@ -17,7 +17,7 @@
 #include "server/net/tls/folder_watch.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/tls/trust.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/os/flags/flags.h"
 #include "server/telemetry/metrics/metrics.h"
 
@@ -27,7 +27,7 @@ class NodeTls {
  public:
   // The registry and the scheduler must outlive this object.
   NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry* registry,
-          Scheduler* scheduler);
+          WorkScheduler* scheduler);
 
   // Reads the certificates. It comes before the ports open. An error is one sentence for the user.
   absl::Status Load();
@@ -49,7 +49,7 @@ class NodeTls {
   void KeepReloading();
 
   const std::string warning_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   Trust trust_;
   FolderWatch folder_;
   const std::unique_ptr<Handshaker> handshaker_;

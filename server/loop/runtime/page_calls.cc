@@ -23,19 +23,19 @@ CallResult PageCallFailure(absl::StatusCode code, const char* sentence) {
   return result;
 }
 
-std::optional<Method> FrontMethodOfPage(const std::string& path) {
-  const std::pair<const char*, Method> methods[] = {
-      {client::RpcPathOf(client::ConsoleTopic::kRange), Method::kDescribeRange},
-      {client::RpcPathOf(client::ConsoleTopic::kCollections), Method::kListCollections},
-      {client::kDataScanPath, Method::kScan},
-      {client::kDataDumpPath, Method::kKeyspaceDump},
-      {client::kDataStreamsPath, Method::kLogList},
-      {client::kDataPartitionsPath, Method::kLogDescribe},
-      {client::kDataRecordsPath, Method::kLogRead},
-      {client::kDataObjectsPath, Method::kObjectList},
-      {client::kDataObjectPath, Method::kObjectGet},
-      {client::kDataMetricsPath, Method::kTimeseriesListMetrics},
-      {client::kDataCellsPath, Method::kTimeseriesScan}};
+std::optional<Rpc> FrontMethodOfPage(const std::string& path) {
+  const std::pair<const char*, Rpc> methods[] = {
+      {client::RpcPathOf(client::ConsoleTopic::kRange), Rpc::kClusterDescribeRange},
+      {client::RpcPathOf(client::ConsoleTopic::kCollections), Rpc::kCollectionListCollections},
+      {client::kDataScanPath, Rpc::kKvScan},
+      {client::kDataDumpPath, Rpc::kKeyspaceDump},
+      {client::kDataStreamsPath, Rpc::kLogList},
+      {client::kDataPartitionsPath, Rpc::kLogDescribe},
+      {client::kDataRecordsPath, Rpc::kLogRead},
+      {client::kDataObjectsPath, Rpc::kObjectList},
+      {client::kDataObjectPath, Rpc::kObjectGet},
+      {client::kDataMetricsPath, Rpc::kTimeseriesListMetrics},
+      {client::kDataCellsPath, Rpc::kTimeseriesScan}};
   for (const auto& [known, method] : methods) {
     if (path == known) return method;
   }
@@ -78,7 +78,7 @@ client::Console::Call PageCalls::port() {
 }
 
 void PageCalls::Start(const std::string& path, const absl::Cord& request, const Finish& finish) {
-  const std::optional<Method> method = FrontMethodOfPage(path);
+  const std::optional<Rpc> method = FrontMethodOfPage(path);
   if (!method.has_value()) {
     if (inspect_(path, request, finish)) return;
     return finish(PageCallFailure(absl::StatusCode::kResourceExhausted,

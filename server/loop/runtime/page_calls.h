@@ -18,7 +18,7 @@
 #include "client/console/console.h"
 #include "server/front/ports/ports.h"
 #include "server/loop/turn/event_loop.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -29,7 +29,7 @@ class PageCalls {
   using Inspect = std::function<bool(const std::string& path, const absl::Cord& request, Finish)>;
 
   // The event loop and this object must live as long as the scheduler runs tasks.
-  PageCalls(EventLoop* loop, Scheduler* background, Inspect inspect)
+  PageCalls(EventLoop* loop, WorkScheduler* background, Inspect inspect)
       : loop_(loop), background_(background), inspect_(std::move(inspect)) {}
 
   // Returns the console's port. It refers to this object.
@@ -37,7 +37,7 @@ class PageCalls {
 
  private:
   struct Waiting {
-    Method method;
+    Rpc method;
     absl::Cord request;
     Finish finish;
   };
@@ -47,7 +47,7 @@ class PageCalls {
   void StartInLoop(const Waiting& call);
 
   EventLoop* const loop_;
-  Scheduler* const background_;
+  WorkScheduler* const background_;
   const Inspect inspect_;
 
   std::mutex mutex_;

@@ -26,7 +26,7 @@ TEST(StoreRuntime, AWriteSurvivesAStop) {
   kv::v1::SetRequest set;
   set.set_key("key");
   set.set_value("the value");
-  ASSERT_EQ(first.access().Call(Method::kSet, set, kTimeout).code, absl::StatusCode::kOk);
+  ASSERT_EQ(first.access().Call(Rpc::kKvSet, set, kTimeout).code, absl::StatusCode::kOk);
   first.Stop();
 
   TestRuntime second;
@@ -35,7 +35,7 @@ TEST(StoreRuntime, AWriteSurvivesAStop) {
   ASSERT_EQ(second.OpenStore(/*write_manifest=*/false), absl::OkStatus());
   kv::v1::GetRequest get;
   get.set_key("key");
-  EXPECT_THAT(std::string(second.access().Call(Method::kGet, get, kTimeout).body),
+  EXPECT_THAT(std::string(second.access().Call(Rpc::kKvGet, get, kTimeout).body),
               HasSubstr("the value"));
 }
 

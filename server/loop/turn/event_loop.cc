@@ -73,9 +73,9 @@ EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal f
                                "Times that the event loop had to wait for a read from the disk.")),
       snapshots_(registry->AddCounter("rasputin_snapshots_installed_total",
                                       "Snapshots that replicas of this store have installed.")),
-      comparisons_(
-          registry->AddCounter("rasputin_comparisons_total",
-                               "Comparisons of replicas that this store has led to their end.")),
+      comparisons_(registry->AddCounter(
+          "rasputin_comparisons_total",
+          "Comparisons of replicas that this store has completed as the range's leader.")),
       halts_(registry->AddCounter("rasputin_replica_halts_total",
                                   "Replicas of this store that have halted.")),
       registry_(registry),
@@ -304,14 +304,14 @@ void EventLoop::Detach() {
   store_.reset();
 }
 
-void EventLoop::StartCall(ServerCall* call, Method method) {
+void EventLoop::StartCall(ServerCall* call, Rpc method) {
   call->tag = kNoCall;
   calls_.emplace_back(call, method);
   write_gate_.OnCall(method);
 }
 
 void EventLoop::ResumeCall(ServerCall* call) {
-  if (front_ != nullptr) front_->Resume(ReadClocks(), call->tag);
+  if (front_ != nullptr) front_->Resume(call->tag);
 }
 
 void EventLoop::CancelCall(ServerCall* call) {

@@ -117,7 +117,7 @@ class EventLoop final : public range::Transport,
   PermitExchange* permits() { return &permits_; }
   // The front end starts it in the next turn, after the messages of peers. A write may wait for
   // a later turn; see write_gate.h.
-  void StartCall(ServerCall* call, Method method);
+  void StartCall(ServerCall* call, Rpc method);
   void ResumeCall(ServerCall* call);
   void CancelCall(ServerCall* call);
   // A link's stream ended; see FrontEnd::OnPeerBroken.
@@ -209,7 +209,7 @@ class EventLoop final : public range::Transport,
   std::map<uint64_t, StoreId> inbound_;         // Stream to the store that speaks.
   std::map<StoreId, uint64_t> newest_inbound_;  // Store to its newest stream.
   std::vector<consensus::Message> messages_;
-  std::vector<std::pair<ServerCall*, Method>> calls_;
+  std::vector<std::pair<ServerCall*, Rpc>> calls_;
   WriteGate write_gate_;
   RangeDigest digest_;
   // What the store reported while it was opened, before there was a front end.

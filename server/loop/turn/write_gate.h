@@ -12,7 +12,7 @@
 #include <cstdint>
 
 #include "consensus/core/types.h"
-#include "server/front/ports/ports.h"
+#include "server/front/rpc_table.h"
 
 namespace rasputin::server {
 
@@ -23,10 +23,8 @@ class WriteGate {
   // So many writes are worth a sync of their own.
   static constexpr uint64_t kWritesMax = 32;
 
-  void OnCall(Method method) {
-    if (method == Method::kSet || method == Method::kCas || method == Method::kDelete ||
-        method == Method::kObjectPut || method == Method::kEtcdPut ||
-        method == Method::kEtcdDeleteRange || method == Method::kEtcdTxn) {
+  void OnCall(Rpc method) {
+    if (RowOf(method).Has(RpcRow::kGathers)) {
       ++writes_;
     } else {
       has_other_ = true;

@@ -16,10 +16,10 @@ constexpr consensus::Instant kAtOnce = consensus::Instant::min();
 
 WriteGate WithWrites(uint64_t writes) {
   WriteGate gate;
-  gate.OnCall(Method::kSet);
-  gate.OnCall(Method::kGet);
+  gate.OnCall(Rpc::kKvSet);
+  gate.OnCall(Rpc::kKvGet);
   gate.OnOpened(kOpened);
-  for (uint64_t i = 0; i < writes; ++i) gate.OnCall(Method::kSet);
+  for (uint64_t i = 0; i < writes; ++i) gate.OnCall(Rpc::kKvSet);
   return gate;
 }
 
@@ -39,7 +39,7 @@ TEST(WriteGate, WritesGatherBehindOthersUntilTheyAreMany) {
 }
 
 TEST(WriteGate, NoOtherCallWaits) {
-  for (const Method method : {Method::kGet, Method::kPipeline, Method::kSplitRange}) {
+  for (const Rpc method : {Rpc::kKvGet, Rpc::kKvPipeline, Rpc::kClusterSplitRange}) {
     WriteGate gate = WithWrites(1);
     gate.OnCall(method);
     EXPECT_EQ(gate.OpensAt(100, true), kAtOnce);

@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "server/front/access/rpc.h"
+#include "server/front/ports/rpc.h"
 #include "server/net/rpc/call_watch.h"
 #include "server/net/rpc/relayed_call.h"
 #include "server/net/rpc/server_call.h"

@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
-#include "server/front/access/rules.h"
+#include "server/front/rpc_table.h"
 #include "server/net/gateway/gateway_route.h"
 #include "server/net/gateway/metrics_route.h"
 #include "server/net/rpc/call_handlers.h"

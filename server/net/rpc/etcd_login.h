@@ -9,7 +9,7 @@
 
 #include <memory>
 
-#include "server/front/access/rules.h"
+#include "server/front/rpc_table.h"
 #include "server/net/rpc/stream_guard.h"
 #include "server/net/transport/server_connection.h"
 

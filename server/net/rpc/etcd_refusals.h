@@ -7,8 +7,8 @@
 
 #include "absl/status/status.h"
 #include "server/front/access/authenticator.h"
-#include "server/front/access/rules.h"
 #include "server/front/ports/ports.h"
+#include "server/front/rpc_table.h"
 
 namespace rasputin::server {
 

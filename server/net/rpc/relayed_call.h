@@ -92,7 +92,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
   bool IsPageWaiting() const override { return page_waiting_; }
-  void OnOperations(Method, absl::StatusCode code, uint32_t) override {
+  void OnOperations(Rpc, absl::StatusCode code, uint32_t) override {
     if (code != absl::StatusCode::kOk) has_failed_operations_ = true;
   }
   void Done(CallResult result) override;

@@ -89,7 +89,7 @@ StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
     : executor_(executor),
       stream_(stream),
       rpc_(rpc),
-      check_(&executor->authenticator_, CredentialsOf(*stream), rpc) {}
+      check_(&executor->authenticator_, CredentialsOf(*stream), RowOf(rpc).rule) {}
 
 absl::Status StreamGuard::Review() {
   const int64_t now_seconds = std::time(nullptr);

@@ -16,7 +16,7 @@
 #include "server/front/access/authenticator.h"
 #include "server/front/access/call_check.h"
 #include "server/front/access/request_check.h"
-#include "server/front/access/rules.h"
+#include "server/front/rpc_table.h"
 #include "server/net/rpc/guard_options.h"
 #include "server/net/rpc/relayed_call.h"
 #include "server/net/transport/remote.h"

@@ -3,6 +3,7 @@
 #include "server/net/services/catalog.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "absl/strings/match.h"
@@ -29,6 +30,7 @@
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/v1/error.pb.h"
+#include "server/front/rpc_table.h"
 
 namespace rasputin::server {
 namespace {
@@ -78,31 +80,19 @@ CallShape ShapeOf(const google::protobuf::MethodDescriptor& method) {
   return method.server_streaming() ? CallShape::kServerStream : CallShape::kUnary;
 }
 
-bool CarriesValues(const google::protobuf::MethodDescriptor& method) {
-  const absl::string_view name = method.full_name();
-  return method.service()->full_name() == "rasputin.kv.v1.KvService" ||
-         name == "etcdserverpb.KV.Put" || name == "etcdserverpb.KV.DeleteRange" ||
-         name == "etcdserverpb.KV.Txn" || name == "rasputin.txn.v1.TxnService.Commit" ||
-         name == "rasputin.log.v1.LogService.Append" ||
-         name == "rasputin.log.v1.LogService.Produce" ||
-         name == "rasputin.object.v1.ObjectService.PutPiece" ||
-         name == "rasputin.timeseries.v1.TimeseriesService.Record";
+bool HasTrait(absl::string_view path, RpcRow::Trait trait) {
+  const std::optional<Rpc> rpc = FindRpc(path);
+  return rpc.has_value() && RowOf(*rpc).Has(trait);
 }
 
 }  // namespace
 
 std::vector<std::string> Catalog::endless() {
-  return {"/grpc.health.v1.Health/Watch",
-          "/rasputin.admin.v1.DirectoryService/FollowRanges",
-          "/rasputin.change.v1.ChangeService/Subscribe",
-          "/rasputin.change.v1.ChangeService/Watch",
-          "/rasputin.lock.v1.LockService/Acquire",
-          "/rasputin.log.v1.LogService/Read",
-          "/etcdserverpb.Watch/Watch",
-          "/etcdserverpb.Lease/LeaseKeepAlive",
-          "/v3lockpb.Lock/Lock",
-          "/v3electionpb.Election/Campaign",
-          "/v3electionpb.Election/Observe"};
+  std::vector<std::string> paths;
+  for (const char* path : kRpcPaths) {
+    if (HasTrait(path, RpcRow::kEndless)) paths.emplace_back(path);
+  }
+  return paths;
 }
 
 Catalog::Catalog() {
@@ -139,7 +129,7 @@ void Catalog::AddFile(const FileDescriptor* file) {
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       if (IsOfEtcd(*file)) of_etcd_.push_back(path);
       const CallShape shape = ShapeOf(*method);
-      if (shape == CallShape::kUnary && CarriesValues(*method)) {
+      if (shape == CallShape::kUnary && HasTrait(path, RpcRow::kCarriesValues)) {
         frequent_.push_back(path);
       } else {
         others_[path] = shape;

@@ -62,7 +62,7 @@ ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store, const Peer
 }  // namespace
 
 BootstrapService::BootstrapService(const NodeInfo& node, int first_replicas, LocalStore* store,
-                                   Scheduler* scheduler, Ports ports)
+                                   WorkScheduler* scheduler, Ports ports)
     : scheduler_(scheduler),
       ports_(std::move(ports)),
       cluster_init_(InitSelf(node, first_replicas), InitPorts(node, store, ports_.call_peer)) {}

@@ -19,7 +19,7 @@
 #include "server/node/bootstrap/cluster_init.h"
 #include "server/node/bootstrap/node_info.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -41,7 +41,7 @@ class BootstrapService {
   // `first_replicas` is the number of replicas of each range of a new cluster. The store and the
   // scheduler must outlive this object.
   BootstrapService(const NodeInfo& node, int first_replicas, LocalStore* store,
-                   Scheduler* scheduler, Ports ports);
+                   WorkScheduler* scheduler, Ports ports);
 
   // Starts an initialisation that ends with `finish_init`. Returns false if the scheduler is full.
   bool StartInit();
@@ -58,7 +58,7 @@ class BootstrapService {
   void OnJoin(const absl::Cord& body, const Done& done);
   void AnswerInBackground(const Done& done, std::function<CallResult()> work);
 
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   ClusterInit cluster_init_;
 };

@@ -31,7 +31,7 @@ struct PermittedInit {
   }
 
   std::string path;
-  Scheduler* scheduler;
+  WorkScheduler* scheduler;
   std::function<absl::Status()> init;
   std::string logged;
 };
@@ -45,7 +45,7 @@ absl::Status CheckInitPermit(const std::string& path) {
       "them their disks back, or see \"Lost volumes\" in the manual's page on Kubernetes"));
 }
 
-void UseInitPermit(const std::string& path, Scheduler* scheduler,
+void UseInitPermit(const std::string& path, WorkScheduler* scheduler,
                    std::function<absl::Status()> init) {
   if (path.empty()) return;
   scheduler->AddAfter({}, PermittedInit{path, scheduler, std::move(init), ""});

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -19,7 +19,7 @@ namespace rasputin::server {
 absl::Status CheckInitPermit(const std::string& path);
 
 // If the permit exists, repeats `init` on the scheduler until it succeeds, and deletes the permit.
-void UseInitPermit(const std::string& path, Scheduler* scheduler,
+void UseInitPermit(const std::string& path, WorkScheduler* scheduler,
                    std::function<absl::Status()> init);
 
 }  // namespace rasputin::server

@@ -44,7 +44,7 @@ ClusterJoin::Ports JoinPorts(LocalStore* store, ClusterInit* init, const PeerCal
 
 }  // namespace
 
-JoinLoop::JoinLoop(NodeInfo node, LocalStore* store, ClusterInit* init, Scheduler* scheduler,
+JoinLoop::JoinLoop(NodeInfo node, LocalStore* store, ClusterInit* init, WorkScheduler* scheduler,
                    Ports ports)
     : node_(std::move(node)),
       store_(store),

@@ -18,7 +18,7 @@
 #include "server/node/bootstrap/cluster_join.h"
 #include "server/node/bootstrap/node_info.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -34,7 +34,8 @@ class JoinLoop {
   };
 
   // The objects that are passed by pointer must outlive this one.
-  JoinLoop(NodeInfo node, LocalStore* store, ClusterInit* init, Scheduler* scheduler, Ports ports);
+  JoinLoop(NodeInfo node, LocalStore* store, ClusterInit* init, WorkScheduler* scheduler,
+           Ports ports);
 
   // Reports that the node has no store, before the first attempt. `soon` means that it expects to
   // get one without an operator.
@@ -52,7 +53,7 @@ class JoinLoop {
   const NodeInfo node_;
   LocalStore* const store_;
   ClusterInit* const init_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   ClusterJoin join_;
   std::string logged_text_;

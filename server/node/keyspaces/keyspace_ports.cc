@@ -19,7 +19,7 @@ constexpr int64_t kTicksBetweenCreations = 3;
 
 }  // namespace
 
-KeyspacePorts::KeyspacePorts(const Flags& flags, Scheduler* scheduler, Ports ports)
+KeyspacePorts::KeyspacePorts(const Flags& flags, WorkScheduler* scheduler, Ports ports)
     : first_port_(flags.etcd_port_first),
       last_port_(flags.etcd_port_last),
       own_name_(flags.etcd_keyspace),

@@ -20,7 +20,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/ports/keyspace_port.h"
 #include "server/front/ports/ports.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/os/flags/flags.h"
 
 namespace rasputin::server {
@@ -39,7 +39,7 @@ class KeyspacePorts {
   };
 
   // The scheduler must outlive the object.
-  KeyspacePorts(const Flags& flags, Scheduler* scheduler, Ports ports);
+  KeyspacePorts(const Flags& flags, WorkScheduler* scheduler, Ports ports);
 
   // Call it once, when the store is open.
   void Start();
@@ -67,7 +67,7 @@ class KeyspacePorts {
   const int first_port_;
   const int last_port_;
   const std::string own_name_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   std::atomic<bool> settled_;
   std::atomic<int64_t> ticks_{0};

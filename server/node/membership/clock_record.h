@@ -15,7 +15,7 @@
 
 #include "consensus/log/segment_file.h"
 #include "range/state/store_options.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/os/flags/flags.h"
 
 namespace rasputin::server {
@@ -24,7 +24,7 @@ class ClockRecord {
  public:
   // `store_time_us` returns the time of the open store in microseconds since 1970, or 0 if that is
   // not known now. The pointers must outlive the scheduler's tasks.
-  ClockRecord(const Flags* flags, Scheduler* scheduler, std::function<int64_t()> store_time_us)
+  ClockRecord(const Flags* flags, WorkScheduler* scheduler, std::function<int64_t()> store_time_us)
       : flags_(*flags), scheduler_(scheduler), store_time_us_(std::move(store_time_us)) {}
 
   // Returns `options` with what they say about time, for a store that opens when the wall clock
@@ -39,7 +39,7 @@ class ClockRecord {
   void Record(int64_t time_us);
 
   const Flags& flags_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const std::function<int64_t()> store_time_us_;
   consensus::log::SegmentDirectory* log_ = nullptr;
   int64_t recorded_us_ = 0;

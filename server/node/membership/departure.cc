@@ -32,7 +32,7 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
 
 }  // namespace
 
-Departure::Departure(NodeInfo node, LocalStore* store, Scheduler* scheduler, Ports ports)
+Departure::Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler, Ports ports)
     : node_(std::move(node)),
       store_(store),
       scheduler_(scheduler),
@@ -122,7 +122,7 @@ bool Departure::SetState(type::v1::StoreState state) {
   admin::v1::DrainStoreRequest request;
   request.set_store_id(own_store_);
   request.set_state(state);
-  const CallResult result = ports_.call(Method::kDrainStore, request, kDepartureCallTimeout);
+  const CallResult result = ports_.call(Rpc::kClusterDrainStore, request, kDepartureCallTimeout);
   if (result.code == absl::StatusCode::kOk) return true;
   if (result.message != last_refusal_) {
     LOG(WARNING) << "Store " << own_store_ << " cannot "

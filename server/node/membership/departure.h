@@ -27,7 +27,7 @@
 #include "server/node/bootstrap/node_info.h"
 #include "server/node/membership/departure_marks.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -40,8 +40,7 @@ class Departure {
   struct Ports {
     PeerCaller call_peer;
     // Has the local front end carry out an administrative call, and waits for the answer.
-    std::function<CallResult(Method, const google::protobuf::MessageLite&, consensus::Duration)>
-        call;
+    std::function<CallResult(Rpc, const google::protobuf::MessageLite&, consensus::Duration)> call;
     std::function<bool()> is_ready;
     std::function<bool()> is_retired;
     // An open store cannot be deleted, so the next process has to do that.
@@ -49,7 +48,7 @@ class Departure {
   };
 
   // The store and the scheduler must outlive this object.
-  Departure(NodeInfo node, LocalStore* store, Scheduler* scheduler, Ports ports);
+  Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler, Ports ports);
 
   // Does what LocalStore::Inspect does, but first deletes a returning store that is off the list.
   // Only for such a store does it call other nodes, for a few seconds at most.
@@ -69,7 +68,7 @@ class Departure {
 
   const NodeInfo node_;
   LocalStore* const store_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   const DepartureMarks marks_;
   uint64_t own_store_ = 0;

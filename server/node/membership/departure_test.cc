@@ -47,7 +47,7 @@ class DepartureTest : public ::testing::Test, protected TempStore {
     node.storage_dir = path;
     Departure::Ports ports;
     ports.call_peer = peers_.Caller();
-    ports.call = [this](Method, const google::protobuf::MessageLite& request, auto) {
+    ports.call = [this](Rpc, const google::protobuf::MessageLite& request, auto) {
       asked_.push_back(static_cast<const admin::v1::DrainStoreRequest&>(request).state());
       return answer_;
     };

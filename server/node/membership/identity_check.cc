@@ -29,7 +29,7 @@ constexpr int kRechecks = 20;
 
 }  // namespace
 
-IdentityCheck::IdentityCheck(NodeInfo node, Scheduler* scheduler, PeerCaller call_peer,
+IdentityCheck::IdentityCheck(NodeInfo node, WorkScheduler* scheduler, PeerCaller call_peer,
                              std::function<void(const absl::Status&)> end_process)
     : node_(std::move(node)),
       scheduler_(scheduler),

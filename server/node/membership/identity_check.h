@@ -20,7 +20,7 @@
 #include "server/net/peer/peer_caller.h"
 #include "server/net/peer/probe_all.h"
 #include "server/node/bootstrap/node_info.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -28,7 +28,7 @@ class IdentityCheck {
  public:
   // `end_process` is called on a background thread if WatchLateSeeds finds a conflict. The
   // scheduler must outlive this object.
-  IdentityCheck(NodeInfo node, Scheduler* scheduler, PeerCaller call_peer,
+  IdentityCheck(NodeInfo node, WorkScheduler* scheduler, PeerCaller call_peer,
                 std::function<void(const absl::Status&)> end_process);
 
   // Returns FAILED_PRECONDITION if the store must not be opened. `book` is its list of stores.
@@ -54,7 +54,7 @@ class IdentityCheck {
   void ScheduleRecheck(const storage::v1::StoreManifest& manifest, int rechecks_left);
 
   const NodeInfo node_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const PeerCaller call_peer_;
   const std::function<void(const absl::Status&)> end_process_;
   Probes first_probes_;

@@ -34,7 +34,7 @@ bool IsListed(const Stores& stores, uint64_t id) {
 
 }  // namespace
 
-MembershipWatch::MembershipWatch(NodeInfo node, const LocalStore* store, Scheduler* scheduler,
+MembershipWatch::MembershipWatch(NodeInfo node, const LocalStore* store, WorkScheduler* scheduler,
                                  Ports ports)
     : node_(std::move(node)), store_(store), scheduler_(scheduler), ports_(std::move(ports)) {}
 

@@ -23,7 +23,7 @@
 #include "server/net/peer/probe_all.h"
 #include "server/node/bootstrap/node_info.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -41,7 +41,7 @@ class MembershipWatch {
   };
 
   // The store and the scheduler must outlive this object.
-  MembershipWatch(NodeInfo node, const LocalStore* store, Scheduler* scheduler, Ports ports);
+  MembershipWatch(NodeInfo node, const LocalStore* store, WorkScheduler* scheduler, Ports ports);
 
   // Starts polling. Call it once, when the store is open.
   void Start();
@@ -61,7 +61,7 @@ class MembershipWatch {
 
   const NodeInfo node_;
   const LocalStore* const store_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   std::atomic<bool> retired_{false};
   // This is used only inside the event loop.

@@ -40,7 +40,7 @@ void AddSeedsThatAnswer(const std::vector<std::string>& seeds, const Probes& pro
 
 }  // namespace
 
-StoreList::StoreList(const LocalStore* store, Scheduler* scheduler, Ports ports)
+StoreList::StoreList(const LocalStore* store, WorkScheduler* scheduler, Ports ports)
     : store_(store), scheduler_(scheduler), ports_(std::move(ports)) {}
 
 storage::v1::StoreBook StoreList::Load(const std::vector<std::string>& seeds,

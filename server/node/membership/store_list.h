@@ -22,7 +22,7 @@
 #include "rasputin/type/v1/range.pb.h"
 #include "server/net/peer/probe_all.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -35,7 +35,7 @@ class StoreList {
   };
 
   // The store and the scheduler must outlive this object. The methods need the store's manifest.
-  StoreList(const LocalStore* store, Scheduler* scheduler, Ports ports);
+  StoreList(const LocalStore* store, WorkScheduler* scheduler, Ports ports);
 
   // Reads the saved list, corrects it by the answers of the seeds, and returns it. The caller makes
   // the first connections, to Addresses().
@@ -62,7 +62,7 @@ class StoreList {
   void Connect(consensus::StoreId store, const std::string& address);
 
   const LocalStore* const store_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   std::map<consensus::StoreId, Entry> entries_;
   std::string saved_book_;

@@ -103,7 +103,7 @@ TEST_F(StoreListTest, SavesAListOnceEvenIfTheSchedulerWasFullAtFirst) {
 }
 
 TEST_F(StoreListTest, ALateTaskDoesNotSaveAnOlderList) {
-  struct Tasks : Scheduler {
+  struct Tasks : WorkScheduler {
     bool Add(std::function<void()> work) override {
       queued.push_back(work);
       return true;

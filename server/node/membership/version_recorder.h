@@ -16,13 +16,13 @@
 #include "consensus/log/segment_file.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/ports/ports.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
 class VersionRecorder final : public VersionPort {
  public:
-  explicit VersionRecorder(Scheduler* scheduler) : scheduler_(scheduler) {}
+  explicit VersionRecorder(WorkScheduler* scheduler) : scheduler_(scheduler) {}
 
   // Call this once the store is open, and before Record. `log` must outlive the scheduler's tasks.
   void Open(const storage::v1::StoreManifest& manifest, consensus::log::SegmentDirectory* log);
@@ -39,7 +39,7 @@ class VersionRecorder final : public VersionPort {
   // The caller must hold the mutex.
   void BeginWantedHold();
 
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   consensus::log::SegmentDirectory* log_ = nullptr;
   mutable std::mutex mutex_;  // It is never held during a write.
   RecordedVersions recorded_;

@@ -52,7 +52,7 @@ PromiseWithdrawer::Ports WithdrawerPorts(OperatorService::Ports given, uint64_t 
 }  // namespace
 
 OperatorService::OperatorService(const std::string& storage_dir, uint64_t lease_duration_ms,
-                                 Scheduler* scheduler, Ports ports)
+                                 WorkScheduler* scheduler, Ports ports)
     : scheduler_(scheduler),
       audit_(storage_dir),
       withdrawer_(storage_dir, WithdrawerPorts(std::move(ports), lease_duration_ms)) {}

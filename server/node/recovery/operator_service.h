@@ -22,7 +22,7 @@
 #include "server/net/peer/peer_listener.h"
 #include "server/node/recovery/audit_file.h"
 #include "server/node/recovery/promise_withdrawer.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -38,8 +38,8 @@ class OperatorService {
   };
 
   // The scheduler must outlive this object.
-  OperatorService(const std::string& storage_dir, uint64_t lease_duration_ms, Scheduler* scheduler,
-                  Ports ports);
+  OperatorService(const std::string& storage_dir, uint64_t lease_duration_ms,
+                  WorkScheduler* scheduler, Ports ports);
 
   // Starts the call of ClusterService that `path` names. `done` is called on a background thread.
   // Returns false, without calling `done`, if the scheduler is full.
@@ -52,7 +52,7 @@ class OperatorService {
  private:
   void AnswerInBackground(const Done& done, std::function<CallResult()> work);
 
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const AuditFile audit_;
   const PromiseWithdrawer withdrawer_;
 };

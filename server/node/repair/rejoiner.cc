@@ -21,7 +21,7 @@ constexpr std::chrono::milliseconds kRejoinPeriod = std::chrono::seconds(1);
 
 }  // namespace
 
-Rejoiner::Rejoiner(NodeInfo node, bool enabled, LocalStore* store, Scheduler* scheduler,
+Rejoiner::Rejoiner(NodeInfo node, bool enabled, LocalStore* store, WorkScheduler* scheduler,
                    Ports ports)
     : node_(std::move(node)),
       enabled_(enabled),

@@ -28,7 +28,7 @@
 #include "server/node/bootstrap/cluster_join.h"
 #include "server/node/bootstrap/node_info.h"
 #include "server/node/storage/local_store.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
@@ -45,7 +45,7 @@ class Rejoiner {
 
   // Unless it is `enabled`, the object only marks and reports the damage. The store and the
   // scheduler must outlive it.
-  Rejoiner(NodeInfo node, bool enabled, LocalStore* store, Scheduler* scheduler, Ports ports);
+  Rejoiner(NodeInfo node, bool enabled, LocalStore* store, WorkScheduler* scheduler, Ports ports);
 
   void AddMetrics(MetricsRegistry* registry) const;
   // Marks the store and begins to ask for a new id. `damage` describes the damage, and is empty if
@@ -72,7 +72,7 @@ class Rejoiner {
   const NodeInfo node_;
   const bool enabled_;
   LocalStore* const store_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
 
   std::string damage_;

@@ -29,7 +29,7 @@ std::string ListedAddressOf(const Stores& stores, uint64_t id) {
 
 }  // namespace
 
-ReplacementLoop::ReplacementLoop(const Quarantine* quarantine, Scheduler* scheduler, Call call)
+ReplacementLoop::ReplacementLoop(const Quarantine* quarantine, WorkScheduler* scheduler, Call call)
     : quarantine_(quarantine), scheduler_(scheduler), call_(std::move(call)) {}
 
 void ReplacementLoop::AddMetrics(MetricsRegistry* registry) const {
@@ -84,7 +84,7 @@ void ReplacementLoop::Start(uint64_t own_store) {
                   "event=replacement-unknown";
   }
   replacer_ = std::make_unique<StoreReplacer>(
-      own_store, work.stores, [this](Method method, const google::protobuf::MessageLite& request) {
+      own_store, work.stores, [this](Rpc method, const google::protobuf::MessageLite& request) {
         return call_(method, request, kCallTimeout);
       });
   scheduler_->AddAfter(std::chrono::milliseconds(0), [this] { Step(); });

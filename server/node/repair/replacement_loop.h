@@ -21,7 +21,7 @@
 #include "server/front/ports/ports.h"
 #include "server/node/repair/store_replacer.h"
 #include "server/node/storage/quarantine.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
@@ -29,11 +29,11 @@ namespace rasputin::server {
 class ReplacementLoop {
  public:
   // Has the local front end carry out an administrative call, and waits for the answer.
-  using Call = std::function<CallResult(Method, const google::protobuf::MessageLite& request,
+  using Call = std::function<CallResult(Rpc, const google::protobuf::MessageLite& request,
                                         consensus::Duration timeout)>;
 
   // The quarantine and the scheduler must outlive this object.
-  ReplacementLoop(const Quarantine* quarantine, Scheduler* scheduler, Call call);
+  ReplacementLoop(const Quarantine* quarantine, WorkScheduler* scheduler, Call call);
 
   void AddMetrics(MetricsRegistry* registry) const;
   // Reminds the operator of the quarantined folders, which the node never deletes.
@@ -52,7 +52,7 @@ class ReplacementLoop {
   void Step();
 
   const Quarantine* const quarantine_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Call call_;
   std::unique_ptr<StoreReplacer> replacer_;
   bool has_file_ = false;

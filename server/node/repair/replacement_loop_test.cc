@@ -29,8 +29,8 @@ class ReplacementLoopTest : public ::testing::Test {
   const Quarantine quarantine_{MakeTempDir()};
   ManualScheduler scheduler_;
   CallResult answer_;
-  std::vector<Method> calls_;
-  ReplacementLoop loop_{&quarantine_, &scheduler_, [this](Method method, const auto&, auto) {
+  std::vector<Rpc> calls_;
+  ReplacementLoop loop_{&quarantine_, &scheduler_, [this](Rpc method, const auto&, auto) {
                           calls_.push_back(method);
                           return answer_;
                         }};
@@ -51,7 +51,7 @@ TEST_F(ReplacementLoopTest, RetriesEverySecondAndRemovesTheFileLast) {
   EXPECT_TRUE(HasFile());
   answer_.code = absl::StatusCode::kOk;
   scheduler_.Advance(1000);
-  EXPECT_EQ(calls_.back(), Method::kDecommissionStore);
+  EXPECT_EQ(calls_.back(), Rpc::kClusterDecommissionStore);
   EXPECT_FALSE(HasFile());
   EXPECT_TRUE(scheduler_.idle());
 }
@@ -79,7 +79,7 @@ TEST_F(ReplacementLoopTest, IsNotReadyUntilTheStoreThatWasAtItsAddressIsReplaced
   EXPECT_NE(loop_.NotReadyText(), "");
   answer_.code = absl::StatusCode::kOk;
   scheduler_.Advance(1000);
-  EXPECT_EQ(std::count(calls_.begin(), calls_.end(), Method::kDecommissionStore), 1);
+  EXPECT_EQ(std::count(calls_.begin(), calls_.end(), Rpc::kClusterDecommissionStore), 1);
   EXPECT_EQ(loop_.NotReadyText(), "");
 }
 

@@ -16,7 +16,7 @@ constexpr std::chrono::milliseconds kTablePauseMin(100);
 
 }  // namespace
 
-Scrubber::Scrubber(uint64_t bytes_per_second, Scheduler* scheduler, Ports ports)
+Scrubber::Scrubber(uint64_t bytes_per_second, WorkScheduler* scheduler, Ports ports)
     : bytes_per_second_(bytes_per_second), scheduler_(scheduler), ports_(std::move(ports)) {}
 
 void Scrubber::AddMetrics(MetricsRegistry* registry) const {

@@ -14,7 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
@@ -32,7 +32,7 @@ class Scrubber {
   };
 
   // A rate of 0 turns scrubbing off. The scheduler must outlive this object.
-  Scrubber(uint64_t bytes_per_second, Scheduler* scheduler, Ports ports);
+  Scrubber(uint64_t bytes_per_second, WorkScheduler* scheduler, Ports ports);
 
   void AddMetrics(MetricsRegistry* registry) const;
   // Starts the first pass. Call it once, when the engine is open.
@@ -44,7 +44,7 @@ class Scrubber {
   void Step();
 
   const uint64_t bytes_per_second_;
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   std::atomic<uint64_t> scrubbed_bytes_{0};
 

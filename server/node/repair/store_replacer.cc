@@ -33,7 +33,7 @@ bool StoreReplacer::FindRanges(Step* step) {
   already_local_.clear();
   admin::v1::ListRangesRequest request;
   do {
-    const CallResult result = call_(Method::kListRanges, request);
+    const CallResult result = call_(Rpc::kDirectoryListRanges, request);
     admin::v1::ListRangesResponse page;
     if (result.code != absl::StatusCode::kOk || !page.ParseFromString(std::string(result.body))) {
       *step = {Progress::kRetry, absl::StrCat("the ranges cannot be listed: ", result.message)};
@@ -58,7 +58,7 @@ StoreReplacer::Step StoreReplacer::ReplaceNext() {
   request.set_range_id(range);
   request.set_add_store_id(own_store_);
   request.set_remove_store_id(stores_.front());
-  const CallResult result = call_(Method::kChangeReplicas, request);
+  const CallResult result = call_(Rpc::kClusterChangeReplicas, request);
   if (result.code == absl::StatusCode::kOk) {
     ++ranges_replaced_;
     return {Progress::kMore, absl::StrCat("range ", range, ": store ", own_store_,
@@ -78,7 +78,7 @@ StoreReplacer::Step StoreReplacer::LeaveToPlacement() {
   admin::v1::DrainStoreRequest request;
   request.set_store_id(old);
   request.set_state(type::v1::STORE_STATE_DECOMMISSIONING);
-  const CallResult result = call_(Method::kDrainStore, request);
+  const CallResult result = call_(Rpc::kClusterDrainStore, request);
   admin::v1::DrainStoreResponse response;
   const bool accepted =
       result.code == absl::StatusCode::kOk && response.ParseFromString(std::string(result.body));
@@ -95,7 +95,7 @@ StoreReplacer::Step StoreReplacer::Forget() {
   const uint64_t old = stores_.front();
   admin::v1::DecommissionStoreRequest request;
   request.set_store_id(old);
-  const CallResult result = call_(Method::kDecommissionStore, request);
+  const CallResult result = call_(Rpc::kClusterDecommissionStore, request);
   if (result.code != absl::StatusCode::kOk && result.code != absl::StatusCode::kNotFound) {
     return {Progress::kRetry, absl::StrCat("store ", old, ": ", result.message)};
   }

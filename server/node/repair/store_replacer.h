@@ -25,8 +25,7 @@ namespace rasputin::server {
 class StoreReplacer {
  public:
   // Carries out a call of an operator and waits for its answer.
-  using Call =
-      std::function<CallResult(Method method, const google::protobuf::MessageLite& request)>;
+  using Call = std::function<CallResult(Rpc method, const google::protobuf::MessageLite& request)>;
 
   enum class Progress : uint8_t {
     kDone = 1,   // No store is left.

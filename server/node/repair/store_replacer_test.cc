@@ -36,10 +36,10 @@ struct FakeCluster {
     return result;
   }
 
-  CallResult Call(Method method, const google::protobuf::MessageLite& request) {
+  CallResult Call(Rpc method, const google::protobuf::MessageLite& request) {
     if (!reachable) return Refusal(absl::StatusCode::kUnavailable);
     CallResult result;
-    if (method == Method::kListRanges) {
+    if (method == Rpc::kDirectoryListRanges) {
       // Each page has one range.
       const auto from = As<admin::v1::ListRangesRequest>(request).from_key();
       auto at = ranges.lower_bound(from.empty() ? 0 : std::stoull(from));
@@ -51,16 +51,16 @@ struct FakeCluster {
         if (++at != ranges.end()) page.set_resume_key(std::to_string(at->first));
       }
       result.body = absl::Cord(page.SerializeAsString());
-    } else if (method == Method::kChangeReplicas) {
+    } else if (method == Rpc::kClusterChangeReplicas) {
       const auto change = As<admin::v1::ChangeReplicasRequest>(request);
       if (stuck.count(change.range_id()) > 0) return Refusal(absl::StatusCode::kDeadlineExceeded);
       std::set<uint64_t>& on = ranges[change.range_id()];
       EXPECT_EQ(on.count(change.add_store_id()), 0u) << "range " << change.range_id();
       on.erase(change.remove_store_id());
       on.insert(change.add_store_id());
-    } else if (method == Method::kDrainStore) {
+    } else if (method == Rpc::kClusterDrainStore) {
       decommissioned.insert(As<admin::v1::DrainStoreRequest>(request).store_id());
-    } else if (method == Method::kDecommissionStore) {
+    } else if (method == Rpc::kClusterDecommissionStore) {
       const uint64_t store = As<admin::v1::DecommissionStoreRequest>(request).store_id();
       for (const auto& [range, on] : ranges) {
         if (on.count(store) > 0) return Refusal(absl::StatusCode::kFailedPrecondition);
@@ -71,7 +71,7 @@ struct FakeCluster {
   }
   StoreReplacer Replacer(uint64_t own, std::vector<uint64_t> old) {
     return StoreReplacer(own, std::move(old),
-                         [this](Method method, const google::protobuf::MessageLite& request) {
+                         [this](Rpc method, const google::protobuf::MessageLite& request) {
                            return Call(method, request);
                          });
   }

@@ -18,11 +18,11 @@
 #include <thread>
 #include <vector>
 
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
-class SlowWork final : public Scheduler {
+class SlowWork final : public WorkScheduler {
  public:
   static constexpr size_t kQueuedMax = 64;
 

@@ -340,7 +340,8 @@ std::vector<Flag> SizeFlags() {
              "Large writes of logs and objects are refused when less disk space than this is free. "
              "The default is capped at a tenth of the disk."),
       Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
-             "Most space held back so that data can be deleted on a full disk."),
+             "The node holds back at most this much space, so that data can be deleted on a full "
+             "disk."),
       Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
              "A range stops answering asynchronous writes early while one of them has waited this "
              "long for a quorum."),
@@ -411,7 +412,8 @@ std::vector<Flag> SplitFlags() {
              "threshold off."),
       Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,
              "A range splits when it uses more processor time than this, in thousandths of a core. "
-             "With 0, it splits when its store is near its limit and another store has room."),
+             "With 0, it splits when its node's processors are nearly busy and another node has "
+             "room."),
       Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 0, kMost,
              "A range splits when more bytes a second than this are read from it. 0 turns the "
              "threshold off."),

@@ -43,8 +43,8 @@ void MetricsPage::AddStoreMetrics() {
   registry_->AddGauge("rasputin_log_live_bytes", "Bytes of the shared log that are still needed.",
                       [log] { return static_cast<double>(log->stats().bytes_live); });
   registry_->AddGauge(
-      "rasputin_disk_full", "1 while the disk is full. Ranges that this store leads refuse writes.",
-      [this, log] {
+      "rasputin_disk_full",
+      "1 while the disk is full. The store then refuses writes that add data.", [this, log] {
         const kv::Engine& engine = *runtime_->engine();
         const bool spent = engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
         return log->OutOfSpace() || engine.OutOfSpace() || spent ? 1.0 : 0.0;
@@ -61,7 +61,7 @@ void MetricsPage::AddStoreMetrics() {
   registry_->AddGauge("rasputin_ranges_led", "Ranges that this store leads with a valid lease.",
                       [this] { return static_cast<double>(ranges_led_.load()); });
   registry_->AddCounterSource("rasputin_directory_reads_total",
-                              "Reads of the meta range by this node's front end.",
+                              "Reads of the meta range that this node has made.",
                               [this] { return static_cast<double>(directory_reads_.load()); });
   registry_->AddGauge(
       "rasputin_history_bytes", "Estimated size of the replaced and deleted values in this store.",
@@ -119,7 +119,7 @@ void MetricsPage::AddReplicaCounters() {
                               [this] { return static_cast<double>(lock_waits_.load()); });
   registry_->AddCounterSource(
       "rasputin_closes_on_demand_total",
-      "Log entries proposed to rule out further writes at a version that a read needs.",
+      "Log entries that a read asked for, so that no later write gets the version that it reads.",
       [this] { return static_cast<double>(closes_on_demand_.load()); });
   registry_->AddCounterSource("rasputin_follower_reads_total",
                               "Gets and pages of scans that this store answered as a follower.",

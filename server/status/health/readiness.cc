@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kIsolationPollPeriod(500);
 
 }  // namespace
 
-Readiness::Readiness(Scheduler* scheduler, Ports ports)
+Readiness::Readiness(WorkScheduler* scheduler, Ports ports)
     : scheduler_(scheduler), ports_(std::move(ports)) {}
 
 void Readiness::WatchCatchUp(consensus::StoreId self) {

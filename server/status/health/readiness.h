@@ -17,7 +17,7 @@
 #include "client/console/http/http_server.h"
 #include "consensus/core/types.h"
 #include "server/loop/turn/arrival.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 #include "server/status/health/isolation.h"
 
 namespace rasputin::server {
@@ -37,7 +37,7 @@ class Readiness {
   };
 
   // The scheduler must outlive this object.
-  Readiness(Scheduler* scheduler, Ports ports);
+  Readiness(WorkScheduler* scheduler, Ports ports);
 
   // Begins to poll whether the store has caught up, and from then on whether it is cut off. Call it
   // once, before `store_is_open` turns true, which makes the result visible to other threads.
@@ -57,7 +57,7 @@ class Readiness {
   void PollIsolation();
   std::string NoStoreText() const;
 
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Ports ports_;
   std::unique_ptr<Arrival> arrival_;
   Isolation isolation_{ports_.isolation};

@@ -14,7 +14,7 @@
 
 #include "consensus/core/types.h"
 #include "server/front/ports/ports.h"
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
@@ -27,7 +27,7 @@ class SharedAnswer {
   static constexpr Duration kKeptFor = std::chrono::seconds(1);
 
   // The scheduler must outlive this object. `compute` runs on it, and may block.
-  SharedAnswer(Scheduler* scheduler, Clock now, std::function<CallResult()> compute)
+  SharedAnswer(WorkScheduler* scheduler, Clock now, std::function<CallResult()> compute)
       : scheduler_(scheduler), now_(std::move(now)), compute_(std::move(compute)) {}
 
   // Calls `done` once, on the scheduler. Returns false instead if too many wait already.
@@ -39,7 +39,7 @@ class SharedAnswer {
   void BeginIfIdle();
   void Answer();
 
-  Scheduler* const scheduler_;
+  WorkScheduler* const scheduler_;
   const Clock now_;
   const std::function<CallResult()> compute_;
   std::mutex mutex_;  // Guards the next two.

@@ -37,9 +37,10 @@ class AsyncMetrics {
     registry->AddCounterSource("rasputin_async_lost_total",
                                "Early writes that were lost, over the whole life of this store.",
                                read(&lost_));
-    registry->AddCounterSource("rasputin_async_unknown_total",
-                               "Early writes that were in doubt when this store left their range.",
-                               read(&unknown_));
+    registry->AddCounterSource(
+        "rasputin_async_unknown_total",
+        "Early writes that were in doubt when this store lost its replica of their range.",
+        read(&unknown_));
   }
 
   void Update(consensus::Instant now, const range::EarlyCounters& counters) {

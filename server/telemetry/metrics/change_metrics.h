@@ -30,8 +30,8 @@ class ChangeMetrics {
       registry->AddCounterSource(name, help, read(value));
     };
     gauge("rasputin_subscriptions", "Open subscriptions at this node.", &front_.open);
-    gauge("rasputin_subscription_feeds", "Groups of subscribers that share their reads.",
-          &front_.feeds);
+    gauge("rasputin_subscription_feeds",
+          "Groups of subscribers for which the node reads the changes only once.", &front_.feeds);
     gauge("rasputin_subscription_bytes", "Memory of this node's subscriptions and watches.",
           &front_.bytes);
     gauge("rasputin_watches", "Open watches at this node.", &front_.watches);

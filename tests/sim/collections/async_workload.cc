@@ -147,14 +147,14 @@ void AsyncSets::Send(const kv::v1::BatchRequest& sets, int node, const Then& don
     }
     done();
   };
-  if (count > 1) return stage_->Call(Method::kBatch, sets, replied, 0, node);
+  if (count > 1) return stage_->Call(Rpc::kKvBatch, sets, replied, 0, node);
   kv::v1::SetRequest set;
   set.set_collection(kName);
   set.set_key(sets.operations(0).set().key());
   set.set_value(sets.operations(0).set().value());
   set.set_durability(sets.durability());
   if (ids_) *set.mutable_request_id() = sets.request_id();
-  stage_->Call(Method::kSet, set, replied, 0, node);
+  stage_->Call(Rpc::kKvSet, set, replied, 0, node);
 }
 
 void AsyncSets::OnAnswer(const kv::v1::SetOperation& set, const kv::v1::SetResponse& response,
@@ -173,7 +173,7 @@ void AsyncSets::OnAnswer(const kv::v1::SetOperation& set, const kv::v1::SetRespo
   get.set_key(set.key());
   get.set_at_least_version(response.version());
   if (random_.Chance(0.3)) get.set_staleness_max_ms(10'000);
-  stage_->Call(Method::kGet, get, [this, write](const Reply& reply) {
+  stage_->Call(Rpc::kKvGet, get, [this, write](const Reply& reply) {
     if (reply.ok()) reads_.push_back({write, Parse<kv::v1::GetResponse>(reply.body)});
   });
 }
@@ -187,7 +187,7 @@ void AsyncSets::Commit(const Then& done) {
     operation->mutable_set()->set_key(key);
     operation->mutable_set()->set_value(kOfTransaction);
   }
-  stage_->Call(Method::kCommit, commit, [done](const Reply&) { done(); });
+  stage_->Call(Rpc::kTxnCommit, commit, [done](const Reply&) { done(); });
 }
 
 void AsyncSets::CutOffLeader(const Then& done) {

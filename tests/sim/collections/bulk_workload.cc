@@ -75,7 +75,7 @@ class LargeValues final : public Workload {
   // Returns the last write that is known to have happened by the version.
   Write KnownAt(const std::string& key, uint64_t at = ~uint64_t{0});
   template <typename Request>
-  void Send(Method method, Request request, Write* write,
+  void Send(Rpc method, Request request, Write* write,
             const std::function<void(const absl::Cord&)>& answered, const Then& done);
   void Set(const std::string& key, const Then& done);
   void Cas(const std::string& key, const Then& done);
@@ -121,7 +121,7 @@ void LargeValues::Act(Then done) {
 }
 
 template <typename Request>
-void LargeValues::Send(Method method, Request request, Write* write,
+void LargeValues::Send(Rpc method, Request request, Write* write,
                        const std::function<void(const absl::Cord&)>& answered, const Then& done) {
   request.set_collection(kCollection);
   *request.mutable_request_id() = stage_->NewRequestId();
@@ -140,7 +140,7 @@ void LargeValues::Set(const std::string& key, const Then& done) {
   const auto answered = [=](const absl::Cord& bytes) {
     write->version = Parse<kv::v1::SetResponse>(bytes).version();
   };
-  Send(Method::kSet, request, write, answered, done);
+  Send(Rpc::kKvSet, request, write, answered, done);
 }
 
 void LargeValues::Cas(const std::string& key, const Then& done) {
@@ -161,7 +161,7 @@ void LargeValues::Cas(const std::string& key, const Then& done) {
       sights_.push_back({key, response.value(), response.version()});
     }
   };
-  Send(Method::kCas, request, write, answered, done);
+  Send(Rpc::kKvCas, request, write, answered, done);
 }
 
 void LargeValues::Delete(const std::string& key, const Then& done) {
@@ -174,7 +174,7 @@ void LargeValues::Delete(const std::string& key, const Then& done) {
     write->version = response.version();
     sights_.push_back({key, response.previous_value(), write->version - 1});
   };
-  Send(Method::kDelete, request, write, answered, done);
+  Send(Rpc::kKvDelete, request, write, answered, done);
 }
 
 void LargeValues::Get(const std::string& key, const Then& done) {
@@ -182,7 +182,7 @@ void LargeValues::Get(const std::string& key, const Then& done) {
   request.set_collection(kCollection);
   request.set_key(key);
   const uint64_t known = KnownAt(key).version;
-  stage_->Call(Method::kGet, request, [=, this](const Reply& reply) {
+  stage_->Call(Rpc::kKvGet, request, [=, this](const Reply& reply) {
     if (reply.ok()) {
       const auto response = Parse<kv::v1::GetResponse>(reply.body);
       sights_.push_back(
@@ -196,7 +196,7 @@ void LargeValues::Scan(uint64_t at, const Then& done) {
   kv::v1::ScanRequest request;
   request.set_collection(kCollection);
   request.set_at(at);
-  stage_->Call(Method::kScan, request, [=, this](const Reply& reply) {
+  stage_->Call(Rpc::kKvScan, request, [=, this](const Reply& reply) {
     NoteScan(reply, at);
     done();
   });
@@ -219,7 +219,7 @@ void LargeValues::NoteScan(const Reply& reply, uint64_t at) {
 void LargeValues::Finish() {
   kv::v1::ScanRequest request;
   request.set_collection(kCollection);
-  NoteScan(stage_->Demand(Method::kScan, request), ~uint64_t{0});
+  NoteScan(stage_->Demand(Rpc::kKvScan, request), ~uint64_t{0});
   for (int number = 0; number < stage_->cluster.stores(); ++number) {
     const Node& node = stage_->cluster.node(number);
     stage_->Await([&]() -> std::string {

@@ -41,7 +41,7 @@ void LeaseClients::Grant(const Then& done) {
   pb::LeaseGrantRequest request;
   request.set_id(++last_id_);
   request.set_ttl(2);
-  stage_->Call(Method::kEtcdLeaseGrant, request,
+  stage_->Call(Rpc::kEtcdLeaseGrant, request,
                [this, done, request, asked = stage_->now()](const Reply& reply) {
                  if (reply.ok()) Promise(request.id(), asked, request.ttl());
                  if (reply.code == absl::StatusCode::kFailedPrecondition)
@@ -60,7 +60,7 @@ void LeaseClients::Renew(int64_t id, const Then& done) {
     return false;
   };
   const auto stream =
-      stage_->Stream(Method::kEtcdLeaseKeepAlive, request, page, [done](const Reply&) { done(); });
+      stage_->Stream(Rpc::kEtcdLeaseKeepAlive, request, page, [done](const Reply&) { done(); });
   stream->input.ended = stage_->random.Chance(0.5);
 }
 
@@ -68,7 +68,7 @@ void LeaseClients::Inspect(int64_t id, const Then& done) {
   pb::LeaseTimeToLiveRequest request;
   request.set_id(id);
   const bool gone = journal_->leases.at(id).reported_gone != kNever;
-  stage_->Call(Method::kEtcdLeaseTimeToLive, request, [this, done, id, gone](const Reply& reply) {
+  stage_->Call(Rpc::kEtcdLeaseTimeToLive, request, [this, done, id, gone](const Reply& reply) {
     if (!reply.ok()) return done();
     const bool lives = Parse<pb::LeaseTimeToLiveResponse>(reply.body).ttl() >= 0;
     if (!lives) ReportGone(id);
@@ -82,7 +82,7 @@ void LeaseClients::Revoke(int64_t id, const Then& done) {
   request.set_id(id);
   RealTime& revoked = journal_->leases.at(id).revoked_from;
   revoked = std::min(revoked, stage_->now());
-  stage_->Call(Method::kEtcdLeaseRevoke, request, [this, done, id](const Reply& reply) {
+  stage_->Call(Rpc::kEtcdLeaseRevoke, request, [this, done, id](const Reply& reply) {
     if (reply.ok() || reply.message == kNoLease) ReportGone(id);
     done();
   });
@@ -90,7 +90,7 @@ void LeaseClients::Revoke(int64_t id, const Then& done) {
 
 void LeaseClients::AwaitExpiry() {
   stage_->Insist("the expiry of all leases", [this](const Stage::Tried& tried) {
-    stage_->Call(Method::kEtcdLeaseLeases, pb::LeaseLeasesRequest(),
+    stage_->Call(Rpc::kEtcdLeaseLeases, pb::LeaseLeasesRequest(),
                  [this, tried](const Reply& reply) {
                    const bool none =
                        reply.ok() && Parse<pb::LeaseLeasesResponse>(reply.body).leases().empty();

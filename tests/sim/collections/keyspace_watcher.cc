@@ -34,7 +34,7 @@ void Watcher::Open() {
     if (reply.ok() || reply.code == absl::StatusCode::kInvalidArgument)
       stage_->Violate("Watches", "a node has ended a stream of watches: " + reply.message);
   };
-  stream_ = stage_->Stream(Method::kEtcdWatch, request, page, ended, 60 * kSecond);
+  stream_ = stage_->Stream(Rpc::kEtcdWatch, request, page, ended, 60 * kSecond);
   stream_->input.ended = false;
   process_ = {stream_->node->number(), stream_->node->counters().starts};
   record->node = process_.first;

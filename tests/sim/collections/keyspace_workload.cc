@@ -57,15 +57,15 @@ Changes KeysOf(const google::protobuf::RepeatedPtrField<own::Key>& keys) {
 }
 
 // Returns the request of the method, which `txn` may hold as its only operation.
-const Stage::Message& RequestOf(Method method, const pb::TxnRequest& txn) {
-  if (method == Method::kEtcdTxn) return txn;
-  if (method == Method::kEtcdPut) return txn.success(0).request_put();
-  if (method == Method::kEtcdDeleteRange) return txn.success(0).request_delete_range();
+const Stage::Message& RequestOf(Rpc method, const pb::TxnRequest& txn) {
+  if (method == Rpc::kEtcdTxn) return txn;
+  if (method == Rpc::kEtcdPut) return txn.success(0).request_put();
+  if (method == Rpc::kEtcdDeleteRange) return txn.success(0).request_delete_range();
   return txn.success(0).request_range();
 }
 
-pb::TxnResponse ResponseOf(Method method, const absl::Cord& body) {
-  if (method == Method::kEtcdTxn) return Parse<pb::TxnResponse>(body);
+pb::TxnResponse ResponseOf(Rpc method, const absl::Cord& body) {
+  if (method == Rpc::kEtcdTxn) return Parse<pb::TxnResponse>(body);
   pb::TxnResponse txn;
   txn.set_succeeded(true);
   const auto take = [&](auto* response) {
@@ -73,9 +73,9 @@ pb::TxnResponse ResponseOf(Method method, const absl::Cord& body) {
     *txn.mutable_header() = response->header();
   };
   pb::ResponseOp* const op = txn.add_responses();
-  if (method == Method::kEtcdPut) {
+  if (method == Rpc::kEtcdPut) {
     take(op->mutable_response_put());
-  } else if (method == Method::kEtcdDeleteRange) {
+  } else if (method == Rpc::kEtcdDeleteRange) {
     take(op->mutable_response_delete_range());
   } else {
     take(op->mutable_response_range());
@@ -118,8 +118,8 @@ class KeyspaceClients final : public Workload {
   Process ProcessOf(int node) { return {node, stage_->cluster.node(node).counters().starts}; }
   int SomeNode();
   KeyCall* Begin(const pb::TxnRequest& request, const Process& process);
-  void End(KeyCall* call, Method method, const Process& process, const Reply& reply);
-  void Call(Method method, const pb::TxnRequest& request, int node, Ended ended);
+  void End(KeyCall* call, Rpc method, const Process& process, const Reply& reply);
+  void Call(Rpc method, const pb::TxnRequest& request, int node, Ended ended);
   void Write(const Then& done);
   void ListPage(const pb::RangeRequest& range, int node, const Then& done);
   void StreamRange(const Then& done);
@@ -162,8 +162,7 @@ void KeyspaceClients::Prepare() {
   };
   add("writes", 8, 16, [this](const Then& done) { Write(done); });
   add("ranges", 0, 8, [this](const Then& done) {
-    Call(Method::kEtcdRange, AsTxn(requests_.Range()), SomeNode(),
-         [done](const KeyCall&) { done(); });
+    Call(Rpc::kEtcdRange, AsTxn(requests_.Range()), SomeNode(), [done](const KeyCall&) { done(); });
   });
   add("lists", 0, 3, [this](const Then& done) {
     pb::RangeRequest range = AllKeys();
@@ -200,8 +199,7 @@ KeyCall* KeyspaceClients::Begin(const pb::TxnRequest& request, const Process& pr
   return call;
 }
 
-void KeyspaceClients::End(KeyCall* call, Method method, const Process& process,
-                          const Reply& reply) {
+void KeyspaceClients::End(KeyCall* call, Rpc method, const Process& process, const Reply& reply) {
   call->ended = stage_->now();
   // After a restart, it is unknown which process has answered.
   if (ProcessOf(process.first) != process) call->began.shown = 0;
@@ -217,7 +215,7 @@ void KeyspaceClients::End(KeyCall* call, Method method, const Process& process,
     stage_->Violate("Errors", api::MessageText(call->request) + " got " + reply.message);
 }
 
-void KeyspaceClients::Call(Method method, const pb::TxnRequest& request, int node, Ended ended) {
+void KeyspaceClients::Call(Rpc method, const pb::TxnRequest& request, int node, Ended ended) {
   const Process process = ProcessOf(node);
   KeyCall* const call = Begin(request, process);
   const auto replied = [this, call, method, process, ended = std::move(ended)](const Reply& reply) {
@@ -232,12 +230,12 @@ void KeyspaceClients::Call(Method method, const pb::TxnRequest& request, int nod
 void KeyspaceClients::Write(const Then& done) {
   const uint64_t choice = random_.Below(10);
   pb::TxnRequest txn;
-  Method method = Method::kEtcdTxn;
+  Rpc method = Rpc::kEtcdTxn;
   if (choice < 4) {
-    method = Method::kEtcdPut;
+    method = Rpc::kEtcdPut;
     *txn.add_success()->mutable_request_put() = requests_.Put();
   } else if (choice == 4) {
-    method = Method::kEtcdDeleteRange;
+    method = Rpc::kEtcdDeleteRange;
     *txn.add_success()->mutable_request_delete_range() = requests_.Delete();
   } else {
     txn = requests_.Txn();
@@ -247,7 +245,7 @@ void KeyspaceClients::Write(const Then& done) {
 
 // Lists as Kubernetes does: the later pages name the revision of the first.
 void KeyspaceClients::ListPage(const pb::RangeRequest& range, int node, const Then& done) {
-  Call(Method::kEtcdRange, AsTxn(range), node, [this, range, node, done](const KeyCall& call) {
+  Call(Rpc::kEtcdRange, AsTxn(range), node, [this, range, node, done](const KeyCall& call) {
     if (call.error == kCompacted) stage_->Hit(kListCompacted);
     if (!call.error.empty()) return done();
     const pb::RangeResponse& page = call.response.responses(0).response_range();
@@ -276,11 +274,11 @@ void KeyspaceClients::StreamRange(const Then& done) {
   };
   const auto ended = [this, gathered, done](Reply reply) {
     reply.body = gathered->response.SerializeAsString();
-    End(gathered->call, Method::kEtcdRangeStream, gathered->process, reply);
+    End(gathered->call, Rpc::kEtcdRangeStream, gathered->process, reply);
     done();
   };
   const pb::RangeRequest range = requests_.Range(/*in_key_order=*/true);
-  const auto stream = stage_->Stream(Method::kEtcdRangeStream, range, page, ended);
+  const auto stream = stage_->Stream(Rpc::kEtcdRangeStream, range, page, ended);
   gathered->process = ProcessOf(stream->node->number());
   gathered->call = Begin(AsTxn(range), gathered->process);
 }
@@ -291,7 +289,7 @@ void KeyspaceClients::ListChanges(const Then& done) {
   own::ListChangesRequest request;
   request.set_collection(kMain);
   request.set_from_revision(journal_.model.revision() + 1);
-  stage_->Call(Method::kKeyspaceListChanges, request, [this, done](const Reply& reply) {
+  stage_->Call(Rpc::kKeyspaceListChanges, request, [this, done](const Reply& reply) {
     if (!reply.ok()) return done();
     const auto page = Parse<own::ListChangesResponse>(reply.body);
     std::map<int64_t, Changes> revisions;
@@ -328,7 +326,7 @@ void KeyspaceClients::Compact(const Then& done) {
     if (reply.ok()) journal_.compacted = std::max(journal_.compacted, revision);
     done();
   };
-  stage_->Call(Method::kEtcdCompact, request, replied);
+  stage_->Call(Rpc::kEtcdCompact, request, replied);
 }
 
 void KeyspaceClients::ReadAt(const Snapshot& snapshot, Then done) { Dump(snapshot, done); }
@@ -339,7 +337,7 @@ void KeyspaceClients::Dump(const std::optional<Snapshot>& snapshot, const Then& 
   const RealTime asked = snapshot ? snapshot->asked : stage_->now();
   if (snapshot) request.set_at_version(snapshot->version);
   const Knowledge began{asked, journal_.SeenAt(asked), 0, journal_.compacted};
-  stage_->Call(Method::kKeyspaceDump, request, [this, snapshot, began, done](const Reply& reply) {
+  stage_->Call(Rpc::kKeyspaceDump, request, [this, snapshot, began, done](const Reply& reply) {
     const bool gone = reply.reason == v1::ERROR_REASON_HISTORY_GONE || reply.message == kCompacted;
     const bool held = snapshot && !merge_asked_ && stage_->clocks.Highest() < snapshot->held_until;
     if (gone && held) stage_->Violate("Kept History", "a dump within a hold got: " + reply.message);
@@ -370,7 +368,7 @@ void KeyspaceClients::PlanLoad(const own::DumpResponse& dump) {
 
 void KeyspaceClients::Load() {
   load_steps_.front().set_collection(kCopy);
-  stage_->Call(Method::kKeyspaceLoad, load_steps_.front(), [this](const Reply& reply) {
+  stage_->Call(Rpc::kKeyspaceLoad, load_steps_.front(), [this](const Reply& reply) {
     if (reply.ok()) load_steps_.pop_front();
     if (!load_steps_.empty()) return stage_->After(20 * kMillisecond, [this] { Load(); });
     if (!stage_->ending) stage_->Hit(kLoaded);
@@ -386,7 +384,7 @@ void KeyspaceClients::ChangeNeighbour(const Then& done) {
     request.set_type(random_.Chance(0.5) ? type::v1::COLLECTION_TYPE_ETCD
                                          : type::v1::COLLECTION_TYPE_KV);
     return stage_->Call(
-        Method::kCreateCollection, request, [done](const Reply&) { done(); }, 2 * kSecond);
+        Rpc::kCollectionCreateCollection, request, [done](const Reply&) { done(); }, 2 * kSecond);
   }
   admin::v1::DropCollectionRequest request;
   request.set_name(std::exchange(neighbour_, ""));
@@ -397,9 +395,9 @@ void KeyspaceClients::ChangeNeighbour(const Then& done) {
     admin::v1::MergeRangesRequest merge;
     merge.set_range_id(stage_->Ranges(stage_->keyspace).at(0).range_id());
     stage_->Call(
-        Method::kMergeRanges, merge, [done](const Reply&) { done(); }, 2 * kSecond);
+        Rpc::kClusterMergeRanges, merge, [done](const Reply&) { done(); }, 2 * kSecond);
   };
-  stage_->Call(Method::kDropCollection, request, dropped, 2 * kSecond);
+  stage_->Call(Rpc::kCollectionDropCollection, request, dropped, 2 * kSecond);
 }
 
 void KeyspaceClients::OnApplied(int, range::RangeId, const kv::Command& command, bool first) {
@@ -453,7 +451,7 @@ RealTime KeyspaceClients::HoldBack(int, const server::ForwardRequest& request) {
 void KeyspaceClients::Finish() {
   leases_.AwaitExpiry();
   stage_->Insist("the last list", [this](const Stage::Tried& tried) {
-    Call(Method::kEtcdRange, AsTxn(AllKeys()), stage_->SomeNode(),
+    Call(Rpc::kEtcdRange, AsTxn(AllKeys()), stage_->SomeNode(),
          [tried](const KeyCall& call) { tried(call.error.empty()); });
   });
   for (Watcher& watcher : watchers_) {
@@ -467,7 +465,7 @@ void KeyspaceClients::Finish() {
   if (!copied_) return;
   own::DumpRequest request;
   request.set_collection(kCopy);
-  const auto dump = Parse<own::DumpResponse>(stage_->Demand(Method::kKeyspaceDump, request).body);
+  const auto dump = Parse<own::DumpResponse>(stage_->Demand(Rpc::kKeyspaceDump, request).body);
   const std::string loaded = TextOf(KeysOf(copied_->keys()));
   if (!stage_->Failed() &&
       (TextOf(KeysOf(dump.keys())) != loaded || dump.revision() < copied_->revision()))

@@ -197,13 +197,13 @@ class LogClients final : public Workload {
       if (used.empty() || used.back() != ledger.stream) used.push_back(ledger.stream);
       const auto request = RequestFor<log::v1::ReadRequest>(ledger);
       LogReading reading(&ledger, request);
-      const Reply reply = stage_->Demand(Method::kLogRead, request);
+      const Reply reply = stage_->Demand(Rpc::kLogRead, request);
       for (const absl::Cord& page : reply.pages) reading.OnPage(page);
       reading.OnEnd(reply);
     }
     log::v1::ListRequest list;
     list.set_collection(kLogCollection);
-    const auto listed = Parse<log::v1::ListResponse>(stage_->Demand(Method::kLogList, list).body);
+    const auto listed = Parse<log::v1::ListResponse>(stage_->Demand(Rpc::kLogList, list).body);
     if (!std::equal(used.begin(), used.end(), listed.streams().begin(), listed.streams().end())) {
       stage_->Violate("Log", "the list of streams is wrong");
     }
@@ -253,7 +253,7 @@ class LogClients final : public Workload {
 
   // The ledger needs every outcome, so an append is repeated for as long as that can help.
   void Append(LogLedger* ledger, LogLedger::Append* append, const Then& done) {
-    stage_->Write(Method::kLogAppend, append->request, [=, this](const Reply& reply) {
+    stage_->Write(Rpc::kLogAppend, append->request, [=, this](const Reply& reply) {
       ledger->Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
       if (reply.ok()) ledger->OnAnswer(append, Parse<log::v1::AppendResponse>(reply.body));
       append->unknown |= reply.unknown;
@@ -271,7 +271,7 @@ class LogClients final : public Workload {
     LogLedger::Append* const second = DrawAppend(ledger);
     for (LogLedger::Append* append : {first, second, second}) {
       append->unknown = true;
-      node.Call(Method::kLogAppend, absl::Cord(append->request.SerializeAsString()),
+      node.Call(Rpc::kLogAppend, absl::Cord(append->request.SerializeAsString()),
                 300 * kMillisecond, [ledger, append](const FrontAnswer& answer) {
                   if (answer.result.code != absl::StatusCode::kOk) return;
                   ledger->OnAnswer(append, Parse<log::v1::AppendResponse>(answer.result.body));
@@ -317,7 +317,7 @@ class LogClients final : public Workload {
       reading->OnEnd(reply);
       done();
     };
-    stage_->Stream(Method::kLogRead, request, on_page, on_end,
+    stage_->Stream(Rpc::kLogRead, request, on_page, on_end,
                    request.follow() ? 300 * kMillisecond : kSecond);
   }
 
@@ -337,20 +337,20 @@ class LogClients final : public Workload {
       check(reply);
       done();
     };
-    stage_->Write(Method::kLogTrim, request, then, check);
+    stage_->Write(Rpc::kLogTrim, request, then, check);
   }
 
   // Nobody keeps the lease alive, so a slow member outlives its claim.
   void BeMember(LogLedger* ledger, const Then& done) {
     lease::v1::GrantRequest grant;
     grant.set_ttl_ms(random_.Between(100, 250));
-    stage_->Call(Method::kGrantClientLease, grant, [=, this](const Reply& granted) {
+    stage_->Call(Rpc::kLeaseGrant, grant, [=, this](const Reply& granted) {
       if (!granted.ok()) return done();
       auto request = RequestFor<log::v1::ClaimRequest>(*ledger);
       *request.mutable_request_id() = stage_->NewRequestId();
       request.set_group(kLogGroup);
       request.set_lease_id(Parse<lease::v1::GrantResponse>(granted.body).lease_id());
-      stage_->Write(Method::kLogClaim, request, [=, this](const Reply& reply) {
+      stage_->Write(Rpc::kLogClaim, request, [=, this](const Reply& reply) {
         const auto claim = Parse<log::v1::ClaimResponse>(reply.body);
         if (!claim.success()) return done();
         ledger->group_steps[claim.claim()] = {claim.claim(), claim.next_offset(),
@@ -366,7 +366,7 @@ class LogClients final : public Workload {
     auto request = RequestFor<log::v1::ReleaseRequest>(ledger);
     request.set_group(kLogGroup);
     request.set_claim(claim);
-    stage_->Call(Method::kLogRelease, request, [](const Reply&) {});
+    stage_->Call(Rpc::kLogRelease, request, [](const Reply&) {});
   }
 
   void Consume(LogLedger* ledger, const log::v1::ClaimResponse& claim, const Then& done) {
@@ -384,7 +384,7 @@ class LogClients final : public Workload {
     if (random_.Chance(0.5)) position.set_expected_offset(step.from);
     const std::string receipt = absl::StrCat(kReceiptPrefix, commit.request_id().client_id());
     commit.add_operations()->mutable_set()->set_key(receipt);
-    stage_->Write(Method::kCommit, commit, [=, this](const Reply& reply) {
+    stage_->Write(Rpc::kTxnCommit, commit, [=, this](const Reply& reply) {
       const auto response = Parse<txn::v1::CommitResponse>(reply.body);
       ledger->group_unknown |= reply.unknown;
       if (!reply.unknown) receipts_[receipt] = response.success() ? response.version() : 0;
@@ -420,7 +420,7 @@ class LogClients final : public Workload {
     if (random_.Chance(0.5)) request.set_group(kLogGroup);
     do {
       const auto page =
-          Parse<log::v1::DescribeResponse>(stage_->Demand(Method::kLogDescribe, request).body);
+          Parse<log::v1::DescribeResponse>(stage_->Demand(Rpc::kLogDescribe, request).body);
       for (const auto& one : page.partitions()) last_[{stream, one.partition()}] = one;
       for (const auto& one : page.positions())
         last_positions_[{stream, one.partition()}] = one.next_offset();
@@ -432,7 +432,7 @@ class LogClients final : public Workload {
     kv::v1::ScanRequest scan;
     scan.set_start(kReceiptPrefix);
     std::map<std::string, uint64_t> written;
-    const Reply reply = stage_->Demand(Method::kScan, scan);
+    const Reply reply = stage_->Demand(Rpc::kKvScan, scan);
     for (const absl::Cord& bytes : reply.pages) {
       const auto page = Parse<kv::v1::ScanResponse>(bytes);
       for (const auto& row : page.rows()) written[row.key()] = row.version();

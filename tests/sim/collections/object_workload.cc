@@ -119,7 +119,7 @@ class Objects final : public Workload {
     stage_.Await([this] { return AwaitedNote(); });
     for (const std::string& name : names_) {
       Download download{Look(name, 0), NewRequest<pb::GetRequest>(name)};
-      const Reply reply = stage_.Demand(Method::kObjectGet, download.request);
+      const Reply reply = stage_.Demand(Rpc::kObjectGet, download.request);
       for (const absl::Cord& page : reply.pages) OnPage(&download, page);
       OnGot(download, reply, {});
     }
@@ -229,7 +229,7 @@ class Objects final : public Workload {
 
   void PutWhole(Write* write, pb::PutRequest request, const Then& done) {
     request.set_data(write->bytes);
-    stage_.Write(Method::kObjectPut, request, [this, write, done](const Reply& reply) {
+    stage_.Write(Rpc::kObjectPut, request, [this, write, done](const Reply& reply) {
       OnPut(write, reply, Parse<pb::PutResponse>(reply.body));
       done();
     });
@@ -263,8 +263,8 @@ class Objects final : public Workload {
     const auto answered = [this, end](FrontAnswer answer) {
       stage_.After(0, [end, reply = stage_.ReplyOf(std::move(answer))] { end(reply); });
     };
-    node->Call(Method::kObjectPut, absl::Cord(request.SerializeAsString()), 3600 * kSecond,
-               answered, nullptr, stream);
+    node->Call(Rpc::kObjectPut, absl::Cord(request.SerializeAsString()), 3600 * kSecond, answered,
+               nullptr, stream);
     RealTime at = 0;
     for (size_t sent = 0; sent <= write->bytes.size();) {
       pb::PutRequest next;
@@ -302,13 +302,13 @@ class Objects final : public Workload {
         });
       });
     };
-    stage_.Call(Method::kObjectBeginUpload, NewRequest<pb::BeginUploadRequest>(write->name), begun);
+    stage_.Call(Rpc::kObjectBeginUpload, NewRequest<pb::BeginUploadRequest>(write->name), begun);
   }
 
   void Abort(const Pieces& pieces, Stage::Replied replied) {
     auto request = NewRequest<pb::AbortUploadRequest>(pieces.write->name);
     request.set_upload_id(pieces.upload_id);
-    stage_.Call(Method::kObjectAbortUpload, request, std::move(replied));
+    stage_.Call(Rpc::kObjectAbortUpload, request, std::move(replied));
   }
 
   void SendPiece(const std::shared_ptr<Pieces>& pieces, size_t offset) {
@@ -321,7 +321,7 @@ class Objects final : public Workload {
     request.set_offset(offset);
     request.set_data(pieces->write->bytes.substr(offset, options().piece_bytes));
     ++pieces->under_way;
-    stage_.Write(Method::kObjectPutPiece, request, [this, pieces](const Reply& reply) {
+    stage_.Write(Rpc::kObjectPutPiece, request, [this, pieces](const Reply& reply) {
       Demand(reply.code != absl::StatusCode::kAlreadyExists, reply.message);
       pieces->all_confirmed &= reply.ok();
       OnPiece(pieces);
@@ -346,7 +346,7 @@ class Objects final : public Workload {
       pieces->done();
     };
     stage_.After(Percent(late_percent_) ? Dawdle() : 0, [this, pieces, request, published] {
-      stage_.Write(Method::kObjectPublish, request, published);
+      stage_.Write(Rpc::kObjectPublish, request, published);
       if (!Percent(leaving_percent_)) return;
       stage_.After(random_.ExponentialNs(10 * kMillisecond),
                    [this, pieces] { Abort(*pieces, [](const Reply&) {}); });
@@ -360,7 +360,7 @@ class Objects final : public Workload {
     auto request = NewRequest<pb::DeleteRequest>(write->name);
     *request.mutable_request_id() = stage_.NewRequestId();
     request.set_expected_version(write->replaces.value_or(0));
-    stage_.Write(Method::kObjectDelete, request, [this, write, done](const Reply& reply) {
+    stage_.Write(Rpc::kObjectDelete, request, [this, write, done](const Reply& reply) {
       const auto response = Parse<pb::DeleteResponse>(reply.body);
       OnWritten(write, reply, response.success(),
                 response.success() ? response.version() : response.previous_version());
@@ -382,7 +382,7 @@ class Objects final : public Workload {
     }
     auto request = NewRequest<pb::StatRequest>(SomeName());
     request.set_at(snapshot.version);
-    stage_.Call(Method::kObjectStat, request,
+    stage_.Call(Rpc::kObjectStat, request,
                 [this, done, look = Look(request.name(), request.at())](const Reply& reply) {
                   const auto response = Parse<pb::StatResponse>(reply.body);
                   PutOf(response.info());
@@ -410,7 +410,7 @@ class Objects final : public Workload {
       request.set_start(page.next_start());
       List(request, done);
     };
-    stage_.Call(Method::kObjectList, request, listed);
+    stage_.Call(Rpc::kObjectList, request, listed);
   }
 
   void Get(const Snapshot& snapshot, const Then& done) {
@@ -429,7 +429,7 @@ class Objects final : public Workload {
     download->sighting = Look(request.name(), request.at());
     download->sighting.version = request.version();
     stage_.Stream(
-        Method::kObjectGet, request,
+        Rpc::kObjectGet, request,
         [this, download](const absl::Cord& page) { return OnPage(download.get(), page); },
         [this, download, snapshot, done](const Reply& reply) {
           OnGot(*download, reply, snapshot);

@@ -39,7 +39,7 @@ void OrderBook::Prepare() {
   kv::v1::SetOperation* text = commit.add_operations()->mutable_set();
   text->set_key(kNoCounter);
   text->set_value("12 apples");
-  const Reply reply = stage_->Demand(Method::kCommit, commit);
+  const Reply reply = stage_->Demand(Rpc::kTxnCommit, commit);
   counter_expires_ = Parse<txn::v1::CommitResponse>(reply.body).version() + (kDayMs << 16);
 }
 
@@ -84,7 +84,7 @@ void OrderBook::LoseCounter(const std::string& turn, const Then& done) {
   commit.add_operations()->mutable_set()->set_key(kShopCounters[0]);
   *commit.mutable_request_id() = stage_->NewRequestId();
   commit.set_turn(turn);
-  stage_->Write(Method::kCommit, commit, [this, turn, done](const Reply& lost) {
+  stage_->Write(Rpc::kTxnCommit, commit, [this, turn, done](const Reply& lost) {
     if (!lost.ok()) return done();
     if (!turn.empty()) {
       stage_->Hit("log: a transaction has lost in its turn");
@@ -98,13 +98,13 @@ void OrderBook::LoseCounter(const std::string& turn, const Then& done) {
       stage_->After(stage_->random.Between(0, 300) * kMillisecond,
                     [this, given, done] { LoseCounter(given, done); });
     };
-    stage_->Write(Method::kAwaitTurn, request, on_turn, [](const Reply&) {});
+    stage_->Write(Rpc::kTxnAwaitTurn, request, on_turn, [](const Reply&) {});
   });
 }
 
 // The ledgers need every outcome, so a commit is repeated for as long as that can help.
 void OrderBook::Send(Order order, const Then& done) {
-  stage_->Write(Method::kCommit, order.commit, [this, order, done](const Reply& reply) mutable {
+  stage_->Write(Rpc::kTxnCommit, order.commit, [this, order, done](const Reply& reply) mutable {
     Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
     const auto response = Parse<txn::v1::CommitResponse>(reply.body);
     if (reply.ok())
@@ -160,7 +160,7 @@ void OrderBook::Finish() {
   scan.set_end(kShopEnd);
   std::map<std::string, uint64_t> orders;
   std::map<std::string, kv::v1::KeyValue> rows;
-  const Reply reply = stage_->Demand(Method::kScan, scan);
+  const Reply reply = stage_->Demand(Rpc::kKvScan, scan);
   for (const absl::Cord& bytes : reply.pages) {
     const auto page = Parse<kv::v1::ScanResponse>(bytes);
     for (const kv::v1::KeyValue& row : page.rows()) {

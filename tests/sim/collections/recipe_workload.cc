@@ -41,7 +41,7 @@ class LeaseTender {
   void Grant(const std::function<void(uint64_t lease)>& then) {
     lease::v1::GrantRequest grant;
     grant.set_ttl_ms(stage_->ending ? 2000 : stage_->random.Between(200, 600));
-    stage_->Call(Method::kGrantClientLease, grant, [=, this](const Reply& reply) {
+    stage_->Call(Rpc::kLeaseGrant, grant, [=, this](const Reply& reply) {
       const uint64_t lease = Parse<lease::v1::GrantResponse>(reply.body).lease_id();
       if (lease != 0) Tend(*kept_.insert(lease).first);
       then(lease);
@@ -54,14 +54,14 @@ class LeaseTender {
     if (!stage_->ending && stage_->random.Chance(0.3)) return;
     lease::v1::RevokeRequest revoke;
     revoke.set_lease_id(lease);
-    stage_->Call(Method::kRevokeClientLease, revoke, [](const Reply&) {});
+    stage_->Call(Rpc::kLeaseRevoke, revoke, [](const Reply&) {});
   }
 
   // What was seen is a violation if the lease turns out to be still alive.
   void RequireEnded(uint64_t lease, const std::string& seen) {
     lease::v1::GetRequest get;
     get.set_lease_id(lease);
-    stage_->Call(Method::kGetClientLease, get, [=, this](const Reply& reply) {
+    stage_->Call(Rpc::kLeaseGet, get, [=, this](const Reply& reply) {
       if (reply.ok())
         stage_->Violate("Client Leases", absl::StrCat(seen, ", but ", lease, " lives"));
     });
@@ -71,7 +71,7 @@ class LeaseTender {
   void FindListed(uint64_t lease, uint64_t after = 0) {
     lease::v1::ListRequest list;
     list.set_after(after);
-    stage_->Call(Method::kListClientLeases, list, [=, this](const Reply& reply) {
+    stage_->Call(Rpc::kLeaseList, list, [=, this](const Reply& reply) {
       if (!reply.ok()) return;
       const auto page = Parse<lease::v1::ListResponse>(reply.body);
       uint64_t last = after;
@@ -91,7 +91,7 @@ class LeaseTender {
       if (kept_.count(lease) == 0) return;
       lease::v1::KeepAliveRequest keep;
       keep.set_lease_id(lease);
-      stage_->Call(Method::kKeepClientLeaseAlive, keep, [](const Reply&) {});
+      stage_->Call(Rpc::kLeaseKeepAlive, keep, [](const Reply&) {});
       Tend(lease);
     });
   }
@@ -119,7 +119,7 @@ class DoorClients {
     stage_->Insist(
         "waiting for the keys of the lock to end with their leases",
         [=, this](const Stage::Tried& tried) {
-          stage_->Call(Method::kScan, scan, [tried](const Reply& reply) {
+          stage_->Call(Rpc::kKvScan, scan, [tried](const Reply& reply) {
             const auto has_rows = [](const absl::Cord& page) {
               return !Parse<kv::v1::ScanResponse>(page).rows().empty();
             };
@@ -172,7 +172,7 @@ class DoorClients {
     *cas.mutable_request_id() = stage_->NewRequestId();
     cas.set_expected_absent(true);
     cas.set_value("by cas");
-    stage_->Write(Method::kCas, cas, [=, this](const Reply& reply) {
+    stage_->Write(Rpc::kKvCas, cas, [=, this](const Reply& reply) {
       const auto response = Parse<kv::v1::CasResponse>(reply.body);
       Require(!reply.ok() || (response.found() && response.version() != 0), "a cas has no version");
       if (!response.success()) return Leave(own);
@@ -197,8 +197,7 @@ class DoorClients {
       if (tries <= 1 || stage_->ending) return Leave(own);
       Acquire(own, tries - 1);
     };
-    stage_->Call(Method::kLockAcquire, acquire, then,
-                 stage_->random.Between(30, 400) * kMillisecond);
+    stage_->Call(Rpc::kLockAcquire, acquire, then, stage_->random.Between(30, 400) * kMillisecond);
   }
 
   void Hold(Contender* own, uint64_t token) {
@@ -219,12 +218,12 @@ class DoorClients {
       stage_->After(100 * kMillisecond, [=, this] { Leave(own); });
     };
     stage_->After(stage_->random.ExponentialNs(20 * kMillisecond),
-                  [=, this] { stage_->Call(Method::kCommit, work, then); });
+                  [=, this] { stage_->Call(Rpc::kTxnCommit, work, then); });
   }
 
   void AskAgain(Contender* own) {
     if (stage_->random.Chance(0.7)) return Leave(own);
-    stage_->Call(Method::kLockAcquire, RequestOf<lock::v1::AcquireRequest>(*own),
+    stage_->Call(Rpc::kLockAcquire, RequestOf<lock::v1::AcquireRequest>(*own),
                  [=, this](const Reply& reply) {
                    // The lease may end during the call, and take the lock with it.
                    const auto again = Parse<lock::v1::AcquireResponse>(reply.body);
@@ -242,7 +241,7 @@ class DoorClients {
       own->done();
     };
     if (stage_->random.Chance(0.3)) return drop();
-    stage_->Call(Method::kLockRelease, RequestOf<lock::v1::ReleaseRequest>(*own),
+    stage_->Call(Rpc::kLockRelease, RequestOf<lock::v1::ReleaseRequest>(*own),
                  [drop](const Reply&) { drop(); });
   }
 
@@ -269,7 +268,7 @@ class JobClients {
       if (stage_->random.Chance(0.4)) record->set_key(absl::StrCat("k", stage_->random.Below(3)));
       jobs_[record->value()].is_poison = stage_->random.Chance(poison_share_);
     }
-    stage_->Write(Method::kLogProduce, produce, [=, this](const Reply& reply) {
+    stage_->Write(Rpc::kLogProduce, produce, [=, this](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument, reply.message);
       for (const log::v1::Record& record : produce.records()) {
         jobs_[record.value()].copies_min = reply.ok() ? 1 : 0;
@@ -295,7 +294,7 @@ class JobClients {
     kv::v1::ScanRequest scan;
     scan.set_collection(kDoors);
     scan.set_start(kJobReceipts);
-    const Reply reply = stage_->Demand(Method::kScan, scan);
+    const Reply reply = stage_->Demand(Rpc::kKvScan, scan);
     for (const absl::Cord& bytes : reply.pages) {
       const auto page = Parse<kv::v1::ScanResponse>(bytes);
       for (const kv::v1::KeyValue& row : page.rows()) {
@@ -365,7 +364,7 @@ class JobClients {
     poll.set_leaving(left == 0 || (is_draining_ ? !HasOpenJobs() : stage_->ending));
     // Pages may have one row here, and a poll may read each row of the group more than once.
     stage_->explained_turns += 10 * partitions;
-    stage_->Call(Method::kLogPoll, poll, [=, this](const Reply& reply) {
+    stage_->Call(Rpc::kLogPoll, poll, [=, this](const Reply& reply) {
       Require(reply.code != absl::StatusCode::kInvalidArgument &&
                   reply.code != absl::StatusCode::kOutOfRange,
               reply.message);
@@ -442,7 +441,7 @@ class JobClients {
     receipts_[receipt] = values;
     commit.add_operations()->set_collection(kDoors);
     commit.mutable_operations(0)->mutable_set()->set_key(receipt);
-    stage_->Write(Method::kCommit, commit, [this](const Reply& reply) {
+    stage_->Write(Rpc::kTxnCommit, commit, [this](const Reply& reply) {
       if (!reply.ok()) return;
       stage_->Hit(Parse<txn::v1::CommitResponse>(reply.body).success()
                       ? "recipes: a delivery was committed"
@@ -453,7 +452,7 @@ class JobClients {
   void CountCopies(uint32_t partition) {
     auto read = JobRequest<log::v1::ReadRequest>();
     read.set_partition(partition);
-    const Reply reply = stage_->Demand(Method::kLogRead, read);
+    const Reply reply = stage_->Demand(Rpc::kLogRead, read);
     for (const absl::Cord& bytes : reply.pages) {
       const auto page = Parse<log::v1::ReadResponse>(bytes);
       for (const log::v1::Batch& batch : page.batches()) {

@@ -253,8 +253,8 @@ class Senders final : public Workload {
       if (reply.ok() && refusal.empty()) Acknowledge(chosen);
       answered(reply.ok() || !refusal.empty());
     };
-    if (has_samples) return stage_->Call(Method::kPrometheusWrite, write, replied);
-    stage_->Call(Method::kOtlpExport, request, replied);
+    if (has_samples) return stage_->Call(Rpc::kRemoteStorageWritePrometheus, write, replied);
+    stage_->Call(Rpc::kMetricsExport, request, replied);
   }
 
   void Acknowledge(const std::vector<size_t>& chosen) {
@@ -281,7 +281,7 @@ class Senders final : public Workload {
   }
 
   void GoOnDeleting(const timeseries::v1::DeleteSeriesRequest& request, const Stage::Tried& ended) {
-    stage_->Call(Method::kTimeseriesDeleteSeries, request,
+    stage_->Call(Rpc::kTimeseriesDeleteSeries, request,
                  [this, next = request, ended](const Reply& reply) mutable {
                    if (!reply.ok()) return ended(false);
                    const auto response = Parse<timeseries::v1::DeleteSeriesResponse>(reply.body);
@@ -302,7 +302,7 @@ class Senders final : public Workload {
 
   void Read(Instrument instrument, Then done) {
     if (instrument == kSamples && random_.Chance(0.5)) return ReadSamples(std::move(done));
-    stage_->Call(Method::kTimeseriesQuery, QueryOf(instrument),
+    stage_->Call(Rpc::kTimeseriesQuery, QueryOf(instrument),
                  [this, instrument, asked = ++moment_, done = std::move(done)](const Reply& reply) {
                    CheckAnswer(instrument, reply, asked);
                    done();
@@ -312,7 +312,7 @@ class Senders final : public Workload {
   void QueryAll() {
     for (const Instrument instrument : instruments_) {
       const uint64_t asked = ++moment_;
-      CheckAnswer(instrument, stage_->Demand(Method::kTimeseriesQuery, QueryOf(instrument)), asked);
+      CheckAnswer(instrument, stage_->Demand(Rpc::kTimeseriesQuery, QueryOf(instrument)), asked);
     }
   }
 
@@ -340,7 +340,7 @@ class Senders final : public Workload {
     prometheus::LabelMatcher* const matcher = query->add_matchers();
     matcher->set_name("__name__");
     matcher->set_value(kMetricNames[kSamples]);
-    stage_->Call(Method::kPrometheusRead, request,
+    stage_->Call(Rpc::kRemoteStorageReadPrometheus, request,
                  [this, asked = ++moment_, done = std::move(done)](const Reply& reply) {
                    if (reply.ok()) CheckSamples(Parse<prometheus::ReadResponse>(reply.body), asked);
                    done();

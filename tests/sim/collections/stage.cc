@@ -33,7 +33,7 @@ Reply Left() { return {{absl::StatusCode::kCancelled, "the client has left", {},
 }  // namespace
 
 struct Stage::OpenWrite {
-  Method method;
+  Rpc method;
   std::unique_ptr<Message> request;
   Replied replied;
   Replied again;
@@ -67,7 +67,7 @@ type::v1::RequestId Stage::NewRequestId() {
   return id;
 }
 
-void Stage::Write(Method method, const Message& request, Replied replied, Replied again) {
+void Stage::Write(Rpc method, const Message& request, Replied replied, Replied again) {
   const auto write = std::make_shared<OpenWrite>();
   write->method = method;
   write->request.reset(request.New());
@@ -112,7 +112,7 @@ void Stage::OnAttempt(const std::shared_ptr<OpenWrite>& write, Reply reply) {
                                          " ", api::MessageText(*write->request)));
 }
 
-std::shared_ptr<Stage::OpenStream> Stage::Stream(Method method, const Message& request,
+std::shared_ptr<Stage::OpenStream> Stage::Stream(Rpc method, const Message& request,
                                                  std::function<bool(const absl::Cord&)> page,
                                                  Replied ended, RealTime duration_max) {
   const auto stream = std::make_shared<OpenStream>();
@@ -186,10 +186,10 @@ void Stage::Split(const std::string& collection, const std::string& key) {
   request.set_collection(collection);
   request.set_split_key(key);
   Call(
-      Method::kSplitRange, request, [](const Reply&) {}, 2 * kSecond);
+      Rpc::kClusterSplitRange, request, [](const Reply&) {}, 2 * kSecond);
 }
 
-Reply Stage::Demand(Method method, const Message& request) {
+Reply Stage::Demand(Rpc method, const Message& request) {
   Reply last;
   RealTime next = 0;
   bool succeeded = false;
@@ -216,7 +216,7 @@ uint64_t Stage::CreateCollection(const std::string& name, type::v1::CollectionTy
   request.set_name(name);
   request.set_type(type);
   *request.mutable_options() = options;
-  const Reply reply = Demand(Method::kCreateCollection, request);
+  const Reply reply = Demand(Rpc::kCollectionCreateCollection, request);
   collections.push_back(Parse<admin::v1::CreateCollectionResponse>(reply.body).collection());
   return collections.back().id();
 }

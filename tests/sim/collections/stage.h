@@ -48,11 +48,11 @@ class Stage : public FrontStage {
   // Sends a request that is safe to repeat, sometimes to two nodes, and repeats it while its
   // outcome is unknown. Replies exactly once. After a failure that is not `unknown`, no copy was or
   // will be executed. Further successes go to `again`; without it they must equal the first.
-  void Write(Method method, const Message& request, Replied replied, Replied again = nullptr);
+  void Write(Rpc method, const Message& request, Replied replied, Replied again = nullptr);
   // Makes a call whose pages come one by one, until `page` returns false. During the faults the
   // client sometimes stalls or leaves. `ended` is called exactly once: with CANCELLED if the client
   // has left, also because its node died or the call has lasted for `duration_max`.
-  std::shared_ptr<OpenStream> Stream(Method method, const Message& request,
+  std::shared_ptr<OpenStream> Stream(Rpc method, const Message& request,
                                      std::function<bool(const absl::Cord&)> page, Replied ended,
                                      RealTime duration_max = 2 * kSecond);
   // Sends a further message. The caller must have cleared `input.ended` right after Stream.
@@ -62,7 +62,7 @@ class Stage : public FrontStage {
 
   // These let simulated time pass, like Await. After a violation they return empty values.
   // Repeats the call until it succeeds.
-  Reply Demand(Method method, const Message& request);
+  Reply Demand(Rpc method, const Message& request);
   // Returns the id. Only Workload::Prepare may call it.
   uint64_t CreateCollection(const std::string& name, type::v1::CollectionType type,
                             const type::v1::CollectionOptions& options = {});

@@ -24,7 +24,7 @@ void Subscriber::Start() {
     stage_->After(stage_->random.ExponentialNs((stage_->ending ? 20 : 200) * kMillisecond),
                   [this] { Start(); });
   };
-  stage_->Stream(Method::kSubscribe, request, page, ended, 60 * kSecond);
+  stage_->Stream(Rpc::kChangeSubscribe, request, page, ended, 60 * kSecond);
 }
 
 void Subscriber::Stop(std::vector<Feed>* feeds) {

@@ -133,7 +133,7 @@ class Timeseries final : public Workload {
     });
     series::QueryRequest query = SomeQuery();
     const Snapshot newest{kName, 0, stage_->now()};
-    CheckPoints(query, stage_->Demand(Method::kTimeseriesQuery, query), newest, values_.size());
+    CheckPoints(query, stage_->Demand(Rpc::kTimeseriesQuery, query), newest, values_.size());
   }
 
   void Judge(const std::vector<Feed>& feeds) override {
@@ -192,7 +192,7 @@ class Timeseries final : public Workload {
     request.repeated = repeats;
     const auto answered = [this, &request](const Reply& reply) { OnRecorded(request, reply); };
     stage_->Write(
-        Method::kTimeseriesRecord, request.message,
+        Rpc::kTimeseriesRecord, request.message,
         [answered, done = std::move(done)](const Reply& reply) {
           answered(reply);
           done();
@@ -261,7 +261,7 @@ class Timeseries final : public Workload {
   void Query(const Snapshot& snapshot, Then done) {
     series::QueryRequest query = SomeQuery();
     query.set_at(snapshot.version);
-    stage_->Call(Method::kTimeseriesQuery, query,
+    stage_->Call(Rpc::kTimeseriesQuery, query,
                  [this, query, snapshot, made = values_.size(), roll_ups = roll_ups_,
                   done = std::move(done)](const Reply& reply) {
                    if (reply.ok() && roll_ups != roll_ups_) stage_->Hit(kBesideRollUp);
@@ -293,7 +293,7 @@ class Timeseries final : public Workload {
     scan.set_collection(kName);
     scan.set_at(snapshot.version);
     scan.set_page_token(token);
-    stage_->Call(Method::kTimeseriesScan, scan,
+    stage_->Call(Rpc::kTimeseriesScan, scan,
                  [this, snapshot, made, so_far, done](const Reply& reply) {
                    if (!reply.ok()) return done();
                    const auto page = Parse<series::ScanResponse>(reply.body);

@@ -89,7 +89,7 @@ void Troupe::ReadSnapshot() {
   const uint64_t hold_ms = random_.Between(100, 1000);
   const Snapshot asked{SomeCollection().name(), 0, stage_->now(),
                        kv::VersionAfter(stage_->clocks.Lowest(), hold_ms)};
-  stage_->Call(Method::kSnapshot, SnapshotOf(asked.collection, hold_ms),
+  stage_->Call(Rpc::kTxnSnapshot, SnapshotOf(asked.collection, hold_ms),
                [this, asked](const Reply& reply) {
                  if (!reply.ok()) return;
                  Snapshot snapshot = asked;
@@ -113,7 +113,7 @@ void Troupe::Reshape() {
     admin::v1::MergeRangesRequest request;
     request.set_range_id(ranges[random_.Below(ranges.size() - 1)].range_id());
     stage_->Call(
-        Method::kMergeRanges, request, [](const Reply&) {}, 2 * kSecond);
+        Rpc::kClusterMergeRanges, request, [](const Reply&) {}, 2 * kSecond);
   } else if (choice < 6) {
     const std::string key = workload_->SplitKey(collection.name());
     stage_->Split(collection.name(), key.empty() ? SomeRowKey(collection) : key);
@@ -161,7 +161,7 @@ std::string Troupe::Unfinished() const {
 
 void Troupe::AwaitFeeds() {
   for (Subscriber& subscriber : subscribers_) {
-    const Reply reply = stage_->Demand(Method::kSnapshot, SnapshotOf(subscriber.collection(), 1));
+    const Reply reply = stage_->Demand(Rpc::kTxnSnapshot, SnapshotOf(subscriber.collection(), 1));
     const uint64_t end = Parse<txn::v1::SnapshotResponse>(reply.body).version();
     stage_->Await([&] {
       return subscriber.mark() >= end

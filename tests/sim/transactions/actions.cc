@@ -209,7 +209,7 @@ void Actions::WriteOne(const Then& then) {
   const Write write = SomeWrite(stage_->SomeGroup());
   Plan plan;
   plan.operations.writes = {write};
-  plan.method = write.value ? Method::kSet : Method::kDelete;
+  plan.method = write.value ? Rpc::kKvSet : Rpc::kKvDelete;
   if (!write.value || random_.Chance(0.5)) return Submit("single write", plan, then);
   if (write.ttl_ms == 0 && random_.Chance(0.5) && unguarded_.insert(write.key).second) {
     plan.without_id = true;
@@ -220,7 +220,7 @@ void Actions::WriteOne(const Then& then) {
   }
   reader_->Get(write.key, {}, [this, plan, then](const Facts& facts, uint64_t) mutable {
     if (facts.empty()) return then();
-    plan.method = Method::kCas;
+    plan.method = Rpc::kKvCas;
     plan.conditions = {{facts}};
     Submit("single write", plan, then);
   });

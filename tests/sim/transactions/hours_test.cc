@@ -56,7 +56,7 @@ class Hours : public testing::Test {
       cluster_.node(i).directory()->SetCapacity(kDiskBytes);
     admin::v1::SplitRangeRequest split;
     split.set_split_key("b");
-    ASSERT_TRUE(Call(Method::kSplitRange, split).ok());
+    ASSERT_TRUE(Call(Rpc::kClusterSplitRange, split).ok());
     Work(1);
   }
 
@@ -67,7 +67,7 @@ class Hours : public testing::Test {
     EXPECT_EQ(cluster_.checkers().violation().value_or(Violation()).details, "");
   }
 
-  Reply Call(Method method, const google::protobuf::Message& request) {
+  Reply Call(Rpc method, const google::protobuf::Message& request) {
     std::optional<Reply> reply;
     stage_.Call(
         method, request, [&reply](const Reply& got) { reply = got; }, 5 * kSecond);
@@ -83,7 +83,7 @@ class Hours : public testing::Test {
         set->set_key(absl::StrCat(group, i % 4));
         set->set_value(std::string(kValueBytes, 'v'));
       }
-      ASSERT_EQ(Call(Method::kCommit, commit).message, "");
+      ASSERT_EQ(Call(Rpc::kTxnCommit, commit).message, "");
       cluster_.RunFor(kMinute / kCommitsInAMinute);
       if (i % 4 == 3) Measure();
     }
@@ -128,7 +128,7 @@ class Hours : public testing::Test {
       ended_ = stage_.ReplyOf(std::move(answer));
       Print(ended_.message);
     };
-    cluster_.node(node).Call(Method::kSubscribe, absl::Cord(request.SerializeAsString()),
+    cluster_.node(node).Call(Rpc::kChangeSubscribe, absl::Cord(request.SerializeAsString()),
                              1000 * kMinute, ended, nullptr, stream_);
     cluster_.RunFor(kSecond);
   }
@@ -180,20 +180,20 @@ TEST_F(Hours, ASnapshotLastsAnHourAndItsHistoryGoesAfterwards) {
   txn::v1::SnapshotRequest snapshot;
   snapshot.add_intervals();
   snapshot.set_at(
-      Parse<txn::v1::SnapshotResponse>(Call(Method::kSnapshot, snapshot).body).version());
+      Parse<txn::v1::SnapshotResponse>(Call(Rpc::kTxnSnapshot, snapshot).body).version());
   snapshot.set_hold_ms(90'000);
   kv::v1::ScanRequest scan;
   scan.set_at(snapshot.at());
-  const Reply first = Call(Method::kScan, scan);
+  const Reply first = Call(Rpc::kKvScan, scan);
   ASSERT_EQ(first.pages.size(), 2u);
   for (int minute = 0; minute < 60; ++minute) {
-    ASSERT_EQ(Call(Method::kSnapshot, snapshot).message, "");
+    ASSERT_EQ(Call(Rpc::kTxnSnapshot, snapshot).message, "");
     Work(1);
-    ASSERT_TRUE(Call(Method::kScan, scan).pages == first.pages) << "in minute " << minute;
+    ASSERT_TRUE(Call(Rpc::kKvScan, scan).pages == first.pages) << "in minute " << minute;
   }
   Print("the snapshot still gives the same bytes, and is no longer prolonged");
   Work(5);
-  const Reply late = Call(Method::kScan, scan);
+  const Reply late = Call(Rpc::kKvScan, scan);
   Print(late.message);
   EXPECT_EQ(late.reason, v1::ERROR_REASON_HISTORY_GONE);
   EXPECT_EQ(history_, 0u);

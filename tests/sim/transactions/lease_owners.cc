@@ -20,7 +20,7 @@ void LeaseOwners::Grant(const Then& then) {
       stage_->cluster.options().front.client_lease_ttl_min.count() * stage_->random.Between(1, 3);
   lease::v1::GrantRequest request;
   request.set_ttl_ms(ttl / kMillisecond);
-  stage_->Call(Method::kGrantClientLease, request,
+  stage_->Call(Rpc::kLeaseGrant, request,
                [this, ttl, then, sent = stage_->now()](const Reply& reply) {
                  if (!reply.ok()) return then();
                  latest_ = Parse<lease::v1::GrantResponse>(reply.body).lease_id();
@@ -40,7 +40,7 @@ void LeaseOwners::Attach(uint64_t lease, const Then& then) {
   Plan plan;
   plan.operations.writes = {{key, "", 0, lease}};
   if (stage_->random.Chance(0.6)) {
-    plan.method = Method::kSet;
+    plan.method = Rpc::kKvSet;
   } else {
     plan.conditions = {Condition{{Fact{key}}}};
     plan.otherwise.gets = {key};
@@ -61,7 +61,7 @@ void LeaseOwners::Tend(uint64_t lease, RealTime ttl) {
 void LeaseOwners::KeepAlive(uint64_t lease, RealTime ttl) {
   lease::v1::KeepAliveRequest request;
   request.set_lease_id(lease);
-  stage_->Call(Method::kKeepClientLeaseAlive, request,
+  stage_->Call(Rpc::kLeaseKeepAlive, request,
                [this, lease, ttl, sent = stage_->now()](const Reply& reply) {
                  LeaseLife& life = stage_->journal.leases[lease];
                  if (reply.reason == v1::ERROR_REASON_NOT_FOUND)
@@ -78,7 +78,7 @@ void LeaseOwners::Revoke(uint64_t lease) {
   life->revoke_sent = std::min(life->revoke_sent, stage_->now());
   lease::v1::RevokeRequest request;
   request.set_lease_id(lease);
-  stage_->Call(Method::kRevokeClientLease, request, [this, life](const Reply& reply) {
+  stage_->Call(Rpc::kLeaseRevoke, request, [this, life](const Reply& reply) {
     if (reply.ok()) life->revoke_answered = std::min(life->revoke_answered, stage_->now());
   });
 }

@@ -98,7 +98,7 @@ void Meddler::Split(const std::string& key, Stage::Replied replied) {
   admin::v1::SplitRangeRequest request;
   request.set_collection(stage_->collection);
   request.set_split_key(key);
-  stage_->Call(Method::kSplitRange, request, std::move(replied), 2 * kSecond);
+  stage_->Call(Rpc::kClusterSplitRange, request, std::move(replied), 2 * kSecond);
 }
 
 void Meddler::Merge(const range::RangeDescriptor& range) {
@@ -110,7 +110,7 @@ void Meddler::Merge(const range::RangeDescriptor& range) {
     if (is_left && random_.Chance(0.7)) request.set_range_id(id.value());
   }
   promises_->OnMergeAsked(request.range_id());
-  stage_->Call(Method::kMergeRanges, request, Ignore, 2 * kSecond);
+  stage_->Call(Rpc::kClusterMergeRanges, request, Ignore, 2 * kSecond);
 }
 
 void Meddler::Drop(range::RangeId locked) {
@@ -124,7 +124,7 @@ void Meddler::Drop(range::RangeId locked) {
   admin::v1::DropCollectionRequest request;
   request.set_name(kDroppedCollection);
   stage_->Call(
-      Method::kDropCollection, request,
+      Rpc::kCollectionDropCollection, request,
       [this](const Reply& reply) {
         if (!reply.ok()) return;
         stage_->Hit(Situation::kDropUnderALock);
@@ -146,11 +146,11 @@ void Meddler::EndHolds() {
     txn::v1::SnapshotRequest prolong;
     prolong.add_intervals()->set_collection(stage_->collection);
     prolong.set_at(response.holds(0).from_version());
-    stage_->Call(Method::kSnapshot, prolong, [this](const Reply& held) {
+    stage_->Call(Rpc::kTxnSnapshot, prolong, [this](const Reply& held) {
       if (held.ok()) stage_->Violate("Kept History", "a hold has outlasted its end");
     });
   };
-  stage_->Call(Method::kEndHolds, request, ended, 2 * kSecond);
+  stage_->Call(Rpc::kCollectionEndHolds, request, ended, 2 * kSecond);
 }
 
 void Meddler::SetRetention(RealTime retention, const Stage::Replied& replied) {
@@ -161,7 +161,7 @@ void Meddler::SetRetention(RealTime retention, const Stage::Replied& replied) {
   promises_->SetRetention(0);
   const bool alone = ++open_updates_ == 1;
   stage_->Call(
-      Method::kUpdateCollection, request,
+      Rpc::kCollectionUpdateCollection, request,
       [this, retention, alone, replied](const Reply& reply) {
         // After a failure or an overlap, nobody knows which retention is the last.
         if (reply.ok() && alone && --open_updates_ == 0) {

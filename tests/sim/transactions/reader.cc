@@ -45,7 +45,7 @@ void Reader::Get(const std::string& key, Moment moment, Done done) {
   Op* op = Begin("get", moment);
   if (op->order == Op::Order::kStrict && stage_->random.Chance(0.1))
     request.set_consistency(type::v1::CONSISTENCY_READ_INDEX);
-  stage_->Call(Method::kGet, request,
+  stage_->Call(Rpc::kKvGet, request,
                [this, key, moment, op, done = std::move(done)](const Reply& reply) {
                  promises_->Check(reply, Span::Of(key), moment.at, op->start);
                  if (!reply.ok()) return done({}, 0);
@@ -70,7 +70,7 @@ void Reader::Scan(const Span& span, Moment moment, Done done) {
                        stage_->cluster.options().cluster_version >= range::kIntegrityClusterVersion;
   request.set_reverse(reverse);
   const Op* op = Begin(reverse ? "reverse page" : "page", moment);
-  stage_->Call(Method::kScan, request,
+  stage_->Call(Rpc::kKvScan, request,
                [this, span, moment, reverse, op, done = std::move(done)](const Reply& reply) {
                  OnScan(*op, span, moment, reverse, reply, done);
                });
@@ -140,7 +140,7 @@ void Reader::Snapshot(const Span& span, uint64_t at, std::function<void(uint64_t
   Op* op = stage_->Begin("snapshot");
   op->order = at == 0 ? Op::Order::kFresh : Op::Order::kNone;
   stage_->Call(
-      Method::kSnapshot, request,
+      Rpc::kTxnSnapshot, request,
       [this, span, at, lasts, op, done = std::move(done)](const Reply& reply) {
         promises_->Check(reply, span, at, op->start);
         if (!reply.ok()) return done(0);
@@ -160,19 +160,20 @@ void Reader::Watch(const Span& span, uint64_t after, std::function<void(bool, ui
   request.set_to_end(span.end.empty());
   request.set_after(after);
   Op* op = stage_->Begin("watch");
-  stage_->Call(
-      Method::kWatch, request, [this, span, after, op, done = std::move(done)](const Reply& reply) {
-        if (!reply.ok()) return done(false, 0);
-        const auto response = Parse<change::v1::WatchResponse>(reply.body);
-        stage_->Complete(op);
-        if (response.changed()) stage_->Hit(Situation::kWatchFired);
-        // Whoever waits on from the version must not miss a write that begins later.
-        const uint64_t quiet_after = response.changed() || after == 0 ? response.version() : after;
-        if (response.version() > after)
-          stage_->journal.feeds.push_back(
-              {op->what, span, quiet_after, response.version(), op->end});
-        done(response.changed(), response.version());
-      });
+  stage_->Call(Rpc::kChangeWatch, request,
+               [this, span, after, op, done = std::move(done)](const Reply& reply) {
+                 if (!reply.ok()) return done(false, 0);
+                 const auto response = Parse<change::v1::WatchResponse>(reply.body);
+                 stage_->Complete(op);
+                 if (response.changed()) stage_->Hit(Situation::kWatchFired);
+                 // Whoever waits on from the version must not miss a write that begins later.
+                 const uint64_t quiet_after =
+                     response.changed() || after == 0 ? response.version() : after;
+                 if (response.version() > after)
+                   stage_->journal.feeds.push_back(
+                       {op->what, span, quiet_after, response.version(), op->end});
+                 done(response.changed(), response.version());
+               });
 }
 
 }  // namespace rasputin::sim::transactions

@@ -62,7 +62,7 @@ void Subscriber::Subscribe() {
   const auto ended = [this, stream = stream_](FrontAnswer answer) {
     if (!stream->cancelled) OnEnd(stage_->ReplyOf(std::move(answer)));
   };
-  node.Call(Method::kSubscribe, absl::Cord(request.SerializeAsString()), 3600 * kSecond, ended,
+  node.Call(Rpc::kChangeSubscribe, absl::Cord(request.SerializeAsString()), 3600 * kSecond, ended,
             nullptr, stream_);
   Tend(stream_, node.counters().kills);
 }

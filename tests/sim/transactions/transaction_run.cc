@@ -101,7 +101,7 @@ void TransactionRun::CreateCollection(const std::string& name, uint64_t* id) {
   request.set_type(type::v1::COLLECTION_TYPE_KV);
   request.mutable_options()->set_real_time_order(setup_.load.real_time_order);
   stage_.Insist("creating a collection", [&](const Tried& tried) {
-    stage_.Call(Method::kCreateCollection, request, [id, tried](const Reply& reply) {
+    stage_.Call(Rpc::kCollectionCreateCollection, request, [id, tried](const Reply& reply) {
       if (reply.ok())
         *id = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
       tried(reply.ok());
@@ -149,7 +149,7 @@ void TransactionRun::Burst() {
 
 void TransactionRun::Upgrade() {
   stage_.After(stage_.random.ExponentialNs(200 * kMillisecond), [this] {
-    stage_.Call(Method::kFinishUpgrade, admin::v1::FinishUpgradeRequest(),
+    stage_.Call(Rpc::kClusterFinishUpgrade, admin::v1::FinishUpgradeRequest(),
                 [this](const Reply& reply) {
                   if (!reply.ok()) Upgrade();
                 });

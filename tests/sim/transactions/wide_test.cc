@@ -79,12 +79,12 @@ class Wide : public testing::Test {
     for (int range = 1; range < kRanges; ++range) {
       admin::v1::SplitRangeRequest split;
       split.set_split_key(KeyOf(range));
-      ASSERT_EQ(Call(0, Method::kSplitRange, split).message, "");
+      ASSERT_EQ(Call(0, Rpc::kClusterSplitRange, split).message, "");
     }
     MachineSpeed slow;
     slow.sync_min = 20 * kMillisecond;
     for (int node = 0; node < cluster_.stores(); ++node) {
-      ASSERT_EQ(Call(node, Method::kCommit, GetAll()).message, "");
+      ASSERT_EQ(Call(node, Rpc::kTxnCommit, GetAll()).message, "");
     }
     for (int node = 0; node < cluster_.stores(); ++node) cluster_.node(node).set_speed(slow);
   }
@@ -93,7 +93,7 @@ class Wide : public testing::Test {
     EXPECT_EQ(cluster_.checkers().violation().value_or(Violation()).details, "");
   }
 
-  Reply Call(int node, Method method, const google::protobuf::Message& request) {
+  Reply Call(int node, Rpc method, const google::protobuf::Message& request) {
     std::optional<Reply> reply;
     stage_.Call(
         method, request, [&reply](const Reply& got) { reply = got; }, kPatience, node);
@@ -103,7 +103,7 @@ class Wide : public testing::Test {
 
   // Makes one call after the other, with a pause in between.
   template <typename Make>
-  void Repeat(int node, Method method, Make make, RealTime pause, Tally* tally) {
+  void Repeat(int node, Rpc method, Make make, RealTime pause, Tally* tally) {
     const auto replied = [=, this, began = stage_.now()](const Reply& reply) {
       ++(reply.ok() ? tally->succeeded : tally->failed);
       tally->longest = std::max(tally->longest, stage_.now() - began);
@@ -127,8 +127,8 @@ class Wide : public testing::Test {
       request.set_key(KeyOf(0));
       return request;
     };
-    for (const int node : {1, 2}) Repeat(node, Method::kCommit, pair, 0, &pairs_);
-    Repeat(1, Method::kGet, get, 5 * kMillisecond, &gets_);
+    for (const int node : {1, 2}) Repeat(node, Rpc::kTxnCommit, pair, 0, &pairs_);
+    Repeat(1, Rpc::kKvGet, get, 5 * kMillisecond, &gets_);
     cluster_.RunFor(200 * kMillisecond);
   }
 
@@ -148,7 +148,7 @@ class Wide : public testing::Test {
 TEST_F(Wide, TransactionsCommitBesidePairsAndHoldUpReadersBriefly) {
   StartBystanders();
   Repeat(
-      0, Method::kCommit, [] { return SetAll("all"); }, 200 * kMillisecond, &wide_);
+      0, Rpc::kTxnCommit, [] { return SetAll("all"); }, 200 * kMillisecond, &wide_);
   RunAndPrint(5 * kSecond);
   EXPECT_GE(wide_.succeeded, 5);
   EXPECT_EQ(wide_.failed + pairs_.failed + gets_.failed, 0);
@@ -161,7 +161,7 @@ TEST_F(Wide, TransactionsOfAllNodesStarveNeitherEachOtherNorPairs) {
   StartBystanders();
   for (const int node : {0, 1, 2}) {
     Repeat(
-        node, Method::kCommit, [] { return SetAll("all"); }, 0, &wide_);
+        node, Rpc::kTxnCommit, [] { return SetAll("all"); }, 0, &wide_);
   }
   RunAndPrint(5 * kSecond);
   EXPECT_GE(wide_.succeeded, 12);
@@ -173,7 +173,7 @@ TEST_F(Wide, TransactionsOfAllNodesStarveNeitherEachOtherNorPairs) {
 
 TEST_F(Wide, ReadsThatNeedLocksEndBesidePairs) {
   StartBystanders();
-  Repeat(0, Method::kCommit, GetAll, 200 * kMillisecond, &wide_);
+  Repeat(0, Rpc::kTxnCommit, GetAll, 200 * kMillisecond, &wide_);
   RunAndPrint(3 * kSecond);
   EXPECT_GT(cluster_.node(0).front_desk()->counters().transactions.locked_reads, 0u);
   EXPECT_GE(wide_.succeeded, 2);
@@ -186,11 +186,11 @@ TEST_F(Wide, TransactionsMayReadMoreFromOneRangeThanItsShareButNotFromAll) {
   const auto store = [this](int range) {
     CommitRequest large;
     AddSet(range, std::string(4 << 20, 'v'), &large);
-    ASSERT_EQ(Call(0, Method::kCommit, large).message, "");
+    ASSERT_EQ(Call(0, Rpc::kTxnCommit, large).message, "");
   };
   store(100);
   const RealTime began = stage_.now();
-  const Reply reply = Call(0, Method::kCommit, commit);
+  const Reply reply = Call(0, Rpc::kTxnCommit, commit);
   ASSERT_EQ(reply.message, "");
   EXPECT_LE(stage_.now() - began, kSecond);
   EXPECT_EQ(Parse<CommitResponse>(reply.body).results(100).get().value().size(), 4u << 20);
@@ -201,13 +201,13 @@ TEST_F(Wide, TransactionsMayReadMoreFromOneRangeThanItsShareButNotFromAll) {
     commit.add_operations()->mutable_get()->set_key(KeyOf(range));
   commit.mutable_operations(kRanges)->mutable_set()->set_value("second");
   std::optional<FrontAnswer> refusal;
-  cluster_.node(0).Call(Method::kCommit, absl::Cord(commit.SerializeAsString()), kPatience,
+  cluster_.node(0).Call(Rpc::kTxnCommit, absl::Cord(commit.SerializeAsString()), kPatience,
                         [&refusal](const FrontAnswer& answer) { refusal = answer; });
   cluster_.RunFor(2 * kSecond);
   EXPECT_EQ(refusal.value().result.code, absl::StatusCode::kInvalidArgument);
   kv::v1::GetRequest get;
   get.set_key(KeyOf(0));
-  EXPECT_EQ(Parse<kv::v1::GetResponse>(Call(1, Method::kGet, get).body).value(), "first");
+  EXPECT_EQ(Parse<kv::v1::GetResponse>(Call(1, Rpc::kKvGet, get).body).value(), "first");
 }
 
 class WideBeforeTheUpgrade : public Wide {
@@ -219,7 +219,7 @@ class WideBeforeTheUpgrade : public Wide {
 TEST_F(WideBeforeTheUpgrade, TransactionsHaveNoRank) {
   StartBystanders();
   Repeat(
-      0, Method::kCommit, [] { return SetAll("all"); }, kPatience, &wide_);
+      0, Rpc::kTxnCommit, [] { return SetAll("all"); }, kPatience, &wide_);
   RunAndPrint(kPatience + 100 * kMillisecond);
   EXPECT_EQ(wide_.failed, 1);
   EXPECT_GE(gets_.longest, 3 * kSecond);

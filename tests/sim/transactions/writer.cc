@@ -88,15 +88,15 @@ std::unique_ptr<google::protobuf::Message> MessageOf(const Plan& plan,
     if (!plan.without_id) *message.mutable_request_id() = id;
     return std::make_unique<decltype(message)>(std::move(message));
   };
-  if (plan.method == Method::kCommit) return with_id(CommitOf(plan, collection));
+  if (plan.method == Rpc::kTxnCommit) return with_id(CommitOf(plan, collection));
   const Write& write = plan.operations.writes[0];
-  if (plan.method == Method::kDelete) {
+  if (plan.method == Rpc::kKvDelete) {
     kv::v1::DeleteRequest deletion;
     deletion.set_collection(collection);
     deletion.set_key(write.key);
     return with_id(deletion);
   }
-  if (plan.method == Method::kSet) {
+  if (plan.method == Rpc::kKvSet) {
     kv::v1::SetRequest set;
     set.set_collection(collection);
     FillSet(write, &set);
@@ -157,13 +157,13 @@ void ReadAnswer(const Plan& plan, const absl::Cord& body, Op* op) {
   op->facts.clear();
   op->refuted.clear();
   op->writes.clear();
-  if (plan.method == Method::kCommit)
+  if (plan.method == Rpc::kTxnCommit)
     return ReadCommit(plan, Parse<txn::v1::CommitResponse>(body), op);
   const Write& write = plan.operations.writes[0];
-  if (plan.method == Method::kSet) {
+  if (plan.method == Rpc::kKvSet) {
     op->version = Parse<kv::v1::SetResponse>(body).version();
     op->writes = {write};
-  } else if (plan.method == Method::kDelete) {
+  } else if (plan.method == Rpc::kKvDelete) {
     const auto response = Parse<kv::v1::DeleteResponse>(body);
     op->version = response.version();
     AddDeletion(write, response, op);

@@ -31,7 +31,7 @@ struct Condition {
 
 struct Plan {
   // A single call takes the first write, and a cas also the first condition.
-  Method method = Method::kCommit;
+  Rpc method = Rpc::kTxnCommit;
   std::vector<Condition> conditions;
   Branch operations;
   Branch otherwise;

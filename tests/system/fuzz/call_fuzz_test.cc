@@ -25,7 +25,7 @@
 namespace rasputin::fuzz {
 namespace {
 
-using server::Method;
+using server::Rpc;
 
 constexpr uint64_t kUsualCalls = 4'000;
 // Splits and collections pile up: a new cluster after so many calls.
@@ -66,11 +66,11 @@ void AllowChangesOfRights(server::FakeCluster* cluster) {
   auth::v1::PutRoleRequest role;
   role.mutable_role()->set_name("administrators");
   role.mutable_role()->add_grants()->set_action(type::v1::ACTION_ADMIN);
-  EXPECT_TRUE(cluster->Call(1, Method::kPutRole, role).ok());
+  EXPECT_TRUE(cluster->Call(1, Rpc::kAuthPutRole, role).ok());
   auth::v1::PutUserRequest user;
   user.mutable_user()->add_roles(role.role().name());
   user.mutable_user()->set_name(admin.user);
-  EXPECT_TRUE(cluster->Call(1, Method::kPutUser, user).ok());
+  EXPECT_TRUE(cluster->Call(1, Rpc::kAuthPutUser, user).ok());
   cluster->caller = &admin;
 }
 
@@ -78,7 +78,7 @@ void AllowChangesOfRights(server::FakeCluster* cluster) {
 // replica, so that it may go.
 std::unique_ptr<server::FakeCluster> NewCluster() {
   auto cluster = std::make_unique<server::FakeCluster>(4, OptionsWithSecrets(), 3);
-  EXPECT_TRUE(cluster->Call(1, Method::kSet, Canary()).ok());
+  EXPECT_TRUE(cluster->Call(1, Rpc::kKvSet, Canary()).ok());
   cluster->SplitSilently(client::FullKey(2, "b"), 50);
   cluster->SplitSilently(client::FullKey(2, "c"), 51);
   cluster->SetLeader(50, 2);
@@ -89,7 +89,7 @@ std::unique_ptr<server::FakeCluster> NewCluster() {
     admin::v1::CreateCollectionRequest create;
     create.set_name(name);
     create.set_type(type::v1::COLLECTION_TYPE_KV);
-    EXPECT_TRUE(cluster->Call(1, Method::kCreateCollection, create).ok());
+    EXPECT_TRUE(cluster->Call(1, Rpc::kCollectionCreateCollection, create).ok());
   }
   return cluster;
 }
@@ -97,7 +97,7 @@ std::unique_ptr<server::FakeCluster> NewCluster() {
 void ExpectCanary(server::FakeCluster* cluster) {
   kv::v1::GetRequest get;
   get.set_key(Canary().key());
-  const server::FakeCall call = cluster->Call(2, Method::kGet, get);
+  const server::FakeCall call = cluster->Call(2, Rpc::kKvGet, get);
   ASSERT_TRUE(call.ok()) << call.result->message;
   ASSERT_EQ(call.Body<kv::v1::GetResponse>().value(), "alive");
 }
@@ -125,7 +125,7 @@ void MakeLikely(Random* random, admin::v1::DecommissionStoreRequest* request) {
 }
 
 template <typename Request, typename Response>
-void Fuzz(Method method, void (*prepare)(server::FakeCluster*) = nullptr) {
+void Fuzz(Rpc method, void (*prepare)(server::FakeCluster*) = nullptr) {
   std::unique_ptr<server::FakeCluster> cluster;
   Request scratch;
   const TrialOptions options{std::string(scratch.GetTypeName()), static_cast<uint64_t>(method),
@@ -155,16 +155,16 @@ void Fuzz(Method method, void (*prepare)(server::FakeCluster*) = nullptr) {
   ExpectCanary(cluster.get());
 }
 
-TEST(FuzzCalls, Get) { Fuzz<kv::v1::GetRequest, kv::v1::GetResponse>(Method::kGet); }
-TEST(FuzzCalls, Set) { Fuzz<kv::v1::SetRequest, kv::v1::SetResponse>(Method::kSet); }
-TEST(FuzzCalls, Cas) { Fuzz<kv::v1::CasRequest, kv::v1::CasResponse>(Method::kCas); }
-TEST(FuzzCalls, Delete) { Fuzz<kv::v1::DeleteRequest, kv::v1::DeleteResponse>(Method::kDelete); }
-TEST(FuzzCalls, Scan) { Fuzz<kv::v1::ScanRequest, kv::v1::ScanResponse>(Method::kScan); }
-TEST(FuzzCalls, Batch) { Fuzz<kv::v1::BatchRequest, kv::v1::BatchResponse>(Method::kBatch); }
+TEST(FuzzCalls, Get) { Fuzz<kv::v1::GetRequest, kv::v1::GetResponse>(Rpc::kKvGet); }
+TEST(FuzzCalls, Set) { Fuzz<kv::v1::SetRequest, kv::v1::SetResponse>(Rpc::kKvSet); }
+TEST(FuzzCalls, Cas) { Fuzz<kv::v1::CasRequest, kv::v1::CasResponse>(Rpc::kKvCas); }
+TEST(FuzzCalls, Delete) { Fuzz<kv::v1::DeleteRequest, kv::v1::DeleteResponse>(Rpc::kKvDelete); }
+TEST(FuzzCalls, Scan) { Fuzz<kv::v1::ScanRequest, kv::v1::ScanResponse>(Rpc::kKvScan); }
+TEST(FuzzCalls, Batch) { Fuzz<kv::v1::BatchRequest, kv::v1::BatchResponse>(Rpc::kKvBatch); }
 
 TEST(FuzzCalls, VerifyRange) {
   Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(
-      Method::kVerifyRange,
+      Rpc::kClusterVerifyRange,
       [](server::FakeCluster* cluster) { RaiseVersion(cluster, range::kIntegrityClusterVersion); });
 }
 
@@ -178,41 +178,43 @@ void AllowHolds(server::FakeCluster* cluster) {
 }
 
 TEST(FuzzCalls, ListHolds) {
-  Fuzz<admin::v1::ListHoldsRequest, admin::v1::ListHoldsResponse>(Method::kListHolds, AllowHolds);
+  Fuzz<admin::v1::ListHoldsRequest, admin::v1::ListHoldsResponse>(Rpc::kCollectionListHolds,
+                                                                  AllowHolds);
 }
 
 TEST(FuzzCalls, EndHolds) {
-  Fuzz<admin::v1::EndHoldsRequest, admin::v1::EndHoldsResponse>(Method::kEndHolds, AllowHolds);
+  Fuzz<admin::v1::EndHoldsRequest, admin::v1::EndHoldsResponse>(Rpc::kCollectionEndHolds,
+                                                                AllowHolds);
 }
 
-#define RASPUTIN_ADMIN_CALL(name)                                               \
-  TEST(FuzzCalls, name) {                                                       \
-    Fuzz<admin::v1::name##Request, admin::v1::name##Response>(Method::k##name); \
+#define RASPUTIN_ADMIN_CALL(service, name)                                            \
+  TEST(FuzzCalls, name) {                                                             \
+    Fuzz<admin::v1::name##Request, admin::v1::name##Response>(Rpc::k##service##name); \
   }
-RASPUTIN_ADMIN_CALL(CreateCollection)
-RASPUTIN_ADMIN_CALL(GetCollection)
-RASPUTIN_ADMIN_CALL(ListCollections)
-RASPUTIN_ADMIN_CALL(UpdateCollection)
-RASPUTIN_ADMIN_CALL(DropCollection)
-RASPUTIN_ADMIN_CALL(LookupRange)
-RASPUTIN_ADMIN_CALL(ListRanges)
-RASPUTIN_ADMIN_CALL(GetStatus)
-RASPUTIN_ADMIN_CALL(ListStores)
-RASPUTIN_ADMIN_CALL(DescribeRange)
-RASPUTIN_ADMIN_CALL(SplitRange)
-RASPUTIN_ADMIN_CALL(MergeRanges)
-RASPUTIN_ADMIN_CALL(ListLoads)
-RASPUTIN_ADMIN_CALL(TransferLease)
-RASPUTIN_ADMIN_CALL(ChangeReplicas)
-RASPUTIN_ADMIN_CALL(DecommissionStore)
-RASPUTIN_ADMIN_CALL(GetPlan)
-RASPUTIN_ADMIN_CALL(SetPlacement)
-RASPUTIN_ADMIN_CALL(DrainStore)
+RASPUTIN_ADMIN_CALL(Collection, CreateCollection)
+RASPUTIN_ADMIN_CALL(Collection, GetCollection)
+RASPUTIN_ADMIN_CALL(Collection, ListCollections)
+RASPUTIN_ADMIN_CALL(Collection, UpdateCollection)
+RASPUTIN_ADMIN_CALL(Collection, DropCollection)
+RASPUTIN_ADMIN_CALL(Directory, LookupRange)
+RASPUTIN_ADMIN_CALL(Directory, ListRanges)
+RASPUTIN_ADMIN_CALL(Cluster, GetStatus)
+RASPUTIN_ADMIN_CALL(Cluster, ListStores)
+RASPUTIN_ADMIN_CALL(Cluster, DescribeRange)
+RASPUTIN_ADMIN_CALL(Cluster, SplitRange)
+RASPUTIN_ADMIN_CALL(Cluster, MergeRanges)
+RASPUTIN_ADMIN_CALL(Cluster, ListLoads)
+RASPUTIN_ADMIN_CALL(Cluster, TransferLease)
+RASPUTIN_ADMIN_CALL(Cluster, ChangeReplicas)
+RASPUTIN_ADMIN_CALL(Cluster, DecommissionStore)
+RASPUTIN_ADMIN_CALL(Cluster, GetPlan)
+RASPUTIN_ADMIN_CALL(Cluster, SetPlacement)
+RASPUTIN_ADMIN_CALL(Cluster, DrainStore)
 #undef RASPUTIN_ADMIN_CALL
 
 #define RASPUTIN_AUTH_CALL(name)                                                   \
   TEST(FuzzCalls, name) {                                                          \
-    Fuzz<auth::v1::name##Request, auth::v1::name##Response>(Method::k##name,       \
+    Fuzz<auth::v1::name##Request, auth::v1::name##Response>(Rpc::kAuth##name,      \
                                                             AllowChangesOfRights); \
   }
 RASPUTIN_AUTH_CALL(PutRole)
@@ -234,7 +236,7 @@ TEST(FuzzCalls, FollowRanges) {
   TryInputs(options, [&](Random* random, uint64_t, bool* accepted) {
     const std::string bytes = AnyInput(random, &scratch);
     server::FakeCall call;
-    cluster.Start(1 + (*random)() % 3, Method::kFollowRanges, bytes, &call);
+    cluster.Start(1 + (*random)() % 3, Rpc::kDirectoryFollowRanges, bytes, &call);
     cluster.Advance(std::chrono::milliseconds(10));
     if (call.result.has_value()) {
       ASSERT_EQ(call.result->code, absl::StatusCode::kInvalidArgument);
@@ -251,7 +253,7 @@ TEST(FuzzCalls, FollowRanges) {
   });
 }
 
-TEST(FuzzCalls, Join) { Fuzz<peer::v1::JoinRequest, peer::v1::JoinResponse>(Method::kJoin); }
+TEST(FuzzCalls, Join) { Fuzz<peer::v1::JoinRequest, peer::v1::JoinResponse>(Rpc::kPeerJoin); }
 
 // Requests and answers that other front ends send, as far as they decode and honest nodes may send
 // them: nodes trust each other.

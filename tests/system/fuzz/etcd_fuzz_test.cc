@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
 #include "client/route/full_key.h"
 #include "etcd/election.pb.h"
@@ -17,6 +18,7 @@
 #include "range/client_leases/client_lease_keeper.h"
 #include "range/types/formats.h"
 #include "server/front/etcd/keys/key_checks.h"
+#include "server/front/rpc_table.h"
 #include "server/front/testing/fake_cluster.h"
 #include "server/loop/direct/plain_range.h"
 #include "tests/system/fuzz/inputs.h"
@@ -55,23 +57,23 @@ std::unique_ptr<server::FakeCluster> NewKeyspace() {
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_id(lease);
     grant.set_ttl(600);
-    EXPECT_TRUE(cluster->Call(1, server::Method::kEtcdLeaseGrant, grant).ok());
+    EXPECT_TRUE(cluster->Call(1, server::Rpc::kEtcdLeaseGrant, grant).ok());
     etcdserverpb::PutRequest put;
     put.set_key(std::string(1, static_cast<char>('a' + lease)));
     put.set_lease(lease);
-    EXPECT_TRUE(cluster->Call(1, server::Method::kEtcdPut, put).ok());
+    EXPECT_TRUE(cluster->Call(1, server::Rpc::kEtcdPut, put).ok());
   }
   return cluster;
 }
 
 // Only streams and contenders may wait. The keyspace must still take a write after each call.
 template <typename Request, typename Response>
-void FuzzEtcd(server::Method method, bool may_wait = false) {
+void FuzzEtcd(server::Rpc method, bool may_wait = false) {
   range::ClientLeaseKeeper keeper;
   std::unique_ptr<server::FakeCluster> cluster;
   Request scratch;
   // No election is held here, so nobody finds a leader.
-  const bool fails = method == server::Method::kEtcdLeader;
+  const bool fails = method == server::Rpc::kEtcdLeader;
   const TrialOptions options{std::string(scratch.GetTypeName()), static_cast<uint64_t>(method),
                              kUsualEtcdCalls, fails ? -1.0 : 0.0};
   TryInputs(options, [&](Random* random, uint64_t run, bool* accepted) {
@@ -97,23 +99,22 @@ void FuzzEtcd(server::Method method, bool may_wait = false) {
     } else {
       // etcd gives these two codes to failures of locks and to lists that it cannot stream.
       const server::CallResult& result = *call.result;
-      const bool is_etcds =
-          (result.code == absl::StatusCode::kUnknown && method >= server::Method::kEtcdLock) ||
-          result.code == absl::StatusCode::kUnimplemented;
+      const bool is_etcds = (result.code == absl::StatusCode::kUnknown &&
+                             !absl::StartsWith(server::PathOf(method), "/etcdserverpb.")) ||
+                            result.code == absl::StatusCode::kUnimplemented;
       ASSERT_TRUE(is_etcds || !IsFault(result.code, result.message, result.details))
           << result.message;
       ASSERT_NE(result.code, absl::StatusCode::kUnavailable) << result.message;
     }
     etcdserverpb::PutRequest put;
     put.set_key("a");
-    ASSERT_TRUE(cluster->Call(store, server::Method::kEtcdPut, put).ok());
+    ASSERT_TRUE(cluster->Call(store, server::Rpc::kEtcdPut, put).ok());
   });
 }
 
-#define RASPUTIN_ETCD_CALL(package, name, may_wait)                                        \
-  TEST(FuzzEtcdCalls, name) {                                                              \
-    FuzzEtcd<package::name##Request, package::name##Response>(server::Method::kEtcd##name, \
-                                                              may_wait);                   \
+#define RASPUTIN_ETCD_CALL(package, name, may_wait)                                                \
+  TEST(FuzzEtcdCalls, name) {                                                                      \
+    FuzzEtcd<package::name##Request, package::name##Response>(server::Rpc::kEtcd##name, may_wait); \
   }
 RASPUTIN_ETCD_CALL(etcdserverpb, Range, false)
 RASPUTIN_ETCD_CALL(etcdserverpb, Put, false)
@@ -138,14 +139,14 @@ RASPUTIN_ETCD_CALL(v3electionpb, Resign, false)
 
 TEST(FuzzEtcdCalls, RangeStream) {
   FuzzEtcd<etcdserverpb::RangeRequest, etcdserverpb::RangeStreamResponse>(
-      server::Method::kEtcdRangeStream);
+      server::Rpc::kEtcdRangeStream);
 }
 TEST(FuzzEtcdCalls, Compact) {
   FuzzEtcd<etcdserverpb::CompactionRequest, etcdserverpb::CompactionResponse>(
-      server::Method::kEtcdCompact);
+      server::Rpc::kEtcdCompact);
 }
 TEST(FuzzEtcdCalls, Observe) {
-  FuzzEtcd<v3electionpb::LeaderRequest, v3electionpb::LeaderResponse>(server::Method::kEtcdObserve,
+  FuzzEtcd<v3electionpb::LeaderRequest, v3electionpb::LeaderResponse>(server::Rpc::kEtcdObserve,
                                                                       true);
 }
 

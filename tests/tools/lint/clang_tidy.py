@@ -29,7 +29,7 @@ _PROTOS = (("api", "**/*.proto"), ("third_party", "grpc/**/*.proto"),
            ("third_party/googleapis", "**/*.proto"), ("third_party", "etcd/*.proto"),
            ("third_party", "otlp/*.proto"), ("third_party", "prometheus/*.proto"))
 _PEER_PACKAGES = ("peer", "inspection")
-_RPC_LISTER = "server/front/access/list_rpcs.py"
+_RPC_LISTER = "server/front/ports/list_rpcs.py"
 _PRECOMPILED = re.compile(
     r"\w+|(absl|boost|glog|gmock|google|grpcpp|gtest|nlohmann|rocksdb)/.*|.*\.pb\.h")
 # Abseil then takes its portable code, since this clang lacks GCC's intrinsics and source_location.
@@ -57,7 +57,7 @@ def _protoc(*arguments: str | pathlib.Path) -> None:
 
 
 def _list_rpcs(root: pathlib.Path, folder: pathlib.Path) -> None:
-    """Writes server/front/access/rpc.h, which names the RPCs of the client port."""
+    """Writes server/front/ports/rpc.h, which names the RPCs of the client port."""
     protos = [*root.glob("api/rasputin/**/*.proto"), *root.glob("third_party/grpc/**/*.proto"),
               *root.glob("third_party/otlp/*.proto"), *root.glob("third_party/etcd/*.proto"),
               *root.glob("third_party/prometheus/*.proto")]

@@ -18,7 +18,7 @@ namespace {
 
 constexpr uint32_t kReportedFailuresMin = 3;
 constexpr int kChecksPerStall = 10;
-constexpr int kGroupChecksAtOnceMax = 32;
+constexpr size_t kGroupChecksAtOnceMax = 32;
 // Partitions without a member get half of this room, so that they cannot hide the others.
 constexpr size_t kWaitsOfRangeMax = 4096;
 constexpr size_t kLagsOfRangeMax = 1024;
@@ -70,24 +70,26 @@ void GroupMonitor::Findings::Add(const storage::v1::LogStandings& standings) {
 }
 
 Duration GroupMonitor::CheckPeriod() const {
-  return items_->options().logs.stall_duration / kChecksPerStall;
+  return options_->logs.stall_duration / kChecksPerStall;
 }
 
-Duration GroupMonitor::Update(const ClockReading& now, uint64_t range_id, Findings found) {
-  found.visited_ = now.boot;
+Duration GroupMonitor::Update(uint64_t range_id, Findings found) {
+  found.visited_ = now().boot;
   if (const auto former = by_range_.extract(range_id)) CarryOver(former.mapped(), &found);
   Duration rest = Duration::max();
   if (found.lags_.empty()) return rest;
-  for (auto& [name, group] : by_range_.emplace(range_id, std::move(found)).first->second.groups_) {
+  Findings& kept = by_range_.emplace(range_id, std::move(found)).first->second;
+  for (auto& [name, group] : kept.groups_) {
     bool stands_still = false;
     for (const auto& [partition, wait] : group.waits) {
       if (wait.is_held) rest = std::min(rest, CheckPeriod());
       stands_still |= wait.is_held && wait.held >= CheckPeriod();
     }
-    if (!stands_still || now.boot < group.next_check) continue;
-    if (checks_ >= kGroupChecksAtOnceMax) return items_->options().upkeep_period;
-    group.next_check = now.boot + CheckPeriod();
-    Check(now, range_id, name);
+    if (!stands_still || now().boot < group.next_check) continue;
+    if (tasks_.size() >= kGroupChecksAtOnceMax) return options_->upkeep_period;
+    group.next_check = now().boot + CheckPeriod();
+    const LogPartition first{kept.collection_id_, kv::LogPartitionKey(name.first, 0)};
+    tasks_.Spawn(Check(range_id, name, first, kept.partitions_));
   }
   return rest;
 }
@@ -121,24 +123,34 @@ GroupMonitor::Findings::Group* GroupMonitor::FindGroup(uint64_t range_id,
   return group == range->second.groups_.end() ? nullptr : &group->second;
 }
 
-void GroupMonitor::Check(const ClockReading& now, uint64_t range_id, const Findings::Name& name) {
-  const auto done = [this, range_id, name](const ClockReading& when, const LogAnswer& last,
-                                           const LogGroupRows& rows) {
-    --checks_;
-    Findings::Group* const group = FindGroup(range_id, name);
-    if (group == nullptr) return;
-    // What cannot be read here holds the members up too, so they get another period.
-    if (!last.ok()) return group->waits.clear();
-    Judge(rows, group);
-    DateWaits(when, range_id, name, rows);
-  };
-  const Findings& found = by_range_.at(range_id);
-  const uint64_t now_ms = items_->ClockVersion(now) >> 16;
-  const uint64_t stall_ms = items_->options().logs.stall_duration / std::chrono::milliseconds(1);
-  ++checks_;
-  ranges_->ReadGroup(now, {found.collection_id_, kv::LogPartitionKey(name.first, 0)},
-                     found.partitions_, name.second, Instant::max(), done,
-                     now_ms - std::min(now_ms, stall_ms));
+Task<> GroupMonitor::Check(uint64_t range_id, Findings::Name name, LogPartition first,
+                           uint32_t partitions) {
+  const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
+  const uint64_t stall_ms = options_->logs.stall_duration / std::chrono::milliseconds(1);
+  const AnswerOr<LogGroupRows> rows = co_await ranges_->ReadGroup(
+      first, partitions, name.second, Instant::max(), now_ms - std::min(now_ms, stall_ms));
+  Findings::Group* const group = FindGroup(range_id, name);
+  if (group == nullptr) co_return;
+  // What cannot be read here holds the members up too, so they get another period.
+  if (!rows.ok()) co_return group->waits.clear();
+  Judge(*rows, group);
+
+  // A member whose rows have all rested for the time of a stall may just have had nothing to do, so
+  // the age of its record decides.
+  std::set<uint64_t> active_leases;
+  for (const auto& [partition, one] : rows->partitions) {
+    if (!one.rests()) active_leases.insert(one.lease_id);
+  }
+  for (const auto& [partition, wait] : group->waits) {
+    if (tasks_.size() - 1 >= kGroupChecksAtOnceMax) break;  // This task has ended its read.
+    const auto one = rows->partitions.find(partition);
+    if (!wait.is_held || wait.is_dated || wait.stuck_lease_id != 0 || one == rows->partitions.end())
+      continue;
+    const uint64_t lease_id = one->second.lease_id;
+    if (lease_id == 0 || active_leases.contains(lease_id)) continue;
+    const LogPartition place{first.collection, kv::LogPartitionKey(name.first, partition)};
+    tasks_.Spawn(DateWait(range_id, name, place, partition, wait, lease_id));
+  }
 }
 
 void GroupMonitor::Judge(const LogGroupRows& rows, Findings::Group* group) const {
@@ -150,66 +162,38 @@ void GroupMonitor::Judge(const LogGroupRows& rows, Findings::Group* group) const
     if (!wait.is_held || one == rows.partitions.end() || one->second.lease_id == 0) continue;
     const uint64_t sum = sums[one->second.lease_id];
     if (std::exchange(wait.positions_sum, sum) != sum) wait.held = {};
-    if (wait.held >= items_->options().logs.stall_duration)
-      wait.stuck_lease_id = one->second.lease_id;
-  }
-}
-
-// A member whose rows have all rested for the time of a stall may just have had nothing to do, so
-// the age of its record decides.
-void GroupMonitor::DateWaits(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
-                             const LogGroupRows& rows) {
-  std::set<uint64_t> active_leases;
-  for (const auto& [partition, one] : rows.partitions) {
-    if (!one.rests()) active_leases.insert(one.lease_id);
-  }
-  for (const auto& [partition, wait] : by_range_.at(range_id).groups_.at(name).waits) {
-    if (checks_ >= kGroupChecksAtOnceMax) return;
-    const auto one = rows.partitions.find(partition);
-    if (!wait.is_held || wait.is_dated || wait.stuck_lease_id != 0 || one == rows.partitions.end())
-      continue;
-    const uint64_t lease_id = one->second.lease_id;
-    if (lease_id != 0 && active_leases.count(lease_id) == 0)
-      DateWait(now, range_id, name, partition, lease_id);
+    if (wait.held >= options_->logs.stall_duration) wait.stuck_lease_id = one->second.lease_id;
   }
 }
 
 // The version of the batch counts, because a producer may choose the time of its records.
-void GroupMonitor::DateWait(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
-                            uint32_t partition, uint64_t lease_id) {
-  const Findings& found = by_range_.at(range_id);
-  const Findings::Wait asked = found.groups_.at(name).waits.at(partition);
-  const auto done = [=, this](const ClockReading& when, const LogAnswer& answer) {
-    --checks_;
-    Findings::Group* const group = FindGroup(range_id, name);
-    if (!answer.ok() || group == nullptr || group->waits.count(partition) == 0) return;
-    Findings::Wait& wait = group->waits.at(partition);
-    if (!wait.is_held || wait.offset != asked.offset || wait.positions_sum != asked.positions_sum)
-      return;
-    log::v1::ReadResponse page;
-    if (!page.ParseFromString(std::string(answer.response)) || page.batches().empty()) return;
-    const uint64_t clock = items_->ClockVersion(when);
-    const Duration age =
-        std::chrono::milliseconds((clock - std::min(clock, page.batches(0).version())) >> 16);
-    const Duration stall = items_->options().logs.stall_duration;
-    wait.is_dated = true;
-    wait.held = std::max(wait.held, std::min(age, stall));
-    if (wait.held >= stall) wait.stuck_lease_id = lease_id;
-  };
-  const LogPartition place{found.collection_id_, kv::LogPartitionKey(name.first, partition)};
-  ++checks_;
-  ranges_->Read(
-      now, place.collection,
-      LogRanges::NewRead(storage::v1::LogRead::KIND_PAGE, place, asked.offset, asked.offset + 1),
-      Instant::max(), done);
+Task<> GroupMonitor::DateWait(uint64_t range_id, Findings::Name name, LogPartition place,
+                              uint32_t partition, Findings::Wait asked, uint64_t lease_id) {
+  const storage::v1::LogRead read =
+      LogRanges::NewRead(storage::v1::LogRead::KIND_PAGE, place, asked.offset, asked.offset + 1);
+  const LogAnswer answer = co_await ranges_->Read(place.collection, read, Instant::max());
+  Findings::Group* const group = FindGroup(range_id, name);
+  if (!answer.ok() || group == nullptr || !group->waits.contains(partition)) co_return;
+  Findings::Wait& wait = group->waits.at(partition);
+  if (!wait.is_held || wait.offset != asked.offset || wait.positions_sum != asked.positions_sum)
+    co_return;
+  log::v1::ReadResponse page;
+  if (!page.ParseFromString(std::string(answer.response)) || page.batches().empty()) co_return;
+  const uint64_t clock = store_->ClockVersion(now());
+  const Duration age =
+      std::chrono::milliseconds((clock - std::min(clock, page.batches(0).version())) >> 16);
+  const Duration stall = options_->logs.stall_duration;
+  wait.is_dated = true;
+  wait.held = std::max(wait.held, std::min(age, stall));
+  if (wait.held >= stall) wait.stuck_lease_id = lease_id;
 }
 
 void GroupMonitor::Report(const ClockReading& now, inspection::v1::StoreHealth* health) {
   GroupLags lags;
   for (auto range = by_range_.begin(); range != by_range_.end();) {
     const std::optional<ReplicaSummary> replica = store_->FindReplica(now, RangeId(range->first));
-    const bool leads = replica.has_value() && !replica->descriptor.dropped() &&
-                       replica->leader_store == items_->dispatcher().self();
+    const bool leads =
+        replica.has_value() && !replica->descriptor.dropped() && replica->leader_store == self_;
     if (leads && replica->serving) {
       const Findings& found = range->second;
       for (const auto& [group, records] : found.lags_)

@@ -17,14 +17,13 @@
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
-#include "server/front/calls/items.h"
 #include "server/front/calls/log/group_warnings.h"
 #include "server/front/calls/log/log_ranges.h"
-#include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class GroupMonitor {
+class GroupMonitor : public FrontPart {
  public:
   // What one visit finds in a range.
   class Findings {
@@ -67,33 +66,29 @@ class GroupMonitor {
     Instant visited_;
   };
 
-  // All pointers must outlive the object.
-  GroupMonitor(const StorePort* store, Items* items, LogRanges* ranges)
-      : store_(store), items_(items), ranges_(ranges) {}
+  GroupMonitor(const FrontContext& context, LogRanges* ranges)
+      : FrontPart(context), ranges_(ranges) {}
 
-  // Ends the visit of a range. Returns how long that may rest if it does not change.
-  Duration Update(const ClockReading& now, uint64_t range_id, Findings found);
+  // The task that visits a range ends with this. Returns how long that may rest if it does not
+  // change.
+  Duration Update(uint64_t range_id, Findings found);
   // Adds what was found in the ranges that the store serves. Forgets those it does not lead.
   void Report(const ClockReading& now, inspection::v1::StoreHealth* health);
 
  private:
   Duration CheckPeriod() const;
   void CarryOver(const Findings& former, Findings* found) const;
-  void Check(const ClockReading& now, uint64_t range_id, const Findings::Name& name);
   void Judge(const LogGroupRows& rows, Findings::Group* group) const;
-  void DateWaits(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
-                 const LogGroupRows& rows);
-  void DateWait(const ClockReading& now, uint64_t range_id, const Findings::Name& name,
-                uint32_t partition, uint64_t lease_id);
+  // Each task of this part is one of these two, and makes one read.
+  Task<> Check(uint64_t range_id, Findings::Name name, LogPartition first, uint32_t partitions);
+  Task<> DateWait(uint64_t range_id, Findings::Name name, LogPartition place, uint32_t partition,
+                  Findings::Wait asked, uint64_t lease_id);
   // Returns null if the last visit did not find the group.
   Findings::Group* FindGroup(uint64_t range_id, const Findings::Name& name);
   static void ReportStalls(const Findings& found, inspection::v1::StoreHealth* health);
 
-  const StorePort* const store_;
-  Items* const items_;
   LogRanges* const ranges_;
   std::map<uint64_t, Findings> by_range_;
-  int checks_ = 0;  // So many reads of groups and records are under way.
 };
 
 }  // namespace rasputin::server

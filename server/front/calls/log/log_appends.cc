@@ -101,13 +101,18 @@ class Produced {
 
 }  // namespace
 
+struct LogAppends::Recipient {
+  CallId call = 0;
+  std::shared_ptr<Produced> produced;  // It is set if the append is a part of a Produce.
+};
+
 struct LogAppends::Append {
   // Only appends of one class share a command, which can be sent again if all have an id.
   std::tuple<uint64_t, const std::string&, bool> Class() const {
     return {collection, partition_key, id.has_value()};
   }
 
-  CallId call = 0;
+  Recipient recipient;
   Instant deadline;
   uint64_t collection = 0;
   uint32_t partition = 0;
@@ -248,40 +253,43 @@ class LogAppends::Parser {
   kv::ByteSpan run_;  // Spans the latest records that no other field stands between.
 };
 
-LogAppends::LogAppends(Items* items, InnerCalls* inner, RecordLogCounters* counters)
-    : items_(items),
-      inner_(inner),
-      counters_(counters),
-      command_bytes_max_(CommandBytesMax(items->options().fair)) {}
+LogAppends::LogAppends(const FrontContext& context, Items* items)
+    : FrontPart(context), items_(items), command_bytes_max_(CommandBytesMax(options_->fair)) {
+  tasks_.Spawn(SendGathered());
+}
 
 LogAppends::~LogAppends() = default;
 
-bool LogAppends::HasWork() const { return !gathered_.empty(); }
-
-void LogAppends::Start(const ClockReading& now, CallId id, Method method, absl::Cord request,
-                       Instant deadline) {
+void LogAppends::Start(const ClockReading& now, OpenCall call) {
   Append append;
-  append.call = id;
-  append.deadline = deadline;
-  const bool is_produce = method == Method::kLogProduce;
-  const auto add = is_produce ? &LogAppends::Divide : &LogAppends::Add;
-  Parser parser(is_produce, &request, &append);
+  append.recipient.call = call.id;
+  append.deadline = call.deadline;
+  const bool is_produce = call.rpc == Rpc::kLogProduce;
+  Parser parser(is_produce, &call.request, &append);
   if (const absl::Status valid = parser.Parse(); !valid.ok())
-    return items_->calls().Finish(id, RefuseInvalid(valid));
-  if (append.id.has_value()) items_->calls().MaskClientId(id, &*append.id);
-  constexpr auto kType = type::v1::COLLECTION_TYPE_LOG;
-  if (const Items::Collection* known = items_->Cached(parser.collection(), kType, AddsData::kYes)) {
-    return (this->*add)(now, *known, std::move(append));
+    return calls_->Finish(call.id, RefuseInvalid(valid));
+  if (append.id.has_value()) calls_->MaskClientId(call.id, &*append.id);
+  const Items::Collection* known =
+      items_->Cached(parser.collection(), type::v1::COLLECTION_TYPE_LOG, AddsData::kYes);
+  if (known == nullptr) {
+    return calls_->Spawn(
+        call.id, ResolveAndAdd(std::string(parser.collection()), is_produce, std::move(append)));
   }
-  items_->Resolve(now, id, std::string(parser.collection()), kType, AddsData::kYes, deadline,
-                  [this, add, append](const ClockReading& when, const Items::Collection& found) {
-                    (this->*add)(when, found, append);
-                  });
+  if (is_produce) return Divide(now, *known, std::move(append));
+  Add(now, *known, std::move(append));
+}
+
+Task<> LogAppends::ResolveAndAdd(std::string collection, bool is_produce, Append append) {
+  const RefusalOr<Items::Collection> found = co_await items_->Resolve(
+      std::move(collection), type::v1::COLLECTION_TYPE_LOG, AddsData::kYes, append.deadline);
+  if (!found.ok()) co_return Finish(append.recipient, found.refusal);
+  if (is_produce) co_return Divide(now(), *found, std::move(append));
+  Add(now(), *found, std::move(append));
 }
 
 void LogAppends::Add(const ClockReading& now, const Items::Collection& collection, Append append) {
   const absl::Status valid = CheckPartition(append.partition, collection.options().partitions());
-  if (!valid.ok()) return items_->calls().Finish(append.call, RefuseInvalid(valid));
+  if (!valid.ok()) return Finish(append.recipient, RefuseInvalid(valid));
   append.collection = collection.id();
   const bool is_async = collection.options().durability() == type::v1::DURABILITY_ASYNC;
   append.early &= is_async;
@@ -289,6 +297,7 @@ void LogAppends::Add(const ClockReading& now, const Items::Collection& collectio
   if (is_async || append.records.size() > kCombinedBytesMax)
     return SendAlone(now, append, /*maybe_executed=*/false);
   gathered_.push_back(std::move(append));
+  has_gathered_.NotifyAll();
 }
 
 // Each append takes the sequence number of its first record.
@@ -313,36 +322,35 @@ void LogAppends::Divide(const ClockReading& now, const Items::Collection& collec
   for (auto& [partition, part] : parts) {
     part.partition = partition;
     part.partition_key = kv::LogPartitionKey(stream, partition);
-    part.call = inner_->Open(
-        whole.call, [this, id = whole.call, produced](const ClockReading&, CallResult result) {
-          if (produced->Add(std::move(result))) inner_->Finish(id, produced->Result());
-        });
+    part.recipient.produced = produced;
     Add(now, collection, std::move(part));
   }
 }
 
-// The dispatcher never answers from within Send, so `gathered_` does not grow meanwhile.
-bool LogAppends::Run(const ClockReading& now) {
-  if (gathered_.empty()) return false;
+// Tasks run only after all calls of a turn have begun. The dispatcher never answers from within
+// Send, so `gathered_` does not grow meanwhile.
+Task<> LogAppends::SendGathered() {
   const auto before = [](const Append& a, const Append& b) { return a.Class() < b.Class(); };
-  if (!std::is_sorted(gathered_.begin(), gathered_.end(), before)) {
-    std::stable_sort(gathered_.begin(), gathered_.end(), before);
-  }
-  for (absl::Span<Append> rest(gathered_); !rest.empty();) {
-    const size_t count = CountFitting(now, rest);
-    if (count == 1) {
-      SendAlone(now, rest[0], /*maybe_executed=*/false);
-    } else {
-      SendTogether(now, {std::make_move_iterator(rest.begin()),
-                         std::make_move_iterator(rest.begin() + count)});
+  while (true) {
+    if (!std::is_sorted(gathered_.begin(), gathered_.end(), before)) {
+      std::stable_sort(gathered_.begin(), gathered_.end(), before);
     }
-    rest.remove_prefix(count);
+    for (absl::Span<Append> rest(gathered_); !rest.empty();) {
+      const size_t count = CountFitting(rest);
+      if (count == 1) {
+        SendAlone(now(), rest[0], /*maybe_executed=*/false);
+      } else {
+        SendTogether(
+            {std::make_move_iterator(rest.begin()), std::make_move_iterator(rest.begin() + count)});
+      }
+      rest.remove_prefix(count);
+    }
+    gathered_.clear();
+    co_await has_gathered_.Wait();
   }
-  gathered_.clear();
-  return true;
 }
 
-size_t LogAppends::CountFitting(const ClockReading& now, absl::Span<const Append> appends) const {
+size_t LogAppends::CountFitting(absl::Span<const Append> appends) const {
   uint64_t bytes = appends[0].records.size();
   Instant earliest = appends[0].deadline;
   Instant latest = earliest;
@@ -353,7 +361,7 @@ size_t LogAppends::CountFitting(const ClockReading& now, absl::Span<const Append
     earliest = std::min(earliest, next.deadline);
     latest = std::max(latest, next.deadline);
     if (next.Class() != appends[0].Class() || bytes > command_bytes_max_) break;
-    if (latest - earliest > std::min((latest - now.boot) / 100, kTimeLostMax)) break;
+    if (latest - earliest > std::min((latest - now().boot) / 100, kTimeLostMax)) break;
   }
   return count;
 }
@@ -371,7 +379,7 @@ RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
   std::string encoded;
   encoded.reserve(bytes);
   kv::AppendBytesField(LogAppendCommand::kPartitionKeyFieldNumber, first.partition_key, &encoded);
-  kv::AppendNumberField(LogAppendCommand::kPackBytesFieldNumber, items_->options().logs.pack_bytes,
+  kv::AppendNumberField(LogAppendCommand::kPackBytesFieldNumber, options_->logs.pack_bytes,
                         &encoded);
   std::string head;
   for (const Append& append : appends) {
@@ -405,44 +413,51 @@ RangeCall LogAppends::NewCall(absl::Span<const Append> appends) const {
 void LogAppends::SendAlone(const ClockReading& now, const Append& append, bool maybe_executed) {
   RangeCall call = NewCall({&append, 1});
   call.maybe_executed = maybe_executed;
-  auto done = [this, id = append.call, count = append.count, bytes = append.records.size()](
+  auto done = [this, to = append.recipient, count = append.count, bytes = append.records.size()](
                   const ClockReading&, RangeAnswer answer) {
-    if (answer.response.outcome != range::Outcome::kOk) return items_->Finish(id, answer);
-    Answer(id, count, bytes, std::move(answer.response.body));
+    if (!answer.ok()) return Finish(to, ToCallResult(answer, *router_));
+    Answer(to, count, bytes, std::move(answer.response.body));
   };
-  items_->Send(now, std::move(call), done);
+  dispatcher_->Send(now, std::move(call), std::move(done));
 }
 
-void LogAppends::SendTogether(const ClockReading& now, std::vector<Append> appends) {
-  counters_->appends_combined += appends.size();
+void LogAppends::SendTogether(std::vector<Append> appends) {
+  counters_->logs.appends_combined += appends.size();
   RangeCall call = NewCall(appends);
   auto done = [this, appends = std::move(appends)](const ClockReading& when, RangeAnswer answer) {
     api::FlatFields responses(answer.response.body.Flatten());
     for (const Append& append : appends) {
-      if (answer.response.outcome == range::Outcome::kOk && !responses.Next()) {
+      if (answer.ok() && !responses.Next()) {
         answer.response.outcome = range::Outcome::kOutcomeUnknown;
       }
-      if (answer.response.outcome != range::Outcome::kOk) {
-        items_->Finish(append.call, answer);
+      if (!answer.ok()) {
+        Finish(append.recipient, ToCallResult(answer, *router_));
       } else if (responses.bytes().empty()) {
         SendAlone(when, append, answer.maybe_executed);  // It then learns why its id was refused.
       } else {
-        Answer(append.call, append.count, append.records.size(), absl::Cord(responses.bytes()));
+        Answer(append.recipient, append.count, append.records.size(),
+               absl::Cord(responses.bytes()));
       }
     }
   };
-  items_->Send(now, std::move(call), std::move(done));
+  dispatcher_->Send(now(), std::move(call), std::move(done));
 }
 
-void LogAppends::Answer(CallId id, uint64_t records, uint64_t bytes, absl::Cord response) {
+void LogAppends::Answer(const Recipient& to, uint64_t records, uint64_t bytes,
+                        absl::Cord response) {
   if (api::FlatFields first(response.Flatten());
       first.Next() && first.tag() == api::NumberTag(log::v1::AppendResponse::kSuccessFieldNumber)) {
-    counters_->records_appended += records;
-    counters_->bytes_appended += bytes;
+    counters_->logs.records_appended += records;
+    counters_->logs.bytes_appended += bytes;
   }
   CallResult result;
   result.body = std::move(response);
-  items_->calls().Finish(id, std::move(result));
+  Finish(to, std::move(result));
+}
+
+void LogAppends::Finish(const Recipient& to, CallResult result) {
+  if (to.produced == nullptr) return calls_->Finish(to.call, std::move(result));
+  if (to.produced->Add(std::move(result))) calls_->Finish(to.call, to.produced->Result());
 }
 
 }  // namespace rasputin::server

@@ -8,48 +8,47 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/types/span.h"
-#include "server/front/admission/front_counters.h"
-#include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class LogAppends {
+class LogAppends : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  LogAppends(Items* items, InnerCalls* inner, RecordLogCounters* counters);
-  ~LogAppends();
+  LogAppends(const FrontContext& context, Items* items);
+  ~LogAppends() override;
 
-  void Start(const ClockReading& now, CallId id, Method method, absl::Cord request,
-             Instant deadline);
-  // Sends the appends that have gathered. Returns true if there were any.
-  bool Run(const ClockReading& now);
-  bool HasWork() const;
+  // Serves both calls. They are frequent, so they get no task if their collection is cached.
+  void Start(const ClockReading& now, OpenCall call);
 
  private:
   struct Append;
   class Parser;
+  struct Recipient;
 
+  Task<> ResolveAndAdd(std::string collection, bool is_produce, Append append);
   void Add(const ClockReading& now, const Items::Collection& collection, Append append);
-  // Makes one append for each partition of the records of a Produce.
+  // Adds one append for each partition of the records of a Produce.
   void Divide(const ClockReading& now, const Items::Collection& collection, Append whole);
+  // Sends what has gathered, for as long as the front end lives.
+  Task<> SendGathered();
   // Returns how many appends from the front fit into one command; at least one.
-  size_t CountFitting(const ClockReading& now, absl::Span<const Append> appends) const;
+  size_t CountFitting(absl::Span<const Append> appends) const;
   RangeCall NewCall(absl::Span<const Append> appends) const;
   void SendAlone(const ClockReading& now, const Append& append, bool maybe_executed);
-  void SendTogether(const ClockReading& now, std::vector<Append> appends);
-  void Answer(CallId id, uint64_t records, uint64_t bytes, absl::Cord response);
+  void SendTogether(std::vector<Append> appends);
+  void Answer(const Recipient& to, uint64_t records, uint64_t bytes, absl::Cord response);
+  void Finish(const Recipient& to, CallResult result);
 
   Items* const items_;
-  InnerCalls* const inner_;
-  RecordLogCounters* const counters_;
   const uint64_t command_bytes_max_;
   std::vector<Append> gathered_;
+  Condition has_gathered_{scheduler_};
   uint64_t turn_ = 0;  // Spreads the records that have neither a key nor a request id.
 };
 

@@ -1,59 +1,56 @@
-// Serves LogService, and gives Upkeep the job that trims streams.
+// Owns the parts that serve LogService, and itself serves the calls about whole streams.
 //
-// It checks each request and finds its collection. Appends, reads and groups then go to classes of
-// their own. kv/log/README.md has the rules. The class is not thread-safe.
+// Appends, reads, groups and polls have parts of their own. kv/log/README.md has the rules. The
+// class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_CALLS_H_
 
-#include <memory>
+#include <cstdint>
+#include <string>
 
-#include "absl/strings/cord.h"
-#include "server/front/admission/front_counters.h"
+#include "rasputin/log/v1/log.pb.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
+#include "server/front/calls/log/group_monitor.h"
+#include "server/front/calls/log/log_appends.h"
+#include "server/front/calls/log/log_groups.h"
+#include "server/front/calls/log/log_poll.h"
+#include "server/front/calls/log/log_ranges.h"
+#include "server/front/calls/log/log_readers.h"
+#include "server/front/calls/log/log_retention.h"
+#include "server/front/calls/log/retention_limits.h"
 #include "server/front/calls/upkeep.h"
-#include "server/front/ports/ports.h"
-
-namespace rasputin::inspection::v1 {
-class StoreHealth;
-}
 
 namespace rasputin::server {
 
-class ClusterVersion;
-class Coordinator;
-class Holds;
-class LeaseRanges;
-
-class LogCalls {
+class LogCalls : public FrontPart {
  public:
-  // All pointers must outlive the object.
-  LogCalls(const StorePort* store, const ClusterVersion* version, Items* items, InnerCalls* inner,
-           Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases, const Holds* holds,
-           RecordLogCounters* counters);
-  ~LogCalls();
+  LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
+           Coordinator* coordinator, LeaseRanges* leases, const Holds* holds);
 
-  static bool Serves(Method method) {
-    return method >= Method::kLogAppend && method <= Method::kLogPoll;
-  }
+  Task<CallResult> Trim(OpenCall open);
+  Task<CallResult> Describe(OpenCall open);
+  Task<CallResult> List(OpenCall open);
 
-  // Only a read may come without a deadline.
-  void Start(const ClockReading& now, CallId id, Method method, absl::Cord request,
-             Instant deadline);
-  // Both ignore the ids of other calls.
-  void Resume(const ClockReading& now, CallId id);
-  void Cancel(CallId id);
-  // Sends the appends that have gathered. Returns true if there were any.
-  bool Run(const ClockReading& now);
-  bool HasWork() const;
-  void CountWaits(const ClockReading& now, WaitTally* tally) const;
-  // See GroupMonitor::Report.
-  void ReportGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const;
+  GroupMonitor& monitor() { return monitor_; }
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  // Sets `expiring_before` in the partitions of a page that some group has not read to the end. One
+  // whose ranges do not answer within a second is left as it is.
+  Task<> MarkExpiring(uint64_t collection, std::string stream, RetentionLimits limits,
+                      log::v1::DescribeResponse* page);
+  Task<> MarkPartition(LogPartition partition, RetentionLimits limits, log::v1::Partition* marked);
+
+  Items* const items_;
+  const Holds* const holds_;
+  LogRanges ranges_;
+  LogAppends appends_;
+  LogReaders readers_;
+  LogGroups groups_;
+  LogPolls polls_;
+  GroupMonitor monitor_;
+  LogRetention retention_;
 };
 
 }  // namespace rasputin::server

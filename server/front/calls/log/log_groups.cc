@@ -3,14 +3,18 @@
 #include "server/front/calls/log/log_groups.h"
 
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "client/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "range/types/formats.h"
+#include "server/front/calls/admin_message.h"
 #include "server/front/calls/client_lease_calls.h"
 #include "server/front/client_leases/lease_attachment.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/transactions/coordinator.h"
 #include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -26,7 +30,7 @@ constexpr int kPositionResult = 0;
 constexpr int kClaimResult = 1;
 
 template <typename Request>
-std::string KeyOf(const LogGroups::Call& call, const Request& request, LogRow row) {
+std::string KeyOf(const LogCall& call, const Request& request, LogRow row) {
   const std::string partition = kv::LogPartitionKey(request.stream(), request.partition());
   return client::FullKey(call.collection, kv::LogGroupKey(partition, request.group(), row));
 }
@@ -40,8 +44,7 @@ TxnOperation Step(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 
 }
 
 template <typename Request>
-void OtherwiseGetRows(const LogGroups::Call& call, const Request& request,
-                      Transaction* transaction) {
+void OtherwiseGetRows(const LogCall& call, const Request& request, Transaction* transaction) {
   for (const LogRow row : {LogRow::kPosition, LogRow::kClaim}) {
     *transaction->add_otherwise() = Step(TxnOperation::KIND_GET, KeyOf(call, request, row));
   }
@@ -55,8 +58,10 @@ const kv::v1::GetResponse& RowIn(const CommitResponse& response, int result) {
 
 }  // namespace
 
-void LogGroups::Start(const ClockReading& now, const Call& call,
-                      const log::v1::SetPositionRequest& request) {
+Task<CallResult> LogGroups::SetPosition(OpenCall open) {
+  log::v1::SetPositionRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
   txn::v1::LogPosition position;
   position.set_stream(request.stream());
   position.set_partition(request.partition());
@@ -65,67 +70,75 @@ void LogGroups::Start(const ClockReading& now, const Call& call,
   position.set_claim(request.claim());
   if (request.has_expected_offset()) position.set_expected_offset(request.expected_offset());
   Transaction transaction;
-  AddLogPosition(call.collection, position, &transaction);
+  AddLogPosition(call->collection, position, &transaction);
   if (request.next_offset() == 0 && HasSuspicions()) {
     TxnOperation& forget = *transaction.add_operations();
-    forget = Step(TxnOperation::KIND_DELETE, KeyOf(call, request, LogRow::kSuspicion));
+    forget = Step(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
     forget.set_hidden(true);
   }
-  OtherwiseGetRows(call, request, &transaction);
-  Commit(now, call, std::move(transaction), [position](const CommitResponse& commit) {
-    log::v1::SetPositionResponse response;
-    response.set_success(commit.success());
-    response.set_next_offset(commit.success()
-                                 ? position.next_offset()
-                                 : kv::DecodeLogOffset(RowIn(commit, kPositionResult).value()));
-    response.set_claim(commit.success() ? position.claim() : RowIn(commit, kClaimResult).version());
-    response.set_version(commit.version());
-    return response.SerializeAsString();
-  });
+  OtherwiseGetRows(*call, request, &transaction);
+  const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  log::v1::SetPositionResponse response;
+  response.set_success(commit->success());
+  response.set_next_offset(commit->success()
+                               ? position.next_offset()
+                               : kv::DecodeLogOffset(RowIn(*commit, kPositionResult).value()));
+  response.set_claim(commit->success() ? position.claim() : RowIn(*commit, kClaimResult).version());
+  response.set_version(commit->version());
+  co_return OkResult(response);
 }
 
-void LogGroups::Start(const ClockReading& now, const Call& call,
-                      const log::v1::JoinRequest& request) {
+Task<CallResult> LogGroups::Join(OpenCall open) {
+  log::v1::JoinRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
   std::string key =
       kv::LogGroupKey(kv::LogPartitionKey(request.stream(), 0), request.group(), LogRow::kMember);
   kv::AppendFixed64(request.lease_id(), &key);
   Transaction transaction;
   *transaction.add_operations() =
-      Step(TxnOperation::KIND_SET, client::FullKey(call.collection, key), request.lease_id());
-  Commit(now, call, std::move(transaction), nullptr);
+      Step(TxnOperation::KIND_SET, client::FullKey(call->collection, key), request.lease_id());
+  co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
-void LogGroups::Start(const ClockReading& now, const Call& call,
-                      const log::v1::ClaimRequest& request) {
-  const std::string key = KeyOf(call, request, LogRow::kClaim);
+Task<CallResult> LogGroups::Claim(OpenCall open) {
+  log::v1::ClaimRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  const std::string key = KeyOf(*call, request, LogRow::kClaim);
   const uint64_t lease_id = request.lease_id();
   Transaction transaction;
   CompareClaim(key, 0, &transaction);
   *transaction.add_operations() =
-      Step(TxnOperation::KIND_GET, KeyOf(call, request, LogRow::kPosition));
+      Step(TxnOperation::KIND_GET, KeyOf(*call, request, LogRow::kPosition));
   *transaction.add_operations() = Step(TxnOperation::KIND_SET, key, lease_id);
-  OtherwiseGetRows(call, request, &transaction);
-  Commit(now, call, std::move(transaction), [lease_id](const CommitResponse& commit) {
-    log::v1::ClaimResponse response;
-    response.set_next_offset(kv::DecodeLogOffset(RowIn(commit, kPositionResult).value()));
-    response.set_claim(commit.success() ? commit.version() : RowIn(commit, kClaimResult).version());
-    response.set_lease_id(commit.success() ? lease_id : RowIn(commit, kClaimResult).lease_id());
-    response.set_success(response.lease_id() == lease_id);
-    return response.SerializeAsString();
-  });
+  OtherwiseGetRows(*call, request, &transaction);
+  const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  log::v1::ClaimResponse response;
+  response.set_next_offset(kv::DecodeLogOffset(RowIn(*commit, kPositionResult).value()));
+  response.set_claim(commit->success() ? commit->version()
+                                       : RowIn(*commit, kClaimResult).version());
+  response.set_lease_id(commit->success() ? lease_id : RowIn(*commit, kClaimResult).lease_id());
+  response.set_success(response.lease_id() == lease_id);
+  co_return OkResult(response);
 }
 
-void LogGroups::Start(const ClockReading& now, const Call& call,
-                      const log::v1::ReleaseRequest& request) {
-  const std::string key = KeyOf(call, request, LogRow::kClaim);
+Task<CallResult> LogGroups::Release(OpenCall open) {
+  log::v1::ReleaseRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  const std::string key = KeyOf(*call, request, LogRow::kClaim);
   Transaction transaction;
   CompareClaim(key, request.claim(), &transaction);
   *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, key);
-  Commit(now, call, std::move(transaction), nullptr);
+  co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
-void LogGroups::ChangePartitions(const ClockReading& now, const Call& call,
-                                 const log::v1::PollRequest& member, const Changes& changes) {
+Task<CallResult> LogGroups::ChangePartitions(const LogCall& call,
+                                             const log::v1::PollRequest& member,
+                                             const Changes& changes) {
   Transaction transaction;
   for (const auto& [partition, change] : changes) {
     const std::string prefix =
@@ -145,38 +158,32 @@ void LogGroups::ChangePartitions(const ClockReading& now, const Call& call,
       *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, suspicion);
     }
   }
-  Commit(now, call, std::move(transaction), nullptr);
+  return CommitSilently(call, std::move(transaction));
 }
 
 bool LogGroups::HasSuspicions() const {
   return version_->in_force() >= range::kIntegrityClusterVersion;
 }
 
-void LogGroups::Commit(const ClockReading& now, const Call& call, Transaction transaction,
-                       Respond respond) {
-  const auto shared = std::make_shared<Transaction>(std::move(transaction));
-  const CallId id = call.id;
-  const CommitCall commit{shared, call.request_id, call.deadline,
-                          [this, id] { return items_->calls().Contains(id); }};
-  const auto finish = [this, id, respond = std::move(respond)](const ClockReading&,
-                                                               RangeAnswer answer) {
-    if (answer.response.outcome != range::Outcome::kOk) return items_->Finish(id, answer);
-    CommitResponse response;
-    if (!response.ParseFromString(std::string(answer.response.body))) {
-      answer.response.outcome = range::Outcome::kOutcomeUnknown;
-    }
-    answer.response.body = respond ? respond(response) : std::string();
-    items_->Finish(id, answer);
-  };
-  if (!NamesClientLeases(*shared)) return coordinator_->Commit(now, commit, finish);
-  AttachKeys(now, leases_, items_->calls().CallerOf(id), shared, call.deadline,
-             [this, id, commit, finish](const ClockReading& when, const RangeAnswer& answer,
-                                        bool is_foreign) {
-               if (is_foreign) return items_->calls().Finish(id, RefuseForeignLease());
-               if (answer.response.outcome != range::Outcome::kOk)
-                 return items_->Finish(id, answer);
-               coordinator_->Commit(when, commit, finish);
-             });
+Task<RefusalOr<CommitResponse>> LogGroups::Commit(LogCall call, Transaction transaction) {
+  if (NamesClientLeases(transaction)) {
+    const AttachAnswer attached =
+        co_await AttachKeys(leases_, calls_->CallerOf(call.id), &transaction, call.deadline);
+    if (attached.is_foreign) co_return RefuseForeignLease();
+    if (!attached.ok()) co_return ToCallResult(attached, *router_);
+  }
+  CommitCall commit{std::make_shared<Transaction>(std::move(transaction)), call.request_id,
+                    call.deadline};
+  RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  auto response = DecodeAnswer<CommitResponse>(std::move(answer), /*mutates=*/true);
+  if (!response.ok()) co_return ToCallResult(response, *router_);
+  co_return std::move(*response);
+}
+
+Task<CallResult> LogGroups::CommitSilently(LogCall call, Transaction transaction) {
+  const RefusalOr<CommitResponse> commit = co_await Commit(std::move(call), std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  co_return CallResult();
 }
 
 }  // namespace rasputin::server

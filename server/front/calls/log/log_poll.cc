@@ -1,4 +1,4 @@
-// See log_poll.h.
+// See log_poll.h. MemberPoll::Run is one poll, and its steps follow it in their order.
 
 #include "server/front/calls/log/log_poll.h"
 
@@ -7,11 +7,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <functional>
 #include <iterator>
 #include <map>
-#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -25,6 +24,7 @@
 #include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/client_lease_calls.h"
+#include "server/front/calls/log/log_requests.h"
 #include "server/front/calls/log/poll_cursor.h"
 #include "server/front/calls/log/suspicion.h"
 
@@ -41,19 +41,6 @@ constexpr size_t kDeliveriesMax = 32;
 constexpr uint64_t kDeliveredBytesWanted = 2 << 20;
 // This leaves room for the cursor below gRPC's default limit.
 constexpr uint64_t kDeliveredBytesMax = (4 << 20) - (64 << 10);
-
-// The first members take the remainder, as in client/log_group_member.cc. Returns nullopt for a
-// lease that is no member.
-std::optional<uint32_t> ShareOfLease(uint64_t lease_id, const LogGroupRows& group,
-                                     uint32_t partitions) {
-  const auto members = static_cast<uint32_t>(group.members.size());
-  uint32_t rank = 0;
-  for (const uint64_t member : group.members) {
-    if (member == lease_id) return (partitions + members - 1 - rank) / members;
-    ++rank;
-  }
-  return std::nullopt;
-}
 
 uint64_t WholeMsOf(Duration duration) { return duration / std::chrono::milliseconds(1); }
 
@@ -96,106 +83,70 @@ struct Backlog {
   absl::Cord pages;
 };
 
-class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
+class MemberPoll : FrontContext {
  public:
-  MemberPoll(const ClockReading& now, const PollParts& parts, const LogGroups::Call& call,
-             uint32_t partitions, log::v1::PollRequest request)
-      : parts_(parts),
+  MemberPoll(const FrontContext& context, const PollParts& uses, const LogCall& call,
+             log::v1::PollRequest request)
+      : FrontContext(context),
+        uses_(uses),
         call_(call),
-        partitions_(partitions),
+        partitions_(call.options.partitions()),
         request_(std::move(request)),
-        wait_(parts.items->options().logs.idle_period / 2),
-        until_(now.boot + std::min(wait_, (call.deadline - now.boot) / 2)),
-        cursor_(PollCursor::Decode(request_.cursor(), Owner(), partitions)),
-        repeat_balances_(IsBalanceOlder(now, kWaitsPerBalance * wait_)) {}
+        wait_(options_->logs.idle_period / 2),
+        until_(now().boot + std::min(wait_, (call.deadline - now().boot) / 2)),
+        cursor_(PollCursor::Decode(request_.cursor(), Owner(), partitions_)),
+        repeat_balances_(IsBalanceOlder(kWaitsPerBalance * wait_)) {}
 
-  void Start(const ClockReading& now) {
-    parts_.leases->Ask(
-        now,
-        LeaseRanges::ReadFor(parts_.items->calls().CallerOf(call_.id),
-                             storage::v1::ClientLeaseRead::KIND_DESCRIBE, request_.lease_id()),
-        call_.deadline,
-        IfOpen([this](const ClockReading& when, const RangeAnswer& answer,
-                      const LeaseRanges::Result& lease) {
-          CallResult verdict = JudgeLease(answer, lease, parts_.items->router());
-          if (verdict.code != absl::StatusCode::kOk) return End(std::move(verdict));
-          NotePositions(when);
-        }));
+  // A step that fails does not return; see Fail.
+  Task<CallResult> Run() {
+    co_await CheckLease();
+    co_await NotePositions();
+    if (request_.leaving()) co_return CallResult();
+    // A slow member polls again before it has taken all deliveries. The others come first then.
+    if (!request_.processed().empty())
+      cursor_.next = (request_.processed().rbegin()->partition() + 1) % partitions_;
+
+    std::optional<uint32_t> share = ShareIn(co_await Describe(0, 1));
+    if (!share.has_value() || IsBalanceDue(*share)) {
+      const Group group = co_await Balance(/*is_member=*/share.has_value());
+      share = ShareIn(group);
+      if (const std::optional<uint32_t> suspect = ChooseSuspect(group); suspect.has_value()) {
+        if (repeat_balances_) co_await DeliverAlone(*suspect, group.partitions.at(*suspect));
+        co_return Answer();
+      }
+    }
+
+    if (cursor_.claims < *share) until_ = std::min(until_, now().boot + wait_ / 2);
+    co_await Search();
+    co_await ReadRecords();
+    co_return Answer();
   }
 
  private:
   using Group = LogGroupRows;
   using Span = PollCursor::Span;
-  using Described = std::function<void(const ClockReading& now, const Group&)>;
 
-  template <typename Then>
-  struct Guarded {
-    template <typename... Arguments>
-    void operator()(Arguments&&... arguments) const {
-      if (!poll->ended_ && poll->parts_.items->calls().Contains(poll->call_.id))
-        then(std::forward<Arguments>(arguments)...);
-    }
-
-    std::shared_ptr<MemberPoll> poll;
-    Then then;
-  };
-  // Returns a callback that keeps the object alive, and runs `then` if the client still waits.
-  template <typename Then>
-  Guarded<Then> IfOpen(Then then) {
-    return {shared_from_this(), std::move(then)};
+  // Ends the call, which cancels all tasks of this poll. So it never returns.
+  Task<> Fail(CallResult error) {
+    calls_->Finish(call_.id, std::move(error));
+    co_await SleepUntil(Instant::max());
   }
-  // Returns the callback of an inner call, whose failure ends the poll.
-  InnerCalls::Done IfDone(Dispatcher::Timer then) {
-    return IfOpen([this, then = std::move(then)](const ClockReading& now, CallResult result) {
-      if (result.code != absl::StatusCode::kOk) return End(std::move(result));
-      then(now);
-    });
+  Task<> Require(Task<CallResult> step) {
+    CallResult result = co_await step;
+    if (result.code != absl::StatusCode::kOk) co_await Fail(std::move(result));
   }
 
-  std::string Owner() const {
-    return absl::StrCat(call_.collection, "/", request_.lease_id(), "/", request_.group(), "/",
-                        request_.stream());
-  }
-  std::string PartitionKey(uint32_t partition) const {
-    return kv::LogPartitionKey(request_.stream(), partition);
-  }
-  const range::RangeDescriptor* RangeOfHead(uint32_t partition) const {
-    return parts_.items->router().Locate(
-        client::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
-  }
-  uint64_t WallMs(const ClockReading& now) const { return parts_.items->ClockVersion(now) >> 16; }
-  // A time in the future gives a huge age.
-  bool IsBalanceOlder(const ClockReading& now, Duration age) const {
-    return WallMs(now) - cursor_.balanced_at_ms >= WholeMsOf(age);
-  }
-  template <typename Request>
-  Request NewRequest() const {
-    Request request;
-    request.set_collection(request_.collection());
-    request.set_stream(request_.stream());
-    return request;
+  Task<> CheckLease() {
+    const auto read =
+        LeaseRanges::ReadFor(calls_->CallerOf(call_.id),
+                             storage::v1::ClientLeaseRead::KIND_DESCRIBE, request_.lease_id());
+    const AnswerOr<LeaseRanges::Result> lease = co_await uses_.leases->Ask(read, call_.deadline);
+    CallResult verdict = JudgeLease(lease, *router_);
+    if (verdict.code != absl::StatusCode::kOk) co_await Fail(std::move(verdict));
   }
 
-  // Reads bounds, positions and claims of the partitions [first, end). Partition 0 has the members.
-  void Describe(const ClockReading& now, uint32_t first, uint32_t end, const Described& then) {
-    const auto done = [this, then](const ClockReading& when, const LogAnswer& last,
-                                   const Group& group) {
-      if (!last.ok()) return End(ToCallResult(last.range, parts_.items->router()));
-      then(when, group);
-    };
-    parts_.ranges->ReadGroup(now, {call_.collection, PartitionKey(first)}, end, request_.group(),
-                             call_.deadline, IfOpen(done));
-  }
-
-  void Change(const ClockReading& now, const LogGroups::Changes& changes, Dispatcher::Timer then) {
-    LogGroups::Call change = call_;
-    change.id = parts_.inner->Open(call_.id, IfDone(std::move(then)));
-    parts_.groups->ChangePartitions(now, change, request_, changes);
-  }
-
-  void NotePositions(const ClockReading& now) {
-    unanswered_ = request_.processed_size();
-    if (unanswered_ == 0) return CheckShare(now);
+  Task<> NotePositions() {
+    TaskGroup notes(scheduler_);
     for (const log::v1::Progress& progress : request_.processed()) {
       auto set = NewRequest<log::v1::SetPositionRequest>();
       set.set_group(request_.group());
@@ -203,64 +154,73 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
       set.set_claim(progress.claim());
       set.set_expected_offset(progress.expected_offset());
       set.set_next_offset(progress.next_offset());
-      parts_.inner->Call(now, call_.id, Method::kLogSetPosition, set, call_.deadline,
-                         IfDone([this](const ClockReading& when) {
-                           if (--unanswered_ == 0) CheckShare(when);
-                         }));
+      notes.Spawn(Require(uses_.inner->Call(call_.id, Rpc::kLogSetPosition, set, call_.deadline)));
     }
+    co_await notes.Join();
+  }
+
+  // Reads bounds, positions and claims of the partitions [first, end). Partition 0 has the members.
+  Task<Group> Describe(uint32_t first, uint32_t end) {
+    const LogPartition from{call_.collection, PartitionKey(first)};
+    AnswerOr<Group> group =
+        co_await uses_.ranges->ReadGroup(from, end, request_.group(), call_.deadline);
+    if (!group.ok()) co_await Fail(ToCallResult(group, *router_));
+    co_return std::move(*group);
+  }
+
+  // The first members take the remainder, as in client/log_group_member.cc. Returns nullopt if the
+  // lease is no member.
+  std::optional<uint32_t> ShareIn(const Group& group) const {
+    const auto members = static_cast<uint32_t>(group.members.size());
+    uint32_t rank = 0;
+    for (const uint64_t member : group.members) {
+      if (member == request_.lease_id()) return (partitions_ + members - 1 - rank) / members;
+      ++rank;
+    }
+    return std::nullopt;
   }
 
   // Most calls only count the members. All claims are read now and then all the same, because the
   // cursor knows nothing of a claim whose call has failed.
-  void CheckShare(const ClockReading& now) {
-    if (request_.leaving()) return End(CallResult());
-    // A slow member polls again before it has taken all deliveries. The others come first then.
-    if (!request_.processed().empty())
-      cursor_.next = (request_.processed().rbegin()->partition() + 1) % partitions_;
-    Describe(now, 0, 1, [this](const ClockReading& when, const Group& group) {
-      const std::optional<uint32_t> share = ShareOfLease(request_.lease_id(), group, partitions_);
-      if (!share.has_value()) return Join(when);
-      const Duration period = cursor_.claims < *share ? wait_ / 2 : kWaitsPerBalance * wait_;
-      if (cursor_.claims > *share || IsBalanceOlder(when, period)) return Balance(when);
-      BeginSearch(when, *share);
-    });
+  bool IsBalanceDue(uint32_t share) const {
+    const Duration period = cursor_.claims < share ? wait_ / 2 : kWaitsPerBalance * wait_;
+    return cursor_.claims > share || IsBalanceOlder(period);
   }
 
-  void Join(const ClockReading& now) {
+  // Joins the group if necessary, brings the member's claims to its share, and notes them in the
+  // cursor. Returns all rows of the group, in which the lease is a member.
+  Task<Group> Balance(bool is_member) {
+    for (int rounds = 0;;) {
+      if (!is_member) co_await Join();
+      Group group = co_await Describe(0, partitions_);
+      const std::optional<uint32_t> share = ShareIn(group);
+      is_member = share.has_value();
+      if (!is_member) continue;
+      const std::vector<uint32_t> own = OwnPartitions(group);
+      const LogGroups::Changes changes = ChangesFor(group, own, *share);
+      if (changes.empty() || ++rounds > kClaimRoundsMax) {
+        cursor_.balanced_at_ms = WallMs();
+        cursor_.Divide(own, [this](uint32_t partition) {
+          const range::RangeDescriptor* range = RangeOfHead(partition);
+          return range == nullptr ? 0 : range->range_id();
+        });
+        co_return std::move(group);
+      }
+      co_await Require(uses_.groups->ChangePartitions(call_, request_, changes));
+    }
+  }
+
+  Task<> Join() {
     auto join = NewRequest<log::v1::JoinRequest>();
     join.set_group(request_.group());
     join.set_lease_id(request_.lease_id());
-    parts_.inner->Call(now, call_.id, Method::kLogJoin, join, call_.deadline,
-                       IfDone([this](const ClockReading& when) { Balance(when); }));
-  }
-
-  void Balance(const ClockReading& now) {
-    Describe(now, 0, partitions_, [this](const ClockReading& when, const Group& group) {
-      const std::optional<uint32_t> share = ShareOfLease(request_.lease_id(), group, partitions_);
-      if (!share.has_value()) return Join(when);
-      std::vector<uint32_t> own;
-      for (const auto& [partition, rows] : group.partitions) {
-        if (rows.lease_id == request_.lease_id()) own.push_back(partition);
-      }
-      const LogGroups::Changes changes = ChangesFor(when, group, own, *share);
-      if (!changes.empty() && ++claim_rounds_ <= kClaimRoundsMax)
-        return Change(when, changes, [this](const ClockReading& later) { Balance(later); });
-      cursor_.balanced_at_ms = WallMs(when);
-      cursor_.Divide(own, [this](uint32_t partition) {
-        const range::RangeDescriptor* range = RangeOfHead(partition);
-        return range == nullptr ? 0 : range->range_id();
-      });
-      const std::optional<uint32_t> suspect = ChooseSuspect(when, group, own);
-      if (!suspect.has_value()) return BeginSearch(when, *share);
-      if (!repeat_balances_) return Answer();
-      DeliverAlone(when, *suspect, group.partitions.at(*suspect));
-    });
+    return Require(uses_.inner->Call(call_.id, Rpc::kLogJoin, join, call_.deadline));
   }
 
   // A member gives up its highest partitions, and takes the lowest free ones. It also removes the
   // suspicions that its progress has settled.
-  LogGroups::Changes ChangesFor(const ClockReading& now, const Group& group,
-                                const std::vector<uint32_t>& own, size_t share) const {
+  LogGroups::Changes ChangesFor(const Group& group, const std::vector<uint32_t>& own,
+                                size_t share) const {
     LogGroups::Changes changes;
     for (size_t i = own.size(); i > 0 && changes.size() < kClaimsAtOnce; --i) {
       const Group::Partition& rows = group.partitions.at(own[i - 1]);
@@ -277,31 +237,18 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
       const Group::Partition& rows = found == group.partitions.end() ? unused : found->second;
       if (rows.claim != 0) continue;
       Suspicion suspicion = SuspicionOf(rows);
-      if (IsReadable(rows)) suspicion.Claim(BacklogOf(i, rows).records, WallMs(now));
+      if (IsReadable(rows)) suspicion.Claim(BacklogOf(i, rows).records, WallMs());
       changes[i] = {0, false, rows.suspicion.has_value(), suspicion.row()};
       ++claims;
     }
     return changes;
   }
 
-  // Returns whether the member can get records of the partition.
-  bool IsReadable(const Group::Partition& rows) const {
-    return rows.next() < rows.bounds.end_offset() &&
-           (rows.position == rows.next() || SkipsTrimmed(rows));
-  }
-  bool SkipsTrimmed(const Group::Partition& rows) const {
-    return rows.position <= rows.bounds.end_offset() &&
-           (rows.position == 0 || request_.skip_trimmed());
-  }
-  bool IsSuspect(const Group::Partition& rows) const {
-    return IsReadable(rows) && SuspicionOf(rows).comes_alone();
-  }
-
   // [C-40] Returns the partition whose records now come alone. For one whose pause ends soon, it
   // shortens the wait. A delivery in hand comes again first: if its response was lost and the
   // member got others instead, it would be blamed for what those do.
-  std::optional<uint32_t> ChooseSuspect(const ClockReading& now, const Group& group,
-                                        const std::vector<uint32_t>& own) {
+  std::optional<uint32_t> ChooseSuspect(const Group& group) {
+    const std::vector<uint32_t> own = OwnPartitions(group);
     const bool is_busy = std::any_of(own.begin(), own.end(), [&](uint32_t partition) {
       const Group::Partition& rows = group.partitions.at(partition);
       return IsReadable(rows) && !IsSuspect(rows);
@@ -312,9 +259,9 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
       if (!IsSuspect(rows)) continue;
       const Suspicion suspicion = SuspicionOf(rows);
       const Duration pause = std::chrono::milliseconds(
-          suspicion.PauseLeftMs(WallMs(now), is_busy ? rows.claim >> 16 : 0, WholeMsOf(wait_)));
+          suspicion.PauseLeftMs(WallMs(), is_busy ? rows.claim >> 16 : 0, WholeMsOf(wait_)));
       if (pause < kWaitsPerBalance * wait_) cursor_.balanced_at_ms = 0;
-      until_ = std::min(until_, now.boot + pause);
+      until_ = std::min(until_, now().boot + pause);
       if (pause == Duration::zero())
         due[{suspicion.in_hand() == 0, suspicion.failed_ms(), TurnOf(partition)}] = partition;
     }
@@ -323,117 +270,112 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   }
 
   // The note follows the read, so that records which cannot be read are not blamed.
-  void DeliverAlone(const ClockReading& now, uint32_t partition, const Group::Partition& rows) {
+  Task<> DeliverAlone(uint32_t partition, Group::Partition rows) {
     CHECK(backlogs_.empty()) << "[C-40]";
     Suspicion suspicion = SuspicionOf(rows);
-    Backlog* const backlog = &(backlogs_[0] = BacklogOf(partition, rows));
-    backlog->records = std::min(backlog->records, suspicion.RecordsMax());
-    backlog->failures = suspicion.failures();
-    const bool is_noted = suspicion.in_hand() == backlog->records;
-    suspicion.Deliver(backlog->records);
+    Backlog& backlog = backlogs_[0] = BacklogOf(partition, rows);
+    backlog.records = std::min(backlog.records, suspicion.RecordsMax());
+    backlog.failures = suspicion.failures();
+    co_await ReadBacklog(&backlog);
+    if (suspicion.in_hand() == backlog.records || backlog.pages.empty()) co_return;
+    suspicion.Deliver(backlog.records);
     const LogGroups::Changes note = {{partition, {rows.claim, false, true, suspicion.row()}}};
-    ReadRecords(now, [this, backlog, is_noted, note](const ClockReading& when) {
-      if (is_noted || backlog->pages.empty()) return Answer();
-      Change(when, note, [this](const ClockReading&) { Answer(); });
-    });
+    co_await Require(uses_.groups->ChangePartitions(call_, request_, note));
   }
 
-  void BeginSearch(const ClockReading& now, uint32_t share) {
-    if (cursor_.claims < share) until_ = std::min(until_, now.boot + wait_ / 2);
-    watched_.resize(cursor_.spans.size());
-    Search(now);
+  // Looks for backlogs until there are some, or the time is up.
+  Task<> Search() {
+    do {
+      if (now().boot < until_ && std::ranges::all_of(cursor_.spans, IsIdle)) {
+        const bool has_news = co_await AwaitNews();
+        if (!has_news) co_return;
+      } else {
+        co_await AskForNews();
+      }
+      co_await Collect();
+    } while (backlogs_.empty() && now().boot < until_);
+  }
+
+  // Returns false if no span has had news in time. The watches of the others stay under way.
+  Task<bool> AwaitNews() {
+    for (Span& span : cursor_.spans) {
+      if (watched_.insert(span.first).second) watches_.Spawn(KeepWatching(&span));
+    }
+    waits_ = true;
+    const bool has_news = co_await news_.Wait(until_);
+    waits_ = false;
+    co_return has_news;
+  }
+
+  Task<> KeepWatching(Span* span) {
+    while (waits_ && IsIdle(*span) && now().boot < until_) {
+      co_await Watch(span, until_ - now().boot);
+    }
+    watched_.erase(span->first);
+    if (!IsIdle(*span)) news_.NotifyAll();
   }
 
   // Idle spans are asked for news even if another has records, which would otherwise starve them.
-  void Search(const ClockReading& now) {
-    const auto is_idle = [](const Span& span) { return span.idle_at != 0; };
-    waits_ = now.boot < until_ && std::all_of(cursor_.spans.begin(), cursor_.spans.end(), is_idle);
-    CHECK_EQ(unanswered_, 0u);
-    for (size_t i = 0; i < cursor_.spans.size(); ++i) {
-      if (is_idle(cursor_.spans[i]) && !watched_[i]) Watch(now, i);
+  Task<> AskForNews() {
+    TaskGroup questions(scheduler_);
+    for (Span& span : cursor_.spans) {
+      if (IsIdle(span) && !watched_.contains(span.first))
+        questions.Spawn(Watch(&span, Duration::zero()));
     }
-    if (!waits_ && unanswered_ == 0) return Collect(now);
-    if (!waits_ || std::exchange(has_timer_, true)) return;
-    parts_.items->dispatcher().After(now, until_ - now.boot, IfOpen([this](const ClockReading&) {
-                                       if (waits_) Answer();
-                                     }));
+    co_await questions.Join();
   }
 
-  // The head alone needs no search at the leader [T-23], but an interval does not report heads.
-  void Watch(const ClockReading& now, size_t index) {
-    const Span& span = cursor_.spans[index];
-    const std::string last_head = kv::LogHeadKey(PartitionKey(span.end - 1));
-    std::string start = span.end - span.first == 1 ? last_head : PartitionKey(span.first);
-    const range::RangeDescriptor* range = RangeOfHead(span.first);
+  // Waits at the leader of an idle span. With news, the span is idle no longer.
+  Task<> Watch(Span* span, Duration wait) {
+    const Promise<RangeAnswer> promise = PostWatch(span, wait);
+    RangeAnswer* const answer = co_await promise.Peek(Instant::max());
+    storage::v1::WatchResult result;
+    ParseAnswer(/*mutates=*/false, answer, &result);
+    if (!answer->ok() && !IsNotExecuted(answer->outcome()))
+      co_await Fail(ToCallResult(*answer, *router_));
+    const bool was_split = !result.range_end().empty();
+    if (was_split) {  // The next call divides the partitions anew.
+      cursor_.balanced_at_ms = 0;
+      until_ = now().boot;
+    }
+    if (!answer->ok() || result.changed() || was_split) span->idle_at = 0;
+  }
+
+  Promise<RangeAnswer> PostWatch(const Span* span, Duration wait) const {
+    // The head alone needs no search at the leader [T-23], but an interval does not report heads.
+    const std::string last_head = kv::LogHeadKey(PartitionKey(span->end - 1));
+    std::string start = span->end - span->first == 1 ? last_head : PartitionKey(span->first);
+    const range::RangeDescriptor* range = RangeOfHead(span->first);
     if (range != nullptr && range->collection_id() == call_.collection)
       start = std::max(start, std::string(client::UserKeyOf(range->start_key())));
-    const Duration wait = waits_ ? until_ - now.boot : Duration::zero();
     storage::v1::WatchRead watch;
     watch.set_start(start);
     watch.set_end(last_head + '\0');
-    watch.set_after(span.idle_at);
+    watch.set_after(span->idle_at);
     watch.set_wait_us(std::chrono::ceil<std::chrono::microseconds>(wait).count());
     RangeCall call = ItemRead(kv::Operation::kWatch, call_.collection, start,
                               absl::Cord(watch.SerializeAsString()), call_.deadline);
     call.wants_descriptor = false;
     call.extra_wait = std::max<Duration>(wait - range::kWaitMax, Duration::zero());
-    if (waits_) call.deadline = std::min(call.deadline, until_ + wait_);
-    watched_[index] = true;
-    if (!waits_) ++unanswered_;
-    parts_.items->Send(
-        now, std::move(call),
-        IfOpen([this, index, is_awaited = !waits_](const ClockReading& when, RangeAnswer answer) {
-          OnWatch(when, index, is_awaited, std::move(answer));
-        }));
+    if (wait > Duration::zero()) call.deadline = std::min(call.deadline, until_ + wait_);
+    return dispatcher_->Post(std::move(call));
   }
 
-  void OnWatch(const ClockReading& now, size_t index, bool is_awaited, RangeAnswer answer) {
-    watched_[index] = false;
-    const auto result = DecodeRangeAnswer<storage::v1::WatchResult>(&answer);
-    const range::Outcome outcome = answer.response.outcome;
-    if (outcome != range::Outcome::kOk && !IsNotExecuted(outcome))
-      return End(ToCallResult(answer, parts_.items->router()));
-    const bool was_split = !result.range_end().empty();
-    if (was_split) {  // The next call divides the partitions anew.
-      cursor_.balanced_at_ms = 0;
-      until_ = now.boot;
-    }
-    const bool has_news = outcome != range::Outcome::kOk || result.changed() || was_split;
-    if (has_news) cursor_.spans[index].idle_at = 0;
-    if (is_awaited ? --unanswered_ == 0 : waits_ && has_news) return Collect(now);
-    if (waits_ && now.boot < until_) Watch(now, index);
-  }
-
-  // Returns how many partitions have their turn before this one.
-  uint32_t TurnOf(uint32_t partition) const {
-    return (partition + partitions_ - cursor_.next) % partitions_;
-  }
-
-  void Collect(const ClockReading& now) {
-    waits_ = false;
-    const auto first = std::find_if(cursor_.spans.begin(), cursor_.spans.end(),
-                                    [this](const Span& span) { return span.end > cursor_.next; });
-    CollectFrom(now, first - cursor_.spans.begin(), cursor_.spans.size());
-  }
-
-  // Describes those of the next `left` spans that may have records, until there are enough.
-  void CollectFrom(const ClockReading& now, size_t index, size_t left) {
-    for (; left > 0; ++index, --left) {
-      Span* const span = &cursor_.spans[index % cursor_.spans.size()];
-      if (span->idle_at != 0) continue;
+  // Describes the spans that may have records, in their turn, until there are enough backlogs.
+  Task<> Collect() {
+    std::vector<Span>& spans = cursor_.spans;
+    size_t first = 0;
+    while (first < spans.size() && spans[first].end <= cursor_.next) ++first;
+    for (size_t i = 0; i < spans.size(); ++i) {
+      Span& span = spans[(first + i) % spans.size()];
+      if (IsIdle(span)) continue;
       const bool is_full =
           backlogs_.size() >= kDeliveriesMax &&
-          std::next(backlogs_.begin(), kDeliveriesMax - 1)->first < TurnOf(span->first);
+          std::next(backlogs_.begin(), kDeliveriesMax - 1)->first < TurnOf(span.first);
       if (is_full) break;
-      return Describe(now, span->first, span->end,
-                      [=, this](const ClockReading& when, const Group& group) {
-                        if (!AddBacklogs(group)) span->idle_at = std::max<uint64_t>(group.floor, 1);
-                        CollectFrom(when, index + 1, left - 1);
-                      });
+      const Group group = co_await Describe(span.first, span.end);
+      if (!AddBacklogs(group)) span.idle_at = std::max<uint64_t>(group.floor, 1);
     }
-    if (!backlogs_.empty()) return ReadRecords(now, [this](const ClockReading&) { Answer(); });
-    if (now.boot >= until_) return Answer();
-    Search(now);
   }
 
   // Returns true if there were any.
@@ -445,6 +387,56 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
       if (backlog.records != 0) backlogs_[TurnOf(partition)] = std::move(backlog);
     }
     return backlogs_.size() > before;
+  }
+
+  Task<> ReadRecords() {
+    TaskGroup reads(scheduler_);
+    uint64_t bytes = 0;
+    for (auto& [turn, backlog] : backlogs_) {
+      if (reads.size() == kDeliveriesMax || bytes >= kDeliveredBytesWanted) break;
+      bytes += backlog.bytes;
+      reads.Spawn(ReadBacklog(&backlog));
+    }
+    co_await reads.Join();
+  }
+
+  Task<> ReadBacklog(Backlog* backlog) {
+    auto read = NewRequest<log::v1::ReadRequest>();
+    read.set_partition(backlog->progress.partition());
+    read.set_from_offset(backlog->from);
+    read.set_limit(backlog->records);
+    CallResult result = co_await uses_.inner->Call(call_.id, Rpc::kLogRead, read, call_.deadline);
+    // The read does not skip by itself, because a delivery has no gap. The next call does.
+    const bool is_overtaken =
+        backlog->skips_trimmed && result.code == absl::StatusCode::kOutOfRange;
+    if (result.code == absl::StatusCode::kOk || is_overtaken) {
+      backlog->pages = std::move(result.body);
+    } else {
+      co_await Fail(std::move(result));
+    }
+  }
+
+  CallResult Answer() {
+    CallResult result;
+    for (const auto& [turn, backlog] : backlogs_) {
+      absl::Cord delivery = backlog.Encode();
+      if (delivery.empty()) continue;
+      if (result.body.size() + delivery.size() > kDeliveredBytesMax) break;
+      result.body.Append(std::move(delivery));
+      cursor_.next = (backlog.progress.partition() + 1) % partitions_;
+    }
+    log::v1::PollResponse response;
+    response.set_cursor(cursor_.Encode(Owner()));
+    result.body.Append(response.SerializeAsString());
+    return result;
+  }
+
+  std::vector<uint32_t> OwnPartitions(const Group& group) const {
+    std::vector<uint32_t> own;
+    for (const auto& [partition, rows] : group.partitions) {
+      if (rows.lease_id == request_.lease_id()) own.push_back(partition);
+    }
+    return own;
   }
 
   // A position outside the bounds counts as a backlog, so that its read gives the error.
@@ -468,51 +460,50 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
     return backlog;
   }
 
-  void ReadRecords(const ClockReading& now, const Dispatcher::Timer& done) {
-    uint64_t bytes = 0;
-    for (auto& [turn, backlog] : backlogs_) {
-      if (unanswered_ == kDeliveriesMax || bytes >= kDeliveredBytesWanted) break;
-      bytes += backlog.bytes;
-      ++unanswered_;
-      auto read = NewRequest<log::v1::ReadRequest>();
-      read.set_partition(backlog.progress.partition());
-      read.set_from_offset(backlog.from);
-      read.set_limit(backlog.records);
-      // The read does not skip by itself, because a delivery has no gap. The next call does.
-      const auto then = [this, own = &backlog, done](const ClockReading& when, CallResult result) {
-        const bool is_overtaken =
-            own->skips_trimmed && result.code == absl::StatusCode::kOutOfRange;
-        if (result.code != absl::StatusCode::kOk && !is_overtaken) return End(std::move(result));
-        own->pages = std::move(result.body);
-        if (--unanswered_ == 0) done(when);
-      };
-      parts_.inner->Call(now, call_.id, Method::kLogRead, read, call_.deadline, IfOpen(then));
-    }
+  // Returns whether the member can get records of the partition.
+  bool IsReadable(const Group::Partition& rows) const {
+    return rows.next() < rows.bounds.end_offset() &&
+           (rows.position == rows.next() || SkipsTrimmed(rows));
+  }
+  bool SkipsTrimmed(const Group::Partition& rows) const {
+    return rows.position <= rows.bounds.end_offset() &&
+           (rows.position == 0 || request_.skip_trimmed());
+  }
+  bool IsSuspect(const Group::Partition& rows) const {
+    return IsReadable(rows) && SuspicionOf(rows).comes_alone();
   }
 
-  void Answer() {
-    CallResult result;
-    for (const auto& [turn, backlog] : backlogs_) {
-      absl::Cord delivery = backlog.Encode();
-      if (delivery.empty()) continue;
-      if (result.body.size() + delivery.size() > kDeliveredBytesMax) break;
-      result.body.Append(std::move(delivery));
-      cursor_.next = (backlog.progress.partition() + 1) % partitions_;
-    }
-    log::v1::PollResponse response;
-    response.set_cursor(cursor_.Encode(Owner()));
-    result.body.Append(response.SerializeAsString());
-    End(std::move(result));
+  static bool IsIdle(const Span& span) { return span.idle_at != 0; }
+  // Returns how many partitions have their turn before this one.
+  uint32_t TurnOf(uint32_t partition) const {
+    return (partition + partitions_ - cursor_.next) % partitions_;
+  }
+  std::string Owner() const {
+    return absl::StrCat(call_.collection, "/", request_.lease_id(), "/", request_.group(), "/",
+                        request_.stream());
+  }
+  std::string PartitionKey(uint32_t partition) const {
+    return kv::LogPartitionKey(request_.stream(), partition);
+  }
+  const range::RangeDescriptor* RangeOfHead(uint32_t partition) const {
+    return router_->Locate(
+        client::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
+  }
+  uint64_t WallMs() const { return store_->ClockVersion(now()) >> 16; }
+  // A time in the future gives a huge age.
+  bool IsBalanceOlder(Duration age) const {
+    return WallMs() - cursor_.balanced_at_ms >= WholeMsOf(age);
+  }
+  template <typename Request>
+  Request NewRequest() const {
+    Request request;
+    request.set_collection(request_.collection());
+    request.set_stream(request_.stream());
+    return request;
   }
 
-  void End(CallResult result) {
-    CHECK(!std::exchange(ended_, true));
-    backlogs_.clear();  // Timers and watches keep the object for a while.
-    parts_.inner->Finish(call_.id, std::move(result));
-  }
-
-  const PollParts parts_;
-  const LogGroups::Call call_;
+  const PollParts uses_;
+  const LogCall call_;
   const uint32_t partitions_;
   const log::v1::PollRequest request_;
   const Duration wait_;
@@ -520,20 +511,21 @@ class MemberPoll : public std::enable_shared_from_this<MemberPoll> {
   PollCursor cursor_;
   // The same request would read all claims again, and so find the note of a lone delivery.
   const bool repeat_balances_;
-  int claim_rounds_ = 0;
-  size_t unanswered_ = 0;      // The present step waits for so many answers.
-  std::vector<bool> watched_;  // Says for each span whether a watch is under way.
-  bool waits_ = false;         // All spans are idle, and the first news ends the wait.
-  bool has_timer_ = false;
   std::map<uint32_t, Backlog> backlogs_;  // The key is the partition's turn.
-  bool ended_ = false;
+  bool waits_ = false;                    // All spans are idle, and the first news ends the wait.
+  Condition news_{scheduler_};
+  std::set<uint32_t> watched_;  // It has the first partition of each span in `watches_`.
+  TaskGroup watches_{scheduler_};
 };
 
 }  // namespace
 
-void StartPoll(const ClockReading& now, const PollParts& parts, const LogGroups::Call& call,
-               uint32_t partitions, const log::v1::PollRequest& request) {
-  std::make_shared<MemberPoll>(now, parts, call, partitions, request)->Start(now);
+Task<CallResult> LogPolls::Poll(OpenCall open) {
+  log::v1::PollRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(uses_.items, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  MemberPoll poll(*this, uses_, *call, std::move(request));
+  co_return co_await poll.Run();
 }
 
 }  // namespace rasputin::server

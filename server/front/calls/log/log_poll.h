@@ -1,14 +1,10 @@
 // Serves LogService.Poll [C-20]: notes positions, balances the claims, and finds records.
 //
-// No state outlasts the call; see poll_cursor.h. The request must be valid. Nothing here is
-// thread-safe.
+// No state outlasts the call; see poll_cursor.h. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_POLL_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_POLL_H_
 
-#include <cstdint>
-
-#include "rasputin/log/v1/log.pb.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
 #include "server/front/calls/log/log_groups.h"
@@ -17,7 +13,7 @@
 
 namespace rasputin::server {
 
-// All of these must outlive the call.
+// The parts that a poll uses.
 struct PollParts {
   Items* items = nullptr;
   InnerCalls* inner = nullptr;
@@ -26,9 +22,15 @@ struct PollParts {
   LeaseRanges* leases = nullptr;
 };
 
-// The stream has so many `partitions`.
-void StartPoll(const ClockReading& now, const PollParts& parts, const LogGroups::Call& call,
-               uint32_t partitions, const log::v1::PollRequest& request);
+class LogPolls : public FrontPart {
+ public:
+  LogPolls(const FrontContext& context, const PollParts& uses) : FrontPart(context), uses_(uses) {}
+
+  Task<CallResult> Poll(OpenCall open);
+
+ private:
+  const PollParts uses_;
+};
 
 }  // namespace rasputin::server
 

@@ -14,6 +14,7 @@
 #include "kv/log/log_keys.h"
 #include "kv/log/log_reads.h"
 #include "rasputin/v1/error.pb.h"
+#include "server/front/calls/items.h"
 
 namespace rasputin::server {
 namespace {
@@ -38,25 +39,20 @@ std::string FirstKeyOf(const LogRead& read) {
 
 LogAnswer Decode(RangeAnswer range) {
   LogAnswer answer;
-  answer.range = std::move(range);
-  if (!answer.ok()) return answer;
-  absl::Cord body = std::exchange(answer.range.response.body, {});
+  absl::Cord& body = range.response.body;
   if (kv::WireReader first(body);
-      first.Next() && first.field() == storage::v1::LogResult::kResponseFieldNumber) {
+      range.ok() && first.Next() && first.field() == storage::v1::LogResult::kResponseFieldNumber) {
     answer.response = body.Subcord(first.span().offset, first.span().size);
     body.RemovePrefix(first.span().offset + first.span().size);
   }
-  if (!answer.result.ParseFromString(std::string(body))) {
-    answer.range.response.outcome = range::Outcome::kDataLoss;
-    answer.range.response.message =
-        "the answer of a range cannot be read: see the log of its leader";
-  }
+  ParseAnswer(/*mutates=*/false, &range, &answer.result);
+  if (range.ok()) body.Clear();
+  answer.range = std::move(range);
   return answer;
 }
 
-void AddGroupPage(LogAnswer* answer, LogGroupRows* rows) {
-  answer->range.response.body = std::move(answer->response);
-  const auto page = DecodeRangeAnswer<log::v1::DescribeResponse>(&answer->range);
+void AddGroupPage(const log::v1::DescribeResponse& page, const storage::v1::LogResult& result,
+                  LogGroupRows* rows) {
   for (const auto& one : page.partitions()) rows->partitions[one.partition()].bounds = one;
   for (const auto& one : page.positions())
     rows->partitions[one.partition()].position = one.next_offset();
@@ -65,14 +61,14 @@ void AddGroupPage(LogAnswer* answer, LogGroupRows* rows) {
     rows->partitions[one.partition()].lease_id = one.lease_id();
   }
   for (const auto& one : page.members()) rows->members.push_back(one.lease_id());
-  for (const auto& one : answer->result.suspicions())
+  for (const auto& one : result.suspicions())
     rows->partitions[one.partition()].suspicion = one.suspicion();
-  for (const std::string& name : answer->result.names()) {
+  for (const std::string& name : result.names()) {
     const std::optional<kv::LogKeyParts> key = kv::ParseLogKey(name);
     if (key.has_value() && key->row != kv::LogRow::kHead && key->row != kv::LogRow::kMember)
       ++rows->partitions[key->partition].resting_rows;
   }
-  rows->floor = std::min(rows->floor, answer->result.floor());
+  rows->floor = std::min(rows->floor, result.floor());
 }
 
 }  // namespace
@@ -104,100 +100,85 @@ LogRead LogRanges::NewRead(LogRead::Kind kind, const LogPartition& partition, ui
   return read;
 }
 
-Instant LogRanges::StepDeadline(const ClockReading& now, Instant deadline) const {
-  return std::min(deadline, now.boot + items_->options().call_duration_max);
-}
-
-void LogRanges::Send(const ClockReading& now, RangeCall call, Done done) {
-  call.repeatable = true;
-  call.wants_descriptor = false;
-  call.deadline = StepDeadline(now, call.deadline);
-  items_->Send(now, std::move(call),
-               [done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-                 done(when, Decode(std::move(answer)));
-               });
-}
-
-void LogRanges::Read(const ClockReading& now, uint64_t collection, LogRead read, Instant deadline,
-                     Done done) {
-  RangeCall call = ItemRead(kv::Operation::kLogRead, collection, FirstKeyOf(read),
-                            absl::Cord(read.SerializeAsString()), deadline);
-  call.any_replica = read.any_state() || read.at() != 0 || read.staleness_max_ms() != 0;
-  if (read.kind() != LogRead::KIND_FIND) return Send(now, std::move(call), std::move(done));
-  Send(
-      now, std::move(call),
-      [this, collection, read, deadline, done](const ClockReading& when, LogAnswer answer) mutable {
-        if (!answer.ok() || answer.result.has_found()) return done(when, std::move(answer));
-        read.set_low(answer.result.next_offset());
-        read.set_high(answer.result.high());
-        Read(when, collection, read, deadline, done);
-      });
-}
-
-void LogRanges::ReadHead(const ClockReading& now, const LogPartition& partition, Instant deadline,
-                         Done done) {
-  Read(now, partition.collection, NewRead(LogRead::KIND_HEAD, partition), deadline,
-       std::move(done));
-}
-
-void LogRanges::ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
-                          const std::string& group, Instant deadline, const GroupDone& done,
-                          uint64_t resting_before_ms) {
+LogRead LogRanges::NewDescribe(const std::string& group, uint32_t end) const {
   LogRead read;
   read.set_kind(LogRead::KIND_DESCRIBE);
-  read.set_key(kv::LogHeadKey(first.key));
   read.set_group(group);
-  read.set_time_ms(resting_before_ms);
   read.set_partition_count(end);
-  read.set_steps_max(items_->options().logs.steps_max);
-  read.set_size_bytes(items_->options().logs.page_bytes);
-  ReadGroupPages(now, first.collection, std::move(read), deadline, std::make_shared<LogGroupRows>(),
-                 done);
+  read.set_steps_max(options_->logs.steps_max);
+  read.set_size_bytes(options_->logs.page_bytes);
+  return read;
 }
 
-void LogRanges::ReadGroupPages(const ClockReading& now, uint64_t collection, LogRead read,
-                               Instant deadline, const std::shared_ptr<LogGroupRows>& rows,
-                               const GroupDone& done) {
-  Done on_page = [=, this](const ClockReading& when, LogAnswer page) mutable {
-    AddGroupPage(&page, rows.get());
-    if (!page.ok() || page.result.resume_key().empty()) return done(when, page, *rows);
-    read.set_key(page.result.resume_key());
-    ReadGroupPages(when, collection, read, deadline, rows, done);
-  };
-  Read(now, collection, std::move(read), deadline, std::move(on_page));
+Task<LogAnswer> LogRanges::Send(RangeCall call) {
+  call.repeatable = true;
+  call.wants_descriptor = false;
+  call.deadline = std::min(call.deadline, now().boot + options_->call_duration_max);
+  RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
+  co_return Decode(std::move(answer));
 }
 
-void LogRanges::MoveOldest(const ClockReading& now, const LogPartition& partition,
-                           const storage::v1::LogPoint& oldest, Instant deadline, Done done) {
+Task<LogAnswer> LogRanges::Read(uint64_t collection, LogRead read, Instant deadline) {
+  while (true) {
+    RangeCall call = ItemRead(kv::Operation::kLogRead, collection, FirstKeyOf(read),
+                              absl::Cord(read.SerializeAsString()), deadline);
+    call.any_replica = read.any_state() || read.at() != 0 || read.staleness_max_ms() != 0;
+    LogAnswer answer = co_await Send(std::move(call));
+    if (read.kind() != LogRead::KIND_FIND || !answer.ok() || answer.result.has_found())
+      co_return std::move(answer);
+    read.set_low(answer.result.next_offset());
+    read.set_high(answer.result.high());
+  }
+}
+
+Task<LogAnswer> LogRanges::ReadHead(LogPartition partition, Instant deadline) {
+  return Read(partition.collection, NewRead(LogRead::KIND_HEAD, partition), deadline);
+}
+
+Task<AnswerOr<LogGroupRows>> LogRanges::ReadGroup(LogPartition first, uint32_t end,
+                                                  std::string group, Instant deadline,
+                                                  uint64_t resting_before_ms) {
+  LogRead read = NewDescribe(group, end);
+  read.set_key(kv::LogHeadKey(first.key));
+  read.set_time_ms(resting_before_ms);
+  LogGroupRows rows;
+  do {
+    LogAnswer answer = co_await Read(first.collection, read, deadline);
+    answer.range.response.body = std::move(answer.response);
+    const auto page = DecodeAnswer<log::v1::DescribeResponse>(std::move(answer.range));
+    if (!page.ok()) co_return page;
+    AddGroupPage(*page, answer.result, &rows);
+    read.set_key(answer.result.resume_key());
+  } while (!read.key().empty());
+  co_return std::move(rows);
+}
+
+Task<LogAnswer> LogRanges::MoveOldest(LogPartition partition, storage::v1::LogPoint oldest,
+                                      Instant deadline) {
   LogTrimCommand trim;
   trim.set_partition_key(partition.key);
-  *trim.mutable_before() = oldest;
-  Send(now,
-       ItemWrite(kv::Operation::kLogTrim, partition.collection, kv::LogHeadKey(partition.key),
-                 absl::Cord(trim.SerializeAsString()), std::nullopt, deadline),
-       std::move(done));
+  *trim.mutable_before() = std::move(oldest);
+  return Send(ItemWrite(kv::Operation::kLogTrim, partition.collection,
+                        kv::LogHeadKey(partition.key), absl::Cord(trim.SerializeAsString()),
+                        std::nullopt, deadline));
 }
 
 // The range of the head comes last, because it notes that the trim is finished.
-void LogRanges::Remove(const ClockReading& now, const LogPartition& partition, const LogHead& head,
-                       Done done) {
+Task<LogAnswer> LogRanges::Remove(LogPartition partition, LogHead head) {
   LogTrimCommand trim;
   trim.set_partition_key(partition.key);
   trim.set_from_offset(head.removed_before());
   trim.mutable_before()->set_offset(head.oldest().offset());
-  const std::string key = trim.from_offset() < trim.before().offset()
-                              ? kv::LogOffsetKey(partition.key, trim.from_offset())
-                              : kv::LogHeadKey(partition.key);
-  auto go_on = [this, partition, rest = head, done = std::move(done)](const ClockReading& when,
-                                                                      LogAnswer answer) mutable {
-    if (!answer.ok() || answer.result.has_head()) return done(when, std::move(answer));
-    rest.set_removed_before(answer.result.next_offset());
-    Remove(when, partition, rest, done);
-  };
-  Send(now,
-       ItemWrite(kv::Operation::kLogRemove, partition.collection, key,
-                 absl::Cord(trim.SerializeAsString()), std::nullopt, Instant::max()),
-       std::move(go_on));
+  while (true) {
+    const std::string key = trim.from_offset() < trim.before().offset()
+                                ? kv::LogOffsetKey(partition.key, trim.from_offset())
+                                : kv::LogHeadKey(partition.key);
+    RangeCall call = ItemWrite(kv::Operation::kLogRemove, partition.collection, key,
+                               absl::Cord(trim.SerializeAsString()), std::nullopt, Instant::max());
+    LogAnswer answer = co_await Send(std::move(call));
+    if (!answer.ok() || answer.result.has_head()) co_return std::move(answer);
+    trim.set_from_offset(answer.result.next_offset());
+  }
 }
 
 }  // namespace rasputin::server

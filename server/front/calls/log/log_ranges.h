@@ -1,16 +1,14 @@
 // Brings reads, searches and trims to the ranges of a partition.
 //
-// It serves both the calls of clients and retention. Each callback is called exactly once, and
-// never before the function returns. The class is not thread-safe.
+// It serves both the calls of clients and retention. Each request takes at most
+// FrontOptions::call_duration_max, even without a deadline. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RANGES_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RANGES_H_
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,9 +16,8 @@
 #include "absl/strings/cord.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
-#include "server/front/calls/items.h"
 #include "server/front/ports/ports.h"
-#include "server/front/routing/dispatcher.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
@@ -30,7 +27,7 @@ struct LogPartition {
 };
 
 struct LogAnswer {
-  bool ok() const { return range.response.outcome == range::Outcome::kOk; }
+  bool ok() const { return range.ok(); }
 
   RangeAnswer range;
   storage::v1::LogResult result;
@@ -63,46 +60,31 @@ struct LogGroupRows {
 // Returns OUT_OF_RANGE for an offset that lies outside the bounds of `head`.
 CallResult RefuseOffset(uint64_t offset, const storage::v1::LogHead& head);
 
-class LogRanges {
+class LogRanges : public FrontPart {
  public:
-  using Done = std::function<void(const ClockReading& now, LogAnswer answer)>;
-  // The rows are complete if `last` is ok.
-  using GroupDone =
-      std::function<void(const ClockReading& now, const LogAnswer& last, const LogGroupRows& rows)>;
-
-  // `items` must outlive the object.
-  explicit LogRanges(Items* items) : items_(items) {}
+  using FrontPart::FrontPart;
 
   // Sends a read to the range that its kind and keys name. A search goes on until it has `found`.
-  void Read(const ClockReading& now, uint64_t collection, storage::v1::LogRead read,
-            Instant deadline, Done done);
-  void ReadHead(const ClockReading& now, const LogPartition& partition, Instant deadline,
-                Done done);
+  Task<LogAnswer> Read(uint64_t collection, storage::v1::LogRead read, Instant deadline);
+  Task<LogAnswer> ReadHead(LogPartition partition, Instant deadline);
   // Reads the partitions from `first` to before the one with the number `end`, page by page.
-  void ReadGroup(const ClockReading& now, const LogPartition& first, uint32_t end,
-                 const std::string& group, Instant deadline, const GroupDone& done,
-                 uint64_t resting_before_ms = 0);
+  Task<AnswerOr<LogGroupRows>> ReadGroup(LogPartition first, uint32_t end, std::string group,
+                                         Instant deadline, uint64_t resting_before_ms = 0);
   // [C-12] These are the two steps of a trim. Both answer with the head. Remove takes the head of
   // an earlier answer, and deletes the rows below its oldest offset.
-  void MoveOldest(const ClockReading& now, const LogPartition& partition,
-                  const storage::v1::LogPoint& oldest, Instant deadline, Done done);
-  void Remove(const ClockReading& now, const LogPartition& partition,
-              const storage::v1::LogHead& head, Done done);
+  Task<LogAnswer> MoveOldest(LogPartition partition, storage::v1::LogPoint oldest,
+                             Instant deadline);
+  Task<LogAnswer> Remove(LogPartition partition, storage::v1::LogHead head);
 
   // Returns a read of the records from `low` to `high`.
   static storage::v1::LogRead NewRead(storage::v1::LogRead::Kind kind,
                                       const LogPartition& partition, uint64_t low = 0,
                                       uint64_t high = 0);
-  // Returns the deadline of one request within a task that may take longer.
-  Instant StepDeadline(const ClockReading& now, Instant deadline) const;
+  // Returns a read that describes the partitions below `end`. The caller sets its key.
+  storage::v1::LogRead NewDescribe(const std::string& group, uint32_t end) const;
 
  private:
-  void Send(const ClockReading& now, RangeCall call, Done done);
-  void ReadGroupPages(const ClockReading& now, uint64_t collection, storage::v1::LogRead read,
-                      Instant deadline, const std::shared_ptr<LogGroupRows>& rows,
-                      const GroupDone& done);
-
-  Items* const items_;
+  Task<LogAnswer> Send(RangeCall call);
 };
 
 }  // namespace rasputin::server

@@ -4,16 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
 #include <functional>
-#include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 
 #include "rasputin/storage/v1/log.pb.h"
-#include "server/front/calls/log/log_ranges.h"
 #include "server/front/calls/log/retention_limits.h"
 
 namespace rasputin::server {
@@ -34,136 +30,103 @@ constexpr Duration kLagSearchTimeMax = std::chrono::seconds(1);
 // Unread records are looked at so often within their retention, even if nothing is written.
 constexpr uint64_t kLooksPerRetention = 20;
 
-// Works like Upkeep::Done. `work` counts the pages and trims.
-using VisitDone = std::function<void(const ClockReading& now, Duration rest, int64_t work)>;
-
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.
-class Visit : public std::enable_shared_from_this<Visit> {
+class Visit : FrontContext {
  public:
-  Visit(const ClockReading& now, const UpkeepRange& range, VisitDone done, Items* items,
-        RecordLogCounters* counters, GroupMonitor* monitor)
-      : collection_(range.collection.id()),
-        range_id_(range.descriptor.range_id()),
-        retention_ms_(range.collection.options().retention_ms()),
-        end_(range.end),
-        done_(std::move(done)),
-        ranges_(items),
-        counters_(counters),
+  Visit(const FrontContext& context, const UpkeepRange* range, LogRanges* ranges,
+        GroupMonitor* monitor)
+      : FrontContext(context),
+        range_(range),
+        ranges_(ranges),
         monitor_(monitor),
-        findings_(range.collection) {
-    const uint64_t now_ms = items->ClockVersion(now) >> 16;
-    trims_ = RetentionLimits::OfTrims(range.collection.options(), now_ms);
-    warnings_ = RetentionLimits::OfWarnings(range.collection.options(), now_ms);
-    due_.set_kind(LogRead::KIND_DUE);
-    due_.set_key(range.start);
-    due_.set_steps_max(items->options().logs.steps_max);
-    due_.set_time_ms(trims_.time_ms);
-    due_.set_size_bytes(trims_.size_bytes);
-    due_.set_lag_time_ms(warnings_.time_ms);
-    due_.set_lag_size_bytes(warnings_.size_bytes);
+        findings_(range->collection) {
+    const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
+    trims_ = RetentionLimits::OfTrims(range->collection.options(), now_ms);
+    warnings_ = RetentionLimits::OfWarnings(range->collection.options(), now_ms);
   }
 
-  void NextPage(const ClockReading& now) {
-    ranges_.Read(now, collection_, due_, Instant::max(),
-                 [self = shared_from_this()](const ClockReading& when, const LogAnswer& answer) {
-                   self->OnPage(when, answer);
-                 });
+  // Returns how long the range may rest.
+  Task<Duration> Run() {
+    const uint64_t collection = range_->collection.id();
+    LogRead due;
+    due.set_kind(LogRead::KIND_DUE);
+    due.set_key(range_->start);
+    due.set_steps_max(options_->logs.steps_max);
+    due.set_time_ms(trims_.time_ms);
+    due.set_size_bytes(trims_.size_bytes);
+    due.set_lag_time_ms(warnings_.time_ms);
+    due.set_lag_size_bytes(warnings_.size_bytes);
+    do {
+      const LogAnswer answer = co_await ranges_->Read(collection, due, Instant::max());
+      if (!answer.ok()) co_return kOnePeriod;
+      const storage::v1::LogResult& page = answer.result;
+      ShortenRest(page);
+      work_ += page.names_size() + 1;
+      TaskGroup partitions(scheduler_);
+      for (const std::string& key : page.names()) partitions.Spawn(Trim({collection, key}));
+      for (const storage::v1::LogLag& lag : page.lags()) partitions.Spawn(Judge(&lag));
+      for (const storage::v1::LogStandings& one : page.standings()) findings_.Add(one);
+      co_await partitions.Join();
+      due.set_key(page.resume_key());
+    } while (!due.key().empty() && (range_->end.empty() || due.key() < range_->end));
+    work_ += searches_ / kSearchesPerWork;
+    co_return std::min(rest_,
+                       monitor_->Update(range_->descriptor.range_id(), std::move(findings_)));
   }
+
+  // Counts the pages and trims.
+  int64_t work() const { return work_; }
 
  private:
-  using Step = void (Visit::*)(const ClockReading&, const LogPartition&,
-                               const storage::v1::LogResult&);
-
-  void OnPage(const ClockReading& now, const LogAnswer& answer) {
-    if (!answer.ok()) return done_(now, kOnePeriod, work_);
-    const uint64_t oldest_ms = answer.result.oldest_time_ms();
-    if (!answer.result.names().empty()) {
+  void ShortenRest(const storage::v1::LogResult& page) {
+    if (!page.names().empty()) {
       rest_ = kOnePeriod;
-    } else if (due_.time_ms() != 0 && oldest_ms != 0) {
-      const std::chrono::milliseconds left(std::min(oldest_ms - due_.time_ms() + 1, kRestMaxMs));
-      rest_ = std::min<Duration>(rest_, left);
+    } else if (trims_.time_ms != 0 && page.oldest_time_ms() != 0) {
+      const uint64_t left_ms = std::min(page.oldest_time_ms() - trims_.time_ms + 1, kRestMaxMs);
+      rest_ = std::min<Duration>(rest_, std::chrono::milliseconds(left_ms));
     }
-    if (answer.result.unread() && retention_ms_ != 0) {
-      const uint64_t rest_ms = std::min(retention_ms_ / kLooksPerRetention + 1, kRestMaxMs);
+    const uint64_t retention_ms = range_->collection.options().retention_ms();
+    if (page.unread() && retention_ms != 0) {
+      const uint64_t rest_ms = std::min(retention_ms / kLooksPerRetention + 1, kRestMaxMs);
       rest_ = std::min<Duration>(rest_, std::chrono::milliseconds(rest_ms));
     }
-    due_.set_key(answer.result.resume_key());
-    under_way_ = answer.result.names_size() + 1;
-    work_ += under_way_;
-    for (const std::string& key : answer.result.names()) {
-      const LogPartition partition{collection_, key};
-      ranges_.ReadHead(now, partition, Instant::max(), Then(partition, &Visit::Search));
-    }
-    for (const storage::v1::LogLag& lag : answer.result.lags()) Judge(now, lag);
-    for (const storage::v1::LogStandings& one : answer.result.standings()) findings_.Add(one);
-    EndOne(now);
   }
 
   // After a failure, the partition is left to the next visit.
-  LogRanges::Done Then(const LogPartition& partition, Step step) {
-    return [self = shared_from_this(), partition, step](const ClockReading& now,
-                                                        const LogAnswer& answer) {
-      if (!answer.ok() || step == nullptr) return self->EndOne(now);
-      ((*self).*step)(now, partition, answer.result);
-    };
-  }
-
-  void Search(const ClockReading& now, const LogPartition& partition,
-              const storage::v1::LogResult& result) {
-    const std::optional<LogRead> find = trims_.SearchIn(partition, result.head());
-    if (!find.has_value()) return Remove(now, partition, result);
-    ranges_.Read(now, collection_, *find, Instant::max(), Then(partition, &Visit::MoveOldest));
+  Task<> Trim(LogPartition partition) {
+    LogAnswer answer = co_await ranges_->ReadHead(partition, Instant::max());
+    if (!answer.ok()) co_return;
+    const std::optional<LogRead> find = trims_.SearchIn(partition, answer.result.head());
+    if (find.has_value()) {
+      const LogAnswer kept = co_await ranges_->Read(partition.collection, *find, Instant::max());
+      if (!kept.ok()) co_return;
+      ++counters_->logs.retention_trims;
+      answer = co_await ranges_->MoveOldest(partition, kept.result.found(), Instant::max());
+      if (!answer.ok()) co_return;
+    }
+    const storage::v1::LogHead& head = answer.result.head();
+    if (head.removed_before() < head.oldest().offset()) co_await ranges_->Remove(partition, head);
   }
 
   // After a failed search, the groups that have lost records are still noted.
-  void Judge(const ClockReading& now, const storage::v1::LogLag& lag) {
-    const std::optional<LogRead> find =
-        warnings_.SearchIn({collection_, lag.partition_key()}, lag.head());
-    if (!find.has_value()) return findings_.warnings().Add(lag, 0);
-    ++under_way_;
-    ++searches_;
-    ranges_.Read(
-        now, collection_, *find, now.boot + kLagSearchTimeMax,
-        [self = shared_from_this(), lag](const ClockReading& when, const LogAnswer& found) {
-          self->findings_.warnings().Add(lag, found.result.found().offset());
-          if (!found.ok()) self->rest_ = kOnePeriod;
-          self->EndOne(when);
-        });
+  Task<> Judge(const storage::v1::LogLag* lag) {
+    const LogPartition partition{range_->collection.id(), lag->partition_key()};
+    const std::optional<LogRead> find = warnings_.SearchIn(partition, lag->head());
+    LogAnswer kept;
+    if (find.has_value()) {
+      ++searches_;
+      kept = co_await ranges_->Read(partition.collection, *find, now().boot + kLagSearchTimeMax);
+      if (!kept.ok()) rest_ = kOnePeriod;
+    }
+    findings_.warnings().Add(*lag, kept.result.found().offset());
   }
 
-  void MoveOldest(const ClockReading& now, const LogPartition& partition,
-                  const storage::v1::LogResult& result) {
-    ++counters_->retention_trims;
-    ranges_.MoveOldest(now, partition, result.found(), Instant::max(),
-                       Then(partition, &Visit::Remove));
-  }
-
-  void Remove(const ClockReading& now, const LogPartition& partition,
-              const storage::v1::LogResult& result) {
-    if (result.head().removed_before() >= result.head().oldest().offset()) return EndOne(now);
-    ranges_.Remove(now, partition, result.head(), Then(partition, nullptr));
-  }
-
-  void EndOne(const ClockReading& now) {
-    if (--under_way_ > 0) return;
-    if (!due_.key().empty() && (end_.empty() || due_.key() < end_)) return NextPage(now);
-    rest_ = std::min(rest_, monitor_->Update(now, range_id_, std::move(findings_)));
-    done_(now, rest_, work_ + searches_ / kSearchesPerWork);
-  }
-
-  const uint64_t collection_;
-  const uint64_t range_id_;
-  const uint64_t retention_ms_;
-  const std::string end_;
-  const VisitDone done_;
-  LogRanges ranges_;
-  RecordLogCounters* const counters_;
+  const UpkeepRange* const range_;
+  LogRanges* const ranges_;
   GroupMonitor* const monitor_;
   GroupMonitor::Findings findings_;
   RetentionLimits trims_;
   RetentionLimits warnings_;
-  LogRead due_;  // Asks for the next page.
-  int under_way_ = 0;
   int64_t work_ = 0;
   int64_t searches_ = 0;
   Duration rest_ = Duration::max();
@@ -171,26 +134,27 @@ class Visit : public std::enable_shared_from_this<Visit> {
 
 }  // namespace
 
-Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupMonitor* monitor) {
-  const auto pausing = std::make_shared<std::set<uint64_t>>();
-  return [items, counters, monitor, pausing](const ClockReading& now, const UpkeepRange& range,
-                                             const Upkeep::Done& done) {
-    const uint64_t id = range.descriptor.range_id();
-    if (pausing->count(id) != 0) return done(now, kOnePeriod);
-    const auto then = [items, pausing, id, done](const ClockReading& when, Duration rest,
-                                                 int64_t work) {
-      if (work > kWorkPerPeriod) {
-        pausing->insert(id);
-        const Duration pause =
-            std::min<Duration>(items->options().upkeep_period * work / kWorkPerPeriod,
-                               std::chrono::milliseconds(kRestMaxMs));
-        items->dispatcher().After(when, pause,
-                                  [pausing, id](const ClockReading&) { pausing->erase(id); });
-      }
-      done(when, rest);
-    };
-    std::make_shared<Visit>(now, range, then, items, counters, monitor)->NextPage(now);
-  };
+LogRetention::LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
+                           GroupMonitor* monitor)
+    : FrontPart(context), ranges_(ranges), monitor_(monitor) {
+  upkeep->SetJob(type::v1::COLLECTION_TYPE_LOG, std::bind_front(&LogRetention::VisitRange, this));
+}
+
+Task<Duration> LogRetention::VisitRange(UpkeepRange range) {
+  const uint64_t id = range.descriptor.range_id();
+  if (pausing_.contains(id)) co_return kOnePeriod;
+  Visit visit(*this, &range, ranges_, monitor_);
+  const Duration rest = co_await visit.Run();
+  if (visit.work() > kWorkPerPeriod) {
+    pausing_.insert(id);
+    tasks_.Spawn(EndPause(id, options_->upkeep_period * visit.work() / kWorkPerPeriod));
+  }
+  co_return rest;
+}
+
+Task<> LogRetention::EndPause(uint64_t range_id, Duration pause) {
+  co_await Sleep(std::min<Duration>(pause, std::chrono::milliseconds(kRestMaxMs)));
+  pausing_.erase(range_id);
 }
 
 }  // namespace rasputin::server

@@ -6,15 +6,28 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RETENTION_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_LOG_LOG_RETENTION_H_
 
-#include "server/front/admission/front_counters.h"
-#include "server/front/calls/items.h"
+#include <cstdint>
+#include <set>
+
 #include "server/front/calls/log/group_monitor.h"
+#include "server/front/calls/log/log_ranges.h"
 #include "server/front/calls/upkeep.h"
 
 namespace rasputin::server {
 
-// All pointers must outlive the job.
-Upkeep::Job LogRetentionJob(Items* items, RecordLogCounters* counters, GroupMonitor* monitor);
+class LogRetention : public FrontPart {
+ public:
+  LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
+               GroupMonitor* monitor);
+
+ private:
+  Task<Duration> VisitRange(UpkeepRange range);
+  Task<> EndPause(uint64_t range_id, Duration pause);
+
+  LogRanges* const ranges_;
+  GroupMonitor* const monitor_;
+  std::set<uint64_t> pausing_;  // The last visits of these ranges had much work.
+};
 
 }  // namespace rasputin::server
 

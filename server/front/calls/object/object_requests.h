@@ -5,8 +5,6 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_OBJECT_OBJECT_REQUESTS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_OBJECT_OBJECT_REQUESTS_H_
 
-#include <glog/logging.h>
-
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -45,18 +43,6 @@ struct ObjectTarget {
   std::optional<kv::RequestId> id{};
   bool read_index = false;
 };
-
-inline bool Succeeded(const RangeAnswer& answer) {
-  return answer.response.outcome == range::Outcome::kOk;
-}
-
-// Decodes the body of a success.
-template <typename Message>
-Message BodyOf(const RangeAnswer& answer) {
-  Message message;
-  CHECK(message.ParseFromString(std::string(answer.response.body)));
-  return message;
-}
 
 // Works like ToCallResult for a step of a transfer, where kNotFound means OBJECT_GONE.
 CallResult ToTransferResult(const RangeAnswer& answer, const client::Router& router);

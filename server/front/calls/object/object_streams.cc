@@ -1,5 +1,5 @@
-// See object_streams.h. A stream lives until its last request is answered, and its memory counts
-// for as long.
+// See object_streams.h. A stream ends with its call, but its memory counts until its last request
+// is answered.
 
 #include "server/front/calls/object/object_streams.h"
 
@@ -9,6 +9,8 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,6 +21,7 @@
 #include "kv/object/object_rows.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -31,122 +34,121 @@ constexpr size_t kPutPiecesMax = 4;
 constexpr size_t kGetPiecesMax = 2;
 constexpr Duration kOverloadPause = std::chrono::milliseconds(100);
 
-void Ignore(const ClockReading&, const RangeAnswer&) {}
+// A stream's part of ObjectCounters::stream_bytes.
+struct StreamShare {
+  explicit StreamShare(uint64_t* all_bytes) : total(all_bytes) {}
+  StreamShare(const StreamShare&) = delete;
+  ~StreamShare() { *total -= bytes; }
+
+  uint64_t* const total;
+  uint64_t bytes = 0;
+};
+
+template <typename T>
+Task<T> WhileHolding(std::shared_ptr<StreamShare> share, Task<T> request) {
+  T answer = co_await request;
+  share.reset();
+  co_return std::move(answer);
+}
 
 }  // namespace
 
-class ObjectStreams::Stream : public std::enable_shared_from_this<Stream> {
+class ObjectStreams::Stream : public FrontContext {
  public:
   Stream(ObjectStreams* streams, CallId id, ObjectTarget target)
-      : streams_(streams),
-        items_(streams->items_),
-        counters_(streams->counters_),
-        id_(id),
-        target_(std::move(target)) {}
-  virtual ~Stream() { counters_->stream_bytes -= held_bytes_; }
-
-  virtual void Resume(const ClockReading& now) = 0;
-  virtual void OnPeriod(const ClockReading&) {}
-  // The call has ended, so the client must not be used any more.
-  virtual void Close() { closed_ = true; }
+      : FrontContext(*streams), streams_(streams), id_(id), target_(std::move(target)) {}
 
  protected:
-  ObjectTarget Step(const ClockReading& now) const {
+  ObjectTarget Step() const {
     ObjectTarget step = target_;
-    step.deadline = std::min(step.deadline, now.boot + items_->options().call_duration_max);
+    step.deadline = std::min(step.deadline, now().boot + options_->call_duration_max);
     return step;
   }
-  // Returns a callback that keeps the stream alive, and calls `then` unless it is closed.
-  template <typename Then>
-  auto WhileOpen(Then then) {
-    return [self = shared_from_this(), then](auto&&... arguments) {
-      if (!self->closed_) then(std::forward<decltype(arguments)>(arguments)...);
-    };
-  }
-  void End(CallResult result) {
-    items_->calls().Finish(id_, std::move(result));
-    streams_->Cancel(id_);
+  // Begins a request, which goes on and keeps the stream's share if the stream ends first.
+  template <typename T>
+  Task<T> Launch(Task<T> request) {
+    return Shield(&streams_->tasks_, WhileHolding(share_, std::move(request)));
   }
   // When half of the budget is taken, each stream has only one piece under way.
   size_t Window(size_t pieces_max) const {
-    return counters_->stream_bytes > items_->options().objects.memory_bytes / 2 ? 1 : pieces_max;
+    return *share_->total > options_->objects.memory_bytes / 2 ? 1 : pieces_max;
   }
-  // Sets what the stream holds. Ends it and returns false if that is too much.
-  bool Hold(uint64_t bytes) {
-    const bool grows = bytes > held_bytes_;
-    counters_->stream_bytes += bytes - std::exchange(held_bytes_, bytes);
-    const uint64_t limit = items_->options().objects.memory_bytes;
-    if (!grows || counters_->stream_bytes <= limit) return true;
-    End(RefuseCall(
+  // Sets what the stream holds. Returns a refusal if that is too much.
+  std::optional<CallResult> Hold(uint64_t bytes) {
+    const bool grows = bytes > share_->bytes;
+    *share_->total += bytes - std::exchange(share_->bytes, bytes);
+    const uint64_t limit = options_->objects.memory_bytes;
+    if (!grows || *share_->total <= limit) return std::nullopt;
+    return RefuseCall(
         absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
         absl::StrCat("the streams of objects at this node hold ", limit,
                      " bytes, all that they may (--object-memory-bytes): use other nodes "
-                     "as well, or fewer streams; not executed, retry later")));
-    return false;
+                     "as well, or fewer streams; not executed, retry later"));
   }
 
   ObjectStreams* const streams_;
-  Items* const items_;
-  ObjectCounters* const counters_;
   const CallId id_;
   const ObjectTarget target_;
 
  private:
-  bool closed_ = false;
-  uint64_t held_bytes_ = 0;
+  const std::shared_ptr<StreamShare> share_ =
+      std::make_shared<StreamShare>(&counters_->objects.stream_bytes);
 };
 
-class ObjectStreams::PutStream final : public Stream {
+class ObjectStreams::PutStream : public Stream {
  public:
-  using Stream::Stream;
+  PutStream(ObjectStreams* streams, CallId id, ObjectTarget target, CallCompletion* client)
+      : Stream(streams, id, std::move(target)), client_(client) {}
+  // Even after a success the upload may be open, because the answer was that of an earlier stream.
+  ~PutStream() {
+    if (upload_id_ == 0) return;
+    streams_->tasks_.Spawn(streams_->CleanUp(target_.collection, target_.name, upload_id_));
+  }
 
-  void Start(const ClockReading& now, const PutRequest& first, absl::Cord data,
-             CallCompletion* client) {
-    client_ = client;
-    started_ = now;
+  Task<CallResult> Run(PutRequest first, absl::Cord data) {
     absl::Status status = TakePutOptions(first.options(), &put_);
     status.Update(Add(first, std::move(data)));
-    if (!status.ok()) return End(RefuseInvalid(status));
-    Resume(now);
-  }
+    if (!status.ok()) co_return RefuseInvalid(status);
+    steps_.Spawn(KeepUploadOpen());
 
-  void Resume(const ClockReading& now) override {
-    if (publishing_) return;
-    while (true) {
-      if (const auto refusal = SendPieces(now); refusal.has_value()) return End(*refusal);
-      if (ended_ || waiting_.size() > piece_bytes()) break;
-      const CallInput input = client_->TakeInput();
-      if (input.messages.empty() && !input.ended) break;
-      if (const absl::Status status = Take(input); !status.ok()) return End(RefuseInvalid(status));
+    // An object of one piece needs no upload. But only an upload keeps the request id of a slow
+    // stream from growing too old.
+    const Instant slow_at =
+        target_.id.has_value() ? now().boot + uploads().prolong_period() : Instant::max();
+    while (now().boot < slow_at) {
+      if (const auto refusal = Advance(); refusal.has_value()) co_return *refusal;
+      if (waiting_.size() > piece_bytes()) break;
+      if (ended_) co_return co_await Publish();
+      co_await calls_->AwaitResume(id_, slow_at);
     }
-    if (!Hold(waiting_.size() + under_way_ * piece_bytes())) return;
-    if (!begun_ && waiting_.size() > piece_bytes()) Begin(now);
-    const bool all_sent = upload_id_ != 0 && waiting_.empty() && under_way_ == 0;
-    if (ended_ && (!begun_ || all_sent)) Publish(now);
-  }
 
-  void OnPeriod(const ClockReading& now) override {
-    if (publishing_) return;
-    if (upload_id_ != 0) return uploads().Prolong(now, Step(now), upload_id_, Ignore);
-    // Only an upload keeps the request id of a slow stream from growing too old.
-    const bool slow = now.boot - started_.boot >= uploads().prolong_period();
-    if (!begun_ && slow && target_.id.has_value()) Begin(now);
-  }
-
-  // Even after a success the upload may be open, because the answer was that of an earlier stream.
-  void Close() override {
-    Stream::Close();
-    if (upload_id_ == 0) return;
-    items_->dispatcher().After(
-        started_, Duration::zero(), [this, self = shared_from_this()](const ClockReading& now) {
-          const Instant deadline = now.boot + items_->options().call_duration_max;
-          uploads().Abort(now, {target_.collection, target_.name, deadline}, upload_id_, Ignore);
-        });
+    const Uploads::Terms no_terms;
+    const auto begun = co_await Launch(uploads().Begin(Step(), no_terms));
+    if (!begun.ok()) co_return Fail(begun);
+    upload_id_ = begun->upload_id();
+    while (!failure_.has_value()) {
+      if (const auto refusal = Advance(); refusal.has_value()) co_return *refusal;
+      if (ended_ && waiting_.empty() && under_way_ == 0) co_return co_await Publish();
+      co_await calls_->AwaitResume(id_);
+    }
+    co_return *failure_;
   }
 
  private:
   Uploads& uploads() const { return *streams_->uploads_; }
-  size_t piece_bytes() const { return items_->options().objects.piece_bytes; }
+  size_t piece_bytes() const { return options_->objects.piece_bytes; }
+
+  // Sends pieces and takes messages for as long as neither has to wait.
+  std::optional<CallResult> Advance() {
+    while (true) {
+      if (auto refusal = SendPieces(); refusal.has_value()) return refusal;
+      if (ended_ || waiting_.size() > piece_bytes()) break;
+      const CallInput input = client_->TakeInput();
+      if (input.messages.empty() && !input.ended) break;
+      if (const absl::Status status = Take(input); !status.ok()) return RefuseInvalid(status);
+    }
+    return Hold(waiting_.size() + under_way_ * piece_bytes());
+  }
 
   absl::Status Take(const CallInput& input) {
     for (const absl::Cord& bytes : input.messages) {
@@ -199,193 +201,155 @@ class ObjectStreams::PutStream final : public Stream {
     return piece;
   }
 
-  void Begin(const ClockReading& now) {
-    begun_ = true;
-    uploads().Begin(now, Step(now), {},
-                    WhileOpen([this](const ClockReading& when, RangeAnswer answer) {
-                      if (!Succeeded(answer)) return Fail(std::move(answer));
-                      upload_id_ = BodyOf<object::v1::BeginUploadResponse>(answer).upload_id();
-                      Resume(when);
-                    }));
-  }
-
-  std::optional<CallResult> SendPieces(const ClockReading& now) {
+  std::optional<CallResult> SendPieces() {
     while (upload_id_ != 0 && under_way_ < Window(kPutPiecesMax) &&
            waiting_.size() >= (ended_ ? 1 : piece_bytes())) {
-      if (auto refusal = items_->CheckQuota(target_.collection); refusal.has_value())
+      if (auto refusal = streams_->items_->CheckQuota(target_.collection); refusal.has_value())
         return refusal;
       ++under_way_;
-      Send(now, Step(now), CutPiece());
+      steps_.Spawn(Send(Step(), CutPiece()));
     }
     return std::nullopt;
   }
 
-  void Send(const ClockReading& now, const ObjectTarget& step, const Uploads::Piece& piece) {
-    const auto then = [this, step, piece](const ClockReading& when, RangeAnswer answer) {
-      // The client could only begin again, so the node is patient in its place.
-      if (answer.response.outcome == Outcome::kOverloaded &&
-          when.boot + 2 * kOverloadPause < step.deadline) {
-        const auto again = [this, step, piece](const ClockReading& later) {
-          Send(later, step, piece);
-        };
-        return items_->dispatcher().After(when, kOverloadPause, WhileOpen(again));
-      }
-      if (!Succeeded(answer)) return Fail(std::move(answer));
-      --under_way_;
-      Resume(when);
-    };
-    uploads().PutPiece(now, step, piece, WhileOpen(then));
+  Task<> Send(ObjectTarget step, Uploads::Piece piece) {
+    RangeAnswer answer = co_await Launch(uploads().PutPiece(step, piece));
+    // The client could only begin again, so the node is patient in its place.
+    while (answer.outcome() == Outcome::kOverloaded &&
+           now().boot + 2 * kOverloadPause < step.deadline) {
+      co_await Sleep(kOverloadPause);
+      answer = co_await Launch(uploads().PutPiece(step, piece));
+    }
+    if (!answer.ok() && !failure_.has_value()) failure_ = Fail(std::move(answer));
+    --under_way_;
+    calls_->Resume(id_);
+  }
+
+  Task<> KeepUploadOpen() {
+    while (true) {
+      co_await Sleep(uploads().prolong_period());
+      if (upload_id_ != 0) streams_->tasks_.Spawn(uploads().Prolong(Step(), upload_id_));
+    }
   }
 
   // Whatever became of a step before publishing, the object is unchanged.
-  void Fail(RangeAnswer answer) {
-    if (answer.response.outcome == Outcome::kOutcomeUnknown) {
+  CallResult Fail(RangeAnswer answer) const {
+    if (answer.outcome() == Outcome::kOutcomeUnknown) {
       answer.response.outcome = Outcome::kNotLeader;
       answer.response.message.clear();
     }
-    End(ToTransferResult(answer, items_->router()));
+    return ToTransferResult(answer, *router_);
   }
 
-  void Publish(const ClockReading& now) {
-    publishing_ = true;
+  Task<CallResult> Publish() {
+    steps_.Cancel();
     absl::Cord body = CutPiece().bytes;
     if (crc_.has_value() && *crc_ != put_.head().crc32c()) {
-      return End(RefuseInvalid(absl::InvalidArgumentError(
-          "the bytes do not have the announced CRC-32C: check their source, and send them again")));
+      co_return RefuseInvalid(absl::InvalidArgumentError(
+          "the bytes do not have the announced CRC-32C: check their source, and send them again"));
     }
-    const auto done =
-        WhileOpen([this, size = body.size()](const ClockReading&, const RangeAnswer& answer) {
-          if (Succeeded(answer)) counters_->bytes_put += size;
-          End(begun_ ? ToTransferResult(answer, items_->router())
-                     : ToCallResult(answer, items_->router()));
-        });
-    if (begun_) {
+    if (upload_id_ != 0) {
       put_.mutable_head()->mutable_upload()->set_id(upload_id_);
-      return uploads().Publish(now, Step(now), std::move(put_), /*checks_crc=*/true, done);
+      const RangeAnswer answer =
+          co_await Launch(uploads().Publish(Step(), std::move(put_), /*checks_crc=*/true));
+      co_return ToTransferResult(answer, *router_);
     }
-    items_->Send(now, Step(now).Write(kv::Operation::kObjectPut, std::move(put_), std::move(body)),
-                 done);
+    const size_t size = body.size();
+    RangeCall call = Step().Write(kv::Operation::kObjectPut, std::move(put_), std::move(body));
+    const RangeAnswer answer = co_await Launch(dispatcher_->Send(std::move(call)));
+    if (answer.ok()) counters_->objects.bytes_put += size;
+    co_return ToCallResult(answer, *router_);
   }
 
-  CallCompletion* client_ = nullptr;
-  ClockReading started_;
+  CallCompletion* const client_;
   uint64_t size_ = 0;  // The client has announced these two.
   std::optional<uint32_t> crc_;
   storage::v1::ObjectCommand put_;
   absl::Cord waiting_;
   size_t under_way_ = 0;
-  uint64_t upload_id_ = 0;  // It is 0 until Begin is answered.
-  bool begun_ = false;
-  bool ended_ = false;  // The client has sent everything.
-  bool publishing_ = false;
+  uint64_t upload_id_ = 0;             // It is 0 until Begin is answered.
+  bool ended_ = false;                 // The client has sent everything.
+  std::optional<CallResult> failure_;  // That of the first piece which has failed.
+  TaskGroup steps_{scheduler_};
 };
 
-class ObjectStreams::GetStream final : public Stream {
+class ObjectStreams::GetStream : public Stream {
  public:
   using Stream::Stream;
 
-  // Reads the bytes [begin, end). `ready` says whether the client takes a page at once.
-  void Start(const ClockReading& now, const storage::v1::ObjectUpload& upload, uint64_t begin,
-             uint64_t end, bool ready) {
-    upload_ = upload;
-    next_ = begin;
-    end_ = end;
-    ready_ = ready;
-    Advance(now);
-  }
-
-  void Resume(const ClockReading& now) override {
-    ready_ = true;
-    Advance(now);
+  // Passes on the bytes [begin, end). `ready` says whether the client takes a page at once.
+  Task<CallResult> Run(storage::v1::ObjectUpload upload, uint64_t begin, uint64_t end, bool ready) {
+    upload_ = std::move(upload);
+    const uint64_t piece_bytes = upload_.piece_bytes();
+    for (uint64_t next = begin; next < end || !pages_.empty(); pages_.pop_front()) {
+      const size_t window = Window(kGetPiecesMax);
+      const auto refusal = Hold(std::max(window, pages_.size()) * piece_bytes);
+      if (refusal.has_value()) co_return *refusal;
+      for (; next < end && pages_.size() < window; next = PieceOf(next) + piece_bytes)
+        reads_.Spawn(Read(next, end, &pages_.emplace_back()));
+      if (!ready) co_await calls_->AwaitResume(id_);
+      while (pages_.front().empty()) co_await arrived_.Wait();
+      counters_->objects.bytes_got += pages_.front().size();
+      ready = calls_->Page(id_, std::move(pages_.front()));
+    }
+    co_return CallResult();
   }
 
  private:
   uint64_t PieceOf(uint64_t offset) const { return offset - offset % upload_.piece_bytes(); }
 
-  void Advance(const ClockReading& now) {
-    while (ready_ && !pages_.empty() && !pages_.begin()->second.empty()) {
-      counters_->bytes_got += pages_.begin()->second.size();
-      ready_ = items_->calls().Page(id_, std::move(pages_.begin()->second));
-      pages_.erase(pages_.begin());
-    }
-    if (pages_.empty() && next_ >= end_) return End(CallResult());
-    const size_t window = Window(kGetPiecesMax);
-    if (!Hold(std::max(window, pages_.size()) * upload_.piece_bytes())) return;
-    for (; next_ < end_ && pages_.size() < window; next_ = PieceOf(next_) + upload_.piece_bytes()) {
-      pages_[next_];
-      Read(now, next_, /*any_replica=*/true);
-    }
+  // A failure ends the call, even while the client takes nothing.
+  Task<> Read(uint64_t offset, uint64_t end, absl::Cord* page) {
+    RangeAnswer answer = co_await Ask(offset, end, /*any_replica=*/true);
+    // A follower may not have the piece yet.
+    if (answer.outcome() == Outcome::kNotFound || answer.outcome() == Outcome::kDataLoss)
+      answer = co_await Ask(offset, end, /*any_replica=*/false);
+    if (!answer.ok()) co_return calls_->Finish(id_, ToTransferResult(answer, *router_));
+    *page = std::move(answer.response.body);
+    arrived_.NotifyAll();
   }
 
-  void Read(const ClockReading& now, uint64_t offset, bool any_replica) {
+  Task<RangeAnswer> Ask(uint64_t offset, uint64_t end, bool any_replica) {
     ObjectQuery query;
     query.set_kind(ObjectQuery::KIND_PIECE);
     *query.mutable_upload() = upload_;
     query.set_offset(offset);
-    query.set_length(end_ - offset);
+    query.set_length(end - offset);
     query.set_any_replica(any_replica);
-    const auto then = [this, offset, any_replica](const ClockReading& when, RangeAnswer answer) {
-      const Outcome outcome = answer.response.outcome;
-      // A follower may not have the piece yet.
-      if (any_replica && (outcome == Outcome::kNotFound || outcome == Outcome::kDataLoss)) {
-        return Read(when, offset, /*any_replica=*/false);
-      }
-      if (outcome != Outcome::kOk) return End(ToTransferResult(answer, items_->router()));
-      pages_[offset] = std::move(answer.response.body);
-      Advance(when);
-    };
     const std::string key = kv::ObjectPieceKey(target_.name, upload_.id(), PieceOf(offset));
-    items_->Send(now, Step(now).Read(std::move(query), key), WhileOpen(then));
+    return Launch(dispatcher_->Send(Step().Read(std::move(query), key)));
   }
 
   storage::v1::ObjectUpload upload_;
-  uint64_t next_ = 0;  // No byte from here on was asked for yet.
-  uint64_t end_ = 0;
-  bool ready_ = false;
-  std::map<uint64_t, absl::Cord> pages_;  // By offset. A page is empty while it is being read.
+  std::deque<absl::Cord> pages_;  // A page is empty while it is being read.
+  Condition arrived_{scheduler_};
+  TaskGroup reads_{scheduler_};
 };
 
-void ObjectStreams::Put(const ClockReading& now, CallId id, ObjectTarget target,
-                        const PutRequest& first, absl::Cord data, CallCompletion* client) {
-  const auto stream = std::make_shared<PutStream>(this, id, std::move(target));
-  streams_.emplace(id, stream);
-  stream->Start(now, first, std::move(data), client);
-  KeepUploadsOpen(now);
+Task<CallResult> ObjectStreams::Put(CallId id, ObjectTarget target, PutRequest first,
+                                    absl::Cord data, CallCompletion* client) {
+  PutStream stream(this, id, std::move(target), client);
+  co_return co_await stream.Run(std::move(first), std::move(data));
 }
 
-void ObjectStreams::Get(const ClockReading& now, CallId id, ObjectTarget target,
-                        const object::v1::GetRequest& request, const absl::Cord& opened) {
-  if (!items_->calls().Contains(id)) return;
-  std::optional<kv::FieldsAndData> parts = kv::DetachData(opened);
+Task<CallResult> ObjectStreams::Get(CallId id, ObjectTarget target, object::v1::GetRequest request,
+                                    absl::Cord opened) {
+  std::optional<kv::FieldsAndData> parts = kv::DetachData(std::exchange(opened, {}));
   storage::v1::ObjectOpening opening;
   CHECK(parts.has_value() && opening.ParseFromString(parts->fields));
-  counters_->bytes_got += parts->data.size();
-  const bool ready = items_->calls().Page(id, std::move(parts->data));
-  if (request.offset() >= opening.size()) return items_->calls().Finish(id, CallResult());
+  counters_->objects.bytes_got += parts->data.size();
+  const bool ready = calls_->Page(id, std::move(parts->data));
+  if (request.offset() >= opening.size()) co_return CallResult();
   uint64_t length = opening.size() - request.offset();
   if (request.length() != 0) length = std::min(length, request.length());
-  const auto stream = std::make_shared<GetStream>(this, id, std::move(target));
-  streams_.emplace(id, stream);
-  stream->Start(now, opening.upload(), request.offset(), request.offset() + length, ready);
+  GetStream stream(this, id, std::move(target));
+  co_return co_await stream.Run(opening.upload(), request.offset(), request.offset() + length,
+                                ready);
 }
 
-void ObjectStreams::Resume(const ClockReading& now, CallId id) {
-  const auto found = streams_.find(id);
-  // The copy keeps the stream alive if it ends.
-  if (found != streams_.end()) std::shared_ptr<Stream>(found->second)->Resume(now);
-}
-
-void ObjectStreams::Cancel(CallId id) {
-  if (const auto found = streams_.extract(id)) found.mapped()->Close();
-}
-
-void ObjectStreams::KeepUploadsOpen(const ClockReading& now) {
-  if (streams_.empty() || std::exchange(timer_set_, true)) return;
-  items_->dispatcher().After(now, uploads_->prolong_period(), [this](const ClockReading& when) {
-    timer_set_ = false;
-    for (const auto& [id, stream] : streams_) stream->OnPeriod(when);
-    KeepUploadsOpen(when);
-  });
+Task<> ObjectStreams::CleanUp(uint64_t collection, std::string name, uint64_t upload_id) {
+  const ObjectTarget target{collection, std::move(name), now().boot + options_->call_duration_max};
+  co_await uploads_->Abort(target, upload_id);
 }
 
 }  // namespace rasputin::server

@@ -9,6 +9,7 @@
 
 #include "kv/format/key.h"
 #include "kv/object/object_rows.h"
+#include "server/front/calls/items.h"
 
 namespace rasputin::server {
 namespace {
@@ -38,136 +39,106 @@ ObjectTarget Step(const ClockReading& now, ObjectTarget target) {
 
 }  // namespace
 
-// One visit.
-struct PieceCollector::Errand {
-  uint64_t collection = 0;
-  uint64_t range_id = 0;
-  uint64_t keep_ms = 0;
-  Upkeep::Done done;
-  int notes_left = 0;
-};
-
 // Deleting objects must cure a full disk or quota, even if that cuts off their readers.
 uint64_t PieceCollector::KeepMs(const type::v1::Collection& collection) const {
-  const FrontOptions& options = items_->options();
-  const DiskSpace disk = options.disk_space ? options.disk_space() : DiskSpace();
-  const uint64_t wanted = std::min(options.objects.keep_free_bytes_min, disk.capacity_bytes / 5);
+  const DiskSpace disk = options_->disk_space ? options_->disk_space() : DiskSpace();
+  const uint64_t wanted = std::min(options_->objects.keep_free_bytes_min, disk.capacity_bytes / 5);
   return collection.over_quota() || disk.available_bytes < wanted ? 0
                                                                   : collection.options().keep_ms();
 }
 
-const PieceCollector::Pass& PieceCollector::PassOf(const ClockReading& now,
-                                                   const UpkeepRange& range, uint64_t keep_ms) {
-  if (now.boot - tidied_at_ > kPassAgeMax) {
+const PieceCollector::Pass& PieceCollector::PassOf(const UpkeepRange& range, uint64_t keep_ms) {
+  if (now().boot - tidied_at_ > kPassAgeMax) {
     for (auto it = passes_.begin(); it != passes_.end();) {
       it = it->second.next_read_at < tidied_at_ ? passes_.erase(it) : std::next(it);
     }
-    tidied_at_ = now.boot;
+    tidied_at_ = now().boot;
   }
   Pass& pass = passes_[range.descriptor.range_id()];
   if (pass.resume_key.has_value() && (range.end.empty() || *pass.resume_key < range.end))
     return pass;
   const std::array<uint64_t, 3> basis = {range.descriptor.generation(), range.floor, keep_ms};
-  if (pass.basis != basis || pass.next_due <= items_->ClockVersion(now)) {
+  if (pass.basis != basis || pass.next_due <= store_->ClockVersion(now())) {
     pass = {range.start, basis, ~uint64_t{0}, pass.next_read_at};
   }
   return pass;
 }
 
-void PieceCollector::Visit(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done) {
+Task<Duration> PieceCollector::Visit(UpkeepRange range) {
   const uint64_t keep_ms = KeepMs(range.collection);
-  const Pass& pass = PassOf(now, range, keep_ms);
-  if (!pass.resume_key.has_value()) {
-    const bool has_notes = pass.next_due != ~uint64_t{0};
-    return done(now,
-                has_notes ? kPeriodsWithNotes * items_->options().upkeep_period : Duration::max());
+  const Pass before = PassOf(range, keep_ms);
+  if (!before.resume_key.has_value()) {
+    const bool has_notes = before.next_due != ~uint64_t{0};
+    co_return has_notes ? kPeriodsWithNotes * options_->upkeep_period : Duration::max();
   }
-  if (now.boot < pass.next_read_at) return done(now, pass.next_read_at - now.boot);
-  const auto errand = std::make_shared<Errand>(
-      Errand{range.collection.id(), range.descriptor.range_id(), keep_ms, std::move(done)});
+  if (now().boot < before.next_read_at) co_return before.next_read_at - now().boot;
+
   storage::v1::ObjectQuery query;
   query.set_kind(storage::v1::ObjectQuery::KIND_NOTES);
-  query.set_start_key(*pass.resume_key);
+  query.set_start_key(*before.resume_key);
   query.set_keep_ms(keep_ms);
-  query.set_steps_max(items_->options().objects.steps_max);
-  RangeCall call = ItemRead(Operation::kObjectRead, errand->collection, query.start_key(),
-                            absl::Cord(query.SerializeAsString()), now.boot + kStepTime);
-  items_->Send(now, std::move(call),
-               [this, errand](const ClockReading& when, const RangeAnswer& answer) {
-                 if (!Succeeded(answer)) return errand->done(when, kOnePeriod);
-                 OnNotes(when, errand, BodyOf<ObjectNotesDue>(answer));
-               });
-}
+  query.set_steps_max(options_->objects.steps_max);
+  RangeCall call = ItemRead(Operation::kObjectRead, range.collection.id(), query.start_key(),
+                            absl::Cord(query.SerializeAsString()), now().boot + kStepTime);
+  const auto due = co_await dispatcher_->Ask<ObjectNotesDue>(std::move(call));
+  if (!due.ok()) co_return kOnePeriod;
 
-void PieceCollector::OnNotes(const ClockReading& now, const std::shared_ptr<Errand>& errand,
-                             const ObjectNotesDue& due) {
-  Pass& pass = passes_[errand->range_id];
+  Pass& pass = passes_[range.descriptor.range_id()];
   pass.resume_key.reset();
-  if (!due.resume_key().empty()) pass.resume_key = due.resume_key();
-  if (due.notes().empty()) {
-    const FrontOptions& options = items_->options();
-    const Duration cost =
-        options.upkeep_period * due.steps() / (kVainReadsPerPeriod * options.objects.steps_max);
-    pass.next_read_at = paid_until_ = std::max(paid_until_, now.boot) + cost;
-    pass.next_due = std::min(pass.next_due, due.next_due());
-    return errand->done(now, kOnePeriod);
+  if (!due->resume_key().empty()) pass.resume_key = due->resume_key();
+  if (due->notes().empty()) {
+    const Duration cost = options_->upkeep_period * due->steps() /
+                          (kVainReadsPerPeriod * options_->objects.steps_max);
+    pass.next_read_at = paid_until_ = std::max(paid_until_, now().boot) + cost;
+    pass.next_due = std::min(pass.next_due, due->next_due());
+    co_return kOnePeriod;
   }
   pass.next_due = 0;
-  errand->notes_left = due.notes_size();
-  const Duration rest = pass.resume_key.has_value() ? Duration::zero() : kOnePeriod;
-  for (const ObjectNotesDue::Note& note : due.notes()) {
-    Abandon(now, {errand->collection, note.name(), {}}, note.id(), errand->keep_ms,
-            [errand, rest](const ClockReading& when) {
-              if (--errand->notes_left == 0) errand->done(when, rest);
-            });
-  }
+  TaskGroup notes(scheduler_);
+  for (const ObjectNotesDue::Note& note : due->notes())
+    notes.Spawn(Collect({range.collection.id(), note.name(), {}}, note.id(), keep_ms));
+  co_await notes.Join();
+  co_return due->resume_key().empty() ? kOnePeriod : Duration::zero();
 }
 
-void PieceCollector::Abandon(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
-                             uint64_t keep_ms, const Dispatcher::Timer& done) {
-  ObjectCommand command;
-  command.set_note_id(note_id);
-  command.set_keep_ms(keep_ms);
-  items_->Send(now, Step(now, target).Write(Operation::kObjectAbandon, std::move(command)),
-               [this, target, note_id, done](const ClockReading& when, const RangeAnswer& answer) {
-                 if (!Succeeded(answer) || answer.response.body.empty()) return done(when);
-                 const auto note = BodyOf<ObjectNote>(answer);
-                 if (note.state() == ObjectNote::STATE_OPEN) ++counters_->uploads_timed_out;
-                 Collect(when, target, note_id, note.head().upload(), done);
-               });
+Task<> PieceCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms) {
+  ObjectCommand abandon;
+  abandon.set_note_id(note_id);
+  abandon.set_keep_ms(keep_ms);
+  RangeCall call = Step(now(), target).Write(Operation::kObjectAbandon, std::move(abandon));
+  const auto note = co_await dispatcher_->Ask<ObjectNote>(std::move(call));
+  if (!note.ok() || note.response.body.empty()) co_return;
+  if (note->state() == ObjectNote::STATE_OPEN) ++counters_->objects.uploads_timed_out;
+
+  const AnswerOr<uint64_t> collected_at = co_await RemovePieces(target, note->head().upload());
+  if (!collected_at.ok()) co_return;
+  if (*collected_at >= note->head().upload().until()) ++counters_->objects.uploads_collected;
+
+  ObjectCommand forget;
+  forget.set_note_id(note_id);
+  forget.set_collected_at(*collected_at);
+  call = Step(now(), target).Write(Operation::kObjectForget, std::move(forget));
+  co_await dispatcher_->Send(std::move(call));
 }
 
-void PieceCollector::Collect(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
-                             const storage::v1::ObjectUpload& upload,
-                             const Dispatcher::Timer& done) {
-  const auto lowest = std::make_shared<uint64_t>(~uint64_t{0});
+Task<AnswerOr<uint64_t>> PieceCollector::RemovePieces(ObjectTarget target,
+                                                      storage::v1::ObjectUpload upload) {
   const kv::KeySpan keys = kv::ObjectPieceKeys(target.name, upload.id());
-  ItemWalk walk;
-  walk.start = keys.begin;
-  walk.end = keys.end;
-  walk.call = [this, target, upload](const ClockReading& when, const std::string& from) {
+  uint64_t lowest = ~uint64_t{0};
+  for (std::optional<std::string> from = keys.begin; from.has_value();) {
     ObjectCommand command;
     *command.mutable_upload() = upload;
     // Pieces keep their versions when their range is taken back from the future [T-60].
-    if (upload.newest_piece() > kv::VersionAfter(items_->ClockVersion(when), kNewestPieceWaitMs))
+    if (upload.newest_piece() > kv::VersionAfter(store_->ClockVersion(now()), kNewestPieceWaitMs))
       command.mutable_upload()->clear_newest_piece();
-    return Step(when, target).Write(Operation::kObjectCollect, std::move(command), {}, from);
-  };
-  walk.step = [lowest](const ClockReading&, const RangeAnswer& answer) {
-    *lowest = std::min(*lowest, kv::ReadFixed64(std::string(answer.response.body)));
-    return ItemWalk::Step();
-  };
-  walk.done = [this, target, note_id, lowest, until = upload.until(), done](
-                  const ClockReading& when, const RangeAnswer& answer) {
-    if (!Succeeded(answer)) return done(when);
-    if (*lowest >= until) ++counters_->uploads_collected;
-    ObjectCommand command;
-    command.set_note_id(note_id);
-    command.set_collected_at(*lowest);
-    items_->Send(when, Step(when, target).Write(Operation::kObjectForget, std::move(command)),
-                 [done](const ClockReading& later, const RangeAnswer&) { done(later); });
-  };
-  items_->Walk(now, std::move(walk));
+    RangeCall call =
+        Step(now(), target).Write(Operation::kObjectCollect, std::move(command), {}, *from);
+    const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
+    if (!answer.ok()) co_return answer;
+    lowest = std::min(lowest, kv::ReadFixed64(std::string(answer.response.body)));
+    from = KeyAfterRange(answer.descriptor, keys.end);
+  }
+  co_return lowest;
 }
 
 }  // namespace rasputin::server

@@ -10,24 +10,21 @@
 #include <array>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 
 #include "rasputin/storage/v1/object.pb.h"
-#include "server/front/admission/front_counters.h"
-#include "server/front/calls/items.h"
 #include "server/front/calls/object/object_requests.h"
 #include "server/front/calls/upkeep.h"
 
 namespace rasputin::server {
 
-class PieceCollector {
+class PieceCollector : public FrontContext {
  public:
-  // Both must outlive the object.
-  PieceCollector(Items* items, ObjectCounters* counters) : items_(items), counters_(counters) {}
+  explicit PieceCollector(const FrontContext& context) : FrontContext(context) {}
 
-  void Visit(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done);
+  // This is the Upkeep::Job.
+  Task<Duration> Visit(UpkeepRange range);
 
  private:
   // A walk through one range, which may take several visits.
@@ -38,20 +35,15 @@ class PieceCollector {
     uint64_t next_due = ~uint64_t{0};  // No note that it has seen is due before this version.
     Instant next_read_at{};
   };
-  struct Errand;
 
   uint64_t KeepMs(const type::v1::Collection& collection) const;
   // Returns the pass that is under way, or the last one if no other is needed yet.
-  const Pass& PassOf(const ClockReading& now, const UpkeepRange& range, uint64_t keep_ms);
-  void OnNotes(const ClockReading& now, const std::shared_ptr<Errand>& errand,
-               const storage::v1::ObjectNotesDue& due);
-  void Abandon(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
-               uint64_t keep_ms, const Dispatcher::Timer& done);
-  void Collect(const ClockReading& now, const ObjectTarget& target, uint64_t note_id,
-               const storage::v1::ObjectUpload& upload, const Dispatcher::Timer& done);
+  const Pass& PassOf(const UpkeepRange& range, uint64_t keep_ms);
+  // Ends the upload of a note if it is still due, removes its pieces, and then the note.
+  Task<> Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms);
+  // Returns the lowest of the versions at which the ranges have removed them.
+  Task<AnswerOr<uint64_t>> RemovePieces(ObjectTarget target, storage::v1::ObjectUpload upload);
 
-  Items* const items_;
-  ObjectCounters* const counters_;
   std::map<uint64_t, Pass> passes_;  // The key is the range id.
   Instant paid_until_{};  // The reads that found nothing have used up the time until then.
   Instant tidied_at_{};

@@ -5,17 +5,19 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
 #include "kv/object/object_rows.h"
-#include "rasputin/object/v1/object.pb.h"
+#include "server/front/calls/items.h"
 
 namespace rasputin::server {
 namespace {
 
 using kv::Operation;
+using object::v1::BeginUploadResponse;
 using storage::v1::ObjectCommand;
 using storage::v1::ObjectQuery;
 using storage::v1::ObjectTally;
@@ -44,201 +46,143 @@ std::string FlawOf(const ObjectTally& pieces, const storage::v1::ObjectHead& hea
 
 }  // namespace
 
-struct Uploads::PieceJob {
-  ObjectTarget target;
-  Piece piece;
-  Done done;
-  int late_attempts = 0;
-};
-
-void Uploads::Begin(const ClockReading& now, const ObjectTarget& target, const Terms& terms,
-                    Done done) {
-  if (terms.resume_key.empty()) return BeginAnew(now, target, terms, std::move(done));
+Task<AnswerOr<BeginUploadResponse>> Uploads::Begin(ObjectTarget target, Terms terms) {
+  if (terms.resume_key.empty()) co_return co_await BeginAnew(target, terms);
   ObjectQuery query;
   query.set_kind(ObjectQuery::KIND_UPLOAD);
   query.set_resume_key(terms.resume_key);
   query.set_length(terms.size);
-  query.set_steps_max(items_->options().objects.steps_max);
-  items_->Send(
-      now, target.Read(std::move(query)),
-      [this, target, terms, done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-        if (!Succeeded(answer)) return done(when, std::move(answer));
-        if (answer.response.body.empty()) return BeginAnew(when, target, terms, done);
-        Resume(when, target, terms, BodyOf<ObjectUpload>(answer).id(), done);
-      });
+  query.set_steps_max(options_->objects.steps_max);
+  RangeCall search = target.Read(std::move(query));
+  const auto found = co_await dispatcher_->Ask<ObjectUpload>(std::move(search));
+  if (!found.ok()) co_return found;
+  if (found.response.body.empty()) co_return co_await BeginAnew(target, terms);
+  const auto upload = co_await Prolong(target, found->id());
+  if (upload.outcome() == range::Outcome::kNotFound) co_return co_await BeginAnew(target, terms);
+  if (!upload.ok()) co_return upload;
+  const auto pieces = co_await Count(target, upload->id());
+  if (!pieces.ok()) co_return pieces;
+  co_return Begun(*upload, *pieces);
 }
 
-void Uploads::BeginAnew(const ClockReading& now, const ObjectTarget& target, const Terms& terms,
-                        Done done) {
-  ++counters_->uploads_begun;
+Task<AnswerOr<BeginUploadResponse>> Uploads::BeginAnew(ObjectTarget target, Terms terms) {
+  ++counters_->objects.uploads_begun;
   ObjectCommand command;
-  command.mutable_upload()->set_piece_bytes(items_->options().objects.piece_bytes);
+  command.mutable_upload()->set_piece_bytes(options_->objects.piece_bytes);
   if (terms.size != 0) command.mutable_head()->set_size(terms.size);
   command.set_resume_key(terms.resume_key);
-  Extend(now, target, Operation::kObjectBegin, std::move(command),
-         [this, done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-           if (!Succeeded(answer)) return done(when, std::move(answer));
-           done(when, Begun(BodyOf<ObjectUpload>(answer), ObjectTally()));
-         });
+  const auto upload = co_await Extend(target, Operation::kObjectBegin, std::move(command));
+  if (!upload.ok()) co_return upload;
+  co_return Begun(*upload, ObjectTally());
 }
 
-void Uploads::Resume(const ClockReading& now, const ObjectTarget& target, const Terms& terms,
-                     uint64_t upload_id, Done done) {
-  const auto prolonged = [this, target, terms, done = std::move(done)](const ClockReading& when,
-                                                                       RangeAnswer answer) {
-    if (answer.response.outcome == range::Outcome::kNotFound)
-      return BeginAnew(when, target, terms, done);
-    if (!Succeeded(answer)) return done(when, std::move(answer));
-    const auto upload = BodyOf<ObjectUpload>(answer);
-    Count(when, target, upload.id(),
-          [this, upload, done](const ClockReading& later, const RangeAnswer& last,
-                               const ObjectTally& pieces) {
-            done(later, Succeeded(last) ? Begun(upload, pieces) : last);
-          });
-  };
-  Prolong(now, target, upload_id, prolonged);
-}
-
-RangeAnswer Uploads::Begun(const ObjectUpload& upload, const ObjectTally& pieces) const {
-  object::v1::BeginUploadResponse response;
+BeginUploadResponse Uploads::Begun(const ObjectUpload& upload, const ObjectTally& pieces) const {
+  BeginUploadResponse response;
   response.set_upload_id(upload.id());
   response.set_piece_bytes(upload.piece_bytes());
   response.set_prolong_every_ms(prolong_period() / std::chrono::milliseconds(1));
   response.set_present_bytes(pieces.size());
   response.set_present_crc32c(pieces.crc32c());
-  RangeAnswer answer;
-  answer.response.body = response.SerializeAsString();
-  return answer;
+  return response;
 }
 
-void Uploads::Prolong(const ClockReading& now, const ObjectTarget& target, uint64_t upload_id,
-                      Done done) {
+Task<AnswerOr<ObjectUpload>> Uploads::Prolong(ObjectTarget target, uint64_t upload_id) {
   ObjectCommand command;
   command.set_note_id(upload_id);
-  Extend(now, target, Operation::kObjectProlong, std::move(command), std::move(done));
+  return Extend(std::move(target), Operation::kObjectProlong, std::move(command));
 }
 
-void Uploads::Extend(const ClockReading& now, const ObjectTarget& target, Operation operation,
-                     ObjectCommand command, Done done) {
-  command.set_duration_ms(items_->options().objects.upload_duration / std::chrono::milliseconds(1));
-  items_->Send(now, target.Write(operation, std::move(command)),
-               [this, target, asked_at = now.boot, done = std::move(done)](const ClockReading& when,
-                                                                           RangeAnswer answer) {
-                 if (Succeeded(answer)) {
-                   if (known_.size() >= kKnownMax) known_.erase(known_.begin());
-                   const auto upload = BodyOf<ObjectUpload>(answer);
-                   known_[{upload.id(), target.collection, target.name}] = {upload, asked_at};
-                 }
-                 done(when, std::move(answer));
-               });
-}
-
-void Uploads::PutPiece(const ClockReading& now, const ObjectTarget& target, Piece piece,
-                       Done done) {
-  const auto known = known_.find({piece.upload_id, target.collection, target.name});
-  const auto job = std::make_shared<PieceJob>(PieceJob{target, std::move(piece), std::move(done)});
-  job->target.id.reset();
-  if (known == known_.end() || now.boot - known->second.asked_at >= prolong_period()) {
-    return ProlongAndSend(now, job);
+Task<AnswerOr<ObjectUpload>> Uploads::Extend(ObjectTarget target, Operation operation,
+                                             ObjectCommand command) {
+  command.set_duration_ms(options_->objects.upload_duration / std::chrono::milliseconds(1));
+  RangeCall call = target.Write(operation, std::move(command));
+  const Instant asked_at = now().boot;
+  const auto upload = co_await dispatcher_->Ask<ObjectUpload>(std::move(call));
+  if (upload.ok()) {
+    if (known_.size() >= kKnownMax) known_.erase(known_.begin());
+    known_[{upload->id(), target.collection, target.name}] = {*upload, asked_at};
   }
-  Send(now, job, known->second.upload);
+  co_return upload;
 }
 
-void Uploads::ProlongAndSend(const ClockReading& now, const std::shared_ptr<PieceJob>& job) {
-  Prolong(now, job->target, job->piece.upload_id,
-          [this, job](const ClockReading& when, RangeAnswer answer) {
-            if (!Succeeded(answer)) return job->done(when, std::move(answer));
-            Send(when, job, BodyOf<ObjectUpload>(answer));
-          });
+Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece piece) {
+  target.id.reset();
+  const auto known = known_.find({piece.upload_id, target.collection, target.name});
+  const bool is_fresh =
+      known != known_.end() && now().boot - known->second.asked_at < prolong_period();
+  AnswerOr<ObjectUpload> upload;
+  if (is_fresh) *upload = known->second.upload;
+  for (int attempt = 0; attempt < kLateAttemptsMax; ++attempt) {
+    if (attempt > 0 || !is_fresh) upload = co_await Prolong(target, piece.upload_id);
+    if (!upload.ok()) co_return upload;
+    const RangeAnswer answer = co_await Send(target, piece, *upload);
+    if (answer.ok()) counters_->objects.bytes_put += piece.bytes.size();
+    // Otherwise the piece was late. Only the note knows whether the upload has ended.
+    if (answer.outcome() != range::Outcome::kNotFound) co_return answer;
+  }
+  co_return RefusedAnswer(range::Outcome::kClocksDiffer,
+                          "a piece keeps arriving after the end of its upload: set the clocks of "
+                          "the nodes, or raise --object-upload-seconds");
 }
 
-void Uploads::Send(const ClockReading& now, const std::shared_ptr<PieceJob>& job,
-                   const ObjectUpload& upload) {
-  const Piece& piece = job->piece;
+Task<RangeAnswer> Uploads::Send(ObjectTarget target, Piece piece, ObjectUpload upload) {
   const uint32_t full = upload.piece_bytes();
   if (piece.bytes.empty() || piece.bytes.size() > full || piece.offset % full != 0) {
-    const RangeAnswer refusal = RefusedAnswer(
+    co_return RefusedAnswer(
         range::Outcome::kInvalidArgument,
         absl::StrCat("the piece has ", piece.bytes.size(), " bytes at offset ", piece.offset,
                      "; it must have 1 to ", full, " bytes, at a multiple of that"));
-    return items_->dispatcher().After(
-        now, Duration::zero(),
-        [job, refusal](const ClockReading& when) { job->done(when, refusal); });
   }
   ObjectCommand command;
   *command.mutable_upload() = upload;
   command.set_offset(piece.offset);
   command.set_crc32c(piece.crc32c);
-  RangeCall call =
-      job->target.Write(Operation::kObjectPiece, std::move(command), piece.bytes,
-                        kv::ObjectPieceKey(job->target.name, upload.id(), piece.offset));
-  items_->Send(now, std::move(call), [this, job](const ClockReading& when, RangeAnswer answer) {
-    if (Succeeded(answer)) counters_->bytes_put += job->piece.bytes.size();
-    if (answer.response.outcome == range::Outcome::kNotFound) {
-      // The piece was late. Only the note knows whether the upload has ended.
-      if (++job->late_attempts < kLateAttemptsMax) return ProlongAndSend(when, job);
-      answer =
-          RefusedAnswer(range::Outcome::kClocksDiffer,
-                        "a piece keeps arriving after the end of its upload: set the clocks of the "
-                        "nodes, or raise --object-upload-seconds");
-    }
-    job->done(when, std::move(answer));
-  });
+  RangeCall call = target.Write(Operation::kObjectPiece, std::move(command), std::move(piece.bytes),
+                                kv::ObjectPieceKey(target.name, upload.id(), piece.offset));
+  co_return co_await dispatcher_->Send(std::move(call));
 }
 
-void Uploads::Count(const ClockReading& now, const ObjectTarget& target, uint64_t upload_id,
-                    Counted done) {
-  const auto sum = std::make_shared<ObjectTally>();
+Task<AnswerOr<ObjectTally>> Uploads::Count(ObjectTarget target, uint64_t upload_id) {
   const kv::KeySpan keys = kv::ObjectPieceKeys(target.name, upload_id);
-  ItemWalk walk;
-  walk.start = keys.begin;
-  walk.end = keys.end;
-  walk.call = [this, target, upload_id, sum](const ClockReading&, const std::string& from) {
+  ObjectTally sum;
+  for (std::optional<std::string> from = keys.begin; from.has_value() && !sum.gap();) {
     ObjectQuery query;
     query.set_kind(ObjectQuery::KIND_TALLY);
     query.mutable_upload()->set_id(upload_id);
-    query.set_offset(sum->size());
-    query.set_start_key(from);
-    query.set_steps_max(items_->options().objects.steps_max);
-    return target.Read(std::move(query), from);
-  };
-  walk.step = [sum](const ClockReading&, const RangeAnswer& answer) {
-    const auto part = BodyOf<ObjectTally>(answer);
-    sum->set_size(sum->size() + part.size());
-    sum->set_crc32c(api::JoinCrc32c(sum->crc32c(), part.crc32c(), part.size()));
-    sum->set_newest_piece(std::max(sum->newest_piece(), part.newest_piece()));
-    sum->set_gap(part.gap());
-    return ItemWalk::Step{part.gap(), part.resume_key()};
-  };
-  walk.done = [sum, done = std::move(done)](const ClockReading& when, RangeAnswer answer) {
-    done(when, std::move(answer), *sum);
-  };
-  items_->Walk(now, std::move(walk));
+    query.set_offset(sum.size());
+    query.set_start_key(*from);
+    query.set_steps_max(options_->objects.steps_max);
+    RangeCall call = target.Read(std::move(query), *from);
+    const auto part = co_await dispatcher_->Ask<ObjectTally>(std::move(call));
+    if (!part.ok()) co_return part;
+    sum.set_size(sum.size() + part->size());
+    sum.set_crc32c(api::JoinCrc32c(sum.crc32c(), part->crc32c(), part->size()));
+    sum.set_newest_piece(std::max(sum.newest_piece(), part->newest_piece()));
+    sum.set_gap(part->gap());
+    from = NextItemKey(part, part->resume_key(), keys.end);
+  }
+  co_return sum;
 }
 
-void Uploads::Publish(const ClockReading& now, const ObjectTarget& target, ObjectCommand put,
-                      bool checks_crc, Done done) {
+Task<RangeAnswer> Uploads::Publish(ObjectTarget target, ObjectCommand put, bool checks_crc) {
   const uint64_t upload_id = put.head().upload().id();
   known_.erase({upload_id, target.collection, target.name});
-  Count(now, target, upload_id,
-        [this, target, checks_crc, put = std::move(put), done = std::move(done)](
-            const ClockReading& when, RangeAnswer answer, const ObjectTally& pieces) mutable {
-          if (!Succeeded(answer)) return done(when, std::move(answer));
-          // A flawed command is sent too: it may repeat a request whose object has come and gone.
-          put.set_flaw(FlawOf(pieces, put.head(), checks_crc));
-          put.mutable_head()->set_crc32c(pieces.crc32c());
-          put.mutable_head()->mutable_upload()->set_newest_piece(pieces.newest_piece());
-          items_->Send(when, target.Write(Operation::kObjectPut, std::move(put)), std::move(done));
-        });
+  const auto pieces = co_await Count(target, upload_id);
+  if (!pieces.ok()) co_return pieces;
+  // A flawed command is sent too: it may repeat a request whose object has come and gone.
+  put.set_flaw(FlawOf(*pieces, put.head(), checks_crc));
+  put.mutable_head()->set_crc32c(pieces->crc32c());
+  put.mutable_head()->mutable_upload()->set_newest_piece(pieces->newest_piece());
+  RangeCall call = target.Write(Operation::kObjectPut, std::move(put));
+  co_return co_await dispatcher_->Send(std::move(call));
 }
 
-void Uploads::Abort(const ClockReading& now, const ObjectTarget& target, uint64_t upload_id,
-                    Done done) {
+Task<RangeAnswer> Uploads::Abort(ObjectTarget target, uint64_t upload_id) {
   known_.erase({upload_id, target.collection, target.name});
   ObjectCommand command;
   command.set_note_id(upload_id);
   command.set_aborts(true);
-  items_->Send(now, target.Write(Operation::kObjectAbandon, std::move(command)), std::move(done));
+  return dispatcher_->Send(target.Write(Operation::kObjectAbandon, std::move(command)));
 }
 
 }  // namespace rasputin::server

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,6 +28,7 @@
 #include "server/front/calls/prometheus/sample_times.h"
 #include "server/front/calls/prometheus/selector.h"
 #include "server/front/calls/timeseries/series_requests.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
 
 namespace rasputin::server {
@@ -62,44 +62,105 @@ absl::Status ParseRemoteRead(const absl::Cord& message, prometheus::ReadRequest*
 
 }  // namespace
 
-// It reads the metrics of one prefix, then the cells of those that may match, and so on.
-struct RemoteReads::Reading {
+// One call.
+class RemoteReads::Reading : public FrontContext {
+ public:
+  Reading(RemoteReads* owner, const Items::Collection& collection, Instant deadline)
+      : FrontContext(*owner),
+        owner_(owner),
+        collection_(collection.id()),
+        now_ms_(store_->ClockVersion(now()) >> 16),
+        deadline_(deadline) {
+    *read_.mutable_levels() = LevelsOf(collection);
+    read_.set_steps_max(options_->timeseries.page_steps);
+    read_.set_prometheus_names(true);
+  }
+  ~Reading() { owner_->bytes_ -= bytes_; }
+
+  Task<CallResult> Run(prometheus::ReadRequest request) {
+    for (int answered = 0; answered < request.queries_size();) {
+      absl::StatusOr<Selector> selector = Selector::Make(request.queries(answered));
+      if (!selector.ok()) co_return RefuseInvalid(selector.status());
+      result_.emplace(*std::move(selector), now_ms_, BytesMax());
+      const RefusalOr<bool> is_complete = co_await ReadCells();
+      if (!is_complete.ok()) co_return is_complete.refusal;
+      if (!*is_complete) continue;
+      // Each turn encodes a part of the result, so that other calls do not wait long.
+      while (!result_->Continue()) {
+        if (const auto refusal = Account(); refusal.has_value()) co_return *refusal;
+        co_await Sleep(Duration(1));
+      }
+      EndQuery();
+      if (const auto refusal = Account(); refusal.has_value()) co_return *refusal;
+      if (++answered < request.queries_size()) co_await Sleep(Duration(1));
+    }
+    CallResult result;
+    result.body = std::move(response_);
+    co_return std::move(result);
+  }
+
+ private:
   struct Metric {
     std::string name;
     bool has_samples = false;
   };
 
-  // Sets `read` to the next span of the present query. Returns false if there is none.
+  // Reads the metrics of one prefix, then the cells of those that may match, and so on. Returns
+  // false if the query must begin anew.
+  Task<RefusalOr<bool>> ReadCells() {
+    prefixes_begun_ = 0;
+    metrics_.clear();
+    for (bool has_page = false; has_page || Advance();) {
+      RangeCall call = ItemRead(kv::Operation::kTimeseriesRead, collection_, read_.start(),
+                                absl::Cord(read_.SerializeAsString()), deadline_);
+      const auto page = co_await dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
+      if (!page.ok()) co_return ToCallResult(page, *router_);
+      for (const storage::v1::TimeseriesRow& row : page->rows()) {
+        counters_->timeseries.cells_queried += row.cells_size();
+        if (RaisesLevel(row)) co_return false;
+        if (Take(row)) continue;
+        co_return RefuseCall(
+            absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
+            "a range sent a malformed page: check that all nodes run the same version");
+      }
+      if (const auto refusal = Account(); refusal.has_value()) co_return *refusal;
+      has_page = !page->resume_key().empty();
+      read_.set_start(page->resume_key());
+    }
+    co_return true;
+  }
+
+  // Sets `read_` to the next span of the present query. Returns false if there is none.
   bool Advance() {
-    Selector& selector = result->selector();
+    Selector& selector = result_->selector();
     timeseries::v1::QueryRequest query;
-    if (!metrics.empty()) {
-      const Metric metric = std::move(metrics.front());
-      metrics.pop_front();
-      read.set_kind(TimeseriesRead::KIND_SERIES_CELLS);
-      read.set_start(kv::ItemKey(metric.name));
-      read.set_end(kv::ItemEnd(metric.name));
+    if (!metrics_.empty()) {
+      const Metric metric = std::move(metrics_.front());
+      metrics_.pop_front();
+      read_.set_kind(TimeseriesRead::KIND_SERIES_CELLS);
+      read_.set_start(kv::ItemKey(metric.name));
+      read_.set_end(kv::ItemEnd(metric.name));
       *query.mutable_conditions() = selector.ConditionsFor(metric.name);
       SetSpan(metric.has_samples ? 0 : kSeriesPauseMs, &query);
-    } else if (prefixes_begun < selector.prefixes().size()) {
-      read.set_kind(TimeseriesRead::KIND_METRICS);
-      read.set_start(selector.prefixes()[prefixes_begun++]);
-      read.set_end(read.start() + '\xff');
+    } else if (prefixes_begun_ < selector.prefixes().size()) {
+      read_.set_kind(TimeseriesRead::KIND_METRICS);
+      read_.set_start(selector.prefixes()[prefixes_begun_++]);
+      read_.set_end(read_.start() + '\xff');
       SetSpan(0, &query);
     } else {
       return false;
     }
-    read.set_query(query.SerializeAsString());
+    read_.set_query(query.SerializeAsString());
     return true;
   }
 
   // The margin counts from the beginning of the cell in which the window begins.
   void SetSpan(uint64_t margin_ms, timeseries::v1::QueryRequest* query) {
-    const SampleWindow& window = result->selector().window();
-    const kv::CellLevels levels(read.levels());
+    const SampleWindow& window = result_->selector().window();
+    const kv::CellLevels levels(read_.levels());
     const auto cell_of = [&](uint64_t time_ms) {
-      span_level = std::max(levels.LevelFor(time_ms, now_ms), level_min);
-      return levels.StartOf(std::min(span_level, levels.last()), time_ms);
+      span_level_ = std::max(levels.LevelFor(time_ms, now_ms_), level_min_);
+      return levels.StartOf(std::min(span_level_, levels.last()), time_ms);
     };
     const uint64_t first_ms = cell_of(window.first_ms);
     query->set_from_ms(cell_of(first_ms - std::min(first_ms, margin_ms)));
@@ -108,168 +169,82 @@ struct RemoteReads::Reading {
 
   // A cell can be longer than its age lets this node expect, if the times to keep have changed. The
   // query then begins anew, or it would lack the cell before that one.
-  bool BeginsAnew(const storage::v1::TimeseriesRow& row) {
+  bool RaisesLevel(const storage::v1::TimeseriesRow& row) {
     if (row.cells().empty() || row.cells(0).level() >= kv::kCellLevelsMax) return false;
     const auto level = static_cast<int>(row.cells(0).level());
-    if (level <= span_level) return false;
-    level_min = level;
-    --queries_begun;
-    result.reset();
-    prefixes_begun = 0;
-    metrics.clear();
-    has_page = false;
+    if (level <= span_level_) return false;
+    level_min_ = level;
     return true;
   }
 
   // Returns false if the row is malformed.
   bool Take(const storage::v1::TimeseriesRow& row) {
-    if (read.kind() == TimeseriesRead::KIND_SERIES_CELLS)
-      return result->Add(row, kv::CellLevels(read.levels()));
+    if (read_.kind() == TimeseriesRead::KIND_SERIES_CELLS)
+      return result_->Add(row, kv::CellLevels(read_.levels()));
     std::string name = api::Unescaped(row.key());
     const api::Histogram::Outline cell =
         api::Histogram::Inspect(row.histogram()).value_or(api::Histogram::Outline());
-    if (result->selector().MayHave(name, cell.kind, cell.unit))
-      metrics.push_back({std::move(name), cell.kind == api::MetricKind::kSample});
+    if (result_->selector().MayHave(name, cell.kind, cell.unit))
+      metrics_.push_back({std::move(name), cell.kind == api::MetricKind::kSample});
     return true;
   }
 
   void EndQuery() {
     std::string head;
-    kv::AppendBytesHeader(prometheus::ReadResponse::kResultsFieldNumber, result->encoded().size(),
+    kv::AppendBytesHeader(prometheus::ReadResponse::kResultsFieldNumber, result_->encoded().size(),
                           &head);
-    response.Append(head);
-    response.Append(result->encoded());
-    result.reset();
-    prefixes_begun = 0;
+    response_.Append(head);
+    response_.Append(result_->encoded());
+    result_.reset();
   }
 
-  uint64_t Bytes() const {
-    return response.size() + (result.has_value() ? result->Bytes() : 0) +
-           metrics.size() * api::kSeriesBytesMax;
+  uint64_t BytesMax() const { return options_->timeseries.memory_bytes / 2; }
+
+  // Brings the call's share of memory up to date. Returns a refusal if that is too much.
+  std::optional<CallResult> Account() {
+    const uint64_t bytes = response_.size() + (result_.has_value() ? result_->Bytes() : 0) +
+                           metrics_.size() * api::kSeriesBytesMax;
+    owner_->bytes_ += bytes - std::exchange(bytes_, bytes);
+    if (bytes > BytesMax()) {
+      return RefuseInvalid(absl::InvalidArgumentError(
+          absl::StrCat("the samples of a remote read take more than ", BytesMax(),
+                       " bytes, at 18 each: select fewer series or a shorter span")));
+    }
+    if (owner_->bytes_ <= options_->timeseries.memory_bytes) return std::nullopt;
+    return RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
+                      "the remote reads of this node hold all the memory that they may: retry "
+                      "later, or ask another node");
   }
 
-  prometheus::ReadRequest request;
-  uint64_t collection = 0;
-  uint64_t now_ms = 0;
-  Instant deadline;
-  int queries_begun = 0;
-  int level_min = 0;  // Spans are rounded to this level at least.
-  absl::Cord response;
-  uint64_t bytes = 0;  // This is its share of `bytes_`.
+  RemoteReads* const owner_;
+  const uint64_t collection_;
+  const uint64_t now_ms_;
+  const Instant deadline_;
+  int level_min_ = 0;  // Spans are rounded to this level at least.
+  absl::Cord response_;
+  uint64_t bytes_ = 0;  // This is its share of the owner's.
 
   // These belong to the present query.
-  std::optional<QueryResult> result;
-  size_t prefixes_begun = 0;
-  std::deque<Metric> metrics;
-  TimeseriesRead read;
-  int span_level = 0;     // The span of `read` is rounded to this level.
-  bool has_page = false;  // `read` asks for a page that has not come yet.
+  std::optional<QueryResult> result_;
+  size_t prefixes_begun_ = 0;
+  std::deque<Metric> metrics_;
+  TimeseriesRead read_;
+  int span_level_ = 0;  // The span of `read_` is rounded to this level.
 };
 
-void RemoteReads::Start(const ClockReading& now, CallId id, const absl::Cord& request,
-                        Instant deadline) {
-  const auto reading = std::make_shared<Reading>();
-  const absl::Status parsed = ParseRemoteRead(OtlpMessage(request), &reading->request);
-  if (!parsed.ok()) return Finish(id, RefuseInvalid(parsed));
-  reading->deadline = deadline;
-  const auto begin = [this, id, reading](const ClockReading& then,
-                                         const Items::Collection& collection) {
-    reading->collection = collection.id();
-    reading->now_ms = items_->ClockVersion(then) >> 16;
-    *reading->read.mutable_levels() = LevelsOf(collection);
-    reading->read.set_steps_max(items_->options().timeseries.page_steps);
-    reading->read.set_prometheus_names(true);
-    readings_[id] = reading;
-    version_->Require(then, range::kSeriesClusterVersion, reading->deadline,
-                      [this, id](const ClockReading& later, const RangeAnswer& answer) {
-                        if (answer.response.outcome == range::Outcome::kOk)
-                          return Continue(later, id);
-                        Finish(id, ToCallResult(answer, items_->router()));
-                      });
-  };
-  items_->Resolve(now, id, OtlpCollection(request), type::v1::COLLECTION_TYPE_TIMESERIES,
-                  AddsData::kNo, deadline, begin);
-}
-
-RemoteReads::Reading* RemoteReads::Find(CallId id) const {
-  const auto found = readings_.find(id);
-  return found == readings_.end() ? nullptr : found->second.get();
-}
-
-void RemoteReads::Continue(const ClockReading& now, CallId id) {
-  Reading* const reading = Find(id);
-  if (reading == nullptr) return;
-  if (!reading->result.has_value() && reading->queries_begun < reading->request.queries_size()) {
-    absl::StatusOr<Selector> selector =
-        Selector::Make(reading->request.queries(reading->queries_begun++));
-    if (!selector.ok()) return Finish(id, RefuseInvalid(selector.status()));
-    reading->result.emplace(*std::move(selector), reading->now_ms, ReadBytesMax());
-  }
-  if (reading->result.has_value()) {
-    if (reading->has_page || reading->Advance()) {
-      RangeCall call =
-          ItemRead(kv::Operation::kTimeseriesRead, reading->collection, reading->read.start(),
-                   absl::Cord(reading->read.SerializeAsString()), reading->deadline);
-      return items_->Send(now, std::move(call),
-                          [this, id](const ClockReading& then, RangeAnswer answer) {
-                            OnPage(then, id, std::move(answer));
-                          });
-    }
-    if (reading->result->Continue()) reading->EndQuery();
-    if (!Account(id, reading)) return;
-  }
-  if (!reading->result.has_value() && reading->queries_begun == reading->request.queries_size())
-    return Finish(id, {absl::StatusCode::kOk, {}, std::move(reading->response), {}});
-  items_->dispatcher().After(now, Duration(1),
-                             [this, id](const ClockReading& then) { Continue(then, id); });
-}
-
-void RemoteReads::OnPage(const ClockReading& now, CallId id, RangeAnswer answer) {
-  Reading* const reading = Find(id);
-  if (reading == nullptr) return;
-  const auto page = DecodeRangeAnswer<storage::v1::TimeseriesPage>(&answer);
-  if (answer.response.outcome != range::Outcome::kOk)
-    return Finish(id, ToCallResult(answer, items_->router()));
-  for (const storage::v1::TimeseriesRow& row : page.rows()) {
-    counters_->cells_queried += row.cells_size();
-    if (reading->BeginsAnew(row)) return Continue(now, id);
-    if (reading->Take(row)) continue;
-    return Finish(
-        id, RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
-                       "a range sent a malformed page: check that all nodes run the same version"));
-  }
-  reading->has_page = !page.resume_key().empty();
-  reading->read.set_start(page.resume_key());
-  if (Account(id, reading)) Continue(now, id);
-}
-
-bool RemoteReads::Account(CallId id, Reading* reading) {
-  bytes_ -= std::exchange(reading->bytes, reading->Bytes());
-  bytes_ += reading->bytes;
-  if (reading->bytes > ReadBytesMax()) {
-    Finish(id, RefuseInvalid(absl::InvalidArgumentError(
-                   absl::StrCat("the samples of a remote read take more than ", ReadBytesMax(),
-                                " bytes, at 18 each: select fewer series or a shorter span"))));
-    return false;
-  }
-  if (bytes_ > items_->options().timeseries.memory_bytes) {
-    Finish(id,
-           RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
-                      "the remote reads of this node hold all the memory that they may: retry "
-                      "later, or ask another node"));
-    return false;
-  }
-  return true;
-}
-
-void RemoteReads::Cancel(CallId id) {
-  if (const Reading* reading = Find(id); reading != nullptr) bytes_ -= reading->bytes;
-  readings_.erase(id);
-}
-
-void RemoteReads::Finish(CallId id, CallResult result) {
-  items_->calls().Finish(id, std::move(result));
-  Cancel(id);
+Task<CallResult> RemoteReads::ReadPrometheus(OpenCall call) {
+  prometheus::ReadRequest request;
+  const absl::Status parsed = ParseRemoteRead(OtlpMessage(call.request), &request);
+  if (!parsed.ok()) co_return RefuseInvalid(parsed);
+  const std::string name = OtlpCollection(std::exchange(call.request, {}));
+  const auto collection = co_await items_->Resolve(name, type::v1::COLLECTION_TYPE_TIMESERIES,
+                                                   AddsData::kNo, call.deadline);
+  if (!collection.ok()) co_return collection.refusal;
+  Reading reading(this, *collection, call.deadline);
+  const RangeAnswer in_force =
+      co_await version_->Require(range::kSeriesClusterVersion, call.deadline);
+  if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
+  co_return co_await reading.Run(std::move(request));
 }
 
 }  // namespace rasputin::server

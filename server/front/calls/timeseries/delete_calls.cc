@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,11 +19,12 @@
 #include "kv/format/item_key.h"
 #include "kv/timeseries/series_filter.h"
 #include "range/types/formats.h"
-#include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/timeseries/series_requests.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -32,11 +32,13 @@ namespace {
 constexpr Duration kDeletionWork = std::chrono::seconds(1);
 constexpr int kDeletedPerCommand = 256;
 
-// One call. Its callbacks own it.
-class Deletion : public std::enable_shared_from_this<Deletion> {
+}  // namespace
+
+// One call.
+class DeleteCalls::Deletion : public FrontContext {
  public:
-  Deletion(Items* items, TimeseriesCounters* counters, CallId id, Instant deadline)
-      : items_(items), counters_(counters), id_(id), deadline_(deadline) {}
+  Deletion(DeleteCalls* owner, Instant deadline)
+      : FrontContext(*owner), owner_(owner), deadline_(deadline) {}
 
   absl::Status Parse(const absl::Cord& bytes) {
     if (absl::Status status = ParseSeriesRead(bytes, &request_); !status.ok()) return status;
@@ -46,11 +48,11 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     read_.set_kind(storage::v1::TimeseriesRead::KIND_SERIES);
     read_.set_query(query.SerializeAsString());
     read_.set_end(kv::ItemEnd(request_.metric()));
-    read_.set_steps_max(items_->options().timeseries.page_steps);
+    read_.set_steps_max(options_->timeseries.page_steps);
     // The caller's rights were judged by the metric alone. No key is longer, even if it is escaped.
     const std::string& token = request_.page_token();
-    page_.set_resume_key(token.empty() ? kv::ItemKey(request_.metric()) : token);
-    if (!absl::StartsWith(page_.resume_key(), kv::ItemKey(request_.metric())) ||
+    next_ = token.empty() ? kv::ItemKey(request_.metric()) : token;
+    if (!absl::StartsWith(next_, kv::ItemKey(request_.metric())) ||
         token.size() > 4 * api::kSeriesBytesMax) {
       return absl::InvalidArgumentError(
           "the page_token does not belong to this metric: pass it on unchanged");
@@ -59,18 +61,27 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     return ListDoubtfulLabels();
   }
 
-  const std::string& collection() const { return request_.collection(); }
-
-  void Start(const ClockReading& now, const Items::Collection& collection) {
-    collection_ = collection.id();
-    *read_.mutable_levels() = LevelsOf(collection);
-    ends_ = now.boot + std::min(kDeletionWork, (deadline_ - now.boot) / 2);
-    FindLabel(now, page_.resume_key());
+  Task<CallResult> Run() {
+    const RangeAnswer in_force =
+        co_await version_->Require(range::kSeriesClusterVersion, deadline_);
+    if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
+    const auto collection = co_await owner_->items_->Resolve(
+        request_.collection(), type::v1::COLLECTION_TYPE_TIMESERIES, AddsData::kNo, deadline_);
+    if (!collection.ok()) co_return collection.refusal;
+    collection_ = collection->id();
+    *read_.mutable_levels() = LevelsOf(*collection);
+    ends_ = now().boot + std::min(kDeletionWork, (deadline_ - now().boot) / 2);
+    for (; !doubtful_.empty(); doubtful_.pop_back()) {
+      const std::optional<CallResult> refusal = co_await FindLabel(doubtful_.back());
+      if (refusal.has_value()) co_return *refusal;
+    }
+    const RangeAnswer answer = co_await DeletePages();
+    if (!answer.ok()) co_return Fail(answer);
+    response_.set_next_page_token(next_);
+    co_return OkResult(response_);
   }
 
  private:
-  using Step = void (Deletion::*)(const ClockReading& now, RangeAnswer answer);
-
   // A condition that series without its label meet would select them all if it were misspelt.
   absl::Status ListDoubtfulLabels() {
     const std::string without_labels = kv::ItemKey(request_.metric()) + kv::ItemKey("");
@@ -86,103 +97,84 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     return absl::OkStatus();
   }
 
-  // Looks for a series that has the label of the last doubtful condition.
-  void FindLabel(const ClockReading& now, const std::string& start) {
-    if (doubtful_.empty()) return Read(now, page_.resume_key());
+  // Looks for a series that has the label of a condition. Refuses if there are only others.
+  Task<std::optional<CallResult>> FindLabel(int place) {
     timeseries::v1::QueryRequest query;
     timeseries::v1::Condition* const has_label = query.add_conditions();
-    has_label->set_label(request_.conditions(doubtful_.back()).label());
+    has_label->set_label(request_.conditions(place).label());
     has_label->add_values("");
     has_label->set_negated(true);
     storage::v1::TimeseriesRead read = read_;
     read.set_query(query.SerializeAsString());
-    Ask(now, std::move(read), start, &Deletion::OnLabelPage);
-  }
-
-  void OnLabelPage(const ClockReading& now, RangeAnswer answer) {
-    const auto page = DecodeRangeAnswer<storage::v1::TimeseriesPage>(&answer);
-    if (answer.response.outcome != range::Outcome::kOk) return Fail(std::move(answer));
-    if (!items_->calls().Contains(id_)) return;
-    has_series_ |= page.has_series();
-    if (page.rows_size() == 0 && !page.resume_key().empty())
-      return FindLabel(now, page.resume_key());
-    if (page.rows_size() == 0 && has_series_) {
-      return items_->calls().Finish(
-          id_, RefuseInvalid(absl::InvalidArgumentError(absl::StrCat(
-                   "no series of the metric has the label of condition ", doubtful_.back() + 1,
-                   ", which would thus select them all: check its spelling with `rasputin metrics "
-                   "series`, or leave it out"))));
+    for (std::string start = next_; !start.empty();) {
+      const auto page = co_await Read(read, start);
+      if (!page.ok()) co_return Fail(page);
+      has_series_ |= page->has_series();
+      if (page->rows_size() > 0) co_return std::nullopt;
+      start = page->resume_key();
     }
-    doubtful_.pop_back();
-    FindLabel(now, page_.resume_key());
+    if (!has_series_) co_return std::nullopt;
+    co_return RefuseInvalid(absl::InvalidArgumentError(absl::StrCat(
+        "no series of the metric has the label of condition ", place + 1,
+        ", which would thus select them all: check its spelling with `rasputin metrics series`, "
+        "or leave it out")));
   }
 
-  void Ask(const ClockReading& now, storage::v1::TimeseriesRead read, const std::string& start,
-           Step next) {
+  Task<AnswerOr<storage::v1::TimeseriesPage>> Read(storage::v1::TimeseriesRead read,
+                                                   const std::string& start) {
     read.set_start(start);
-    items_->Send(now,
-                 ItemRead(kv::Operation::kTimeseriesRead, collection_, start,
-                          absl::Cord(read.SerializeAsString()), deadline_),
-                 [self = shared_from_this(), next](const ClockReading& then, RangeAnswer answer) {
-                   (*self.*next)(then, std::move(answer));
-                 });
+    return dispatcher_->Ask<storage::v1::TimeseriesPage>(
+        ItemRead(kv::Operation::kTimeseriesRead, collection_, start,
+                 absl::Cord(read.SerializeAsString()), deadline_));
   }
 
-  void Read(const ClockReading& now, const std::string& start) {
-    Ask(now, read_, start, &Deletion::OnPage);
+  Task<RangeAnswer> DeletePages() {
+    while (true) {
+      const auto page = co_await Read(read_, next_);
+      if (!page.ok()) co_return page;
+      if (request_.dry_run() || page->rows().empty()) {
+        response_.set_series(response_.series() + page->rows_size());
+        next_ = page->resume_key();
+      } else {
+        const RangeAnswer answer = co_await DeleteRows(&*page);
+        if (answer.must_split) continue;
+        // The caller learns how far it has got, and its next call waits.
+        if (answer.outcome() == range::Outcome::kOverloaded && has_deleted_) break;
+        if (!answer.ok()) co_return answer;
+      }
+      if (next_.empty() || now().boot >= ends_) break;
+    }
+    co_return RangeAnswer();
   }
 
-  void OnPage(const ClockReading& now, RangeAnswer answer) {
-    page_ = DecodeRangeAnswer<storage::v1::TimeseriesPage>(&answer);
-    if (answer.response.outcome != range::Outcome::kOk) return Fail(std::move(answer));
-    next_row_ = 0;
-    if (!request_.dry_run() && page_.rows_size() > 0) return Delete(now);
-    response_.set_series(response_.series() + page_.rows_size());
-    page_.clear_rows();
-    Continue(now);
+  // Sends one command at least, and more while there is time.
+  Task<RangeAnswer> DeleteRows(const storage::v1::TimeseriesPage* page) {
+    int row = 0;
+    next_ = page->rows(row).key();
+    do {
+      const auto result = co_await Shield(&owner_->tasks_, owner_->Send(CommandFor(*page, row)));
+      if (!result.ok()) co_return result;
+      response_.set_series(response_.series() + result->series_removed());
+      response_.set_cells(response_.cells() + result->cells_removed());
+      has_deleted_ = true;
+      row += static_cast<int>(result->series_done());
+      next_ = row < page->rows_size() ? page->rows(row).key() : page->resume_key();
+    } while (row < page->rows_size() && now().boot < ends_);
+    co_return RangeAnswer();
   }
 
-  void Continue(const ClockReading& now) {
-    if (!items_->calls().Contains(id_)) return;
-    const bool has_rows = next_row_ < page_.rows_size();
-    const std::string& next = has_rows ? page_.rows(next_row_).key() : page_.resume_key();
-    if (!next.empty() && now.boot < ends_) return has_rows ? Delete(now) : Read(now, next);
-    response_.set_next_page_token(next);
-    items_->calls().Finish(id_, OkResult(response_));
-  }
-
-  void Delete(const ClockReading& now) {
-    if (!items_->calls().Contains(id_)) return;
+  RangeCall CommandFor(const storage::v1::TimeseriesPage& page, int first_row) const {
     storage::v1::DeleteSeriesCommand command;
-    command.set_rows_max(items_->options().timeseries.roll_up_rows);
-    const int end = std::min(page_.rows_size(), next_row_ + kDeletedPerCommand);
-    for (int i = next_row_; i < end; ++i) command.add_series(page_.rows(i).key());
+    command.set_rows_max(options_->timeseries.roll_up_rows);
+    const int end = std::min(page.rows_size(), first_row + kDeletedPerCommand);
+    for (int i = first_row; i < end; ++i) command.add_series(page.rows(i).key());
     RangeCall call = ItemWrite(kv::Operation::kDeleteSeries, collection_, command.series(0),
                                absl::Cord(command.SerializeAsString()), std::nullopt, deadline_);
-    call.last_key = client::FullKey(collection_, page_.rows(end - 1).key());
-    items_->Send(now, std::move(call),
-                 [self = shared_from_this()](const ClockReading& then, RangeAnswer answer) {
-                   self->OnDeleted(then, std::move(answer));
-                 });
+    call.last_key = client::FullKey(collection_, page.rows(end - 1).key());
+    return call;
   }
 
-  void OnDeleted(const ClockReading& now, RangeAnswer answer) {
-    const auto result = DecodeRangeAnswer<storage::v1::DeleteSeriesResult>(&answer);
-    if (answer.must_split) return Read(now, page_.rows(next_row_).key());
-    if (answer.response.outcome == range::Outcome::kOverloaded && has_deleted_) {
-      ends_ = now.boot;  // The caller learns how far it has got, and its next call waits.
-      return Continue(now);
-    }
-    if (answer.response.outcome != range::Outcome::kOk) return Fail(std::move(answer));
-    next_row_ += static_cast<int>(result.series_done());
-    response_.set_series(response_.series() + result.series_removed());
-    response_.set_cells(response_.cells() + result.cells_removed());
-    counters_->series_deleted += result.series_removed();
-    has_deleted_ = true;
-    Continue(now);
-  }
-
-  void Fail(RangeAnswer answer) {
+  CallResult Fail(RangeAnswer answer) const {
     range::Response& response = answer.response;
     if (has_deleted_ || response.outcome == range::Outcome::kOutcomeUnknown) {
       response.outcome = range::Outcome::kOutcomeUnknown;
@@ -190,12 +182,10 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
           absl::StrCat("some series may have been deleted: repeat the request; a range said: ",
                        response.message);
     }
-    items_->Finish(id_, answer);
+    return ToCallResult(answer, *router_);
   }
 
-  Items* const items_;
-  TimeseriesCounters* const counters_;
-  const CallId id_;
+  DeleteCalls* const owner_;
   const Instant deadline_;
   timeseries::v1::DeleteSeriesRequest request_;
   std::vector<int> doubtful_;  // The places of the conditions whose labels are still to be found.
@@ -203,29 +193,23 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
   uint64_t collection_ = 0;
   Instant ends_;  // From then on, the call begins no further step.
   storage::v1::TimeseriesRead read_;
-  storage::v1::TimeseriesPage page_;
-  int next_row_ = 0;
+  std::string next_;  // The call goes on at this key. It is empty behind the last series.
   bool has_deleted_ = false;
   timeseries::v1::DeleteSeriesResponse response_;
 };
 
-}  // namespace
+Task<CallResult> DeleteCalls::DeleteSeries(OpenCall call) {
+  Deletion deletion(this, call.deadline);
+  const absl::Status parsed = deletion.Parse(std::exchange(call.request, {}));
+  if (!parsed.ok()) co_return RefuseInvalid(parsed);
+  co_return co_await deletion.Run();
+}
 
-void DeleteCalls::Start(const ClockReading& now, CallId id, const absl::Cord& request,
-                        Instant deadline) {
-  const auto deletion = std::make_shared<Deletion>(items_, counters_, id, deadline);
-  if (const absl::Status parsed = deletion->Parse(request); !parsed.ok())
-    return items_->calls().Finish(id, RefuseInvalid(parsed));
-  const auto resolve = [this, id, deletion, deadline](const ClockReading& then,
-                                                      const RangeAnswer& answer) {
-    if (answer.response.outcome != range::Outcome::kOk) return items_->Finish(id, answer);
-    items_->Resolve(then, id, deletion->collection(), type::v1::COLLECTION_TYPE_TIMESERIES,
-                    AddsData::kNo, deadline,
-                    [deletion](const ClockReading& when, const Items::Collection& collection) {
-                      deletion->Start(when, collection);
-                    });
-  };
-  version_->Require(now, range::kSeriesClusterVersion, deadline, resolve);
+Task<AnswerOr<storage::v1::DeleteSeriesResult>> DeleteCalls::Send(RangeCall command) {
+  const auto result =
+      co_await dispatcher_->Ask<storage::v1::DeleteSeriesResult>(std::move(command));
+  counters_->timeseries.series_deleted += result->series_removed();
+  co_return result;
 }
 
 }  // namespace rasputin::server

@@ -7,25 +7,24 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_DELETE_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_DELETE_CALLS_H_
 
-#include "absl/strings/cord.h"
-#include "server/front/admission/front_counters.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
-class DeleteCalls {
+class DeleteCalls : public FrontPart {
  public:
-  // All must outlive the object.
-  DeleteCalls(Items* items, ClusterVersion* version, TimeseriesCounters* counters)
-      : items_(items), version_(version), counters_(counters) {}
+  DeleteCalls(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
 
-  void Start(const ClockReading& now, CallId id, const absl::Cord& request, Instant deadline);
+  Task<CallResult> DeleteSeries(OpenCall call);
 
  private:
+  class Deletion;
+
+  // Sends a command, and counts what it has deleted.
+  Task<AnswerOr<storage::v1::DeleteSeriesResult>> Send(RangeCall command);
+
   Items* const items_;
-  ClusterVersion* const version_;
-  TimeseriesCounters* const counters_;
 };
 
 }  // namespace rasputin::server

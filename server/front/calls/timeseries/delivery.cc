@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -41,13 +40,11 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
                       "with `rasputin metrics delete`");
 }
 
-// The callbacks of its parts own it.
-class Delivery : public std::enable_shared_from_this<Delivery> {
+class Delivery : public FrontContext {
  public:
-  Delivery(Items* items, TimeseriesCounters* counters, const Items::Collection& collection,
-           Shipment shipment, Instant deadline)
-      : items_(items),
-        counters_(counters),
+  Delivery(const FrontContext& context, const Items::Collection& collection, Shipment shipment,
+           Instant deadline)
+      : FrontContext(context),
         collection_(collection.id()),
         id_(shipment.id),
         is_idempotent_(shipment.is_idempotent),
@@ -58,7 +55,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
         fates_(cells_.size(), kv::CellFate::kUnseen) {
     *command_.mutable_levels() = LevelsOf(collection);
     command_.set_replace(shipment.replace);
-    command_.set_series_max(items->options().timeseries.metric_series_max);
+    command_.set_series_max(options_->timeseries.metric_series_max);
     command_.set_new_format(shipment.new_format);
     sorted_.reserve(cells_.size());
     for (RecordedCell& cell : cells_) {
@@ -70,9 +67,12 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
         [](const RecordedCell* a, const RecordedCell* b) { return a->series() < b->series(); });
   }
 
-  void Start(const ClockReading& now, DeliveryDone done) {
-    done_ = std::move(done);
-    Divide(now, 0, sorted_.size());
+  Task<Delivered> Run() {
+    Divide(0, sorted_.size());
+    co_await parts_.Join();
+    Delivered delivered{Conclude(), {}};
+    delivered.cells = std::move(cells_);
+    co_return std::move(delivered);
   }
 
  private:
@@ -81,24 +81,23 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   }
 
   // Cells without a known range go together, and the dispatcher finds out whether that is right.
-  void Divide(const ClockReading& now, size_t begin, size_t end) {
-    const client::Router& router = items_->router();
+  void Divide(size_t begin, size_t end) {
     while (begin < end) {
-      const range::RangeDescriptor* const range = router.Locate(KeyAt(begin));
+      const range::RangeDescriptor* const range = router_->Locate(KeyAt(begin));
       const auto is_there = [&](const RecordedCell* cell) {
-        return router.Locate(client::FullKey(collection_, cell->series())) == range;
+        return router_->Locate(client::FullKey(collection_, cell->series())) == range;
       };
       const RecordedCell* const* const cells = sorted_.data();
       const size_t next =
           (range == nullptr ? std::find_if_not(cells + begin + 1, cells + end, is_there)
                             : std::partition_point(cells + begin + 1, cells + end, is_there)) -
           cells;
-      Send(now, begin, next);
+      parts_.Spawn(Send(begin, next));
       begin = next;
     }
   }
 
-  void Send(const ClockReading& now, size_t begin, size_t end) {
+  RangeCall CallFor(size_t begin, size_t end) const {
     std::string body = command_.SerializeAsString();
     size_t bytes = body.size();
     for (size_t i = begin; i < end; ++i) bytes += 4 + sorted_[i]->ByteSizeLong();
@@ -114,37 +113,28 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     call.last_key = KeyAt(end - 1);
     call.early = early_;
     call.repeatable |= is_idempotent_;
-    ++open_;
-    items_->Send(
-        now, std::move(call),
-        [self = shared_from_this(), begin, end](const ClockReading& then, RangeAnswer answer) {
-          self->OnAnswer(then, begin, end, std::move(answer));
-          if (--self->open_ == 0) self->Finish(then);
-        });
+    return call;
   }
 
-  void OnAnswer(const ClockReading& now, size_t begin, size_t end, RangeAnswer answer) {
-    const range::Outcome outcome = answer.response.outcome;
-    maybe_executed_ |= answer.maybe_executed || outcome == range::Outcome::kOk ||
-                       outcome == range::Outcome::kOutcomeUnknown ||
-                       outcome == range::Outcome::kSessionExpired;
-    if (answer.must_split && now.boot < deadline_) {
-      ++counters_->records_divided_again;
-      return Divide(now, begin, end);
+  Task<> Send(size_t begin, size_t end) {
+    const auto result = co_await dispatcher_->Ask<storage::v1::RecordResult>(CallFor(begin, end));
+    maybe_executed_ |= result.maybe_executed || result.ok() ||
+                       result.outcome() == range::Outcome::kOutcomeUnknown ||
+                       result.outcome() == range::Outcome::kSessionExpired;
+    if (result.must_split && now().boot < deadline_) {
+      ++counters_->timeseries.records_divided_again;
+      Divide(begin, end);
+    } else if (result.ok()) {
+      response_.set_version(std::max(response_.version(), result->version()));
+      response_.set_early(response_.early() || result->early());
+      for (size_t i = begin; i < end; ++i)
+        fates_[sorted_[i]->place()] = kv::FateAt(result->receipt(), sorted_[i]->place());
+    } else if (!failure_.has_value()) {
+      failure_ = result;
     }
-    storage::v1::RecordResult result;
-    if (outcome != range::Outcome::kOk ||
-        !result.ParseFromString(std::string(answer.response.body))) {
-      if (!failure_.has_value()) failure_ = std::move(answer);
-      return;
-    }
-    response_.set_version(std::max(response_.version(), result.version()));
-    response_.set_early(response_.early() || result.early());
-    for (size_t i = begin; i < end; ++i)
-      fates_[sorted_[i]->place()] = kv::FateAt(result.receipt(), sorted_[i]->place());
   }
 
-  void Finish(const ClockReading& now) {
+  AnswerOr<RecordResponse> Conclude() {
     if (failure_.has_value()) {
       range::Response& response = failure_->response;
       if (maybe_executed_ && response.outcome != range::Outcome::kSessionExpired) {
@@ -154,7 +144,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
             "range said: ",
             response.message);
       }
-      return done_(now, {*failure_, response_, cells_});
+      return *failure_;
     }
     size_t refused = 0;
     for (const kv::CellFate fate :
@@ -169,13 +159,11 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
       refusal.set_message(ExplainFate(fate, command_));
       *response_.add_refusals() = std::move(refusal);
     }
-    counters_->cells_recorded += cells_.size() - refused;
-    counters_->cells_refused += refused;
-    done_(now, {RangeAnswer(), response_, cells_});
+    counters_->timeseries.cells_recorded += cells_.size() - refused;
+    counters_->timeseries.cells_refused += refused;
+    return std::move(response_);
   }
 
-  Items* const items_;
-  TimeseriesCounters* const counters_;
   const uint64_t collection_;
   const std::optional<kv::RequestId> id_;
   const bool is_idempotent_;
@@ -185,20 +173,18 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   std::vector<kv::CellFate> fates_;          // They are in the order of `cells_`.
   std::vector<const RecordedCell*> sorted_;  // A part is an interval of these.
   RecordCommand command_;                    // It has what all parts share.
-  DeliveryDone done_;
-  int open_ = 0;
   bool maybe_executed_ = false;
   std::optional<RangeAnswer> failure_;
   RecordResponse response_;
+  TaskGroup parts_{scheduler_};
 };
 
 }  // namespace
 
-void DeliverCells(const ClockReading& now, Items* items, TimeseriesCounters* counters,
-                  const Items::Collection& collection, Shipment shipment, Instant deadline,
-                  DeliveryDone done) {
-  std::make_shared<Delivery>(items, counters, collection, std::move(shipment), deadline)
-      ->Start(now, std::move(done));
+Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
+                             Instant deadline) {
+  Delivery delivery(context, collection, std::move(shipment), deadline);
+  co_return co_await delivery.Run();
 }
 
 }  // namespace rasputin::server

@@ -6,13 +6,11 @@
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_DELIVERY_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_DELIVERY_H_
 
-#include <functional>
 #include <optional>
 #include <vector>
 
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
-#include "server/front/admission/front_counters.h"
 #include "server/front/calls/items.h"
 
 namespace rasputin::server {
@@ -28,16 +26,13 @@ struct Shipment {
 };
 
 struct Delivered {
-  const RangeAnswer& answer;
-  const timeseries::v1::RecordResponse& response;  // It is valid if the outcome is kOk.
-  const std::vector<storage::v1::RecordedCell>& cells;
+  AnswerOr<timeseries::v1::RecordResponse> response;
+  std::vector<storage::v1::RecordedCell> cells;  // These are the shipment's.
 };
-using DeliveryDone = std::function<void(const ClockReading& now, const Delivered& delivered)>;
 
-// The pointers must outlive the call of `done`.
-void DeliverCells(const ClockReading& now, Items* items, TimeseriesCounters* counters,
-                  const Items::Collection& collection, Shipment shipment, Instant deadline,
-                  DeliveryDone done);
+// Run it in the group of a part, so that all ranges get their cells even if the client goes.
+Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
+                             Instant deadline);
 
 }  // namespace rasputin::server
 

@@ -14,19 +14,15 @@
 #include <vector>
 
 #include "rasputin/inspection/v1/inspection.pb.h"
-#include "server/front/admission/front_counters.h"
-#include "server/front/calls/items.h"
 #include "server/front/calls/upkeep.h"
-#include "server/front/directory/cluster_version.h"
-#include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class RollUpJob {
+class RollUpJob : public FrontPart {
  public:
-  // All pointers must outlive the object, which makes itself the job of time series.
-  RollUpJob(const StorePort* store, Items* items, Upkeep* upkeep, const ClusterVersion* version,
-            TimeseriesCounters* counters);
+  // The object makes itself the job of time series.
+  RollUpJob(const FrontContext& context, Upkeep* upkeep);
 
   // Returns the largest metrics of the ranges that this store leads, if they may be worth a
   // warning.
@@ -36,15 +32,11 @@ class RollUpJob {
   struct Notes;
   class Visit;
 
-  void Start(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done);
+  Task<Duration> VisitRange(UpkeepRange range);
   bool Leads(const ClockReading& now, uint64_t range_id) const;
   // Returns for how long a range with so many series is left alone after a pass.
-  Duration PauseAfterPass(const ClockReading& now, uint64_t series) const;
+  Duration PauseAfterPass(uint64_t series) const;
 
-  const StorePort* const store_;
-  Items* const items_;
-  const ClusterVersion* const version_;
-  TimeseriesCounters* const counters_;
   std::map<uint64_t, std::shared_ptr<Notes>> notes_;  // By the id of the range.
   Instant next_sweep_ = Instant::min();
 };

@@ -7,12 +7,10 @@
 #define RASPUTIN_SERVER_FRONT_CALLS_TIMESERIES_SERIES_PASS_H_
 
 #include <cstdint>
-#include <functional>
+#include <optional>
 
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/series_counts.h"
-#include "server/front/admission/front_counters.h"
-#include "server/front/calls/items.h"
 #include "server/front/calls/timeseries/metric_census.h"
 #include "server/front/calls/upkeep.h"
 
@@ -26,11 +24,9 @@ struct PassResult {
   bool counts_are_inherited = false;
 };
 
-// `done` gets null after any failure, and after a change of the range. The pointers must outlive
-// the pass.
-void RunSeriesPass(const ClockReading& now, Items* items, TimeseriesCounters* counters,
-                   const UpkeepRange& range,
-                   std::function<void(const ClockReading& now, PassResult* result)> done);
+// Returns nullopt after any failure, and after a change of the range. `range` must outlive the
+// task.
+Task<std::optional<PassResult>> RunSeriesPass(FrontContext context, const UpkeepRange* range);
 
 }  // namespace rasputin::server
 

@@ -22,7 +22,7 @@ TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
   put.set_key("a");
   for (const int bytes : {1000, 1000, 1}) {
     put.set_value(std::string(bytes, 'x'));
-    ASSERT_TRUE(cluster.Call(1, Method::kEtcdPut, put).ok());
+    ASSERT_TRUE(cluster.Call(1, Rpc::kEtcdPut, put).ok());
   }
   cluster.front(1).OnLeader(RangeId(client::kMetaRangeId), StoreId(1));
   cluster.Advance(std::chrono::seconds(2));
@@ -30,18 +30,18 @@ TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
     etcdserverpb::AlarmRequest request;
     request.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
     request.set_alarm(etcdserverpb::NOSPACE);
-    const FakeCall call = cluster.Call(1, Method::kEtcdAlarm, request);
+    const FakeCall call = cluster.Call(1, Rpc::kEtcdAlarm, request);
     return call.Body<etcdserverpb::AlarmResponse>().alarms_size();
   };
   EXPECT_EQ(disarmed(), 0);
-  EXPECT_FALSE(cluster.Call(1, Method::kEtcdPut, put).ok());
+  EXPECT_FALSE(cluster.Call(1, Rpc::kEtcdPut, put).ok());
 
   etcdserverpb::CompactionRequest compaction;
   compaction.set_revision(4);
   compaction.set_physical(true);
-  ASSERT_TRUE(cluster.Call(1, Method::kEtcdCompact, compaction).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kEtcdCompact, compaction).ok());
   EXPECT_EQ(disarmed(), 1);
-  EXPECT_TRUE(cluster.Call(1, Method::kEtcdPut, put).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kEtcdPut, put).ok());
 }
 
 }  // namespace

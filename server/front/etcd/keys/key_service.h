@@ -6,11 +6,17 @@
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_KEYS_KEY_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_KEYS_KEY_SERVICE_H_
 
-#include <cstdint>
+#include <cstddef>
 #include <memory>
+#include <optional>
 
 #include "etcd/rpc.pb.h"
 #include "server/front/calls/upkeep.h"
+#include "server/front/etcd/keys/key_checks.h"
+#include "server/front/etcd/keys/key_reads.h"
+#include "server/front/etcd/keys/keyspace_compactor.h"
+#include "server/front/etcd/keys/range_listing.h"
+#include "server/front/etcd/keys/txn_combiner.h"
 #include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/link/keyspaces.h"
 
@@ -21,15 +27,46 @@ inline constexpr Duration kPatientWriteDuration = 4 * kEtcdCallDuration;
 
 class KeyService : public EtcdService {
  public:
-  // Executes a transaction as the call Txn does, for the caller of the open call `id` and with his
-  // rights. It leaves that call open. `then` may run before the function returns.
-  virtual void Transact(const ClockReading& now, CallId id, const type::v1::Collection& keyspace,
-                        etcdserverpb::TxnRequest request, Instant deadline,
-                        Keyspaces::Then<etcdserverpb::TxnResponse> then) = 0;
-};
+  // Gives `upkeep` the job that compacts by age and sweeps [E-11].
+  KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep);
 
-// Both must outlive the service. It gives `upkeep` the job that compacts by age and sweeps [E-11].
-std::unique_ptr<KeyService> NewKeyService(Keyspaces* keyspaces, Upkeep* upkeep);
+  // A write or a range of one page takes one step. A task takes over only if more is needed.
+  void Range(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  void RangeStream(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  void Put(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  void DeleteRange(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  void Txn(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  void Compact(const ClockReading& now, OpenCall call, const Collection& keyspace);
+
+  // Executes a transaction as the call Txn does, for the caller of the open call `id` and with his
+  // rights. It leaves that call open. If the call has gone before the task begins, it is refused.
+  Task<KeyspaceReply<etcdserverpb::TxnResponse>> Transact(CallId id, Collection keyspace,
+                                                          etcdserverpb::TxnRequest request,
+                                                          Instant deadline);
+
+ private:
+  // These two finish the call and return false if they refuse its request.
+  bool Parse(OpenCall* call, const Collection& keyspace, google::protobuf::Message* request);
+  bool ParseRange(OpenCall* call, const Collection& keyspace, etcdserverpb::RangeRequest* request);
+  void Refuse(CallId id, EtcdError error) { calls_->Finish(id, EtcdRefusal(error)); }
+
+  Task<CallResult> List(std::shared_ptr<RangeListing> listing);
+  Task<CallResult> Stream(KeyCall call, etcdserverpb::RangeRequest request);
+  CallResult ResultOf(const KeyCall& call, KeyspaceReply<ListedKeys> reply) const;
+  void Execute(const ClockReading& now, const OpenCall& call, const Collection& keyspace,
+               etcdserverpb::TxnRequest txn);
+
+  std::optional<EtcdError> Judge(CallId id, const Collection& keyspace,
+                                 const etcdserverpb::TxnRequest& txn, size_t bytes,
+                                 EtcdTxnTraits* traits) const;
+  // Saves making intervals for a caller who may do everything.
+  bool HasAllRights(CallId id) const;
+  bool MayExecute(CallId id, const Collection& keyspace, const etcdserverpb::TxnRequest& txn) const;
+
+  KeyReads reads_;
+  TxnCombiner combiner_;
+  KeyspaceCompactor compactor_;
+};
 
 }  // namespace rasputin::server
 

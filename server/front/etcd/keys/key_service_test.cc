@@ -61,19 +61,19 @@ class EtcdKeys : public testing::Test {
   }
 
   template <typename Request>
-  FakeCall Ask(Method method, const std::string& text) {
+  FakeCall Ask(Rpc method, const std::string& text) {
     return cluster_.Call(2, method, FromText<Request>(text));
   }
   int64_t Put(const std::string& key, const std::string& value) {
     etcdserverpb::PutRequest put;
     put.set_key(key);
     put.set_value(value);
-    const FakeCall call = cluster_.Call(2, Method::kEtcdPut, put);
+    const FakeCall call = cluster_.Call(2, Rpc::kEtcdPut, put);
     EXPECT_TRUE(call.ok()) << call.result->message;
     return call.Body<etcdserverpb::PutResponse>().header().revision();
   }
   FakeCall AskRange(const std::string& text) {
-    return Ask<etcdserverpb::RangeRequest>(Method::kEtcdRange, text);
+    return Ask<etcdserverpb::RangeRequest>(Rpc::kEtcdRange, text);
   }
   etcdserverpb::RangeResponse Range(const std::string& text) {
     const FakeCall call = AskRange(text);
@@ -81,7 +81,7 @@ class EtcdKeys : public testing::Test {
     return call.Body<etcdserverpb::RangeResponse>();
   }
   FakeCall Txn(const std::string& text) {
-    return Ask<etcdserverpb::TxnRequest>(Method::kEtcdTxn, text);
+    return Ask<etcdserverpb::TxnRequest>(Rpc::kEtcdTxn, text);
   }
   uint64_t Reads() const { return cluster_.requests_executed(kv::Operation::kKeyspaceRead); }
   uint64_t Writes() const { return cluster_.requests_executed(kv::Operation::kKeyspaceWrite); }
@@ -105,7 +105,7 @@ TEST_F(EtcdKeys, CommonCallsTakeOneStep) {
 TEST_F(EtcdKeys, WritesOfOneTurnShareCommandsButNotRevisions) {
   std::vector<FakeCall> calls(70);
   const std::string put = FromText<etcdserverpb::PutRequest>("key:'a'").SerializeAsString();
-  for (FakeCall& call : calls) cluster_.Start(2, Method::kEtcdPut, put, &call);
+  for (FakeCall& call : calls) cluster_.Start(2, Rpc::kEtcdPut, put, &call);
   int64_t revision = 1;
   for (const FakeCall& call : calls) {
     cluster_.RunUntilDone(call);
@@ -121,7 +121,7 @@ TEST_F(EtcdKeys, AWriteIsNotRefusedForTheWorkOfAnother) {
   for (int i = 0; i < 40; ++i) text += " compare {key:'a' target:VALUE result:NOT_EQUAL}";
   const std::string txn = FromText<etcdserverpb::TxnRequest>(text).SerializeAsString();
   std::vector<FakeCall> calls(2);
-  for (FakeCall& call : calls) cluster_.Start(2, Method::kEtcdTxn, txn, &call);
+  for (FakeCall& call : calls) cluster_.Start(2, Rpc::kEtcdTxn, txn, &call);
   for (const FakeCall& call : calls) {
     cluster_.RunUntilDone(call);
     EXPECT_TRUE(call.ok()) << call.result->message;
@@ -207,7 +207,7 @@ TEST_F(EtcdKeys, AStreamCarriesWhatIsTooLargeForOneAnswer) {
   EXPECT_EQ(Range(all + " limit:2").kvs_size(), 2);
   FakeCall stream;
   stream.takes_pages = false;
-  cluster_.Open(2, Method::kEtcdRangeStream, FromText<etcdserverpb::RangeRequest>(all), &stream);
+  cluster_.Open(2, Rpc::kEtcdRangeStream, FromText<etcdserverpb::RangeRequest>(all), &stream);
   EXPECT_EQ(stream.encoded_pages.size(), 1u);
   EXPECT_EQ(Range(all + " limit:2").kvs_size(), 2) << "the waiting stream holds no share";
   Put("e", "");
@@ -228,12 +228,12 @@ TEST_F(EtcdKeys, UnknownFieldsAreIgnoredAndHideNothing) {
   const std::string group = "\x9b\x06\x9c\x06";  // This is an empty group with the number 99.
   auto txn = FromText<etcdserverpb::TxnRequest>("success {request_put {key:'a' value:'1'}}");
   FakeCall newer, deep;
-  cluster_.Start(2, Method::kEtcdTxn, group + txn.SerializeAsString(), &newer);
+  cluster_.Start(2, Rpc::kEtcdTxn, group + txn.SerializeAsString(), &newer);
   cluster_.RunUntilDone(newer);
   EXPECT_EQ(Pairs(Range("key:'a'").kvs()), "a1 ");
   etcdserverpb::TxnRequest* inner = &txn;
   for (int i = 0; i < 40; ++i) inner = inner->add_failure()->mutable_request_txn();
-  cluster_.Start(2, Method::kEtcdTxn, group + txn.SerializeAsString(), &deep);
+  cluster_.Start(2, Rpc::kEtcdTxn, group + txn.SerializeAsString(), &deep);
   cluster_.RunUntilDone(deep);
   EXPECT_EQ(deep.result->message, "etcdserver: too many operations in txn request");
 }
@@ -269,14 +269,14 @@ TEST_F(EtcdKeys, RightsCoverBranchesThatAreNotTaken) {
   for (const FakeCall& call :
        {Txn("failure {request_txn {failure {request_put {key:'x'}}}}"), Txn("compare {key:'x'}"),
         AskRange("key:'a' range_end:'\\0'"),
-        Ask<etcdserverpb::CompactionRequest>(Method::kEtcdCompact, "revision:2")}) {
+        Ask<etcdserverpb::CompactionRequest>(Rpc::kEtcdCompact, "revision:2")}) {
     EXPECT_EQ(call.result->message, "etcdserver: permission denied");
   }
 }
 
 TEST_F(EtcdKeys, CompactionRefusesAtOnceAndSweepsLater) {
   for (const char* value : {"1", "2", "3"}) Put("a", value);
-  ASSERT_TRUE(Ask<etcdserverpb::CompactionRequest>(Method::kEtcdCompact, "revision:3").ok());
+  ASSERT_TRUE(Ask<etcdserverpb::CompactionRequest>(Rpc::kEtcdCompact, "revision:3").ok());
   EXPECT_EQ(AskRange("key:'a' revision:2").result->message,
             "etcdserver: mvcc: required revision has been compacted");
   const uint64_t range = cluster_.RangeOf(client::KeyPrefix(cluster_.keyspace))->range_id();
@@ -290,7 +290,7 @@ TEST_F(EtcdKeys, CompactionRefusesAtOnceAndSweepsLater) {
   EXPECT_EQ(Sweeps(), 1u);
   EXPECT_EQ(Pairs(Range("key:'a' revision:3").kvs()), "a2 ");
   ASSERT_TRUE(
-      Ask<etcdserverpb::CompactionRequest>(Method::kEtcdCompact, "revision:4 physical:true").ok());
+      Ask<etcdserverpb::CompactionRequest>(Rpc::kEtcdCompact, "revision:4 physical:true").ok());
   EXPECT_EQ(Sweeps(), 2u);
 }
 

@@ -8,27 +8,28 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <map>
 
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/calls/upkeep.h"
 #include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class KeyspaceCompactor {
+class KeyspaceCompactor : public FrontPart {
  public:
   // Lists and watches that are under way have at least this long after a compaction.
   static constexpr Duration kSweepDelay = std::chrono::seconds(60);
 
-  // Both must outlive the object. It gives `upkeep` its job.
-  KeyspaceCompactor(Keyspaces* keyspaces, Upkeep* upkeep);
+  // Gives `upkeep` its job.
+  KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep);
 
-  // Finishes the call. A physical compaction is answered after its sweep, or else at the deadline.
-  void Compact(const ClockReading& now, CallId id, uint64_t keyspace,
-               const etcdserverpb::CompactionRequest& request, Instant deadline);
+  // A physical compaction is answered after its sweep, or else at the deadline. The work goes on if
+  // the caller is cancelled.
+  Task<CallResult> Compact(uint64_t keyspace, etcdserverpb::CompactionRequest request,
+                           Instant deadline);
 
  private:
   // A new leader starts without this, so it only sweeps later.
@@ -38,16 +39,16 @@ class KeyspaceCompactor {
     Instant ripe_at = Instant::min();
     Instant rests_until = Instant::min();
   };
-  // `more` says that a further sweep would find work.
-  using Swept = std::function<void(const ClockReading& now, bool more)>;
 
-  void Visit(const ClockReading& now, const UpkeepRange& range, Upkeep::Done done);
-  void SweepIfDue(const ClockReading& now, uint64_t keyspace,
-                  const storage::v1::KeyspaceState& state, bool hurries, Upkeep::Done done);
-  void SendCompaction(const ClockReading& now, uint64_t keyspace, int64_t revision,
-                      Instant deadline, Keyspaces::Then<storage::v1::KeyspaceResult> then);
-  // Sends one sweep after the other, until none is needed, one fails or `until` has passed.
-  void Sweep(const ClockReading& now, uint64_t keyspace, uint64_t below, Instant until, Swept then);
+  Task<CallResult> CompactAndSweep(uint64_t keyspace, etcdserverpb::CompactionRequest request,
+                                   Instant deadline);
+  // These two return how long the upkeep may leave the range alone.
+  Task<Duration> Visit(UpkeepRange range);
+  Task<Duration> SweepIfDue(uint64_t keyspace, storage::v1::KeyspaceState state, bool hurries);
+  Task<KeyspaceWriteReply> SendCompaction(uint64_t keyspace, int64_t revision, Instant deadline);
+  // Sends one sweep after the other, until none is needed, one fails or `until` has passed. Returns
+  // whether a further sweep would find work.
+  Task<bool> Sweep(uint64_t keyspace, uint64_t below, Instant until);
 
   Keyspaces* const keyspaces_;
   std::map<uint64_t, Schedule> schedules_;  // It has the keyspaces with something to sweep.

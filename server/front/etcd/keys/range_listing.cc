@@ -18,7 +18,6 @@
 namespace rasputin::server {
 namespace {
 
-constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 constexpr uint64_t kAllKeys = std::numeric_limits<int64_t>::max();
 // One step hands out at most so many sorted keys, or about so many bytes. Then the turn may end.
 constexpr int kSortedPerStep = 1000;
@@ -27,6 +26,12 @@ constexpr Duration kSortedStepPause = std::chrono::microseconds(10);
 
 absl::string_view KeyOfPair(const std::string& key_value) {
   return api::FindBytes(key_value, mvccpb::KeyValue::kKeyFieldNumber);
+}
+
+std::vector<std::string> KeysOfPairs(const google::protobuf::RepeatedPtrField<std::string>& pairs) {
+  std::vector<std::string> keys;
+  for (const std::string& key_value : pairs) keys.emplace_back(KeyOfPair(key_value));
+  return keys;
 }
 
 std::string WithoutValue(const std::string& key_value) {
@@ -40,26 +45,17 @@ std::string WithoutValue(const std::string& key_value) {
 
 }  // namespace
 
-void KeyReads::ReadSerializable(const ClockReading& now, uint64_t keyspace,
-                                storage::v1::KeyspaceRead read, Instant deadline,
-                                Keyspaces::Then<storage::v1::KeyspaceAnswer> then) const {
-  read.set_any_replica(true);
-  read.set_applied_min(std::max(keyspaces->Shown(keyspace), read.page().revision()));
-  auto on_reply = [link = keyspaces, keyspace, read, deadline, then = std::move(then)](
-                      const ClockReading& when,
-                      KeyspaceReply<storage::v1::KeyspaceAnswer> reply) mutable {
-    if (!reply.error.has_value() || reply.error->code != absl::StatusCode::kUnavailable) {
-      return then(when, std::move(reply));
-    }
-    read.clear_applied_min();
-    link->Read(when, keyspace, std::move(read), deadline, std::move(then));
-  };
-  const Duration patience = std::min(kLeaderPatience, (deadline - now.boot) / 2);
-  keyspaces->Read(now, keyspace, std::move(read), now.boot + patience, std::move(on_reply));
+absl::Cord EnclosedInField(uint32_t field, absl::Cord message) {
+  std::string head;
+  kv::AppendBytesHeader(field, message.size(), &head);
+  absl::Cord enclosed(head);
+  enclosed.Append(std::move(message));
+  return enclosed;
 }
 
-Instant KeyCall::StepDeadline(const ClockReading& now) const {
-  return std::min<Instant>(deadline, now.boot + kEtcdCallDuration);
+absl::Cord AsRangeStreamPage(absl::Cord response) {
+  return EnclosedInField(etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber,
+                         std::move(response));
 }
 
 absl::Cord ListedKeys::ToResponse(absl::string_view header) const {
@@ -75,30 +71,26 @@ absl::Cord ListedKeys::ToResponse(absl::string_view header) const {
 }
 
 RangeListing::RangeListing(KeyReads* reads, const KeyCall& call, etcdserverpb::RangeRequest request,
-                           Keyspaces::Then<ListedKeys> then)
-    : reads_(reads),
+                           std::optional<History> history)
+    : FrontContext(*reads),
+      reads_(reads),
       call_(call),
       request_(std::move(request)),
-      then_(std::move(then)),
-      share_(reads->free_bytes),
-      repeats_left_(request_.revision() > 0 ? 0 : kSweptReadRepeatsMax),
+      share_(reads->NewShare()),
       revision_(static_cast<uint64_t>(std::max<int64_t>(request_.revision(), 0))),
-      unread_(IntervalOfKeys(request_.key(), request_.range_end())) {}
-
-void RangeListing::ReadFromHistory(uint64_t revision,
-                                   std::vector<storage::v1::KeyspaceInterval> changed,
-                                   uint32_t field) {
-  CHECK(phase_ == Phase::kNew && revision != 0);
-  repeats_left_ = 0;
-  revision_ = revision;
-  under_way_ = true;
-  changed_ = std::move(changed);
-  field_ = field;
+      unread_(IntervalOfKeys(request_.key(), request_.range_end())) {
+  if (history.has_value()) {
+    CHECK_NE(history->revision, 0u);
+    revision_ = history->revision;
+    under_way_ = true;
+    changed_ = std::move(history->changed);
+    field_ = history->field;
+  }
+  Plan();
 }
 
-void RangeListing::Prepare() {
+void RangeListing::Plan() {
   using etcdserverpb::RangeRequest;
-  phase_ = Phase::kKeys;
   if (request_.count_only()) return;
   const bool limited = request_.limit() > 0;
   wanted_ = limited ? static_cast<uint64_t>(request_.limit()) : kAllKeys;
@@ -113,31 +105,96 @@ void RangeListing::Prepare() {
     return;
   }
   if (!limited || !changed_.empty() || FiltersByRevision(request_)) return;
-  auto known = reads_->counts.Find(call_.keyspace, revision_, unread_);
+  auto known = reads_->counts().Find(call_.keyspace, revision_, unread_);
   if (!known.has_value()) return;
   knows_count_ = true;
   result_.count = known->keys;
   if (known->start == request_.key()) return;
-  phase_ = Phase::kGap;
-  unread_.set_start(std::move(known->start));
-  unread_.set_end(request_.key());
+  gap_.emplace();
+  gap_->set_start(std::move(known->start));
+  gap_->set_end(request_.key());
 }
 
-void RangeListing::BeginAnew(const ClockReading& now) {
-  --repeats_left_;
-  phase_ = Phase::kNew;
-  revision_ = matching_ = 0;
-  under_way_ = knows_count_ = false;
-  unread_ = IntervalOfKeys(request_.key(), request_.range_end());
-  last_key_.clear();
-  sorted_.reset();
-  named_.clear();
-  result_ = {};
-  EndStep(now, false);
+Task<KeyspaceReply<ListedKeys>> RangeListing::List() {
+  if (gap_.has_value()) co_await CountGap();
+  co_await ReadKeys();
+  if (sorted_.has_value()) co_await HandOutSorted();
+  co_return TakeResult();
+}
+
+Task<KeyspaceReply<ListedKeys>> RangeListing::Stream() {
+  streams_ = true;
+  return List();
+}
+
+Task<> RangeListing::CountGap() {
+  while (true) {
+    storage::v1::KeyspaceRead read = NewRead();
+    *read.mutable_page()->mutable_keys() = *gap_;
+    read.mutable_page()->set_counts_rest(true);
+    const KeyspaceReadReply reply = co_await Read(std::move(read));
+    if (!Accept(reply)) co_return;
+    result_.count -= reply.message.count();
+    if (!reply.message.more()) co_return;
+    gap_->set_start(reply.message.resume_key());
+  }
+}
+
+Task<> RangeListing::ReadKeys() {
+  while (!error_.has_value() && !has_all_keys_) {
+    co_await Flush();
+    KeyspaceReadReply reply = co_await Read(NewReadOfKeys());
+    AddKeys(std::move(reply));
+  }
+}
+
+Task<> RangeListing::HandOutSorted() {
+  while (!error_.has_value() && HasSortedKeys()) {
+    co_await Flush();
+    if (reads_values_last_) {
+      std::vector<std::string> keys = KeysOfPairs(TakeSorted());
+      co_await ReadValues(std::move(keys));
+    } else {
+      AddToResult(TakeSorted());
+      if (HasSortedKeys()) co_await Sleep(kSortedStepPause);
+      ResizeShare();
+    }
+  }
+}
+
+Task<> RangeListing::ReadValues(std::vector<std::string> keys) {
+  while (!error_.has_value() && !keys.empty()) {
+    co_await Flush();
+    storage::v1::KeyspaceRead read = NewRead();
+    read.mutable_page()->set_limit(keys.size());
+    for (const std::string& key : keys) read.mutable_page()->add_named(key);
+    const KeyspaceReadReply reply = co_await Read(std::move(read));
+    if (!Accept(reply)) co_return;
+    const Pairs& pairs = reply.message.keys();
+    // The keys existed at this revision, so only damage can make one disappear.
+    if (pairs.empty() || static_cast<size_t>(pairs.size()) > keys.size()) {
+      co_return Fail(EtcdRefusal(EtcdError::kTimeout));
+    }
+    AddToResult(pairs);
+    keys.erase(keys.begin(), keys.begin() + pairs.size());
+    ResizeShare();
+  }
+}
+
+Task<> RangeListing::Flush() {
+  if (!streams_ || result_.keys.empty()) co_return;
+  absl::Cord page = AsRangeStreamPage(std::exchange(result_.keys, {}));
+  // The port counts the page from now on. Else streams that nobody reads would stop all lists.
+  ResizeShare();
+  co_await calls_->Write(call_.id, std::move(page));
 }
 
 storage::v1::KeyspaceRead RangeListing::NewRead() const {
   storage::v1::KeyspaceRead read;
+  if (under_way_) {
+    read.set_any_replica(true);
+    read.set_applied_min(revision_ + (changed_.empty() ? 0 : 1));
+  }
   storage::v1::KeyspacePageRead* const page = read.mutable_page();
   page->set_revision(revision_);
   page->set_continued(under_way_);
@@ -145,169 +202,118 @@ storage::v1::KeyspaceRead RangeListing::NewRead() const {
   return read;
 }
 
-void RangeListing::Continue(const ClockReading& now) {
-  if (phase_ == Phase::kNew) Prepare();
-  if (phase_ == Phase::kSorted) return HandOutSorted(now);
+storage::v1::KeyspaceRead RangeListing::NewReadOfKeys() const {
+  const bool sorts_values =
+      sorted_.has_value() && request_.sort_target() == etcdserverpb::RangeRequest::VALUE;
   storage::v1::KeyspaceRead read = NewRead();
   storage::v1::KeyspacePageRead* const page = read.mutable_page();
   *page->mutable_keys() = unread_;
-  page->set_counts_rest(phase_ == Phase::kGap || !knows_count_);
-  if (phase_ == Phase::kKeys) {
-    const bool sorts_values =
-        sorted_.has_value() && request_.sort_target() == etcdserverpb::RangeRequest::VALUE;
-    page->set_limit(wanted_);
-    page->set_keys_only(reads_values_last_ || (request_.keys_only() && !sorts_values));
-    page->set_min_mod_revision(request_.min_mod_revision());
-    page->set_max_mod_revision(request_.max_mod_revision());
-    page->set_min_create_revision(request_.min_create_revision());
-    page->set_max_create_revision(request_.max_create_revision());
-  }
-  Send(now, std::move(read));
+  page->set_counts_rest(!knows_count_);
+  page->set_limit(wanted_);
+  page->set_keys_only(reads_values_last_ || (request_.keys_only() && !sorts_values));
+  page->set_min_mod_revision(request_.min_mod_revision());
+  page->set_max_mod_revision(request_.max_mod_revision());
+  page->set_min_create_revision(request_.min_create_revision());
+  page->set_max_create_revision(request_.max_create_revision());
+  return read;
 }
 
-void RangeListing::Send(const ClockReading& now, storage::v1::KeyspaceRead read) {
-  auto then = [self = shared_from_this()](const ClockReading& when, KeyspaceReply<Answer> reply) {
-    self->OnAnswer(when, std::move(reply));
-  };
-  const Instant deadline = call_.StepDeadline(now);
-  if (under_way_) {
-    read.set_any_replica(true);
-    read.set_applied_min(revision_ + (changed_.empty() ? 0 : 1));
-  } else if (request_.serializable()) {
-    return reads_->ReadSerializable(now, call_.keyspace, std::move(read), deadline,
-                                    std::move(then));
-  }
-  reads_->keyspaces->Read(now, call_.keyspace, std::move(read), deadline, std::move(then));
+Task<KeyspaceReadReply> RangeListing::Read(storage::v1::KeyspaceRead read) {
+  return reads_->Read(call_, std::move(read), IsNextReadSerializable());
 }
 
-void RangeListing::OnAnswer(const ClockReading& now, KeyspaceReply<Answer> reply) {
-  // A stream has handed keys out already.
-  if (reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED && repeats_left_ > 0 &&
-      sink_ == nullptr) {
-    return BeginAnew(now);
+void RangeListing::ReadFirstKeys(const ClockReading& now,
+                                 Keyspaces::Then<storage::v1::KeyspaceAnswer> then) {
+  CHECK(begins_with_keys());
+  reads_->Read(now, call_, NewReadOfKeys(), IsNextReadSerializable(), std::move(then));
+}
+
+bool RangeListing::Accept(const KeyspaceReadReply& reply) {
+  if (reply.error.has_value()) {
+    was_swept_ = reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED;
+    Fail(*reply.error);
+    return false;
   }
-  if (reply.error.has_value()) return Finish(now, std::move(reply.error));
-  if (!under_way_) {
-    under_way_ = true;
+  if (!std::exchange(under_way_, true)) {
     result_.current_revision = reply.message.state().revision();
     if (revision_ == 0) revision_ = result_.current_revision;
   }
-  if (phase_ == Phase::kGap) return OnGap(now, reply.message);
-  if (phase_ == Phase::kKeys) return OnKeys(now, &reply.message);
-  OnValues(now, reply.message);
+  return true;
 }
 
-void RangeListing::OnGap(const ClockReading& now, const Answer& page) {
-  result_.count -= page.count();
-  unread_.set_start(page.resume_key());
-  if (!page.more()) {
-    phase_ = Phase::kKeys;
-    unread_ = IntervalOfKeys(request_.key(), request_.range_end());
-  }
-  EndStep(now, false);
-}
-
-void RangeListing::OnKeys(const ClockReading& now, Answer* page) {
-  const auto fetched = static_cast<uint64_t>(page->keys_size());
+void RangeListing::AddKeys(KeyspaceReadReply reply) {
+  if (!Accept(reply)) return;
+  storage::v1::KeyspaceAnswer& page = reply.message;
+  const auto fetched = static_cast<uint64_t>(page.keys_size());
   CHECK_LE(fetched, wanted_) << "a page keeps its limit";
   wanted_ -= fetched;
-  matching_ += page->matching();
-  if (!knows_count_) result_.count += page->count();
+  matching_ += page.matching();
+  if (!knows_count_) result_.count += page.count();
   if (sorted_.has_value()) {
-    for (std::string& key_value : *page->mutable_keys()) sorted_->Add(std::move(key_value));
+    for (std::string& key_value : *page.mutable_keys()) sorted_->Add(std::move(key_value));
   } else if (fetched > 0) {
-    if (wanted_ == 0) last_key_ = std::string(KeyOfPair(*page->keys().rbegin()));
-    AddToResult(page->keys());
+    if (wanted_ == 0) last_key_ = std::string(KeyOfPair(*page.keys().rbegin()));
+    AddToResult(page.keys());
   }
-  if (page->more() && !(knows_count_ && wanted_ == 0)) {
-    unread_.set_start(page->resume_key());
-    return EndStep(now, false);
+  has_all_keys_ = !page.more() || (knows_count_ && wanted_ == 0);
+  if (has_all_keys_) {
+    result_.more = !request_.count_only() && request_.limit() > 0 &&
+                   (FiltersByRevision(request_) ? matching_ : result_.count) >
+                       static_cast<uint64_t>(request_.limit());
+    if (!sorted_.has_value()) RememberCount();
+  } else {
+    unread_.set_start(page.resume_key());
   }
-  result_.more = !request_.count_only() && request_.limit() > 0 &&
-                 (FiltersByRevision(request_) ? matching_ : result_.count) >
-                     static_cast<uint64_t>(request_.limit());
-  if (!sorted_.has_value()) {
-    RememberCount();
-    return EndStep(now, true);
-  }
-  phase_ = Phase::kSorted;
-  EndStep(now, sorted_->empty());
+  ResizeShare();
 }
 
 // The next page usually begins behind the last key, but a client that filters may begin earlier.
 void RangeListing::RememberCount() {
   if (!result_.more || !changed_.empty() || FiltersByRevision(request_)) return;
   storage::v1::KeyspaceInterval keys = IntervalOfKeys(request_.key(), request_.range_end());
-  reads_->counts.Add(call_.keyspace, revision_, keys, result_.count);
+  reads_->counts().Add(call_.keyspace, revision_, keys, result_.count);
   keys.set_start(last_key_ + '\0');
-  reads_->counts.Add(call_.keyspace, revision_, keys,
-                     result_.count - static_cast<uint64_t>(request_.limit()));
+  reads_->counts().Add(call_.keyspace, revision_, keys,
+                       result_.count - static_cast<uint64_t>(request_.limit()));
 }
 
-void RangeListing::HandOutSorted(const ClockReading& now) {
-  google::protobuf::RepeatedPtrField<std::string> keys;
-  for (size_t bytes = 0; named_.empty() && !sorted_->empty() && keys.size() < kSortedPerStep &&
-                         bytes < kSortedBytesPerStep;) {
+RangeListing::Pairs RangeListing::TakeSorted() {
+  Pairs pairs;
+  size_t bytes = 0;
+  while (HasSortedKeys() && pairs.size() < kSortedPerStep && bytes < kSortedBytesPerStep) {
     std::string first = sorted_->TakeFirst();
     bytes += first.size();
-    keys.Add(request_.keys_only() ? WithoutValue(first) : std::move(first));
+    pairs.Add(request_.keys_only() ? WithoutValue(first) : std::move(first));
   }
-  if (reads_values_last_) {
-    for (const std::string& key_value : keys) named_.emplace_back(KeyOfPair(key_value));
-    storage::v1::KeyspaceRead read = NewRead();
-    read.mutable_page()->set_limit(named_.size());
-    for (const std::string& key : named_) read.mutable_page()->add_named(key);
-    return Send(now, std::move(read));
-  }
-  AddToResult(keys);
-  if (sorted_->empty()) return EndStep(now, true);
-  reads_->keyspaces->items().dispatcher().After(
-      now, kSortedStepPause,
-      [self = shared_from_this()](const ClockReading& when) { self->EndStep(when, false); });
+  return pairs;
 }
 
-void RangeListing::OnValues(const ClockReading& now, const Answer& page) {
-  // The keys existed at this revision, so only damage can make one disappear.
-  if (page.keys().empty() || static_cast<size_t>(page.keys_size()) > named_.size()) {
-    return Finish(now, EtcdRefusal(EtcdError::kTimeout));
-  }
-  AddToResult(page.keys());
-  named_.erase(named_.begin(), named_.begin() + page.keys_size());
-  EndStep(now, named_.empty() && sorted_->empty());
-}
-
-void RangeListing::AddToResult(const google::protobuf::RepeatedPtrField<std::string>& keys) {
+void RangeListing::AddToResult(const Pairs& pairs) {
   size_t bytes = 0;
-  for (const std::string& key : keys) bytes += api::FieldHeadBytes(key.size()) + key.size();
+  for (const std::string& pair : pairs) bytes += api::FieldHeadBytes(pair.size()) + pair.size();
   std::string fields;
   fields.reserve(bytes);
-  for (const std::string& key : keys) {
-    kv::AppendBytesHeader(field_, key.size(), &fields);
-    fields.append(key);
+  for (const std::string& pair : pairs) {
+    kv::AppendBytesHeader(field_, pair.size(), &fields);
+    fields.append(pair);
   }
   result_.keys.Append(std::move(fields));
 }
 
-void RangeListing::EndStep(const ClockReading& now, bool is_complete) {
+void RangeListing::ResizeShare() {
   const uint64_t sorted_bytes = sorted_.has_value() ? sorted_->memory_bytes() : 0;
-  if (!share_.Resize(result_.keys.size() + sorted_bytes)) {
-    return Finish(now, EtcdRefusal(EtcdError::kTooManyRequests, AnswerShare::kNoRoom));
-  }
-  if (is_complete) return Finish(now, std::nullopt);
-  if (call_.IsAbandoned(reads_->keyspaces->calls())) {
-    return Finish(now, EtcdRefusal(EtcdError::kStopped));
-  }
-  if (sink_ != nullptr && !result_.keys.empty()) {
-    // The port counts the page from now on. Else streams that nobody reads would stop all lists.
-    share_.Resize(sorted_bytes);
-    if (!sink_(std::exchange(result_.keys, {}))) return;
-  }
-  Continue(now);
+  if (share_.Resize(result_.keys.size() + sorted_bytes)) return;
+  Fail(EtcdRefusal(EtcdError::kTooManyRequests, AnswerShare::kNoRoom));
 }
 
-void RangeListing::Finish(const ClockReading& now, std::optional<CallResult> error) {
+void RangeListing::Fail(CallResult error) {
+  error_ = std::move(error);
   share_.Resize(0);
-  then_(now, {std::move(error), std::move(result_)});
+}
+
+KeyspaceReply<ListedKeys> RangeListing::TakeResult() {
+  share_.Resize(0);
+  return {std::move(error_), std::move(result_)};
 }
 
 }  // namespace rasputin::server

@@ -26,6 +26,11 @@ void AppendMeasured(uint32_t field, const google::protobuf::MessageLite& message
 
 }  // namespace
 
+TxnCombiner::TxnCombiner(const FrontContext& context, Keyspaces* keyspaces)
+    : FrontPart(context), keyspaces_(keyspaces) {
+  tasks_.Spawn(SendOpen());
+}
+
 // The request is encoded anew, so the keyspace executes exactly what the checks have seen.
 void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
                       const storage::v1::KeyspaceCaller& caller,
@@ -55,20 +60,23 @@ void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
   joined.decision_bytes += traits.decision_bytes;
   joined.deadline = std::max(joined.deadline, deadline);
   joined.waiting.push_back({joined.body.size() - begin, std::move(decided)});
-  if (is_alone) Send(now, keyspace, std::move(own));
+  if (is_alone) return Send(now, keyspace, std::move(own));
+  opened_.NotifyAll();
 }
 
-bool TxnCombiner::Run(const ClockReading& now) {
-  if (open_.empty()) return false;
-  for (auto& [lane, joined] : std::exchange(open_, {})) Send(now, lane.first, std::move(joined));
-  return true;
+Task<> TxnCombiner::SendOpen() {
+  while (true) {
+    for (auto& [lane, joined] : open_) Send(now(), lane.first, std::move(joined));
+    open_.clear();
+    co_await opened_.Wait();
+  }
 }
 
 void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined) {
   const absl::Cord body(std::move(joined.body));
   auto on_result = [this, keyspace, body, deadline = joined.deadline,
-                    waiting = std::move(joined.waiting)](
-                       const ClockReading& when, KeyspaceReply<storage::v1::KeyspaceResult> reply) {
+                    waiting = std::move(joined.waiting)](const ClockReading& when,
+                                                         KeyspaceWriteReply reply) {
     auto& decisions = *reply.message.mutable_decisions();
     if (reply.error.has_value()) {
       for (const Waiting& one : waiting) one.decided(when, {reply.error, {}});

@@ -18,10 +18,12 @@
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/etcd/keys/key_checks.h"
 #include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
-class TxnCombiner {
+class TxnCombiner : public FrontPart {
  public:
   using Decided = Keyspaces::Then<storage::v1::KeyspaceDecision>;
 
@@ -29,16 +31,12 @@ class TxnCombiner {
   // A larger transaction travels alone.
   static constexpr size_t kCommandBytesMax = 256 << 10;
 
-  // `keyspaces` must outlive the object.
-  explicit TxnCombiner(Keyspaces* keyspaces) : keyspaces_(keyspaces) {}
+  TxnCombiner(const FrontContext& context, Keyspaces* keyspaces);
 
   // `decided` runs exactly once, and later. It must look at the decision's refusal itself.
   void Add(const ClockReading& now, uint64_t keyspace, const storage::v1::KeyspaceCaller& caller,
            const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits, Instant deadline,
            Decided decided);
-  // Sends all that was added. Returns true if there was anything.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return !open_.empty(); }
 
  private:
   struct Waiting {
@@ -52,12 +50,15 @@ class TxnCombiner {
     std::vector<Waiting> waiting;
   };
 
+  // Sends the open commands in each turn that has any.
+  Task<> SendOpen();
   void Send(const ClockReading& now, uint64_t keyspace, Joined joined);
 
   Keyspaces* const keyspaces_;
   // The key is the keyspace, and whether the command puts. A full disk refuses such a command, but
   // must not refuse deletions.
   std::map<std::pair<uint64_t, bool>, Joined> open_;
+  Condition opened_{scheduler_};
 };
 
 }  // namespace rasputin::server

@@ -9,30 +9,25 @@
 #include <cstdint>
 #include <set>
 
-#include "absl/strings/cord.h"
 #include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class KeyspaceReaper {
+class KeyspaceReaper : public FrontPart {
  public:
-  explicit KeyspaceReaper(Keyspaces* keyspaces) : keyspaces_(keyspaces) {}
+  KeyspaceReaper(const FrontContext& context, Keyspaces* keyspaces)
+      : FrontPart(context), keyspaces_(keyspaces) {}
 
-  // This may be called within the store's turn, for a range of any collection.
-  void OnLeader(RangeId range, StoreId leader);
-  // Looks at the ranges that the store has begun to lead. Returns true if there were any.
-  bool Run(const ClockReading& now);
-  bool HasWork() const { return !newly_led_.empty(); }
+  void OnLeader(RangeId range, StoreId leader) override;
 
  private:
-  void Poll(const ClockReading& now, RangeId range);
-  void PollAt(const ClockReading& now, Instant at, RangeId range);
-  // Sends the KeyspaceExpire until it leaves no work, and polls again at `next`.
-  void Expire(const ClockReading& now, RangeId range, uint64_t keyspace, const absl::Cord& command,
-              Instant next);
+  // Ends at once unless the range is that of a keyspace, and otherwise when another store leads it.
+  Task<> Poll(RangeId range);
+  // Ends the leases that are due, and returns when to ask again.
+  Task<Instant> Reap(uint64_t keyspace);
 
   Keyspaces* const keyspaces_;
-  std::set<RangeId> newly_led_;
   std::set<RangeId> polled_;
 };
 

@@ -1,18 +1,16 @@
-// See lease_service.h. This file has grants and revocations, and hands the other calls on.
+// See lease_service.h.
 
 #include "server/front/etcd/leases/lease_service.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
-#include <cstdint>
+#include <string>
 #include <utility>
 
-#include "etcd/rpc.pb.h"
-#include "server/front/etcd/leases/keep_alive_streams.h"
-#include "server/front/etcd/leases/keyspace_reaper.h"
-#include "server/front/etcd/leases/lease_listings.h"
+#include "absl/strings/cord.h"
+#include "server/front/calls/admin_message.h"
+#include "server/front/etcd/leases/keep_alive_stream.h"
 #include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -22,126 +20,174 @@ constexpr int64_t kTtlSecondsMin = 2;
 constexpr int64_t kTtlSecondsMax = 9'000'000'000;
 // Each lease takes memory at its leader.
 constexpr uint64_t kKeyspaceLeasesMax = 2'000'000;
+constexpr size_t kLeaseListingBytesMax = 64 << 20;
 
-class EtcdLeases final : public EtcdService {
+// A response to which each page appends its fields. It counts its size in `*listed_bytes`.
+class LeaseListing {
  public:
-  explicit EtcdLeases(Keyspaces* keyspaces)
-      : keyspaces_(keyspaces), streams_(keyspaces), listings_(keyspaces), reaper_(keyspaces) {}
+  explicit LeaseListing(size_t* listed_bytes) : listed_bytes_(listed_bytes) {}
+  LeaseListing(const LeaseListing&) = delete;
+  LeaseListing& operator=(const LeaseListing&) = delete;
+  ~LeaseListing() { *listed_bytes_ -= response_.size(); }
 
-  void Start(const ClockReading& now, CallId id, ClientCall call,
-             const type::v1::Collection& keyspace) override {
-    if (call.method == Method::kEtcdLeaseKeepAlive) return streams_.Start(now, id, call, keyspace);
-    call.deadline = std::min<Instant>(call.deadline, now.boot + kEtcdCallDuration);
-    if (call.method == Method::kEtcdLeaseTimeToLive) {
-      return listings_.TimeToLive(now, id, call, keyspace);
-    }
-    if (call.method == Method::kEtcdLeaseLeases) return listings_.Leases(now, id, call, keyspace);
-    Change change{id, keyspace.id(), call.deadline, {}};
-    *change.body.mutable_caller() = keyspaces_->CallerOf(id, keyspace);
-    if (call.method == Method::kEtcdLeaseGrant) return StartGrant(now, call.request, change);
-    CHECK(call.method == Method::kEtcdLeaseRevoke);
-    etcdserverpb::LeaseRevokeRequest request;
-    if (auto refusal = ParseEtcdRequest(call.request, &request)) return Finish(id, *refusal);
-    if (request.id() == 0) return Finish(id, EtcdRefusal(EtcdError::kLeaseNotFound));
-    change.body.set_id(request.id());
-    Revoke(now, change, /*has_begun=*/false);
+  void Append(const google::protobuf::MessageLite& part) {
+    std::string bytes = part.SerializeAsString();
+    *listed_bytes_ += bytes.size();
+    response_.Append(std::move(bytes));
   }
-  void Resume(const ClockReading& now, CallId id) override { streams_.Resume(now, id); }
-  void Cancel(CallId id) override {
-    streams_.Cancel(id);
-    listings_.Cancel(id);
-  }
-  void OnLeader(RangeId range, StoreId leader) override { reaper_.OnLeader(range, leader); }
-  bool Run(const ClockReading& now) override { return reaper_.Run(now); }
-  bool HasWork() const override { return reaper_.HasWork(); }
+  bool MayGrow() const { return *listed_bytes_ <= kLeaseListingBytesMax; }
+  CallResult ToResult() const { return {absl::StatusCode::kOk, "", response_, ""}; }
 
  private:
-  using Reply = KeyspaceReply<storage::v1::KeyspaceResult>;
-  struct Change {
-    CallId call = 0;
-    uint64_t keyspace = 0;
-    Instant deadline;
-    storage::v1::KeyspaceLeaseChange body;
-  };
-
-  void Finish(CallId id, CallResult result) { keyspaces_->calls().Finish(id, std::move(result)); }
-  void Send(const ClockReading& now, kv::Operation operation, const Change& change,
-            Keyspaces::Then<storage::v1::KeyspaceResult> then) {
-    keyspaces_->Write(now, change.keyspace, operation, absl::Cord(change.body.SerializeAsString()),
-                      change.deadline, std::move(then));
-  }
-
-  void StartGrant(const ClockReading& now, const absl::Cord& bytes, Change change) {
-    etcdserverpb::LeaseGrantRequest request;
-    if (auto refusal = ParseEtcdRequest(bytes, &request)) return Finish(change.call, *refusal);
-    if (keyspaces_->items().CheckQuota(change.keyspace).has_value()) {
-      return Finish(change.call, EtcdRefusal(EtcdError::kNoSpace));
-    }
-    if (request.ttl() > kTtlSecondsMax) {
-      return Finish(change.call, EtcdRefusal(EtcdError::kLeaseTtlTooLarge));
-    }
-    if (keyspaces_->ReportOf(change.keyspace).state.leases() < kKeyspaceLeasesMax) {
-      change.body.set_ttl_ms(static_cast<uint64_t>(std::max(request.ttl(), kTtlSecondsMin)) * 1000);
-      return Grant(now, std::move(change), request.id());
-    }
-    // The read refreshes this node's count, which would otherwise refuse grants for good.
-    keyspaces_->Read(now, change.keyspace, {}, change.deadline,
-                     [this, call = change.call](const ClockReading&, const auto&) {
-                       Finish(call, EtcdRefusal(EtcdError::kTooManyRequests,
-                                                "the keyspace has all the leases that it may have: "
-                                                "let keys share leases, or revoke some"));
-                     });
-  }
-
-  // If `wanted` is 0, the node chooses the id.
-  void Grant(const ClockReading& now, Change change, int64_t wanted) {
-    change.body.set_id(wanted != 0 ? wanted : keyspaces_->NewLeaseId(now));
-    auto then = [this, change, wanted](const ClockReading& when, const Reply& reply) {
-      if (wanted == 0 && reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_LEASE_EXISTS) {
-        return Grant(when, change, wanted);
-      }
-      if (reply.error.has_value()) return Finish(change.call, *reply.error);
-      etcdserverpb::LeaseGrantResponse response;
-      keyspaces_->FillHeader(change.keyspace, reply.message.state().revision(),
-                             response.mutable_header());
-      response.set_id(change.body.id());
-      response.set_ttl(static_cast<int64_t>(change.body.ttl_ms() / 1000));
-      keyspaces_->Answer(change.call, response);
-    };
-    Send(now, kv::Operation::kKeyspaceGrant, change, std::move(then));
-  }
-
-  // A lease with very many keys takes several commands, which go on even if the client has left.
-  void Revoke(const ClockReading& now, const Change& change, bool has_begun) {
-    auto then = [this, change, has_begun](const ClockReading& when, const Reply& reply) {
-      const bool gone = reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
-      if (reply.error.has_value() && !(has_begun && gone)) {
-        // Once keys are deleted, no refusal may say that nothing was executed.
-        return Finish(change.call, has_begun ? EtcdRefusal(EtcdError::kTimeout) : *reply.error);
-      }
-      if (reply.message.more()) {
-        Change rest = change;
-        rest.deadline = when.boot + kEtcdCallDuration;
-        return Revoke(when, rest, /*has_begun=*/true);
-      }
-      etcdserverpb::LeaseRevokeResponse response;
-      keyspaces_->FillHeader(change.keyspace, reply.message.state().revision(),
-                             response.mutable_header());
-      keyspaces_->Answer(change.call, response);
-    };
-    Send(now, kv::Operation::kKeyspaceRevoke, change, std::move(then));
-  }
-
-  Keyspaces* const keyspaces_;
-  KeepAliveStreams streams_;
-  LeaseListings listings_;
-  KeyspaceReaper reaper_;
+  size_t* const listed_bytes_;
+  absl::Cord response_;
 };
+
+CallResult RefuseLeaseListing() {
+  return EtcdRefusal(EtcdError::kTooManyRequests,
+                     "the lists of leases at this node hold all the memory that they may: ask for "
+                     "fewer at a time");
+}
 
 }  // namespace
 
-std::unique_ptr<EtcdService> NewLeaseService(Keyspaces* keyspaces) {
-  return std::make_unique<EtcdLeases>(keyspaces);
+Task<CallResult> LeaseService::LeaseGrant(KeyspaceCall call,
+                                          etcdserverpb::LeaseGrantRequest request) {
+  const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  if (keyspaces_->items().CheckQuota(call.keyspace).has_value()) {
+    co_return EtcdRefusal(EtcdError::kNoSpace);
+  }
+  if (request.ttl() > kTtlSecondsMax) co_return EtcdRefusal(EtcdError::kLeaseTtlTooLarge);
+  if (keyspaces_->ReportOf(call.keyspace).state.leases() >= kKeyspaceLeasesMax) {
+    // The read refreshes this node's count, which would otherwise refuse grants for good.
+    co_await keyspaces_->Read(call.keyspace, storage::v1::KeyspaceRead(), deadline);
+    co_return EtcdRefusal(EtcdError::kTooManyRequests,
+                          "the keyspace has all the leases that it may have: let keys share "
+                          "leases, or revoke some");
+  }
+  const int64_t ttl = std::max(request.ttl(), kTtlSecondsMin);
+  const bool chooses_id = request.id() == 0;
+  storage::v1::KeyspaceLeaseChange grant;
+  *grant.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
+  grant.set_ttl_ms(static_cast<uint64_t>(ttl) * 1000);
+  KeyspaceWriteReply reply;
+  do {
+    grant.set_id(chooses_id ? keyspaces_->NewLeaseId(now()) : request.id());
+    reply = co_await keyspaces_->Write(call.keyspace, kv::Operation::kKeyspaceGrant,
+                                       absl::Cord(grant.SerializeAsString()), deadline);
+  } while (chooses_id && reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_LEASE_EXISTS);
+  if (reply.error.has_value()) co_return *reply.error;
+  etcdserverpb::LeaseGrantResponse response;
+  keyspaces_->FillHeader(call.keyspace, reply.message.state().revision(),
+                         response.mutable_header());
+  response.set_id(grant.id());
+  response.set_ttl(ttl);
+  co_return OkResult(response);
+}
+
+Task<CallResult> LeaseService::LeaseRevoke(KeyspaceCall call,
+                                           etcdserverpb::LeaseRevokeRequest request) {
+  if (request.id() == 0) co_return EtcdRefusal(EtcdError::kLeaseNotFound);
+  storage::v1::KeyspaceLeaseChange change;
+  *change.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
+  change.set_id(request.id());
+  const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  // A lease with very many keys takes several commands, which go on even if the client has left.
+  co_return co_await Shield(&tasks_, Revoke(call.keyspace, std::move(change), deadline));
+}
+
+Task<CallResult> LeaseService::Revoke(uint64_t keyspace, storage::v1::KeyspaceLeaseChange change,
+                                      Instant deadline) {
+  const absl::Cord command(change.SerializeAsString());
+  KeyspaceWriteReply reply =
+      co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceRevoke, command, deadline);
+  if (reply.error.has_value()) co_return *reply.error;
+  while (reply.message.more()) {
+    reply = co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceRevoke, command,
+                                       now().boot + kEtcdCallDuration);
+    const bool gone = reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
+    // Once keys are deleted, no refusal may say that nothing was executed.
+    if (reply.error.has_value() && !gone) co_return EtcdRefusal(EtcdError::kTimeout);
+  }
+  etcdserverpb::LeaseRevokeResponse response;
+  keyspaces_->FillHeader(keyspace, reply.message.state().revision(), response.mutable_header());
+  co_return OkResult(response);
+}
+
+Task<CallResult> LeaseService::LeaseKeepAlive(KeyspaceCall call) {
+  KeepAliveStream stream(*this, keyspaces_, std::move(call));
+  co_return co_await stream.Serve();
+}
+
+Task<CallResult> LeaseService::LeaseTimeToLive(KeyspaceCall call,
+                                               etcdserverpb::LeaseTimeToLiveRequest request) {
+  const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  storage::v1::KeyspaceLeaseRead read;
+  read.set_kind(storage::v1::KeyspaceLeaseRead::KIND_DESCRIBE);
+  read.add_ids(request.id());
+  const KeyspaceLeaseReply reply = co_await keyspaces_->ReadLeases(call.keyspace, read, deadline);
+  if (reply.error.has_value()) co_return *reply.error;
+  if (reply.message.leases().empty()) co_return EtcdRefusal(EtcdError::kTimeout);
+  const auto& countdown = reply.message.leases(0);
+  const bool exists = countdown.refusal() == storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED;
+  if (!exists && countdown.refusal() != storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND) {
+    co_return EtcdRefusal(countdown.refusal());
+  }
+  etcdserverpb::LeaseTimeToLiveResponse response;
+  keyspaces_->FillHeader(call.keyspace, reply.message.state().revision(),
+                         response.mutable_header());
+  response.set_id(request.id());
+  response.set_ttl(exists ? static_cast<int64_t>(countdown.remaining_ms() / 1000) : -1);
+  response.set_grantedttl(static_cast<int64_t>(countdown.lease().ttl_ms() / 1000));
+  if (!exists || !request.keys()) co_return OkResult(response);
+  co_return co_await ListAttached(&call, std::move(response), deadline);
+}
+
+Task<CallResult> LeaseService::ListAttached(const KeyspaceCall* call,
+                                            etcdserverpb::LeaseTimeToLiveResponse response,
+                                            Instant deadline) {
+  LeaseListing listing(&listed_bytes_);
+  listing.Append(response);
+  storage::v1::KeyspaceRead read;
+  read.mutable_attached()->set_id(response.id());
+  do {
+    const KeyspaceReadReply reply = co_await keyspaces_->Read(call->keyspace, read, deadline);
+    if (reply.error.has_value()) co_return *reply.error;
+    etcdserverpb::LeaseTimeToLiveResponse part;
+    for (const std::string& key : reply.message.attached()) {
+      if (keyspaces_->MayRead(call->id, call->collection, IntervalOfKeys(key, ""))) {
+        part.add_keys(key);
+      }
+    }
+    listing.Append(part);
+    if (!reply.message.more()) co_return listing.ToResult();
+    read.mutable_attached()->set_start(reply.message.resume_key());
+  } while (listing.MayGrow());
+  co_return RefuseLeaseListing();
+}
+
+Task<CallResult> LeaseService::LeaseLeases(KeyspaceCall call,
+                                           etcdserverpb::LeaseLeasesRequest /*request*/) {
+  const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  LeaseListing listing(&listed_bytes_);
+  storage::v1::KeyspaceRead read;
+  read.set_leases_from(0);
+  do {
+    const KeyspaceReadReply reply = co_await keyspaces_->Read(call.keyspace, read, deadline);
+    if (reply.error.has_value()) co_return *reply.error;
+    const storage::v1::KeyspaceAnswer& page = reply.message;
+    etcdserverpb::LeaseLeasesResponse part;
+    if (!page.more()) {
+      keyspaces_->FillHeader(call.keyspace, page.state().revision(), part.mutable_header());
+    }
+    for (const storage::v1::KeyspaceLease& lease : page.leases()) {
+      part.add_leases()->set_id(lease.id());
+      read.set_leases_from(static_cast<uint64_t>(lease.id()) + 1);
+    }
+    listing.Append(part);
+    if (!page.more()) co_return listing.ToResult();
+  } while (listing.MayGrow());
+  co_return RefuseLeaseListing();
 }
 
 }  // namespace rasputin::server

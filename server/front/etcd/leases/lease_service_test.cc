@@ -72,20 +72,19 @@ class EtcdLeaseCalls : public testing::Test {
     pb::LeaseGrantRequest request;
     request.set_id(id);
     request.set_ttl(ttl);
-    return cluster_.Call(2, Method::kEtcdLeaseGrant, request);
+    return cluster_.Call(2, Rpc::kEtcdLeaseGrant, request);
   }
   void Attach(const std::string& key, int64_t id) {
     pb::PutRequest request;
     request.set_key(key);
     request.set_lease(id);
-    ASSERT_TRUE(cluster_.Call(2, Method::kEtcdPut, request).ok());
+    ASSERT_TRUE(cluster_.Call(2, Rpc::kEtcdPut, request).ok());
   }
   pb::LeaseTimeToLiveResponse Describe(int64_t id) {
     pb::LeaseTimeToLiveRequest request;
     request.set_id(id);
     request.set_keys(true);
-    return cluster_.Call(2, Method::kEtcdLeaseTimeToLive, request)
-        .Body<pb::LeaseTimeToLiveResponse>();
+    return cluster_.Call(2, Rpc::kEtcdLeaseTimeToLive, request).Body<pb::LeaseTimeToLiveResponse>();
   }
   static pb::LeaseKeepAliveRequest Renewal(int64_t id) {
     pb::LeaseKeepAliveRequest request;
@@ -111,7 +110,7 @@ TEST_F(EtcdLeaseCalls, GrantListAndRevokeAsEtcdDoes) {
   EXPECT_EQ(Grant(7, 5).result->message, "etcdserver: lease already exists");
   EXPECT_EQ(Grant(8, 9'000'000'001).result->message, "etcdserver: too large lease TTL");
   EXPECT_GT(Grant(0, 5).Body<pb::LeaseGrantResponse>().id(), 0);
-  EXPECT_EQ(cluster_.Call(2, Method::kEtcdLeaseLeases, pb::LeaseLeasesRequest())
+  EXPECT_EQ(cluster_.Call(2, Rpc::kEtcdLeaseLeases, pb::LeaseLeasesRequest())
                 .Body<pb::LeaseLeasesResponse>()
                 .leases_size(),
             2);
@@ -120,9 +119,9 @@ TEST_F(EtcdLeaseCalls, GrantListAndRevokeAsEtcdDoes) {
   EXPECT_THAT(Describe(7).keys(), ElementsAre("a", "b"));
   pb::LeaseRevokeRequest revoke;
   revoke.set_id(7);
-  const FakeCall revoked = cluster_.Call(2, Method::kEtcdLeaseRevoke, revoke);
+  const FakeCall revoked = cluster_.Call(2, Rpc::kEtcdLeaseRevoke, revoke);
   EXPECT_EQ(revoked.Body<pb::LeaseRevokeResponse>().header().revision(), 4);
-  EXPECT_EQ(cluster_.Call(2, Method::kEtcdLeaseRevoke, revoke).result->message,
+  EXPECT_EQ(cluster_.Call(2, Rpc::kEtcdLeaseRevoke, revoke).result->message,
             "etcdserver: requested lease not found");
   EXPECT_EQ(Describe(7).ttl(), -1);
 }
@@ -131,7 +130,7 @@ TEST_F(EtcdLeaseCalls, EndALeaseOneTimeToLiveAfterItsLastRenewal) {
   Grant(7, 2);
   Attach("a", 7);
   Pass(1500);
-  cluster_.Open(2, Method::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
+  cluster_.Open(2, Rpc::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
   EXPECT_THAT(TakeRenewals(), ElementsAre(Pair(7, 2)));
   Pass(1990);
   EXPECT_EQ(Describe(7).grantedttl(), 2);
@@ -145,7 +144,7 @@ TEST_F(EtcdLeaseCalls, HoldARenewalWhileTheEndIsProposed) {
   Grant(8, 60);
   loses_expiries_ = true;
   Pass(2100);
-  cluster_.Open(2, Method::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
+  cluster_.Open(2, Rpc::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
   cluster_.Send(Renewal(8), &stream_);
   Pass(200);
   EXPECT_THAT(TakeRenewals(), IsEmpty());
@@ -157,7 +156,7 @@ TEST_F(EtcdLeaseCalls, HoldARenewalWhileTheEndIsProposed) {
 TEST_F(EtcdLeaseCalls, AnswerAllRenewalsOfASlowClientBeforeTheStreamEnds) {
   Grant(7, 60);
   stream_.takes_pages = false;
-  cluster_.Open(2, Method::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
+  cluster_.Open(2, Rpc::kEtcdLeaseKeepAlive, Renewal(7), &stream_);
   cluster_.Send(Renewal(0), &stream_);
   cluster_.EndInput(&stream_);
   EXPECT_THAT(TakeRenewals(), ElementsAre(Pair(7, 60)));
@@ -169,15 +168,15 @@ TEST_F(EtcdLeaseCalls, AnswerAllRenewalsOfASlowClientBeforeTheStreamEnds) {
 
 TEST_F(EtcdLeaseCalls, ShowAHealthyClusterUnderTheIdsOfItsStores) {
   const auto status =
-      cluster_.Call(2, Method::kEtcdStatus, pb::StatusRequest()).Body<pb::StatusResponse>();
+      cluster_.Call(2, Rpc::kEtcdStatus, pb::StatusRequest()).Body<pb::StatusResponse>();
   EXPECT_EQ(status.header().member_id(), 2u);
   EXPECT_EQ(status.leader(), 1u);
   EXPECT_EQ(status.version(), "3.7.0");
   EXPECT_GT(status.dbsize(), 0);
   EXPECT_THAT(status.errors(), IsEmpty());
-  const FakeCall members = cluster_.Call(2, Method::kEtcdMemberList, pb::MemberListRequest());
+  const FakeCall members = cluster_.Call(2, Rpc::kEtcdMemberList, pb::MemberListRequest());
   EXPECT_EQ(members.Body<pb::MemberListResponse>().members_size(), 3);
-  const FakeCall alarms = cluster_.Call(2, Method::kEtcdAlarm, pb::AlarmRequest());
+  const FakeCall alarms = cluster_.Call(2, Rpc::kEtcdAlarm, pb::AlarmRequest());
   ASSERT_TRUE(alarms.ok());
   EXPECT_THAT(alarms.Body<pb::AlarmResponse>().alarms(), IsEmpty());
 }

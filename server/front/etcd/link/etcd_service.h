@@ -1,32 +1,46 @@
-// One group of the calls that concern keyspaces, as the front end drives it.
+// The base class of the parts that serve calls which concern a keyspace.
 //
-// A service is deterministic and not thread-safe. Its timers are those of the dispatcher.
+// It finds the keyspace of a call. At etcd's ports it refuses a caller without any grant on it, and
+// a call with `hasleader` while no leader is known. The handler (etcd_handler.h) judges all further
+// rights. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_SERVICE_H_
 
 #include "rasputin/type/v1/collection.pb.h"
-#include "server/front/ports/ports.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-class EtcdService {
- public:
-  virtual ~EtcdService() = default;
+// A call whose keyspace was found. OpenCall::keyspace is the id of the collection.
+struct KeyspaceCall : OpenCall {
+  type::v1::Collection collection;
+};
 
-  // Takes a call whose keyspace is resolved, and whose caller has some grant on it. The service
-  // judges all further rights. `call.deadline` is the client's own, less the time for the answer.
-  virtual void Start(const ClockReading& now, CallId id, ClientCall call,
-                     const type::v1::Collection& keyspace) = 0;
-  // These two come for the calls of all services; see FrontEnd::Resume and FrontEnd::Cancel.
-  virtual void Resume(const ClockReading& /*now*/, CallId /*id*/) {}
-  virtual void Cancel(CallId /*id*/) {}
-  // Reports the leader that the local replica of any range has heard of. It may be called within
-  // the store's turn, so it must only take notes.
-  virtual void OnLeader(RangeId /*range*/, StoreId /*leader*/) {}
-  // Does the work that has gathered. Returns true if there was any.
-  virtual bool Run(const ClockReading& /*now*/) { return false; }
-  virtual bool HasWork() const { return false; }
+class EtcdService : public FrontPart {
+ public:
+  using Collection = type::v1::Collection;
+  // Hands an admitted call to its handler.
+  using Begin = void (*)(EtcdService* service, CallTable* calls, const ClockReading& now,
+                         OpenCall call, const Collection& collection);
+
+  EtcdService(const FrontContext& context, Keyspaces* keyspaces)
+      : FrontPart(context), keyspaces_(keyspaces) {}
+
+  // Takes a call of etcd's API. If its keyspace is cached, `begin` runs at once.
+  void Admit(const ClockReading& now, OpenCall call, Begin begin);
+  // Takes a call of KeyspaceService, whose rights were judged at Rasputin's own port.
+  void AdmitByName(OpenCall call, Begin begin);
+
+ protected:
+  Keyspaces* const keyspaces_;
+
+ private:
+  Task<> ResolveAndAdmit(OpenCall call, Begin begin);
+  Task<> ResolveName(OpenCall call, Begin begin);
+  bool LacksLeader(const ClockReading& now, const OpenCall& call) const;
 };
 
 }  // namespace rasputin::server

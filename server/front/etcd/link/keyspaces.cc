@@ -5,46 +5,21 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/random/splitmix64.h"
 #include "client/route/full_key.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/calls/call_status.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/etcd/link/etcd_errors.h"
-#include "server/front/transactions/attempt_numbers.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
-
-// This is the step of SplitMix64. Different numbers stay different.
-uint64_t Scramble(uint64_t number) {
-  uint64_t z = number + 0x9e3779b97f4a7c15u;
-  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
-  z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
-  return z ^ (z >> 31);
-}
-
-// Decodes an answer, and notes its state.
-template <typename Message>
-KeyspaceReply<Message> ReplyOf(Keyspaces* keyspaces, uint64_t keyspace, RangeAnswer* answer) {
-  KeyspaceReply<Message> reply;
-  range::Response& response = answer->response;
-  if (response.outcome == range::Outcome::kOk) {
-    const absl::string_view bytes = response.body.Flatten();
-    if (reply.message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      keyspaces->Note(keyspace, reply.message.state());
-      return reply;
-    }
-    reply.message.Clear();
-    response.outcome = range::Outcome::kDataLoss;
-    response.message = "a store sent a malformed answer";
-  }
-  reply.error = ToEtcdResult(ToCallResult(*answer, keyspaces->items().router()));
-  return reply;
-}
 
 template <typename Message>
 KeyspaceReply<Message> WithRefusal(KeyspaceReply<Message> reply) {
@@ -76,7 +51,7 @@ bool HasUnknownFields(const google::protobuf::Message& message) {
 }  // namespace
 
 uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace) {
-  return Scramble(Scramble(cluster_id) ^ keyspace) | 1;
+  return api::SplitMix64(api::SplitMix64(cluster_id) ^ keyspace) | 1;
 }
 
 storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end) {
@@ -106,88 +81,104 @@ std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
   return std::nullopt;
 }
 
-struct Keyspaces::State {
-  explicit State(uint64_t seed) : request_numbers(seed, 0), lease_number(Scramble(seed)) {}
-
-  // A command needs what a vote needs: a sequence that displaces no outcome that is still awaited.
-  AttemptNumbers request_numbers;
-  uint64_t lease_number;
-  std::map<uint64_t, KeyspaceReport> reports;
-};
-
-Keyspaces::Keyspaces(StorePort* store, Items* items)
-    : store_(store),
+Keyspaces::Keyspaces(const FrontContext& context, Items* items)
+    : FrontPart(context),
       items_(items),
-      state_(std::make_unique<State>(
-          Scramble(Scramble(items->options().seed) ^ store->manifest().store_id()))) {}
-
-Keyspaces::~Keyspaces() = default;
+      seed_(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value())),
+      request_numbers_(seed_, 0),
+      lease_number_(api::SplitMix64(seed_)) {}
 
 const Keyspaces::Collection* Keyspaces::Find(uint64_t keyspace) const {
-  const std::string* const name = items_->router().CollectionName(keyspace);
+  const std::string* const name = router_->CollectionName(keyspace);
   if (name == nullptr) return nullptr;
   const Collection* known = items_->Cached(*name, type::v1::COLLECTION_TYPE_ETCD, AddsData::kNo);
   return known != nullptr && known->id() == keyspace ? known : nullptr;
 }
 
-void Keyspaces::Resolve(const ClockReading& now, CallId id, uint64_t keyspace, Instant deadline,
-                        Items::Resolved then) {
-  if (const Collection* known = Find(keyspace)) return then(now, *known);
+Task<RefusalOr<Keyspaces::Collection>> Keyspaces::Resolve(uint64_t keyspace, Instant deadline) {
+  if (const Collection* known = Find(keyspace)) co_return *known;
   storage::v1::MetaQuery query;
   query.set_collection_id(keyspace);
-  auto on_result = [this, id, keyspace, then = std::move(then)](
-                       const ClockReading& when, const RangeAnswer& answer,
-                       const storage::v1::MetaQueryResult&) {
-    if (!calls().Contains(id)) return;
-    if (const Collection* known = Find(keyspace)) return then(when, *known);
-    if (answer.response.outcome != range::Outcome::kOk) {
-      return calls().Finish(id, ToEtcdResult(ToCallResult(answer, items_->router())));
-    }
-    calls().Finish(id, RefuseCall(absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
-                                  "the keyspace of this port was dropped or is not ready: see "
-                                  "`rasputin collection list`"));
-  };
-  items_->meta().Query(now, query, std::min<Instant>(deadline, now.boot + kEtcdCallDuration),
-                       std::move(on_result));
+  const auto answer = co_await meta_->Query(query, EtcdStepDeadline(now(), deadline));
+  if (const Collection* known = Find(keyspace)) co_return *known;
+  if (!answer.ok()) co_return ToEtcdResult(ToCallResult(answer, *router_));
+  co_return RefuseCall(absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
+                       "the keyspace of this port was dropped or is not ready: see "
+                       "`rasputin collection list`");
 }
 
 // A call that has gone has no caller either, and must not pass for an anonymous one.
 bool Keyspaces::MayRead(CallId id, const Collection& collection,
                         const storage::v1::KeyspaceInterval& keys) const {
-  const Caller* const caller = calls().CallerOf(id);
-  if (caller == nullptr) return calls().Contains(id);
+  const Caller* const caller = calls_->CallerOf(id);
+  if (caller == nullptr) return calls_->Contains(id);
   return caller->sight == nullptr ||
          caller->sight->MayRead(collection.name(), keys.start(), keys.end());
 }
 
 bool Keyspaces::MayWrite(CallId id, const Collection& collection,
                          const storage::v1::KeyspaceInterval& keys) const {
-  const Caller* const caller = calls().CallerOf(id);
-  if (caller == nullptr) return calls().Contains(id);
+  const Caller* const caller = calls_->CallerOf(id);
+  if (caller == nullptr) return calls_->Contains(id);
   return caller->sight == nullptr ||
          caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
 }
 
 storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& collection) const {
   storage::v1::KeyspaceCaller result;
-  if (const Caller* const caller = calls().CallerOf(id)) result.set_user(caller->user);
+  if (const Caller* const caller = calls_->CallerOf(id)) result.set_user(caller->user);
   result.set_any_user(MayWrite(id, collection, storage::v1::KeyspaceInterval::default_instance()));
   return result;
+}
+
+template <typename Message>
+KeyspaceReply<Message> Keyspaces::ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer) {
+  KeyspaceReply<Message> reply;
+  ParseAnswer(mutates, answer, &reply.message);
+  if (answer->ok()) {
+    Note(keyspace, reply.message.state());
+  } else {
+    reply.error = ToEtcdResult(ToCallResult(*answer, *router_));
+  }
+  return reply;
+}
+
+Task<KeyspaceWriteReply> Keyspaces::Write(uint64_t keyspace, kv::Operation operation,
+                                          absl::Cord body, Instant deadline) {
+  const Promise<KeyspaceWriteReply> reply(scheduler_);
+  Write(now(), keyspace, operation, std::move(body), deadline, reply);
+  co_return co_await reply.Take();
+}
+
+Task<KeyspaceReadReply> Keyspaces::Read(uint64_t keyspace, storage::v1::KeyspaceRead read,
+                                        Instant deadline) {
+  const Promise<KeyspaceReadReply> reply(scheduler_);
+  Read(now(), keyspace, std::move(read), deadline, reply);
+  co_return co_await reply.Take();
+}
+
+Task<KeyspaceLeaseReply> Keyspaces::ReadLeases(uint64_t keyspace,
+                                               storage::v1::KeyspaceLeaseRead read,
+                                               Instant deadline) {
+  RangeAnswer answer = co_await dispatcher_->Send(NewRead(
+      keyspace, kv::Operation::kKeyspaceLeaseRead, absl::Cord(read.SerializeAsString()), deadline));
+  co_return ReplyOf<storage::v1::KeyspaceLeaseAnswer>(keyspace, /*mutates=*/false, &answer);
 }
 
 void Keyspaces::Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation,
                       absl::Cord body, Instant deadline, Then<storage::v1::KeyspaceResult> then) {
   CHECK(kv::IsWrite(operation) && kv::IsOfKeyspaces(operation));
-  const kv::AttemptId numbers = state_->request_numbers.Begin(1);
+  const kv::AttemptId numbers = request_numbers_.Begin(1);
   const kv::RequestId id{numbers.client_id, numbers.first_sequence, 0,
-                         std::max<uint64_t>(items_->ClockVersion(now) >> 16, 1)};
-  items_->Send(now, ItemWrite(operation, keyspace, "", std::move(body), id, deadline),
-               [this, keyspace, numbers, then = std::move(then)](const ClockReading& when,
-                                                                 RangeAnswer answer) {
-                 state_->request_numbers.End(numbers);
-                 then(when,
-                      WithRefusal(ReplyOf<storage::v1::KeyspaceResult>(this, keyspace, &answer)));
-               });
+                         std::max<uint64_t>(store_->ClockVersion(now) >> 16, 1)};
+  auto on_answer = [this, keyspace, numbers, then = std::move(then)](const ClockReading& when,
+                                                                     RangeAnswer answer) {
+    request_numbers_.End(numbers);
+    auto reply = ReplyOf<storage::v1::KeyspaceResult>(keyspace, /*mutates=*/true, &answer);
+    then(when, WithRefusal(std::move(reply)));
+  };
+  dispatcher_->Send(now, ItemWrite(operation, keyspace, "", std::move(body), id, deadline),
+                    std::move(on_answer));
 }
 
 void Keyspaces::Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
@@ -198,7 +189,7 @@ void Keyspaces::Read(const ClockReading& now, uint64_t keyspace, storage::v1::Ke
   call.any_replica = read.any_replica();
   auto on_answer = [this, keyspace, deadline, read = std::move(read), then = std::move(then)](
                        const ClockReading& when, RangeAnswer answer) mutable {
-    auto reply = ReplyOf<storage::v1::KeyspaceAnswer>(this, keyspace, &answer);
+    auto reply = ReplyOf<storage::v1::KeyspaceAnswer>(keyspace, /*mutates=*/false, &answer);
     if (!read.any_replica() || reply.message.refusal() != storage::v1::KEYSPACE_REFUSAL_BEHIND) {
       return then(when, WithRefusal(std::move(reply)));
     }
@@ -206,19 +197,7 @@ void Keyspaces::Read(const ClockReading& now, uint64_t keyspace, storage::v1::Ke
     read.clear_applied_min();
     Read(when, keyspace, std::move(read), deadline, std::move(then));
   };
-  items_->Send(now, std::move(call), std::move(on_answer));
-}
-
-void Keyspaces::ReadLeases(const ClockReading& now, uint64_t keyspace,
-                           const storage::v1::KeyspaceLeaseRead& read, Instant deadline,
-                           Then<storage::v1::KeyspaceLeaseAnswer> then) {
-  items_->Send(
-      now,
-      NewRead(keyspace, kv::Operation::kKeyspaceLeaseRead, absl::Cord(read.SerializeAsString()),
-              deadline),
-      [this, keyspace, then = std::move(then)](const ClockReading& when, RangeAnswer answer) {
-        then(when, ReplyOf<storage::v1::KeyspaceLeaseAnswer>(this, keyspace, &answer));
-      });
+  dispatcher_->Send(now, std::move(call), std::move(on_answer));
 }
 
 RangeCall Keyspaces::NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
@@ -239,16 +218,16 @@ void Keyspaces::Note(uint64_t keyspace, const storage::v1::KeyspaceState& state)
 }
 
 uint64_t Keyspaces::Shown(uint64_t keyspace) const {
-  const auto found = state_->reports.find(keyspace);
-  const uint64_t noted = found == state_->reports.end() ? 0 : found->second.state.revision();
+  const auto found = reports_.find(keyspace);
+  const uint64_t noted = found == reports_.end() ? 0 : found->second.state.revision();
   return std::max(noted, store_->ShownDirectly(keyspace));
 }
 
 void Keyspaces::FillHeader(uint64_t keyspace, uint64_t revision,
                            etcdserverpb::ResponseHeader* header) const {
   const storage::v1::StoreManifest& manifest = store_->manifest();
-  const auto found = state_->reports.find(keyspace);
-  const uint64_t term = found == state_->reports.end() ? 0 : found->second.state.term();
+  const auto found = reports_.find(keyspace);
+  const uint64_t term = found == reports_.end() ? 0 : found->second.state.term();
   // Clients take a 0 in any of these for a missing field.
   header->set_cluster_id(EtcdClusterId(manifest.cluster_id(), keyspace));
   header->set_member_id(manifest.store_id());
@@ -257,33 +236,28 @@ void Keyspaces::FillHeader(uint64_t keyspace, uint64_t revision,
 }
 
 const range::RangeDescriptor* Keyspaces::RangeOf(uint64_t keyspace) const {
-  const range::RangeDescriptor* range = items_->router().Locate(client::KeyPrefix(keyspace));
+  const range::RangeDescriptor* range = router_->Locate(client::KeyPrefix(keyspace));
   return range != nullptr && range->collection_id() == keyspace ? range : nullptr;
 }
 
 KeyspaceReport& Keyspaces::ReportOf(uint64_t keyspace) {
-  KeyspaceReport& report = state_->reports[keyspace];
+  KeyspaceReport& report = reports_[keyspace];
   report.keyspace = keyspace;
   return report;
 }
 
 std::vector<KeyspaceReport> Keyspaces::ListReports() const {
   std::vector<KeyspaceReport> reports;
-  for (const auto& [keyspace, report] : state_->reports) {
+  for (const auto& [keyspace, report] : reports_) {
     if (Find(keyspace) != nullptr) reports.push_back(report);
   }
   return reports;
 }
 
 int64_t Keyspaces::NewLeaseId(const ClockReading& now) {
-  const uint64_t bits = Scramble(Scramble(++state_->lease_number) ^ items_->ClockVersion(now));
+  const uint64_t bits =
+      api::SplitMix64(api::SplitMix64(++lease_number_) ^ store_->ClockVersion(now));
   return static_cast<int64_t>(std::max<uint64_t>(bits >> 1, 1));
-}
-
-void Keyspaces::Answer(CallId id, const google::protobuf::MessageLite& response) {
-  CallResult result;
-  result.body = response.SerializeAsString();
-  calls().Finish(id, std::move(result));
 }
 
 }  // namespace rasputin::server

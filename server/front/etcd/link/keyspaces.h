@@ -1,17 +1,16 @@
 // What the services of etcd's API share: a keyspace's collection, the way to its range, the rights
 // of a caller, and what this node has shown of it [E-9].
 //
-// A keyspace is named by the id of its collection. Callbacks run exactly once, and never before the
-// function returns unless it says so. The class is deterministic and not thread-safe.
+// A keyspace is named by the id of its collection. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -19,9 +18,12 @@
 #include "absl/strings/string_view.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
 #include "server/front/ports/keyspace_report.h"
 #include "server/front/ports/ports.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/transactions/attempt_numbers.h"
 
 namespace rasputin::server {
 
@@ -29,12 +31,20 @@ namespace rasputin::server {
 // reads several pages has this time for each of them.
 inline constexpr Duration kEtcdCallDuration = std::chrono::seconds(7);
 
+// Returns the deadline of a call, or of one of its pages, whose client waits until `deadline`.
+inline Instant EtcdStepDeadline(const ClockReading& now, Instant deadline) {
+  return std::min(deadline, now.boot + kEtcdCallDuration);
+}
+
 // Holds either an answer, or in `error` the result that the client is to get.
 template <typename Message>
 struct KeyspaceReply {
   std::optional<CallResult> error;
   Message message;
 };
+using KeyspaceWriteReply = KeyspaceReply<storage::v1::KeyspaceResult>;
+using KeyspaceReadReply = KeyspaceReply<storage::v1::KeyspaceAnswer>;
+using KeyspaceLeaseReply = KeyspaceReply<storage::v1::KeyspaceLeaseAnswer>;
 
 // Returns the cluster id in the headers of a keyspace of this cluster.
 uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace);
@@ -46,22 +56,18 @@ storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string
 std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
                                            google::protobuf::Message* request);
 
-class Keyspaces {
+class Keyspaces : public FrontPart {
  public:
   using Collection = type::v1::Collection;
   template <typename Message>
   using Then = std::function<void(const ClockReading& now, KeyspaceReply<Message> reply)>;
 
-  // Both must outlive the object.
-  Keyspaces(StorePort* store, Items* items);
-  ~Keyspaces();
+  Keyspaces(const FrontContext& context, Items* items);
 
   // Returns the collection if it is cached, or else null. Do not keep the pointer.
   const Collection* Find(uint64_t keyspace) const;
-  // Calls `then` when Find succeeds, at once if it does already. Instead it finishes the call if
-  // the keyspace is gone. If the call has gone, nothing follows.
-  void Resolve(const ClockReading& now, CallId id, uint64_t keyspace, Instant deadline,
-               Items::Resolved then);
+  // Finds the collection in the cache or in the meta range. It is refused if the keyspace is gone.
+  Task<RefusalOr<Collection>> Resolve(uint64_t keyspace, Instant deadline);
 
   // These judge the caller of an open call. An anonymous one may do everything, and the caller
   // of a call that has gone may do nothing.
@@ -75,14 +81,17 @@ class Keyspaces {
   // the `refusal` of a result or an answer, which `message` then still shows.
   //
   // Sends a command with a request id of this node, and repeats it until the deadline [E-8].
+  Task<KeyspaceWriteReply> Write(uint64_t keyspace, kv::Operation operation, absl::Cord body,
+                                 Instant deadline);
+  // A read for any replica goes to the local one first, and to the leader if that is behind.
+  Task<KeyspaceReadReply> Read(uint64_t keyspace, storage::v1::KeyspaceRead read, Instant deadline);
+  Task<KeyspaceLeaseReply> ReadLeases(uint64_t keyspace, storage::v1::KeyspaceLeaseRead read,
+                                      Instant deadline);
+  // These forms are for the frequent calls of a single step. `then` runs exactly once, and later.
   void Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation, absl::Cord body,
              Instant deadline, Then<storage::v1::KeyspaceResult> then);
-  // A read for any replica goes to the local one first, and to the leader if that is behind.
   void Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
             Instant deadline, Then<storage::v1::KeyspaceAnswer> then);
-  void ReadLeases(const ClockReading& now, uint64_t keyspace,
-                  const storage::v1::KeyspaceLeaseRead& read, Instant deadline,
-                  Then<storage::v1::KeyspaceLeaseAnswer> then);
   // Returns a call to the keyspace's range, for a caller that chooses the replica itself.
   static RangeCall NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
                            Instant deadline);
@@ -102,19 +111,19 @@ class Keyspaces {
   // Returns 63 seeded random bits that are not all 0.
   int64_t NewLeaseId(const ClockReading& now);
 
-  // Finishes a call with a response.
-  void Answer(CallId id, const google::protobuf::MessageLite& response);
-
-  StorePort& store() const { return *store_; }
   Items& items() const { return *items_; }
-  CallTable& calls() const { return items_->calls(); }
 
  private:
-  struct State;
+  // Decodes an answer, and notes its state.
+  template <typename Message>
+  KeyspaceReply<Message> ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer);
 
-  StorePort* const store_;
   Items* const items_;
-  const std::unique_ptr<State> state_;
+  const uint64_t seed_;
+  // A command needs what a vote needs: a sequence that displaces no outcome that is still awaited.
+  AttemptNumbers request_numbers_;
+  uint64_t lease_number_;
+  std::map<uint64_t, KeyspaceReport> reports_;
 };
 
 }  // namespace rasputin::server

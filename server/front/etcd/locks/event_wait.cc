@@ -11,44 +11,34 @@
 
 namespace rasputin::server {
 
-EventWait::EventWait(const ClockReading& now, CallTable* calls, WatchService* watches,
-                     const type::v1::Collection& keyspace,
-                     const etcdserverpb::WatchCreateRequest& watch, bool needs_leader,
-                     std::function<void()> wake)
-    : calls_(calls), watches_(watches), id_(calls->Add(this)), wake_(std::move(wake)) {
+EventWait::EventWait(WatchService* watches, const KeyspaceCall& outer,
+                     const etcdserverpb::WatchCreateRequest& watch)
+    : FrontContext(*watches), id_(calls_->Add(this)) {
   etcdserverpb::WatchRequest request;
   *request.mutable_create_request() = watch;
-  ClientCall call;
-  call.method = Method::kEtcdWatch;
+  KeyspaceCall call = outer;
+  call.id = id_;
+  call.rpc = Rpc::kEtcdWatch;
   call.request = request.SerializeAsString();
+  call.deadline = Instant::max();
   call.completion = this;
-  call.keyspace = keyspace.id();
-  call.needs_leader = needs_leader;
-  watches_->Start(now, id_, std::move(call), keyspace);
-}
-
-EventWait::~EventWait() {
-  calls_->Cancel(id_);
-  watches_->Cancel(id_);
+  calls_->Serve(id_, watches->Watch(std::move(call)));
 }
 
 bool EventWait::Page(absl::Cord response) {
-  etcdserverpb::WatchResponse parsed;
-  CHECK(!result_.has_value() && parsed.ParseFromString(std::string(response)));
-  if (parsed.events().empty() && !parsed.canceled()) return true;
-  result_.emplace();
-  if (!parsed.cancel_reason().empty()) {
-    result_->error = EtcdRefusal(EtcdError::kTooManyRequests, parsed.cancel_reason());
+  Reply reply;
+  CHECK(!has_reply_ && reply.message.ParseFromString(std::string(response)));
+  if (reply.message.events().empty() && !reply.message.canceled()) return true;
+  if (!reply.message.cancel_reason().empty()) {
+    reply.error = EtcdRefusal(EtcdError::kTooManyRequests, reply.message.cancel_reason());
   }
-  result_->message = std::move(parsed);
-  wake_();
+  has_reply_ = true;
+  reply_.Set(std::move(reply));
   return false;
 }
 
 void EventWait::Done(CallResult result) {
-  if (result_.has_value()) return;
-  result_.emplace().error = std::move(result);
-  wake_();
+  if (!std::exchange(has_reply_, true)) reply_.Set({std::move(result), {}});
 }
 
 }  // namespace rasputin::server

@@ -6,39 +6,36 @@
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LOCKS_EVENT_WAIT_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LOCKS_EVENT_WAIT_H_
 
-#include <functional>
-#include <optional>
-
 #include "etcd/rpc.pb.h"
+#include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/link/keyspaces.h"
 #include "server/front/etcd/watch/watch_service.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
-class EventWait final : private CallCompletion {
+class EventWait final : private FrontContext, private CallCompletion {
  public:
-  // `wake` is called once, when there is a result. It must only take notes.
-  EventWait(const ClockReading& now, CallTable* calls, WatchService* watches,
-            const type::v1::Collection& keyspace, const etcdserverpb::WatchCreateRequest& watch,
-            bool needs_leader, std::function<void()> wake);
+  // A message without events means that the revisions were compacted.
+  using Reply = KeyspaceReply<etcdserverpb::WatchResponse>;
+
+  // The watch has the keyspace and the `needs_leader` of the call `outer`.
+  EventWait(WatchService* watches, const KeyspaceCall& outer,
+            const etcdserverpb::WatchCreateRequest& watch);
   EventWait(const EventWait&) = delete;
   EventWait& operator=(const EventWait&) = delete;
-  ~EventWait();
+  ~EventWait() { calls_->Cancel(id_); }
 
-  // A message without events means that the revisions were compacted.
-  const std::optional<KeyspaceReply<etcdserverpb::WatchResponse>>& result() const {
-    return result_;
-  }
+  Task<Reply> Get() const { return reply_.Get(); }
 
  private:
   bool Page(absl::Cord response) override;
   void Done(CallResult result) override;
 
-  CallTable* const calls_;
-  WatchService* const watches_;
   const CallId id_;
-  const std::function<void()> wake_;
-  std::optional<KeyspaceReply<etcdserverpb::WatchResponse>> result_;
+  const Promise<Reply> reply_{scheduler_};
+  bool has_reply_ = false;
 };
 
 }  // namespace rasputin::server

@@ -1,29 +1,17 @@
 // See lock_service.h.
 //
-// Each call is a chain of steps. A step either finishes the call, or names the step that follows
-// its transaction or its wait. Lock and Campaign are the same chain with different answers.
-//
 // Calls with the same lease share a key, and the deletion for one that has gone may come late. So a
 // call wins only if it has written the key last, and deletes the key only in that case too.
 
 #include "server/front/etcd/locks/lock_service.h"
 
-#include <algorithm>
-#include <cstdint>
 #include <deque>
-#include <functional>
-#include <map>
-#include <optional>
-#include <string>
 #include <utility>
-#include <vector>
 
-#include "etcd/election.pb.h"
-#include "etcd/lock.pb.h"
-#include "server/front/calls/call_status.h"
+#include "server/front/calls/admin_message.h"
 #include "server/front/etcd/link/etcd_errors.h"
-#include "server/front/etcd/locks/event_wait.h"
 #include "server/front/etcd/locks/lock_requests.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -37,473 +25,337 @@ CallResult ContestError(std::string message) {
                     std::move(message));
 }
 
+CallResult RefuseMissingLeader() { return ContestError("\"leader\" field must be provided"); }
+
 // Returns the first key that the operation with this index has read, or null.
 const mvccpb::KeyValue* FirstKeyOf(const etcdserverpb::TxnResponse& response, int index) {
   const auto& keys = response.responses().at(index).response_range().kvs();
   return keys.empty() ? nullptr : &keys[0];
 }
 
-class ContestService final : public EtcdService {
- public:
-  ContestService(Keyspaces* keyspaces, KeyService* keys, WatchService* watches)
-      : keyspaces_(keyspaces), keys_(keys), watches_(watches) {}
+// What Observe knows of an election.
+struct Observation {
+  // Returns a watch for the leader's key, or for the first contender while nobody leads.
+  etcdserverpb::WatchCreateRequest NewWatch() const {
+    etcdserverpb::WatchCreateRequest watch;
+    watch.set_start_revision(revision + 1);
+    watch.set_key(leader.empty() ? ContendersStart(name) : leader);
+    if (leader.empty()) watch.set_range_end(ContendersEnd(name));
+    return watch;
+  }
 
-  void Start(const ClockReading& now, CallId id, ClientCall call,
-             const type::v1::Collection& keyspace) override;
-  void Resume(const ClockReading& now, CallId id) override;
-  void Cancel(CallId id) override;
-  bool Run(const ClockReading& now) override;
-  bool HasWork() const override { return !woken_.empty() || !abandoned_.empty(); }
+  // Makes a response for each value of the leader. Returns false if the leader must be read anew.
+  bool Follow(const etcdserverpb::WatchResponse& news) {
+    revision = news.header().revision();
+    for (const mvccpb::Event& event : news.events()) {
+      if (leader.empty()) leader = event.kv().key();
+      if (event.kv().key() != leader) continue;
+      if (event.type() == mvccpb::Event::DELETE) return false;
+      v3electionpb::LeaderResponse response;
+      *response.mutable_header() = news.header();
+      response.mutable_header()->set_revision(event.kv().mod_revision());
+      *response.mutable_kv() = event.kv();
+      unsent.emplace_back(response.SerializeAsString());
+    }
+    return !news.events().empty();
+  }
 
- private:
-  struct Call;
-  using CallPtr = std::shared_ptr<Call>;
-  using Step = void (ContestService::*)(const ClockReading& now, const CallPtr& call);
-
-  struct Call {
-    CallId id = 0;
-    Method method = Method::kEtcdLock;
-    type::v1::Collection keyspace;
-    Instant deadline;
-    bool needs_leader = false;
-    storage::v1::KeyspaceCaller caller;
-    bool is_over = false;
-
-    v3electionpb::LeaderKey own;  // Its `rev` is the revision that created the key.
-    std::string value;
-    bool enters = false;    // The first write that may create the key is under way.
-    int64_t written = 0;    // The call has last written the key at this revision.
-    bool contends = false;  // The key must go unless the call succeeds.
-    etcdserverpb::ResponseHeader entered;
-
-    etcdserverpb::TxnResponse response;  // This is that of the last transaction.
-    std::unique_ptr<EventWait> wait;
-    Step after_wait = nullptr;
-
-    // These belong to Observe. The key is the leader's, and empty while there is none.
-    std::string observed;
-    int64_t observed_at = 0;
-    std::deque<absl::Cord> unsent;
-    Step after_pages = nullptr;
-    bool blocked = false;
-  };
-
-  static std::optional<CallResult> Parse(const absl::Cord& bytes, Call* call);
-  void EnsureLease(const ClockReading& now, const CallPtr& call, Step next);
-
-  void Enter(const ClockReading& now, const CallPtr& call);
-  void LimitEntry(const ClockReading& now, const CallPtr& call);
-  void OnEntered(const ClockReading& now, const CallPtr& call);
-  void OnAdopted(const ClockReading& now, const CallPtr& call);
-  void FindRival(const ClockReading& now, const CallPtr& call);
-  void OnRival(const ClockReading& now, const CallPtr& call);
-  void OnReclaimed(const ClockReading& now, const CallPtr& call);
-  void Win(const CallPtr& call);
-
-  void Proclaim(const ClockReading& now, const CallPtr& call);
-  void AnswerWithHeader(const ClockReading& now, const CallPtr& call);
-
-  void FindLeader(const ClockReading& now, const CallPtr& call);
-  void OnLeaderFound(const ClockReading& now, const CallPtr& call);
-  void AwaitLeaderChange(const ClockReading& now, const CallPtr& call);
-  void OnLeaderChange(const ClockReading& now, const CallPtr& call);
-  void SendPages(const ClockReading& now, const CallPtr& call);
-
-  void Transact(const ClockReading& now, const CallPtr& call, etcdserverpb::TxnRequest request,
-                Step next);
-  void Await(const ClockReading& now, const CallPtr& call,
-             const etcdserverpb::WatchCreateRequest& watch, Step next);
-  void CheckDeadline(const ClockReading& now, const CallPtr& call);
-  void Succeed(const CallPtr& call, const google::protobuf::MessageLite& response);
-  void Fail(const CallPtr& call, CallResult error);
-  void DeleteAbandoned(const ClockReading& now, const Call& call);
-
-  Keyspaces* const keyspaces_;
-  KeyService* const keys_;
-  WatchService* const watches_;
-  std::map<CallId, CallPtr> calls_;
-  std::vector<CallId> woken_;
-  std::vector<CallPtr> abandoned_;  // Their keys are still to be deleted.
+  std::string name;
+  std::string leader;  // This key is empty while nobody leads.
+  int64_t revision = 0;
+  std::deque<absl::Cord> unsent;
 };
 
-std::optional<CallResult> ContestService::Parse(const absl::Cord& bytes, Call* call) {
-  std::optional<CallResult> refusal;
-  bool lacks_leader = false;
-  if (call->method == Method::kEtcdLock) {
-    v3lockpb::LockRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    call->own.set_name(request.name());
-    call->own.set_lease(request.lease());
-  } else if (call->method == Method::kEtcdUnlock) {
-    v3lockpb::UnlockRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    call->own.set_key(request.key());
-  } else if (call->method == Method::kEtcdCampaign) {
-    v3electionpb::CampaignRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    call->own.set_name(request.name());
-    call->own.set_lease(request.lease());
-    call->value = request.value();
-  } else if (call->method == Method::kEtcdProclaim) {
-    v3electionpb::ProclaimRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    lacks_leader = !request.has_leader();
-    call->own = request.leader();
-    call->value = request.value();
-  } else if (call->method == Method::kEtcdResign) {
-    v3electionpb::ResignRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    lacks_leader = !request.has_leader();
-    call->own = request.leader();
-  } else {
-    v3electionpb::LeaderRequest request;
-    refusal = ParseEtcdRequest(bytes, &request);
-    call->own.set_name(request.name());
+}  // namespace
+
+// A call of Lock or Campaign shares this with the write of its key, which may outlive the call.
+// When both have ended, the key is deleted if it still contends.
+struct LockService::Contender {
+  Contender(LockService* owner, const KeyspaceCall& served)
+      : service(owner),
+        call(served),
+        caller(owner->keyspaces_->CallerOf(call.id, call.collection)) {}
+  Contender(const Contender&) = delete;
+  Contender& operator=(const Contender&) = delete;
+  ~Contender() {
+    if (contends) service->DeleteAbandoned(*this);
   }
-  if (!refusal.has_value() && lacks_leader)
-    return ContestError("\"leader\" field must be provided");
-  return refusal;
+
+  LockService* const service;
+  const KeyspaceCall call;
+  const storage::v1::KeyspaceCaller caller;
+  v3electionpb::LeaderKey own;  // Its `rev` is the revision that created the key.
+  int64_t written = 0;          // The call has last written the key at this revision.
+  bool contends = false;        // The key must go unless the call succeeds.
+};
+
+Task<CallResult> LockService::Lock(KeyspaceCall call, v3lockpb::LockRequest request) {
+  Task<CallResult> work = Contend(&call, request.name(), request.lease(), "");
+  co_return co_await Conclude(call.deadline, std::move(work));
 }
 
-void ContestService::Start(const ClockReading& now, CallId id, ClientCall call,
-                           const type::v1::Collection& keyspace) {
-  const auto made = std::make_shared<Call>();
-  made->id = id;
-  made->method = call.method;
-  made->keyspace = keyspace;
-  made->deadline = call.deadline;
-  made->needs_leader = call.needs_leader;
-  made->caller = keyspaces_->CallerOf(id, keyspace);
-  if (std::optional<CallResult> refusal = Parse(call.request, made.get())) {
-    return keyspaces_->calls().Finish(id, *std::move(refusal));
-  }
-  calls_.emplace(id, made);
-  if (call.deadline != Instant::max()) CheckDeadline(now, made);
-  if (made->is_over) return;
-  switch (call.method) {
-    case Method::kEtcdLock:
-    case Method::kEtcdCampaign:
-      return EnsureLease(now, made, &ContestService::Enter);
-    case Method::kEtcdProclaim:
-      return EnsureLease(now, made, &ContestService::Proclaim);
-    case Method::kEtcdUnlock: {
-      etcdserverpb::TxnRequest request;
-      request.add_success()->mutable_request_delete_range()->set_key(made->own.key());
-      return Transact(now, made, std::move(request), &ContestService::AnswerWithHeader);
-    }
-    case Method::kEtcdResign:
-      return Transact(now, made, DeleteIfCreatedAt(made->own.key(), made->own.rev()),
-                      &ContestService::AnswerWithHeader);
-    default:
-      return FindLeader(now, made);
-  }
+Task<CallResult> LockService::Unlock(KeyspaceCall call, v3lockpb::UnlockRequest request) {
+  etcdserverpb::TxnRequest deletion;
+  deletion.add_success()->mutable_request_delete_range()->set_key(request.key());
+  co_return co_await Conclude(call.deadline, Change(&call, std::move(deletion)));
 }
 
-void ContestService::EnsureLease(const ClockReading& now, const CallPtr& call, Step next) {
-  if (call->own.lease() != 0) return (this->*next)(now, call);
-  call->own.set_lease(keyspaces_->NewLeaseId(now));
-  const std::string key = call->method == Method::kEtcdProclaim
-                              ? call->own.key()
-                              : ContenderKey(call->own.name(), call->own.lease());
-  if (!keyspaces_->MayWrite(call->id, call->keyspace, IntervalOfKeys(key, ""))) {
-    return Fail(call, EtcdRefusal(EtcdError::kPermissionDenied));
-  }
-  if (keyspaces_->items().CheckQuota(call->keyspace.id()).has_value()) {
-    return Fail(call, EtcdRefusal(EtcdError::kNoSpace));
-  }
-  storage::v1::KeyspaceLeaseChange grant;
-  *grant.mutable_caller() = call->caller;
-  grant.set_id(call->own.lease());
-  grant.set_ttl_ms(kImplicitLeaseMs);
-  keyspaces_->Write(now, call->keyspace.id(), kv::Operation::kKeyspaceGrant,
-                    absl::Cord(grant.SerializeAsString()), now.boot + kEtcdCallDuration,
-                    [this, call, next](const ClockReading& when, const auto& reply) {
-                      if (call->is_over) return;
-                      if (reply.error.has_value()) return Fail(call, *reply.error);
-                      (this->*next)(when, call);
-                    });
+Task<CallResult> LockService::Campaign(KeyspaceCall call, v3electionpb::CampaignRequest request) {
+  Task<CallResult> work =
+      Contend(&call, request.name(), request.lease(), std::move(*request.mutable_value()));
+  co_return co_await Conclude(call.deadline, std::move(work));
 }
 
-void ContestService::Enter(const ClockReading& now, const CallPtr& call) {
-  const std::string& name = call->own.name();
-  if (!keyspaces_->MayRead(call->id, call->keyspace,
+Task<CallResult> LockService::Proclaim(KeyspaceCall call, v3electionpb::ProclaimRequest request) {
+  if (!request.has_leader()) co_return RefuseMissingLeader();
+  co_return co_await Conclude(call.deadline, PutValue(&call, std::move(request)));
+}
+
+Task<CallResult> LockService::Resign(KeyspaceCall call, v3electionpb::ResignRequest request) {
+  if (!request.has_leader()) co_return RefuseMissingLeader();
+  const v3electionpb::LeaderKey& own = request.leader();
+  co_return co_await Conclude(call.deadline,
+                              Change(&call, DeleteIfCreatedAt(own.key(), own.rev())));
+}
+
+Task<CallResult> LockService::Leader(KeyspaceCall call, v3electionpb::LeaderRequest request) {
+  co_return co_await Conclude(call.deadline, FindLeader(&call, request.name()));
+}
+
+Task<CallResult> LockService::Observe(KeyspaceCall call, v3electionpb::LeaderRequest request) {
+  co_return co_await Conclude(call.deadline, FollowLeaders(&call, request.name()));
+}
+
+Task<CallResult> LockService::Conclude(Instant deadline, Task<CallResult> work) {
+  std::optional<CallResult> result;
+  if (now().boot < deadline) result = co_await WithDeadline(scheduler_, deadline, std::move(work));
+  if (!result.has_value()) {
+    co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
+                         rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN, "context deadline exceeded");
+  }
+  if (result->code == absl::StatusCode::kNotFound ||
+      result->code == absl::StatusCode::kInvalidArgument) {
+    co_return ContestError(std::move(result->message));
+  }
+  co_return *std::move(result);
+}
+
+Task<CallResult> LockService::Contend(const KeyspaceCall* call, std::string name, int64_t lease,
+                                      std::string value) {
+  if (lease == 0) {
+    lease = keyspaces_->NewLeaseId(now());
+    const auto refusal = co_await GrantLease(call, lease, ContenderKey(name, lease));
+    if (refusal.has_value()) co_return *refusal;
+  }
+  if (!keyspaces_->MayRead(call->id, call->collection,
                            IntervalOfKeys(ContendersStart(name), ContendersEnd(name)))) {
-    return Fail(call, EtcdRefusal(EtcdError::kPermissionDenied));
+    co_return EtcdRefusal(EtcdError::kPermissionDenied);
   }
-  if (call->own.key().empty()) LimitEntry(now, call);
-  call->own.set_key(ContenderKey(name, call->own.lease()));
-  Transact(now, call, EnterContest(call->own.name(), call->own.lease(), call->value),
-           &ContestService::OnEntered);
-}
-
-// The write is repeated after its call has failed, so that a key that it has made is still deleted.
-void ContestService::LimitEntry(const ClockReading& now, const CallPtr& call) {
-  call->enters = true;
-  keyspaces_->items().dispatcher().After(
-      now, kEtcdCallDuration, [this, id = call->id](const auto&) {
-        const auto found = calls_.find(id);
-        if (found == calls_.end() || !found->second->enters) return;
-        Fail(CallPtr(found->second), EtcdRefusal(EtcdError::kTimeout));
-      });
-}
-
-void ContestService::OnEntered(const ClockReading& now, const CallPtr& call) {
-  const etcdserverpb::TxnResponse& response = call->response;
-  const mvccpb::KeyValue* const earlier = response.succeeded() ? nullptr : FirstKeyOf(response, 0);
-  call->enters = false;
-  call->entered = response.header();
-  call->own.set_rev(earlier != nullptr ? earlier->create_revision() : response.header().revision());
-  // What the lease held before this call is not taken from it.
-  call->contends = earlier == nullptr;
-  if (call->contends) call->written = call->own.rev();
-  if (call->is_over) {
-    if (call->contends) abandoned_.push_back(call);
-  } else if (earlier == nullptr) {
-    FindRival(now, call);
-  } else if (call->method == Method::kEtcdCampaign) {
-    Transact(now, call,
-             PutIfCreatedAt(call->own.key(), call->own.rev(), call->own.lease(), call->value),
-             &ContestService::OnAdopted);
-  } else {
-    Transact(now, call, TouchIfCreatedAt(call->own.key(), call->own.rev()),
-             &ContestService::OnAdopted);
-  }
-}
-
-void ContestService::OnAdopted(const ClockReading& now, const CallPtr& call) {
-  if (!call->response.succeeded()) return Enter(now, call);
-  call->written = call->response.header().revision();
-  FindRival(now, call);
-}
-
-void ContestService::FindRival(const ClockReading& now, const CallPtr& call) {
-  Transact(now, call, ReadRival(call->own.name(), call->own.lease(), call->own.rev()),
-           &ContestService::OnRival);
-}
-
-void ContestService::OnRival(const ClockReading& now, const CallPtr& call) {
-  const mvccpb::KeyValue* const own = FirstKeyOf(call->response, 0);
-  if (own == nullptr || own->create_revision() != call->own.rev()) {
-    const bool locks = call->method == Method::kEtcdLock;
-    call->contends = false;
-    return Fail(call, ContestError(locks ? "mutex: session is expired" : "election: not leader"));
-  }
-  const mvccpb::KeyValue* const rival = FirstKeyOf(call->response, 1);
-  if (rival == nullptr) {
-    if (own->mod_revision() == call->written) return Win(call);
-    return Transact(now, call, TouchIfCreatedAt(call->own.key(), call->own.rev()),
-                    &ContestService::OnReclaimed);
-  }
-  call->contends = true;
-  etcdserverpb::WatchCreateRequest watch;
-  watch.set_key(rival->key());
-  watch.set_start_revision(call->response.header().revision() + 1);
-  watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
-  Await(now, call, watch, &ContestService::FindRival);
-}
-
-// No older rival can appear, so the key holds the lock if it is still there.
-void ContestService::OnReclaimed(const ClockReading& now, const CallPtr& call) {
-  if (!call->response.succeeded()) return FindRival(now, call);
-  Win(call);
-}
-
-void ContestService::Win(const CallPtr& call) {
-  if (call->method == Method::kEtcdLock) {
+  const auto contender = std::make_shared<Contender>(this, *call);
+  contender->own.set_name(name);
+  contender->own.set_lease(lease);
+  contender->own.set_key(ContenderKey(name, lease));
+  const auto entered = co_await Enter(contender, std::move(value));
+  if (!entered.ok()) co_return entered.refusal;
+  const auto won = co_await AwaitTurn(contender.get());
+  if (!won.ok()) co_return won.refusal;
+  contender->contends = false;
+  if (call->rpc == Rpc::kEtcdLock) {
     v3lockpb::LockResponse response;
-    *response.mutable_header() = call->response.header();
-    response.set_key(call->own.key());
-    return Succeed(call, response);
+    *response.mutable_header() = *won;
+    response.set_key(contender->own.key());
+    co_return OkResult(response);
   }
   v3electionpb::CampaignResponse response;
-  *response.mutable_header() = call->entered;
-  *response.mutable_leader() = call->own;
-  Succeed(call, response);
+  *response.mutable_header() = *entered;
+  *response.mutable_leader() = contender->own;
+  co_return OkResult(response);
 }
 
-void ContestService::Proclaim(const ClockReading& now, const CallPtr& call) {
-  Transact(now, call,
-           PutIfCreatedAt(call->own.key(), call->own.rev(), call->own.lease(), call->value),
-           &ContestService::AnswerWithHeader);
-}
+Task<RefusalOr<etcdserverpb::ResponseHeader>> LockService::Enter(
+    std::shared_ptr<Contender> contender, std::string value) {
+  const v3electionpb::LeaderKey& own = contender->own;
+  // The first write is repeated after its call has failed, so that a key that it has made is still
+  // deleted.
+  Duration patience = kPatientWriteDuration;
+  Instant deadline = now().boot + kEtcdCallDuration;
+  while (true) {
+    Task<TxnReply> creation = Shield(&tasks_, CreateKey(contender, value, patience));
+    const auto created = co_await WithDeadline(scheduler_, deadline, std::move(creation));
+    if (!created.has_value()) co_return EtcdRefusal(EtcdError::kTimeout);
+    if (created->error.has_value()) co_return *created->error;
+    if (contender->contends) co_return created->message.header();
 
-void ContestService::AnswerWithHeader(const ClockReading& /*now*/, const CallPtr& call) {
-  if (call->method == Method::kEtcdProclaim && !call->response.succeeded()) {
-    return Fail(call, ContestError("election: not leader"));
-  }
-  // The responses of Unlock, Proclaim and Resign have the same one field.
-  v3lockpb::UnlockResponse response;
-  *response.mutable_header() = call->response.header();
-  Succeed(call, response);
-}
-
-void ContestService::FindLeader(const ClockReading& now, const CallPtr& call) {
-  Transact(now, call, ReadOldestContender(call->own.name()), &ContestService::OnLeaderFound);
-}
-
-void ContestService::OnLeaderFound(const ClockReading& now, const CallPtr& call) {
-  const mvccpb::KeyValue* const leader = FirstKeyOf(call->response, 0);
-  v3electionpb::LeaderResponse response;
-  *response.mutable_header() = call->response.header();
-  if (leader != nullptr) *response.mutable_kv() = *leader;
-  if (call->method == Method::kEtcdLeader) {
-    if (leader == nullptr) return Fail(call, ContestError("election: no leader"));
-    return Succeed(call, response);
-  }
-  call->observed = response.kv().key();
-  call->observed_at = response.header().revision();
-  if (leader != nullptr) call->unsent.emplace_back(response.SerializeAsString());
-  call->after_pages = &ContestService::AwaitLeaderChange;
-  SendPages(now, call);
-}
-
-void ContestService::AwaitLeaderChange(const ClockReading& now, const CallPtr& call) {
-  etcdserverpb::WatchCreateRequest watch;
-  watch.set_start_revision(call->observed_at + 1);
-  watch.set_key(call->observed);
-  if (call->observed.empty()) {
-    watch.set_key(ContendersStart(call->own.name()));
-    watch.set_range_end(ContendersEnd(call->own.name()));
-  }
-  Await(now, call, watch, &ContestService::OnLeaderChange);
-}
-
-void ContestService::OnLeaderChange(const ClockReading& now, const CallPtr& call) {
-  const etcdserverpb::WatchResponse& news = call->wait->result()->message;
-  call->observed_at = news.header().revision();
-  call->after_pages =
-      news.events().empty() ? &ContestService::FindLeader : &ContestService::AwaitLeaderChange;
-  for (const mvccpb::Event& event : news.events()) {
-    if (call->observed.empty()) call->observed = event.kv().key();
-    if (event.kv().key() != call->observed) continue;
-    if (event.type() == mvccpb::Event::DELETE) {
-      call->after_pages = &ContestService::FindLeader;
-      break;
+    etcdserverpb::TxnRequest adoption =
+        contender->call.rpc == Rpc::kEtcdCampaign
+            ? PutIfCreatedAt(own.key(), own.rev(), own.lease(), value)
+            : TouchIfCreatedAt(own.key(), own.rev());
+    const TxnReply adopted = co_await Transact(&contender->call, std::move(adoption));
+    if (adopted.error.has_value()) co_return *adopted.error;
+    if (adopted.message.succeeded()) {
+      contender->written = adopted.message.header().revision();
+      co_return created->message.header();
     }
-    v3electionpb::LeaderResponse response;
-    *response.mutable_header() = news.header();
-    response.mutable_header()->set_revision(event.kv().mod_revision());
-    *response.mutable_kv() = event.kv();
-    call->unsent.emplace_back(response.SerializeAsString());
-  }
-  call->wait.reset();
-  SendPages(now, call);
-}
-
-void ContestService::SendPages(const ClockReading& now, const CallPtr& call) {
-  for (; !call->blocked && !call->unsent.empty(); call->unsent.pop_front()) {
-    call->blocked = !keyspaces_->calls().Page(call->id, std::move(call->unsent.front()));
-  }
-  if (call->unsent.empty() && call->after_pages != nullptr) {
-    (this->*std::exchange(call->after_pages, nullptr))(now, call);
+    patience = kEtcdCallDuration;
+    deadline = Instant::max();
   }
 }
 
-void ContestService::Transact(const ClockReading& now, const CallPtr& call,
-                              etcdserverpb::TxnRequest request, Step next) {
-  call->wait.reset();
-  // The client's deadline does not cut this short, because a key that it creates must be known.
-  const Duration patience = call->enters ? kPatientWriteDuration : kEtcdCallDuration;
-  keys_->Transact(
-      now, call->id, call->keyspace, std::move(request), now.boot + patience,
-      [this, call, next](const ClockReading& when, KeyspaceReply<etcdserverpb::TxnResponse> reply) {
-        if (reply.error.has_value()) return Fail(call, *std::move(reply.error));
-        call->response = std::move(reply.message);
-        if (!call->is_over || next == &ContestService::OnEntered) {
-          (this->*next)(when, call);
-        }
-      });
+Task<LockService::TxnReply> LockService::CreateKey(std::shared_ptr<Contender> contender,
+                                                   std::string value, Duration patience) {
+  v3electionpb::LeaderKey& own = contender->own;
+  TxnReply reply =
+      co_await Transact(&contender->call, EnterContest(own.name(), own.lease(), value), patience);
+  if (reply.error.has_value()) co_return std::move(reply);
+  const etcdserverpb::TxnResponse& response = reply.message;
+  const mvccpb::KeyValue* const earlier = response.succeeded() ? nullptr : FirstKeyOf(response, 0);
+  own.set_rev(earlier != nullptr ? earlier->create_revision() : response.header().revision());
+  // What the lease held before this call is not taken from it.
+  contender->contends = earlier == nullptr;
+  if (contender->contends) contender->written = own.rev();
+  co_return std::move(reply);
 }
 
-void ContestService::Await(const ClockReading& now, const CallPtr& call,
-                           const etcdserverpb::WatchCreateRequest& watch, Step next) {
-  call->after_wait = next;
-  call->wait = std::make_unique<EventWait>(now, &keyspaces_->calls(), watches_, call->keyspace,
-                                           watch, call->needs_leader,
-                                           [this, id = call->id] { woken_.push_back(id); });
-}
-
-void ContestService::CheckDeadline(const ClockReading& now, const CallPtr& call) {
-  if (now.boot >= call->deadline) {
-    return Fail(
-        call, RefuseCall(absl::StatusCode::kDeadlineExceeded,
-                         rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN, "context deadline exceeded"));
-  }
-  // A timer cannot be taken back, so none is set far ahead.
-  const Duration delay = std::min<Duration>(call->deadline - now.boot, kEtcdCallDuration);
-  keyspaces_->items().dispatcher().After(now, delay, [this, id = call->id](const auto& when) {
-    const auto found = calls_.find(id);
-    if (found != calls_.end()) CheckDeadline(when, CallPtr(found->second));
-  });
-}
-
-void ContestService::Succeed(const CallPtr& call, const google::protobuf::MessageLite& response) {
-  keyspaces_->Answer(call->id, response);
-  call->contends = false;
-  Cancel(call->id);
-}
-
-void ContestService::Fail(const CallPtr& call, CallResult error) {
-  if (call->is_over) return;
-  if (error.code == absl::StatusCode::kNotFound ||
-      error.code == absl::StatusCode::kInvalidArgument) {
-    error = ContestError(std::move(error.message));
-  }
-  keyspaces_->calls().Finish(call->id, std::move(error));
-  Cancel(call->id);
-}
-
-void ContestService::Resume(const ClockReading& now, CallId id) {
-  const auto found = calls_.find(id);
-  if (found == calls_.end()) return;
-  const CallPtr call = found->second;
-  call->blocked = false;
-  SendPages(now, call);
-}
-
-void ContestService::Cancel(CallId id) {
-  const auto found = calls_.find(id);
-  if (found == calls_.end()) return;
-  const CallPtr call = std::move(found->second);
-  calls_.erase(found);
-  call->is_over = true;
-  call->wait.reset();
-  if (call->contends) abandoned_.push_back(call);
-}
-
-bool ContestService::Run(const ClockReading& now) {
-  if (!HasWork()) return false;
-  for (const CallId id : std::exchange(woken_, {})) {
-    const auto found = calls_.find(id);
-    if (found == calls_.end()) continue;
-    const CallPtr call = found->second;
-    if (const std::optional<CallResult>& error = call->wait->result()->error) {
-      Fail(call, *error);
-    } else {
-      (this->*call->after_wait)(now, call);
+Task<RefusalOr<etcdserverpb::ResponseHeader>> LockService::AwaitTurn(Contender* contender) {
+  const KeyspaceCall* const call = &contender->call;
+  const v3electionpb::LeaderKey& own = contender->own;
+  while (true) {
+    const TxnReply read = co_await Transact(call, ReadRival(own.name(), own.lease(), own.rev()));
+    if (read.error.has_value()) co_return *read.error;
+    const mvccpb::KeyValue* const key = FirstKeyOf(read.message, 0);
+    if (key == nullptr || key->create_revision() != own.rev()) {
+      contender->contends = false;
+      const bool locks = call->rpc == Rpc::kEtcdLock;
+      co_return ContestError(locks ? "mutex: session is expired" : "election: not leader");
     }
+    if (const mvccpb::KeyValue* const rival = FirstKeyOf(read.message, 1)) {
+      contender->contends = true;
+      etcdserverpb::WatchCreateRequest watch;
+      watch.set_key(rival->key());
+      watch.set_start_revision(read.message.header().revision() + 1);
+      watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+      const EventWait::Reply news = co_await AwaitEvents(call, std::move(watch));
+      if (news.error.has_value()) co_return *news.error;
+      continue;
+    }
+    if (key->mod_revision() == contender->written) co_return read.message.header();
+    // No older rival can appear, so the key holds the lock if it is still there.
+    const TxnReply reclaimed = co_await Transact(call, TouchIfCreatedAt(own.key(), own.rev()));
+    if (reclaimed.error.has_value()) co_return *reclaimed.error;
+    if (reclaimed.message.succeeded()) co_return reclaimed.message.header();
   }
-  for (const CallPtr& call : std::exchange(abandoned_, {})) DeleteAbandoned(now, *call);
-  return true;
 }
 
 // The call is gone, so the command is sent without it. Its caller was allowed to write the key. If
 // this fails, the key ends with its lease.
-void ContestService::DeleteAbandoned(const ClockReading& now, const Call& call) {
+void LockService::DeleteAbandoned(const Contender& contender) {
   storage::v1::KeyspaceWrite write;
   storage::v1::KeyspaceWrite::Transaction& transaction = *write.add_transactions();
-  *transaction.mutable_caller() = call.caller;
-  transaction.set_request(DeleteIfWrittenAt(call.own.key(), call.written).SerializeAsString());
-  keyspaces_->Write(now, call.keyspace.id(), kv::Operation::kKeyspaceWrite,
-                    absl::Cord(write.SerializeAsString()), now.boot + kPatientWriteDuration,
-                    [](const ClockReading&, const auto&) {});
+  *transaction.mutable_caller() = contender.caller;
+  transaction.set_request(
+      DeleteIfWrittenAt(contender.own.key(), contender.written).SerializeAsString());
+  tasks_.Spawn(WritePatiently(contender.call.keyspace, absl::Cord(write.SerializeAsString())));
 }
 
-}  // namespace
+Task<> LockService::WritePatiently(uint64_t keyspace, absl::Cord command) {
+  co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceWrite, std::move(command),
+                             now().boot + kPatientWriteDuration);
+}
 
-std::unique_ptr<EtcdService> NewLockService(Keyspaces* keyspaces, KeyService* keys,
-                                            WatchService* watches) {
-  return std::make_unique<ContestService>(keyspaces, keys, watches);
+Task<CallResult> LockService::PutValue(const KeyspaceCall* call,
+                                       v3electionpb::ProclaimRequest request) {
+  const v3electionpb::LeaderKey& own = request.leader();
+  int64_t lease = own.lease();
+  if (lease == 0) {
+    lease = keyspaces_->NewLeaseId(now());
+    const auto refusal = co_await GrantLease(call, lease, own.key());
+    if (refusal.has_value()) co_return *refusal;
+  }
+  co_return co_await Change(call, PutIfCreatedAt(own.key(), own.rev(), lease, request.value()));
+}
+
+Task<CallResult> LockService::Change(const KeyspaceCall* call, etcdserverpb::TxnRequest request) {
+  const TxnReply reply = co_await Transact(call, std::move(request));
+  if (reply.error.has_value()) co_return *reply.error;
+  if (call->rpc == Rpc::kEtcdProclaim && !reply.message.succeeded()) {
+    co_return ContestError("election: not leader");
+  }
+  // The responses of Unlock, Proclaim and Resign have the same one field.
+  v3lockpb::UnlockResponse response;
+  *response.mutable_header() = reply.message.header();
+  co_return OkResult(response);
+}
+
+Task<RefusalOr<v3electionpb::LeaderResponse>> LockService::ReadLeader(const KeyspaceCall* call,
+                                                                      std::string name) {
+  const TxnReply reply = co_await Transact(call, ReadOldestContender(name));
+  if (reply.error.has_value()) co_return *reply.error;
+  v3electionpb::LeaderResponse response;
+  *response.mutable_header() = reply.message.header();
+  if (const mvccpb::KeyValue* leader = FirstKeyOf(reply.message, 0))
+    *response.mutable_kv() = *leader;
+  co_return std::move(response);
+}
+
+Task<CallResult> LockService::FindLeader(const KeyspaceCall* call, std::string name) {
+  const auto leader = co_await ReadLeader(call, std::move(name));
+  if (!leader.ok()) co_return leader.refusal;
+  if (!leader->has_kv()) co_return ContestError("election: no leader");
+  co_return OkResult(*leader);
+}
+
+Task<CallResult> LockService::FollowLeaders(const KeyspaceCall* call, std::string name) {
+  Observation seen;
+  seen.name = std::move(name);
+  bool is_current = false;
+  while (true) {
+    if (is_current) {
+      const EventWait::Reply news = co_await AwaitEvents(call, seen.NewWatch());
+      if (news.error.has_value()) co_return *news.error;
+      is_current = seen.Follow(news.message);
+    } else {
+      const auto leader = co_await ReadLeader(call, seen.name);
+      if (!leader.ok()) co_return leader.refusal;
+      seen.leader = leader->kv().key();
+      seen.revision = leader->header().revision();
+      if (leader->has_kv()) seen.unsent.emplace_back(leader->SerializeAsString());
+      is_current = true;
+    }
+    for (; !seen.unsent.empty(); seen.unsent.pop_front()) {
+      co_await calls_->Write(call->id, std::move(seen.unsent.front()));
+    }
+  }
+}
+
+Task<std::optional<CallResult>> LockService::GrantLease(const KeyspaceCall* call, int64_t lease,
+                                                        std::string key) {
+  if (!keyspaces_->MayWrite(call->id, call->collection, IntervalOfKeys(key, ""))) {
+    co_return EtcdRefusal(EtcdError::kPermissionDenied);
+  }
+  if (keyspaces_->items().CheckQuota(call->keyspace).has_value()) {
+    co_return EtcdRefusal(EtcdError::kNoSpace);
+  }
+  storage::v1::KeyspaceLeaseChange grant;
+  *grant.mutable_caller() = keyspaces_->CallerOf(call->id, call->collection);
+  grant.set_id(lease);
+  grant.set_ttl_ms(kImplicitLeaseMs);
+  const KeyspaceWriteReply reply = co_await keyspaces_->Write(
+      call->keyspace, kv::Operation::kKeyspaceGrant, absl::Cord(grant.SerializeAsString()),
+      now().boot + kEtcdCallDuration);
+  co_return reply.error;
+}
+
+// The client's deadline does not cut this short, because a key that it creates must be known.
+Task<LockService::TxnReply> LockService::Transact(const KeyspaceCall* call,
+                                                  etcdserverpb::TxnRequest request,
+                                                  Duration patience) {
+  return keys_->Transact(call->id, call->collection, std::move(request), now().boot + patience);
+}
+
+Task<EventWait::Reply> LockService::AwaitEvents(const KeyspaceCall* call,
+                                                etcdserverpb::WatchCreateRequest watch) {
+  EventWait wait(watches_, *call, watch);
+  co_return co_await wait.Get();
 }
 
 }  // namespace rasputin::server

@@ -25,12 +25,12 @@ class LockServiceTest : public testing::Test {
       etcdserverpb::LeaseGrantRequest grant;
       grant.set_id(lease);
       grant.set_ttl(600);
-      EXPECT_TRUE(cluster.Call(1, Method::kEtcdLeaseGrant, grant).ok());
+      EXPECT_TRUE(cluster.Call(1, Rpc::kEtcdLeaseGrant, grant).ok());
     }
   }
 
   // A request for a lock is also one for a campaign without a value.
-  void Contend(uint64_t store, Method method, int64_t lease, FakeCall* call) {
+  void Contend(uint64_t store, Rpc method, int64_t lease, FakeCall* call) {
     v3lockpb::LockRequest request;
     request.set_name("n");
     request.set_lease(lease);
@@ -41,7 +41,7 @@ class LockServiceTest : public testing::Test {
   void Unlock(const std::string& key) {
     v3lockpb::UnlockRequest request;
     request.set_key(key);
-    EXPECT_TRUE(cluster.Call(1, Method::kEtcdUnlock, request).ok());
+    EXPECT_TRUE(cluster.Call(1, Rpc::kEtcdUnlock, request).ok());
     Pass();
   }
 
@@ -55,9 +55,9 @@ TEST(ContenderKey, PrintsTheLeaseAsGoDoes) {
 }
 
 TEST_F(LockServiceTest, PassesTheLockOverAWaiterThatHasGone) {
-  Contend(1, Method::kEtcdLock, 10, &first);
-  Contend(2, Method::kEtcdLock, 11, &second);
-  Contend(3, Method::kEtcdLock, 12, &third);
+  Contend(1, Rpc::kEtcdLock, 10, &first);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
+  Contend(3, Rpc::kEtcdLock, 12, &third);
   ASSERT_TRUE(first.ok());
   EXPECT_EQ(first.Body<v3lockpb::LockResponse>().key(), "n/a");
   cluster.front(2).Cancel(second.id);
@@ -72,10 +72,13 @@ TEST_F(LockServiceTest, DeletesTheKeyOfACallThatGoesDuringItsWrite) {
   v3lockpb::LockRequest request;
   request.set_name("n");
   request.set_lease(10);
-  cluster.Start(1, Method::kEtcdLock, request.SerializeAsString(), &first);
+  cluster.stores_that_hold = {1, 2, 3};
+  cluster.Start(1, Rpc::kEtcdLock, request.SerializeAsString(), &first);
+  cluster.Settle();
   cluster.front(1).Cancel(first.id);
+  for (const uint64_t store : {1, 2, 3}) cluster.Release(store);
   Pass();
-  Contend(2, Method::kEtcdLock, 11, &second);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
   EXPECT_TRUE(second.ok());
 }
 
@@ -90,19 +93,19 @@ TEST_F(LockServiceTest, DeletesTheKeyOfACallWhoseWriteHasTimedOut) {
     response.emplace().outcome = range::Outcome::kOutcomeUnknown;
     return response;
   };
-  Contend(1, Method::kEtcdLock, 10, &first);
+  Contend(1, Rpc::kEtcdLock, 10, &first);
   cluster.RunUntilDone(first);
   EXPECT_EQ(first.result->message, "etcdserver: request timed out");
   cluster.intercept = nullptr;
   for (int i = 0; i < 50; ++i) Pass();
-  Contend(2, Method::kEtcdLock, 11, &second);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
   EXPECT_TRUE(second.ok());
 }
 
 TEST_F(LockServiceTest, ACallThatGoesLeavesTheKeyToARepetitionWithItsLease) {
-  Contend(1, Method::kEtcdLock, 10, &first);
-  Contend(2, Method::kEtcdLock, 11, &second);
-  Contend(3, Method::kEtcdLock, 11, &third);
+  Contend(1, Rpc::kEtcdLock, 10, &first);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
+  Contend(3, Rpc::kEtcdLock, 11, &third);
   cluster.front(2).Cancel(second.id);
   Pass();
   Unlock("n/a");
@@ -111,17 +114,17 @@ TEST_F(LockServiceTest, ACallThatGoesLeavesTheKeyToARepetitionWithItsLease) {
 }
 
 TEST_F(LockServiceTest, TwoWaitersWithOneLeaseBothWin) {
-  Contend(1, Method::kEtcdLock, 10, &first);
-  Contend(2, Method::kEtcdLock, 11, &second);
-  Contend(3, Method::kEtcdLock, 11, &third);
+  Contend(1, Rpc::kEtcdLock, 10, &first);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
+  Contend(3, Rpc::kEtcdLock, 11, &third);
   Unlock("n/a");
   EXPECT_TRUE(second.ok());
   EXPECT_TRUE(third.ok());
 }
 
 TEST_F(LockServiceTest, AWaiterWithoutItsKeyDoesNotWin) {
-  Contend(1, Method::kEtcdLock, 10, &first);
-  Contend(2, Method::kEtcdLock, 11, &second);
+  Contend(1, Rpc::kEtcdLock, 10, &first);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
   Unlock("n/b");
   Unlock("n/a");
   ASSERT_TRUE(second.result.has_value());
@@ -131,22 +134,21 @@ TEST_F(LockServiceTest, AWaiterWithoutItsKeyDoesNotWin) {
 TEST_F(LockServiceTest, AnObserverSeesEachLeaderAndValue) {
   v3electionpb::LeaderRequest election;
   election.set_name("n");
-  EXPECT_EQ(cluster.Call(1, Method::kEtcdLeader, election).result->message, "election: no leader");
-  cluster.Open(3, Method::kEtcdObserve, election, &third);
-  Contend(1, Method::kEtcdCampaign, 10, &first);
-  Contend(2, Method::kEtcdCampaign, 11, &second);
+  EXPECT_EQ(cluster.Call(1, Rpc::kEtcdLeader, election).result->message, "election: no leader");
+  cluster.Open(3, Rpc::kEtcdObserve, election, &third);
+  Contend(1, Rpc::kEtcdCampaign, 10, &first);
+  Contend(2, Rpc::kEtcdCampaign, 11, &second);
   ASSERT_TRUE(first.ok());
   v3electionpb::ProclaimRequest proclaim;
   *proclaim.mutable_leader() = first.Body<v3electionpb::CampaignResponse>().leader();
   proclaim.set_value("v");
-  EXPECT_TRUE(cluster.Call(1, Method::kEtcdProclaim, proclaim).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kEtcdProclaim, proclaim).ok());
   v3electionpb::ResignRequest resign;
   *resign.mutable_leader() = proclaim.leader();
-  EXPECT_TRUE(cluster.Call(1, Method::kEtcdResign, resign).ok());
+  EXPECT_TRUE(cluster.Call(1, Rpc::kEtcdResign, resign).ok());
   Pass();
   EXPECT_TRUE(second.ok());
-  EXPECT_EQ(cluster.Call(1, Method::kEtcdProclaim, proclaim).result->message,
-            "election: not leader");
+  EXPECT_EQ(cluster.Call(1, Rpc::kEtcdProclaim, proclaim).result->message, "election: not leader");
   std::vector<std::string> seen;
   for (const auto& page : third.TakePages<v3electionpb::LeaderResponse>()) {
     seen.push_back(page.kv().key() + "=" + page.kv().value());

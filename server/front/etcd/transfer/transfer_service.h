@@ -6,16 +6,33 @@
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_SERVICE_H_
 
-#include <memory>
+#include <cstdint>
+#include <string>
 
+#include "rasputin/keyspace/v1/keyspace.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/etcd/keys/key_service.h"
 #include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/link/keyspaces.h"
 
 namespace rasputin::server {
 
-// Both must outlive the service.
-std::unique_ptr<EtcdService> NewTransferService(Keyspaces* keyspaces, KeyService* keys);
+class TransferService : public EtcdService {
+ public:
+  TransferService(const FrontContext& context, Keyspaces* keyspaces, KeyService* keys)
+      : EtcdService(context, keyspaces), keys_(keys) {}
+
+  Task<CallResult> Describe(KeyspaceCall call, keyspace::v1::DescribeRequest request);
+  Task<CallResult> Dump(KeyspaceCall call, keyspace::v1::DumpRequest request);
+  Task<CallResult> ListChanges(KeyspaceCall call, keyspace::v1::ListChangesRequest request);
+  Task<CallResult> Load(KeyspaceCall call, keyspace::v1::LoadRequest request);
+  Task<CallResult> DeletePrefix(KeyspaceCall call, keyspace::v1::DeletePrefixRequest request);
+
+ private:
+  Task<CallResult> DumpLeases(uint64_t keyspace, std::string start, Instant deadline);
+
+  KeyService* const keys_;
+};
 
 }  // namespace rasputin::server
 

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/items.h"
 #include "server/front/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
@@ -30,72 +29,68 @@ constexpr Duration kPaceMax = std::chrono::milliseconds(25);
 
 }  // namespace
 
-void ChangeFollower::Start(const ClockReading& now, uint64_t position) {
+void ChangeFollower::Start(uint64_t position) {
   CHECK(position_ == 0 && position != 0);
   SkipTo(position);
-  Send(now);
+  tasks_.Spawn(Follow());
 }
 
-void ChangeFollower::Send(const ClockReading& now) {
+Task<> ChangeFollower::Follow() {
+  while (!failure_.has_value()) {
+    const Duration pause = co_await ReadNews();
+    if (pause > Duration::zero()) co_await Sleep(pause);
+  }
+}
+
+Task<Duration> ChangeFollower::ReadNews() {
   if (skipped_ == 0) with_previous_ = sink_->WantsPrevious();
+  const uint64_t shown = Shown();
+  ++counters().reads;
+  auto answer = co_await dispatcher_->Ask<storage::v1::KeyspaceAnswer>(NewCall());
+  std::optional<std::vector<WatchEvent>> events = DecodeWatchEvents(*answer);
+  if (!events.has_value()) {
+    answer.response.outcome = range::Outcome::kDataLoss;
+    answer.response.message = "a store sent malformed events; watch again";
+  }
+  if (IsNotExecuted(answer.outcome()) && !answer.wrong_collection) {
+    at_leader_until_ = Instant::min();
+    co_return kFollowRetryPause;
+  }
+  if (!answer.ok()) {
+    failure_ = ToEtcdResult(ToCallResult(answer, *router_));
+    co_return Duration::zero();
+  }
+  const uint64_t revision = answer->state().revision();
+  keyspaces_->Note(keyspace_, answer->state());
+  if (answer->refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED && revision > position_) {
+    SkipTo(revision);
+    co_return Duration::zero();
+  }
+  if (answer->refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) co_return range::kWaitMax;
+  if (revision <= position_) {
+    // The replica has waited in vain for a revision that existed before it was asked.
+    if (revision < shown) at_leader_until_ = now().boot + kFollowLeaderFor;
+    co_return Duration::zero();
+  }
+  const uint64_t woken = Take(*answer, *std::move(events));
+  if (woken <= kUnpacedWatchesMax || position_ < revision) co_return Duration::zero();
+  co_return std::min<Duration>(kPacePerWatch * static_cast<int64_t>(woken), kPaceMax);
+}
+
+RangeCall ChangeFollower::NewCall() const {
   storage::v1::KeyspaceRead read;
-  read.set_any_replica(now.boot >= at_leader_until_);
+  read.set_any_replica(now().boot >= at_leader_until_);
   storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
   changes.set_from(position_ + 1);
   changes.set_skipped(skipped_);
   changes.set_bytes_wanted(kFollowedBytes);
   changes.set_with_previous(with_previous_);
   changes.set_wait_us(range::kWaitMax / std::chrono::microseconds(1));
-  const Duration attempt = context_.keyspaces->items().options().attempt_wait;
-  RangeCall call = Keyspaces::NewRead(context_.keyspace, kv::Operation::kKeyspaceChanges,
+  RangeCall call = Keyspaces::NewRead(keyspace_, kv::Operation::kKeyspaceChanges,
                                       absl::Cord(read.SerializeAsString()),
-                                      now.boot + range::kWaitMax + 2 * attempt);
+                                      now().boot + range::kWaitMax + 2 * options_->attempt_wait);
   call.any_replica = read.any_replica();
-  ++context_.counters().reads;
-  context_.dispatcher().Send(
-      now, std::move(call),
-      guard_([this, shown = context_.Shown()](const ClockReading& when, RangeAnswer answer) {
-        OnAnswer(when, shown, std::move(answer));
-      }));
-}
-
-void ChangeFollower::SendAfter(const ClockReading& now, Duration pause) {
-  context_.dispatcher().After(now, pause, guard_([this](const ClockReading& when) { Send(when); }));
-}
-
-void ChangeFollower::OnAnswer(const ClockReading& now, uint64_t shown, RangeAnswer answer) {
-  const auto found = DecodeRangeAnswer<storage::v1::KeyspaceAnswer>(&answer);
-  std::optional<std::vector<WatchEvent>> events = DecodeWatchEvents(found);
-  range::Response& response = answer.response;
-  if (!events.has_value()) {
-    response.outcome = range::Outcome::kDataLoss;
-    response.message = "a store sent malformed events; watch again";
-  }
-  if (IsNotExecuted(response.outcome) && !answer.wrong_collection) {
-    at_leader_until_ = Instant::min();
-    return SendAfter(now, kFollowRetryPause);
-  }
-  if (response.outcome != range::Outcome::kOk) {
-    failure_ = ToEtcdResult(ToCallResult(answer, context_.keyspaces->items().router()));
-    return;
-  }
-  const uint64_t revision = found.state().revision();
-  context_.keyspaces->Note(context_.keyspace, found.state());
-  if (found.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED && revision > position_) {
-    SkipTo(revision);
-    return Send(now);
-  }
-  if (found.refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) {
-    return SendAfter(now, range::kWaitMax);
-  }
-  if (revision <= position_) {
-    // The replica has waited in vain for a revision that existed before it was asked.
-    if (revision < shown) at_leader_until_ = now.boot + kFollowLeaderFor;
-    return Send(now);
-  }
-  const uint64_t woken = Take(found, *std::move(events));
-  if (woken <= kUnpacedWatchesMax || position_ < revision) return Send(now);
-  SendAfter(now, std::min<Duration>(kPacePerWatch * static_cast<int64_t>(woken), kPaceMax));
+  return call;
 }
 
 uint64_t ChangeFollower::Take(const storage::v1::KeyspaceAnswer& answer,

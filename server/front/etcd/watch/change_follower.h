@@ -13,10 +13,11 @@
 
 #include "server/front/etcd/watch/watch_batch.h"
 #include "server/front/etcd/watch/watch_context.h"
+#include "server/front/tasks/task_group.h"
 
 namespace rasputin::server {
 
-class ChangeFollower {
+class ChangeFollower : private WatchContext {
  public:
   class Sink {
    public:
@@ -32,22 +33,22 @@ class ChangeFollower {
   };
 
   // The sink must outlive the object.
-  ChangeFollower(const WatchContext& context, Sink* sink) : context_(context), sink_(sink) {}
+  ChangeFollower(const WatchContext& context, Sink* sink) : WatchContext(context), sink_(sink) {}
 
   // Begins to follow the revisions behind `position`. Call it once.
-  void Start(const ClockReading& now, uint64_t position);
+  void Start(uint64_t position);
   // This is set when the reading has ended for good, for example because the keyspace was dropped.
   const std::optional<CallResult>& failure() const { return failure_; }
 
  private:
-  void Send(const ClockReading& now);
-  void SendAfter(const ClockReading& now, Duration pause);
-  void OnAnswer(const ClockReading& now, uint64_t shown, RangeAnswer answer);
+  Task<> Follow();
+  // Makes one read, and returns the pause before the next one.
+  Task<Duration> ReadNews();
+  RangeCall NewCall() const;
   // Passes the whole revisions on, and returns the number of watches that they have woken.
   uint64_t Take(const storage::v1::KeyspaceAnswer& answer, std::vector<WatchEvent> events);
   void SkipTo(uint64_t position);
 
-  const WatchContext context_;
   Sink* const sink_;
   uint64_t position_ = 0;
   std::vector<WatchEvent> partial_;  // These are the first events of the next revision.
@@ -55,7 +56,7 @@ class ChangeFollower {
   bool with_previous_ = false;       // It does not change within a revision.
   Instant at_leader_until_ = Instant::min();
   std::optional<CallResult> failure_;
-  CallbackGuard guard_;
+  TaskGroup tasks_{scheduler_};
 };
 
 }  // namespace rasputin::server

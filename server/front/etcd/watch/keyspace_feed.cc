@@ -25,11 +25,11 @@ uint64_t MemoryOfInterest(const storage::v1::KeyspaceInterval& keys) {
 }  // namespace
 
 KeyspaceFeed::KeyspaceFeed(const ClockReading& now, const WatchContext& context)
-    : context_(context),
-      window_(&context.counters().bytes),
+    : WatchContext(context),
+      window_(&counters().bytes),
       probe_(now, context,
-             [this](const ClockReading& when) {
-               if (position() == 0) follower_.Start(when, probe_.revision());
+             [this] {
+               if (position() == 0) follower_.Start(probe_.revision());
              }),
       follower_(context, this),
       rows_(context, [this](uint64_t serial, std::shared_ptr<const WatchBatch> batch) {
@@ -39,7 +39,7 @@ KeyspaceFeed::KeyspaceFeed(const ClockReading& now, const WatchContext& context)
 KeyspaceFeed::~KeyspaceFeed() {
   CHECK(watches_.empty());
   interests_.EraseIf([this](absl::string_view, const Interest& interest) {
-    context_.counters().bytes -= MemoryOfInterest(interest.keys);
+    counters().bytes -= MemoryOfInterest(interest.keys);
     return true;
   });
 }
@@ -51,15 +51,15 @@ void KeyspaceFeed::Add(const storage::v1::KeyspaceInterval& keys, Watch* watch) 
     interest.serial = next_serial_++;
     interest.keys = keys;
     interest.last_news = position();
-    context_.counters().bytes += MemoryOfInterest(keys);
+    counters().bytes += MemoryOfInterest(keys);
   }
   ++interest.watches;
   watch->interest = &interest;
   watch->serial = next_serial_++;
   watches_.emplace_hint(watches_.end(), watch->serial, watch);
   wanting_previous_ += watch->view.wants_previous();
-  ++context_.counters().watches;
-  context_.counters().bytes += kFeedWatchBytes;
+  ++counters().watches;
+  counters().bytes += kFeedWatchBytes;
 }
 
 void KeyspaceFeed::Remove(Watch* watch) {
@@ -72,12 +72,11 @@ void KeyspaceFeed::Remove(Watch* watch) {
   has_unused_interests_ |= --interest.watches == 0;
   CHECK_EQ(watches_.erase(watch->serial), 1u);
   wanting_previous_ -= watch->view.wants_previous();
-  --context_.counters().watches;
-  context_.counters().bytes -= kFeedWatchBytes;
+  --counters().watches;
+  counters().bytes -= kFeedWatchBytes;
 }
 
-std::shared_ptr<const WatchBatch> KeyspaceFeed::Take(const ClockReading& now, Watch* watch,
-                                                     uint64_t until, int64_t* steps) {
+std::shared_ptr<const WatchBatch> KeyspaceFeed::Take(Watch* watch, uint64_t until, int64_t* steps) {
   CHECK(watch->state == Watch::State::kReady && until <= position());
   Interest& interest = *watch->interest;
   std::shared_ptr<const WatchBatch> batch = std::exchange(watch->loaded, nullptr);
@@ -86,8 +85,8 @@ std::shared_ptr<const WatchBatch> KeyspaceFeed::Take(const ClockReading& now, Wa
       batch = BatchFromWindow(*watch, until, steps);
     } else {
       watch->state = Watch::State::kLoading;
-      rows_.Ask(now, watch->serial, KeyOfBatch(interest.serial, watch->next, watch->view),
-                interest.keys, watch->view, watch->next, until);
+      rows_.Ask(watch->serial, KeyOfBatch(interest.serial, watch->next, watch->view), interest.keys,
+                watch->view, watch->next, until);
       return nullptr;
     }
   }
@@ -109,7 +108,7 @@ std::shared_ptr<const WatchBatch> KeyspaceFeed::BatchFromWindow(const Watch& wat
   const WatchBatchKey key = KeyOfBatch(interest.serial, watch.next, watch.view);
   const auto shared = batches_.find(key);
   if (shared != batches_.end() && shared->second->through <= until) return shared->second;
-  auto batch = std::make_shared<WatchBatch>(&context_.counters().bytes);
+  auto batch = std::make_shared<WatchBatch>(&counters().bytes);
   const uint64_t last = std::min(until, interest.last_news);
   if (watch.next <= last) {
     *steps -= static_cast<int64_t>(
@@ -167,7 +166,7 @@ void KeyspaceFeed::OnRows(uint64_t serial, std::shared_ptr<const WatchBatch> bat
 }
 
 void KeyspaceFeed::TrimWindow() {
-  const bool is_short = context_.counters().bytes > context_.limits().memory_bytes / 2;
+  const bool is_short = counters().bytes > limits().memory_bytes / 2;
   window_.Trim(is_short ? kFeedWindowBytesMin : kFeedWindowBytes);
 }
 
@@ -178,28 +177,29 @@ void KeyspaceFeed::ForgetBatches() {
 
 void KeyspaceFeed::ReportAdvance() {
   ForgetBatches();
+  ++advances_;
   for (const auto& wake : std::exchange(awaiting_advance_, {})) wake();
 }
 
-void KeyspaceFeed::Tick(const ClockReading& now) {
-  probe_.Refresh(now);
+void KeyspaceFeed::Tick() {
+  probe_.Refresh();
   TrimWindow();
   ReportAdvance();
   if (std::exchange(has_unused_interests_, false)) {
     interests_.EraseIf([this](absl::string_view, const Interest& interest) {
-      if (interest.watches == 0) context_.counters().bytes -= MemoryOfInterest(interest.keys);
+      if (interest.watches == 0) counters().bytes -= MemoryOfInterest(interest.keys);
       return interest.watches == 0;
     });
   }
-  const uint64_t newest = context_.Shown();
+  const uint64_t newest = Shown();
   uint64_t lowest = newest;
   for (const auto& [serial, watch] : watches_) {
     // A batch that still waits for its client can be read again.
-    if (context_.IsMemoryFull()) watch->loaded.reset();
+    if (IsMemoryFull()) watch->loaded.reset();
     const bool is_parked = watch->state == Watch::State::kParked;
     lowest = std::min(lowest, std::max(watch->next - 1, is_parked ? position() : 0));
   }
-  KeyspaceReport& report = context_.keyspaces->ReportOf(context_.keyspace);
+  KeyspaceReport& report = keyspaces_->ReportOf(keyspace_);
   report.watches = watches_.size();
   report.watch_lag = newest - lowest;
 }

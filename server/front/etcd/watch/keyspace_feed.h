@@ -25,7 +25,7 @@
 
 namespace rasputin::server {
 
-class KeyspaceFeed final : private ChangeFollower::Sink {
+class KeyspaceFeed final : public WatchContext, private ChangeFollower::Sink {
   struct Interest;
 
  public:
@@ -56,17 +56,17 @@ class KeyspaceFeed final : private ChangeFollower::Sink {
   void Remove(Watch* watch);
   // Moves a ready watch on, but not beyond the revision `until`, and returns the batch that it has
   // passed. Returns null if it has begun to wait instead. The work is taken from `*steps`.
-  std::shared_ptr<const WatchBatch> Take(const ClockReading& now, Watch* watch, uint64_t until,
-                                         int64_t* steps);
+  std::shared_ptr<const WatchBatch> Take(Watch* watch, uint64_t until, int64_t* steps);
   // Calls `wake` once, when the position has moved or the next Tick comes.
   void AwaitAdvance(std::function<void()> wake) { awaiting_advance_.push_back(std::move(wake)); }
+  // Returns how often that has happened.
+  uint64_t advances() const { return advances_; }
 
   // Call this once a second. It asks the leader, frees memory, and reports the figures.
-  void Tick(const ClockReading& now);
+  void Tick();
 
   uint64_t position() const { return window_.position(); }
   const std::optional<CallResult>& failure() const { return follower_.failure(); }
-  const WatchContext& context() const { return context_; }
   LeaderProbe& probe() { return probe_; }
   RowBatches& rows() { return rows_; }
   const RowBatches& rows() const { return rows_; }
@@ -94,7 +94,6 @@ class KeyspaceFeed final : private ChangeFollower::Sink {
   void ForgetBatches();
   void ReportAdvance();
 
-  const WatchContext context_;
   EventWindow window_;
   LeaderProbe probe_;
   ChangeFollower follower_;
@@ -108,6 +107,7 @@ class KeyspaceFeed final : private ChangeFollower::Sink {
   std::map<WatchBatchKey, std::shared_ptr<const WatchBatch>> batches_;
   uint64_t batch_bytes_ = 0;
   std::vector<std::function<void()>> awaiting_advance_;
+  uint64_t advances_ = 0;
 };
 
 }  // namespace rasputin::server

@@ -13,21 +13,22 @@
 #include <vector>
 
 #include "server/front/etcd/watch/watch_context.h"
+#include "server/front/tasks/task_group.h"
 
 namespace rasputin::server {
 
-class LeaderProbe {
+class LeaderProbe : private WatchContext {
  public:
   // `on_state` is called with each state that arrives, before those who asked are woken.
-  LeaderProbe(const ClockReading& now, const WatchContext& context, Dispatcher::Timer on_state)
-      : context_(context), on_state_(std::move(on_state)), leader_seen_(now.boot) {}
+  LeaderProbe(const ClockReading& now, const WatchContext& context, std::function<void()> on_state)
+      : WatchContext(context), on_state_(std::move(on_state)), leader_seen_(now.boot) {}
 
   // Returns a ticket. Unless that is answered already, `wake` is called when it is. While the
   // leader is known to be silent, nobody waits for it.
-  uint64_t Ask(const ClockReading& now, std::function<void()> wake);
+  uint64_t Ask(std::function<void()> wake);
   bool IsAnswered(uint64_t ticket) const { return answered_ >= ticket; }
   // Sends a read unless one is under way.
-  void Refresh(const ClockReading& now);
+  void Refresh();
 
   // These two return the highest values that any answer had.
   uint64_t revision() const { return revision_; }
@@ -39,12 +40,10 @@ class LeaderProbe {
   const std::optional<CallResult>& failure() const { return failure_; }
 
  private:
-  void Send(const ClockReading& now, bool any_replica);
-  void OnAnswer(const ClockReading& now, bool any_replica,
-                const KeyspaceReply<storage::v1::KeyspaceAnswer>& reply);
+  Task<> Probe();
+  Task<KeyspaceReadReply> ReadState(bool any_replica);
 
-  const WatchContext context_;
-  const Dispatcher::Timer on_state_;
+  const std::function<void()> on_state_;
   uint64_t sent_ = 0;
   uint64_t answered_ = 0;
   std::vector<std::function<void()>> awaiting_this_;
@@ -54,7 +53,7 @@ class LeaderProbe {
   bool is_leader_silent_ = false;
   Instant leader_seen_;
   std::optional<CallResult> failure_;
-  CallbackGuard guard_;
+  TaskGroup tasks_{scheduler_};
 };
 
 }  // namespace rasputin::server

@@ -16,45 +16,37 @@
 
 #include "server/front/etcd/watch/watch_batch.h"
 #include "server/front/etcd/watch/watch_context.h"
+#include "server/front/tasks/task_group.h"
 
 namespace rasputin::server {
 
-class RowBatches {
+class RowBatches : private WatchContext {
  public:
   // Gives a watch its batch. With null, the watch is to ask again if it still wants one.
   using Deliver = std::function<void(uint64_t watch, std::shared_ptr<const WatchBatch> batch)>;
 
   RowBatches(const WatchContext& context, Deliver deliver)
-      : context_(context), deliver_(std::move(deliver)) {}
+      : WatchContext(context), deliver_(std::move(deliver)) {}
 
   // Asks for a batch of the revisions from `from` to at most `until`. One delivery follows later.
-  void Ask(const ClockReading& now, uint64_t watch, const WatchBatchKey& key,
-           const storage::v1::KeyspaceInterval& keys, const WatchView& view, uint64_t from,
-           uint64_t until);
+  void Ask(uint64_t watch, const WatchBatchKey& key, const storage::v1::KeyspaceInterval& keys,
+           const WatchView& view, uint64_t from, uint64_t until);
   // Lets some of the watches ask again for which there was no room. So nothing is read for a
   // client that has meanwhile stopped taking responses.
   void Run();
   bool HasWork() const { return !queued_.empty() && HasRoom(); }
 
  private:
-  struct Reading {
-    storage::v1::KeyspaceRead read;
-    WatchView view;
-    std::shared_ptr<WatchBatch> batch;
-    std::vector<uint64_t> watches;
-  };
-
   bool HasRoom() const;
-  void Send(const ClockReading& now, const WatchBatchKey& key);
-  void OnAnswer(const ClockReading& now, const WatchBatchKey& key,
-                const KeyspaceReply<storage::v1::KeyspaceAnswer>& reply);
-  void Finish(const WatchBatchKey& key, bool has_batch);
+  Task<> ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead read, WatchView view);
+  // Returns false after a failure that passes with time.
+  Task<bool> Fill(storage::v1::KeyspaceRead read, WatchView view, WatchBatch* batch);
 
-  const WatchContext context_;
   const Deliver deliver_;
-  std::map<WatchBatchKey, Reading> readings_;
+  // These reads are under way, and the watches wait for them.
+  std::map<WatchBatchKey, std::vector<uint64_t>> readings_;
   std::deque<uint64_t> queued_;
-  CallbackGuard guard_;
+  TaskGroup tasks_{scheduler_};
 };
 
 }  // namespace rasputin::server

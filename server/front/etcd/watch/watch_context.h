@@ -7,43 +7,28 @@
 #define RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_CONTEXT_H_
 
 #include <cstdint>
-#include <memory>
-#include <utility>
 
 #include "server/front/admission/front_counters.h"
 #include "server/front/etcd/link/keyspaces.h"
-#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_options.h"
+#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-struct WatchContext {
-  Keyspaces* keyspaces = nullptr;
-  uint64_t keyspace = 0;
-
-  Dispatcher& dispatcher() const { return keyspaces->items().dispatcher(); }
-  SubscriptionCounters& counters() const { return dispatcher().counters().subscriptions; }
-  const SubscriptionOptions& limits() const { return keyspaces->items().options().subscriptions; }
-  bool IsMemoryFull() const { return counters().bytes > limits().memory_bytes; }
-  uint64_t Shown() const { return keyspaces->Shown(keyspace); }
-};
-
-// Makes callbacks that do nothing once the object that holds the guard is destroyed.
-class CallbackGuard {
+// A class gets this context by deriving from it.
+class WatchContext : public FrontContext {
  public:
-  CallbackGuard() = default;
-  CallbackGuard(const CallbackGuard&) = delete;
-  CallbackGuard& operator=(const CallbackGuard&) = delete;
+  WatchContext(const FrontContext& context, Keyspaces* keyspaces, uint64_t keyspace)
+      : FrontContext(context), keyspaces_(keyspaces), keyspace_(keyspace) {}
 
-  template <typename Callback>
-  auto operator()(Callback callback) const {
-    return [alive = std::weak_ptr<bool>(alive_), callback = std::move(callback)](auto&&... given) {
-      if (!alive.expired()) callback(std::forward<decltype(given)>(given)...);
-    };
-  }
+ protected:
+  SubscriptionCounters& counters() const { return counters_->subscriptions; }
+  const SubscriptionOptions& limits() const { return options_->subscriptions; }
+  bool IsMemoryFull() const { return counters().bytes > limits().memory_bytes; }
+  uint64_t Shown() const { return keyspaces_->Shown(keyspace_); }
 
- private:
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Keyspaces* const keyspaces_;
+  const uint64_t keyspace_;
 };
 
 }  // namespace rasputin::server

@@ -4,15 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdint>
-#include <deque>
-#include <map>
-#include <set>
 #include <utility>
 
-#include "absl/container/flat_hash_map.h"
-#include "server/front/etcd/watch/keyspace_feed.h"
-#include "server/front/etcd/watch/watch_stream.h"
+#include "absl/cleanup/cleanup.h"
 
 namespace rasputin::server {
 namespace {
@@ -24,86 +18,61 @@ constexpr Duration kFeedKeptFor = std::chrono::seconds(5);
 constexpr int64_t kWatchRunSteps = 256 << 10;
 constexpr int64_t kWatchStreamSteps = 32 << 10;
 
-class FeedWatchService final : public WatchService {
- public:
-  explicit FeedWatchService(Keyspaces* keyspaces) : keyspaces_(keyspaces) {}
+}  // namespace
 
-  void Start(const ClockReading& now, CallId id, ClientCall call,
-             const type::v1::Collection& keyspace) override;
-  void Resume(const ClockReading& now, CallId id) override;
-  void Cancel(CallId id) override;
-  bool Run(const ClockReading& now) override;
-  bool HasWork() const override;
-
- private:
-  struct Watched {
-    Watched(const ClockReading& now, const WatchContext& context) : feed(now, context) {}
-
-    KeyspaceFeed feed;
-    std::set<CallId> calls;
-    Instant used_at;
+Task<CallResult> WatchService::Watch(KeyspaceCall call) {
+  const CallId id = call.id;
+  const std::shared_ptr<Watched> watched = FindOrStartFeed(call.keyspace);
+  WatchStream stream(now(), std::move(call), &watched->feed, [this, id] { Wake(id); });
+  watched->calls.insert(id);
+  watched->used_at = now().boot;
+  open_[id].stream = &stream;
+  const absl::Cleanup close = [&] {
+    watched->calls.erase(id);
+    open_.erase(id);
   };
-  struct Open {
-    std::unique_ptr<WatchStream> stream;
-    Watched* watched = nullptr;
-    bool is_queued = false;
-  };
-
-  void Wake(CallId id);
-  void EndIfFailed(CallId id, const WatchStream& stream);
-  void TickLater(const ClockReading& now, uint64_t keyspace);
-  void Tick(const ClockReading& now, uint64_t keyspace);
-
-  Keyspaces* const keyspaces_;
-  std::map<uint64_t, Watched> watched_;     // The key is the keyspace. Only its Tick erases one.
-  absl::flat_hash_map<CallId, Open> open_;  // This map is never iterated.
-  std::deque<CallId> queue_;
-};
-
-void FeedWatchService::Start(const ClockReading& now, CallId id, ClientCall call,
-                             const type::v1::Collection& keyspace) {
-  const auto [at, is_new] =
-      watched_.try_emplace(keyspace.id(), now, WatchContext{keyspaces_, keyspace.id()});
-  if (is_new) TickLater(now, at->first);
-  Watched& watched = at->second;
-  watched.calls.insert(id);
-  watched.used_at = now.boot;
-  Open& open = open_[id];
-  open.watched = &watched;
-  open.stream = std::make_unique<WatchStream>(now, id, std::move(call), keyspace, &watched.feed,
-                                              [this, id] { Wake(id); });
-  Wake(id);
-  open.stream->Tick(now);  // A client that needs a leader learns at once if there is none.
+  stream.Tick(now());  // A client that needs a leader learns at once if there is none.
+  while (!stream.failure().has_value()) {
+    Wake(id);
+    // Whoever finds that the stream has failed resumes its call too.
+    co_await calls_->AwaitResume(id);
+    stream.Resume();
+  }
+  co_return *stream.failure();
 }
 
-void FeedWatchService::Resume(const ClockReading& /*now*/, CallId id) {
-  const auto found = open_.find(id);
-  if (found == open_.end()) return;
-  found->second.stream->Resume();
-  Wake(id);
+std::shared_ptr<WatchService::Watched> WatchService::FindOrStartFeed(uint64_t keyspace) {
+  std::shared_ptr<Watched>& watched = watched_[keyspace];
+  if (watched == nullptr) {
+    watched = std::make_shared<Watched>(now(), WatchContext(*this, keyspaces_, keyspace));
+    tasks_.Spawn(Tend(keyspace));
+  }
+  return watched;
 }
 
-void FeedWatchService::Cancel(CallId id) {
-  const auto found = open_.find(id);
-  if (found == open_.end()) return;
-  found->second.watched->calls.erase(id);
-  open_.erase(found);
+Task<> WatchService::Tend(uint64_t keyspace) {
+  Watched& watched = *watched_.at(keyspace);  // Only this task erases it.
+  do {
+    co_await Sleep(kFeedTickPeriod);
+    for (const CallId id : watched.calls) {
+      WatchStream& stream = *open_.at(id).stream;
+      stream.Tick(now());
+      if (stream.failure().has_value()) calls_->Resume(id);
+    }
+    watched.feed.Tick();
+    if (!watched.calls.empty()) watched.used_at = now().boot;
+  } while (!watched.feed.failure().has_value() && now().boot < watched.used_at + kFeedKeptFor);
+  watched_.erase(keyspace);
 }
 
-void FeedWatchService::Wake(CallId id) {
+void WatchService::Wake(CallId id) {
   const auto found = open_.find(id);
   if (found != open_.end() && !std::exchange(found->second.is_queued, true)) queue_.push_back(id);
 }
 
-void FeedWatchService::EndIfFailed(CallId id, const WatchStream& stream) {
-  if (!stream.failure().has_value()) return;
-  keyspaces_->calls().Finish(id, *stream.failure());
-  Cancel(id);
-}
-
-bool FeedWatchService::Run(const ClockReading& now) {
+bool WatchService::Run() {
   if (!HasWork()) return false;
-  for (auto& [keyspace, watched] : watched_) watched.feed.rows().Run();
+  for (const auto& [keyspace, watched] : watched_) watched->feed.rows().Run();
   for (int64_t steps = kWatchRunSteps; steps > 0 && !queue_.empty();) {
     const CallId id = queue_.front();
     queue_.pop_front();
@@ -112,46 +81,18 @@ bool FeedWatchService::Run(const ClockReading& now) {
     found->second.is_queued = false;
     WatchStream& stream = *found->second.stream;
     int64_t left = kWatchStreamSteps;
-    stream.Run(now, &left);
+    stream.Run(&left);
     steps -= kWatchStreamSteps - left;
-    EndIfFailed(id, stream);
+    if (stream.failure().has_value()) calls_->Resume(id);
   }
   // After true the front end would call again at once, and the store would not get its turn.
   return queue_.empty();
 }
 
-bool FeedWatchService::HasWork() const {
+bool WatchService::HasWork() const {
   return !queue_.empty() || std::any_of(watched_.begin(), watched_.end(), [](const auto& entry) {
-    return entry.second.feed.rows().HasWork();
+    return entry.second->feed.rows().HasWork();
   });
-}
-
-void FeedWatchService::TickLater(const ClockReading& now, uint64_t keyspace) {
-  keyspaces_->items().dispatcher().After(
-      now, kFeedTickPeriod, [this, keyspace](const ClockReading& when) { Tick(when, keyspace); });
-}
-
-void FeedWatchService::Tick(const ClockReading& now, uint64_t keyspace) {
-  Watched& watched = watched_.at(keyspace);
-  for (auto next = watched.calls.begin(); next != watched.calls.end();) {
-    const CallId id = *next++;
-    WatchStream& stream = *open_.at(id).stream;
-    stream.Tick(now);
-    EndIfFailed(id, stream);
-  }
-  watched.feed.Tick(now);
-  if (!watched.calls.empty()) watched.used_at = now.boot;
-  if (watched.feed.failure().has_value() || now.boot >= watched.used_at + kFeedKeptFor) {
-    watched_.erase(keyspace);
-  } else {
-    TickLater(now, keyspace);
-  }
-}
-
-}  // namespace
-
-std::unique_ptr<WatchService> NewWatchService(Keyspaces* keyspaces) {
-  return std::make_unique<FeedWatchService>(keyspaces);
 }
 
 }  // namespace rasputin::server

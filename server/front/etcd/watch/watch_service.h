@@ -1,23 +1,59 @@
 // Serves the call Watch of etcd's API. README.md has the rules.
 //
-// It answers through `ClientCall::completion`, so another service can watch keys by starting a call
+// It answers through `OpenCall::completion`, so another service can watch keys by starting a call
 // of its own from the CallTable. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_SERVICE_H_
 
+#include <cstdint>
+#include <deque>
+#include <map>
 #include <memory>
+#include <set>
 
+#include "absl/container/flat_hash_map.h"
 #include "server/front/etcd/link/etcd_service.h"
-#include "server/front/etcd/link/keyspaces.h"
+#include "server/front/etcd/watch/keyspace_feed.h"
+#include "server/front/etcd/watch/watch_stream.h"
 
 namespace rasputin::server {
 
-// Only Run uses a call's completion to send pages.
-class WatchService : public EtcdService {};
+class WatchService : public EtcdService {
+ public:
+  using EtcdService::EtcdService;
 
-// `keyspaces` must outlive the service.
-std::unique_ptr<WatchService> NewWatchService(Keyspaces* keyspaces);
+  // The task owns the call's stream, but only Run sends its responses. So an event for very many
+  // watches wakes no task.
+  Task<CallResult> Watch(KeyspaceCall call);
+
+  // Lets the streams take turns, for a bounded time. Returns true if it has done all their work.
+  bool Run();
+  bool HasWork() const;
+
+ private:
+  struct Watched {
+    Watched(const ClockReading& now, const WatchContext& context) : feed(now, context) {}
+
+    KeyspaceFeed feed;
+    std::set<CallId> calls;
+    Instant used_at;
+  };
+  struct Open {
+    WatchStream* stream = nullptr;
+    bool is_queued = false;
+  };
+
+  std::shared_ptr<Watched> FindOrStartFeed(uint64_t keyspace);
+  // Gives a feed and its streams their ticks, until it has failed or is no longer used.
+  Task<> Tend(uint64_t keyspace);
+  void Wake(CallId id);
+
+  // The key is the keyspace. A feed that has failed leaves this map before its streams have ended.
+  std::map<uint64_t, std::shared_ptr<Watched>> watched_;
+  absl::flat_hash_map<CallId, Open> open_;  // This map is never iterated.
+  std::deque<CallId> queue_;
+};
 
 }  // namespace rasputin::server
 

@@ -25,7 +25,7 @@ class WatchServiceTest : public testing::Test {
     etcdserverpb::PutRequest put;
     put.set_key(key);
     put.set_value(value);
-    ASSERT_TRUE(cluster.Call(1, Method::kEtcdPut, put).ok());
+    ASSERT_TRUE(cluster.Call(1, Rpc::kEtcdPut, put).ok());
   }
   // Returns a request to watch the keys [a, c).
   static etcdserverpb::WatchRequest Creation(int64_t start, int64_t id = 0, bool previous = false) {
@@ -68,7 +68,7 @@ TEST_F(WatchServiceTest, CatchesUpFromRowsAndOutlivesTheInput) {
   Put("a", "1");
   Put("a", "2");
   Put("x", "3");
-  cluster.Open(2, Method::kEtcdWatch, Creation(2, 7, true), &stream);
+  cluster.Open(2, Rpc::kEtcdWatch, Creation(2, 7, true), &stream);
   EXPECT_EQ(Take(), (Lines{"7@4 created", "7@4 a=1 a=2<1"}));
   cluster.Send(Creation(0, 7), &stream);
   cluster.Send(Creation(0), &stream);
@@ -80,7 +80,7 @@ TEST_F(WatchServiceTest, CatchesUpFromRowsAndOutlivesTheInput) {
 
 TEST_F(WatchServiceTest, ProgressFollowsTheEventsOfASlowClient) {
   stream.takes_pages = false;
-  cluster.Open(2, Method::kEtcdWatch, Creation(0), &stream);
+  cluster.Open(2, Rpc::kEtcdWatch, Creation(0), &stream);
   Put("a", "1");
   Put("b", "2");
   Put("x", "3");
@@ -99,14 +99,14 @@ TEST_F(WatchServiceTest, CancelsAWatchBelowTheCompactedRevision) {
   Put("a", "2");
   etcdserverpb::CompactionRequest compact;
   compact.set_revision(3);
-  ASSERT_TRUE(cluster.Call(1, Method::kEtcdCompact, compact).ok());
-  cluster.Open(2, Method::kEtcdWatch, Creation(2), &stream);
+  ASSERT_TRUE(cluster.Call(1, Rpc::kEtcdCompact, compact).ok());
+  cluster.Open(2, Rpc::kEtcdWatch, Creation(2), &stream);
   cluster.Send(Creation(3, 0, true), &stream);
   EXPECT_EQ(Take(), (Lines{"0@3 created", "0@0 canceled 3", "1@3 created", "1@3 a=2"}));
 }
 
 TEST_F(WatchServiceTest, GivesItsMemoryBackAfterTheLastStream) {
-  cluster.Open(2, Method::kEtcdWatch, Creation(0), &stream);
+  cluster.Open(2, Rpc::kEtcdWatch, Creation(0), &stream);
   Put("a", "1");
   EXPECT_EQ(Take().size(), 2u);
   const SubscriptionCounters& counters = cluster.front(2).counters().subscriptions;

@@ -27,16 +27,15 @@ constexpr int64_t kWatchMessageSteps = 64;
 
 }  // namespace
 
-WatchStream::WatchStream(const ClockReading& now, CallId id, ClientCall call,
-                         type::v1::Collection keyspace, KeyspaceFeed* feed,
+WatchStream::WatchStream(const ClockReading& now, KeyspaceCall call, KeyspaceFeed* feed,
                          std::function<void()> wake)
-    : id_(id),
+    : WatchContext(*feed),
+      id_(call.id),
       completion_(call.completion),
       deadline_(call.deadline),
       needs_leader_(call.needs_leader),
-      keyspace_(std::move(keyspace)),
+      collection_(std::move(call.collection)),
       feed_(feed),
-      context_(feed->context()),
       wake_(std::move(wake)),
       first_request_(std::move(call.request)),
       notify_at_(now.boot + kWatchNotifyPeriod) {}
@@ -50,13 +49,13 @@ void WatchStream::Resume() {
   may_have_input_ = true;
 }
 
-void WatchStream::Run(const ClockReading& now, int64_t* steps) {
+void WatchStream::Run(int64_t* steps) {
   while (!blocked_ && !failure_.has_value()) {
     if (*steps <= 0) return wake_();
     if (!unsent_.empty()) {
       blocked_ = !completion_->Page(std::move(unsent_.front()));
       unsent_.pop_front();
-    } else if (!ExecuteRequest(now) && !SendProgress() && !SendEvents(now, steps)) {
+    } else if (!ExecuteRequest() && !SendProgress() && !SendEvents(steps)) {
       return;
     }
     *steps -= kWatchMessageSteps;
@@ -84,7 +83,7 @@ void WatchStream::Tick(const ClockReading& now) {
   if (!unsent_.empty()) wake_();
 }
 
-void WatchStream::TakeRequests(const ClockReading& now) {
+void WatchStream::TakeRequests() {
   CallInput input;
   if (first_request_.has_value()) {
     input.messages.push_back(*std::exchange(first_request_, std::nullopt));
@@ -100,14 +99,14 @@ void WatchStream::TakeRequests(const ClockReading& now) {
     if (failure_.has_value()) return;
     needs_state |= request.has_create_request() || request.has_progress_request();
   }
-  shown_ = context_.Shown();
-  ticket_ = needs_state ? feed_->probe().Ask(now, wake_) : 0;
+  shown_ = Shown();
+  ticket_ = needs_state ? feed_->probe().Ask(wake_) : 0;
 }
 
-bool WatchStream::ExecuteRequest(const ClockReading& now) {
+bool WatchStream::ExecuteRequest() {
   if (requests_.empty()) {
     if (input_ended_ || !may_have_input_) return false;
-    TakeRequests(now);
+    TakeRequests();
     return true;
   }
   const LeaderProbe& probe = feed_->probe();
@@ -121,7 +120,7 @@ bool WatchStream::ExecuteRequest(const ClockReading& now) {
     Create(request.create_request());
   } else if (request.has_cancel_request()) {
     const auto watch = watches_.find(request.cancel_request().watch_id());
-    if (watch != watches_.end()) End(watch, context_.Shown(), 0, "");
+    if (watch != watches_.end()) End(watch, Shown(), 0, "");
   } else if (request.has_progress_request() && !watches_.empty()) {
     if (progress_wanted_.size() == kProgressRequestsMax) progress_wanted_.pop_back();
     progress_wanted_.push_back(probe.is_leader_silent() ? 0 : probe.revision());
@@ -134,7 +133,7 @@ std::string WatchStream::CheckCreation(const etcdserverpb::WatchCreateRequest& r
                                        const storage::v1::KeyspaceInterval& keys) const {
   // Clients compare the first four texts.
   if (request.start_revision() < 0) return EtcdRefusal(EtcdError::kCompacted).message;
-  if (!context_.keyspaces->MayRead(id_, keyspace_, keys)) {
+  if (!keyspaces_->MayRead(id_, collection_, keys)) {
     return absl::StrCat("rpc error: code = PermissionDenied desc = ",
                         EtcdRefusal(EtcdError::kPermissionDenied).message);
   }
@@ -142,10 +141,9 @@ std::string WatchStream::CheckCreation(const etcdserverpb::WatchCreateRequest& r
   if (request.watch_id() != 0 && watches_.count(request.watch_id()) != 0) {
     return "mvcc: duplicate watch ID provided on the WatchStream";
   }
-  const SubscriptionOptions& limits = context_.limits();
-  if (context_.counters().watches < limits.watches_max && !context_.IsMemoryFull()) return "";
-  return absl::StrCat("this node has reached its limit of ", limits.watches_max, " watches or ",
-                      limits.memory_bytes,
+  if (counters().watches < limits().watches_max && !IsMemoryFull()) return "";
+  return absl::StrCat("this node has reached its limit of ", limits().watches_max, " watches or ",
+                      limits().memory_bytes,
                       " bytes for them: watch at another node, or fewer and wider intervals");
 }
 
@@ -167,8 +165,7 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   response.set_watch_id(id);
   Send(response);
   const uint64_t compacted =
-      std::max(feed_->probe().compacted(),
-               context_.keyspaces->ReportOf(context_.keyspace).state.compacted());
+      std::max(feed_->probe().compacted(), keyspaces_->ReportOf(keyspace_).state.compacted());
   const auto added = watches_.try_emplace(id).first;
   Watch& watch = added->second;
   watch.next = request.start_revision() == 0 ? revision + 1 : request.start_revision();
@@ -202,7 +199,7 @@ void WatchStream::End(Watches::iterator watch, uint64_t revision, uint64_t compa
   watches_.erase(watch);
 }
 
-bool WatchStream::SendEvents(const ClockReading& now, int64_t* steps) {
+bool WatchStream::SendEvents(int64_t* steps) {
   if (ready_.empty()) return false;
   const int64_t id = ready_.front();
   ready_.pop_front();
@@ -214,7 +211,7 @@ bool WatchStream::SendEvents(const ClockReading& now, int64_t* steps) {
     return true;
   }
   const std::shared_ptr<const WatchBatch> batch =
-      feed_->Take(now, &watch, ceiling_.value_or(feed_->position()), steps);
+      feed_->Take(&watch, ceiling_.value_or(feed_->position()), steps);
   if (watch.state == Watch::State::kReady) ready_.push_back(id);
   // The other watches do not wait for one that reads rows.
   if (watch.state == Watch::State::kLoading) LiftCeiling();
@@ -242,7 +239,9 @@ void WatchStream::SendBatch(int64_t id, const Watch& watch, const WatchBatch& ba
 }
 
 bool WatchStream::SendProgress() {
-  if (!progress_wanted_.empty() && !ceiling_.has_value() && !awaits_advance_) PrepareProgress();
+  if (!progress_wanted_.empty() && !ceiling_.has_value() && feed_->advances() >= awaited_advance_) {
+    PrepareProgress();
+  }
   if (!ceiling_.has_value() || !ready_.empty()) return false;
   Send(NewResponse(kNoWatchId, *ceiling_));
   progress_wanted_.pop_front();
@@ -262,14 +261,11 @@ void WatchStream::PrepareProgress() {
     return;
   }
   // A client would resume a watch of the future behind the progress, and so get too many events.
-  if (watches_.empty() || highest_next > std::max(context_.Shown(), position) + 1) {
+  if (watches_.empty() || highest_next > std::max(Shown(), position) + 1) {
     progress_wanted_.clear();
   } else if (position < progress_wanted_.front() || highest_next > position + 1) {
-    awaits_advance_ = true;
-    feed_->AwaitAdvance(guard_([this] {
-      awaits_advance_ = false;
-      wake_();
-    }));
+    awaited_advance_ = feed_->advances() + 1;
+    feed_->AwaitAdvance(wake_);
   } else {
     ceiling_ = position;
   }
@@ -283,7 +279,7 @@ void WatchStream::LiftCeiling() {
 
 etcdserverpb::WatchResponse WatchStream::NewResponse(int64_t id, uint64_t revision) const {
   etcdserverpb::WatchResponse response;
-  context_.keyspaces->FillHeader(context_.keyspace, revision, response.mutable_header());
+  keyspaces_->FillHeader(keyspace_, revision, response.mutable_header());
   response.set_watch_id(id);
   return response;
 }

@@ -16,16 +16,17 @@
 
 #include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
+#include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/watch/keyspace_feed.h"
 
 namespace rasputin::server {
 
-class WatchStream {
+class WatchStream : private WatchContext {
  public:
   // `wake` asks for a call of Run, and may be called after the stream is destroyed. The feed must
   // outlive the stream.
-  WatchStream(const ClockReading& now, CallId id, ClientCall call, type::v1::Collection keyspace,
-              KeyspaceFeed* feed, std::function<void()> wake);
+  WatchStream(const ClockReading& now, KeyspaceCall call, KeyspaceFeed* feed,
+              std::function<void()> wake);
   WatchStream(const WatchStream&) = delete;
   WatchStream& operator=(const WatchStream&) = delete;
   ~WatchStream();
@@ -33,7 +34,7 @@ class WatchStream {
   // Reports that the client has taken a response, or sent a request, or both.
   void Resume();
   // Sends what can be sent, until `*steps` is used up. It wakes itself if work is left.
-  void Run(const ClockReading& now, int64_t* steps);
+  void Run(int64_t* steps);
   // Call this once a second.
   void Tick(const ClockReading& now);
   // Once this is set, the call is to end with it.
@@ -48,11 +49,11 @@ class WatchStream {
   using Watches = std::map<int64_t, Watch>;
 
   // These three return false if they had nothing to do.
-  bool ExecuteRequest(const ClockReading& now);
-  bool SendEvents(const ClockReading& now, int64_t* steps);
+  bool ExecuteRequest();
+  bool SendEvents(int64_t* steps);
   bool SendProgress();
 
-  void TakeRequests(const ClockReading& now);
+  void TakeRequests();
   void Create(const etcdserverpb::WatchCreateRequest& request);
   // Returns why the watch cannot be made, or an empty text.
   std::string CheckCreation(const etcdserverpb::WatchCreateRequest& request,
@@ -69,9 +70,8 @@ class WatchStream {
   CallCompletion* const completion_;
   const Instant deadline_;
   const bool needs_leader_;
-  const type::v1::Collection keyspace_;
+  const type::v1::Collection collection_;
   KeyspaceFeed* const feed_;
-  const WatchContext context_;
   const std::function<void()> wake_;
 
   std::optional<absl::Cord> first_request_;
@@ -91,13 +91,12 @@ class WatchStream {
   // While this is set, no watch passes it, so that constant writes cannot put off the progress.
   std::optional<uint64_t> ceiling_;
   std::vector<int64_t> deferred_;  // These ready watches have reached the ceiling.
-  bool awaits_advance_ = false;
+  uint64_t awaited_advance_ = 0;   // The progress waits until the feed has had so many advances.
   Instant notify_at_;
 
   std::deque<absl::Cord> unsent_;  // It keeps the fragments of a response together.
   bool blocked_ = false;
   std::optional<CallResult> failure_;
-  CallbackGuard guard_;
 };
 
 }  // namespace rasputin::server

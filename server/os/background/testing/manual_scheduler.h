@@ -1,4 +1,4 @@
-// A Scheduler for tests that runs tasks on the test's own thread, in virtual time.
+// A WorkScheduler for tests that runs tasks on the test's own thread, in virtual time.
 //
 // Nothing runs until the test calls Advance. The class is not thread-safe.
 
@@ -11,11 +11,11 @@
 #include <map>
 #include <utility>
 
-#include "server/os/background/scheduler.h"
+#include "server/os/background/work_scheduler.h"
 
 namespace rasputin::server {
 
-class ManualScheduler final : public Scheduler {
+class ManualScheduler final : public WorkScheduler {
  public:
   bool Add(std::function<void()> work) override {
     if (!full) tasks_.emplace(elapsed_, std::move(work));

@@ -1,12 +1,14 @@
-// See kv_ordered_answer.h.
+// See kv_sender.h.
 
-#include "server/front/calls/kv_ordered_answer.h"
+#include "server/front/calls/kv_sender.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -70,16 +72,48 @@ uint64_t VersionShown(Operation operation, WireReader answer, uint64_t latest) {
 
 }  // namespace
 
-Dispatcher::Done InRealTimeOrder(RealTimeOrder* order, Operation operation, Dispatcher::Done done) {
-  return [order, operation, done = std::move(done)](const ClockReading& now,
-                                                    RangeAnswer answer) mutable {
-    if (answer.response.outcome != range::Outcome::kOk) return done(now, std::move(answer));
+RangeCall KvRangeCall(Operation operation, absl::Cord request, const kv::RequestFields& fields,
+                      uint64_t collection, Instant deadline) {
+  RangeCall call;
+  call.operation = operation;
+  call.body = std::move(request);
+  call.id = fields.request_id;
+  call.first_key = client::FullKey(collection, fields.first_key);
+  call.last_key = client::FullKey(collection, fields.last_key);
+  call.read_index = fields.read_index;
+  call.mutates = fields.mutates;
+  call.early = fields.may_be_early;
+  call.repeatable = !fields.mutates || fields.request_id.has_value();
+  call.deadline = deadline;
+  call.any_replica = fields.at != 0 || fields.staleness_max_ms != 0;
+  return call;
+}
+
+Task<RangeAnswer> KvSender::Send(RangeCall call) {
+  const bool ordered = order_->AppliesTo(client::CollectionOf(call.first_key));
+  const Promise<RangeAnswer> answer(scheduler_);
+  Send(now(), std::move(call), ordered, answer);
+  return answer.Get();
+}
+
+void KvSender::Send(const ClockReading& now, RangeCall&& call, bool ordered, Dispatcher::Done done,
+                    const range::RangeDescriptor* located) {
+  if (ordered) {
+    done = [this, operation = call.operation, then = std::move(done)](const ClockReading&,
+                                                                      RangeAnswer answer) mutable {
+      tasks_.Spawn(AnswerInOrder(operation, std::move(answer), std::move(then)));
+    };
+  }
+  dispatcher_->Send(now, std::move(call), std::move(done), located);
+}
+
+Task<> KvSender::AnswerInOrder(Operation operation, RangeAnswer answer, Dispatcher::Done done) {
+  if (answer.ok()) {
     const uint64_t version =
-        VersionShown(operation, WireReader(answer.response.body), order->Latest(now));
-    order->WhenPast(now, version,
-                    [done = std::move(done), answer = std::move(answer)](
-                        const ClockReading& when) mutable { done(when, std::move(answer)); });
-  };
+        VersionShown(operation, WireReader(answer.response.body), order_->Latest(now()));
+    co_await order_->WhenPast(version);
+  }
+  done(now(), std::move(answer));
 }
 
 }  // namespace rasputin::server

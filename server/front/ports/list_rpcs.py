@@ -10,23 +10,25 @@ import subprocess
 import sys
 from pathlib import Path
 
-HEADER = """// Lists all RPCs of the client port. server/front/access/list_rpcs.py wrote it.
+HEADER = """// Lists all RPCs of the client port. server/front/ports/list_rpcs.py wrote it.
 
-#ifndef RASPUTIN_SERVER_ACCESS_RPC_H_
-#define RASPUTIN_SERVER_ACCESS_RPC_H_
+#ifndef RASPUTIN_SERVER_FRONT_PORTS_RPC_H_
+#define RASPUTIN_SERVER_FRONT_PORTS_RPC_H_
 
 namespace rasputin::server {
 
 enum class Rpc {
-%s};
+%s  kPeerJoin,  // The front end also serves this call of the port for nodes. It stays the last.
+};
+inline constexpr int kRpcCount = static_cast<int>(Rpc::kPeerJoin) + 1;
 
-// The index is the value of Rpc.
+// The paths of the client port. The index is the value of Rpc.
 inline constexpr const char* kRpcPaths[] = {
 %s};
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_ACCESS_RPC_H_"""
+#endif  // RASPUTIN_SERVER_FRONT_PORTS_RPC_H_"""
 
 
 def read_paths(descriptor_set: bytes) -> list[str]:

@@ -4,17 +4,17 @@
 // block and may run concurrently. They cannot be cancelled, so whatever a task refers to must live
 // as long as the scheduler runs tasks. Any thread may call the methods.
 
-#ifndef RASPUTIN_SERVER_OS_BACKGROUND_SCHEDULER_H_
-#define RASPUTIN_SERVER_OS_BACKGROUND_SCHEDULER_H_
+#ifndef RASPUTIN_SERVER_OS_BACKGROUND_WORK_SCHEDULER_H_
+#define RASPUTIN_SERVER_OS_BACKGROUND_WORK_SCHEDULER_H_
 
 #include <chrono>
 #include <functional>
 
 namespace rasputin::server {
 
-class Scheduler {
+class WorkScheduler {
  public:
-  virtual ~Scheduler() = default;
+  virtual ~WorkScheduler() = default;
 
   // Queues `work`. Returns false and drops it if the queue is full.
   virtual bool Add(std::function<void()> work) = 0;
@@ -27,4 +27,4 @@ class Scheduler {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_OS_BACKGROUND_SCHEDULER_H_
+#endif  // RASPUTIN_SERVER_OS_BACKGROUND_WORK_SCHEDULER_H_

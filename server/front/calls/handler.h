@@ -1,0 +1,56 @@
+// Starts the method of a part that serves a call, which is called its handler.
+//
+// A handler has one of three forms. The second gets its request decoded by the rules of
+// strict_request.h, and the third is for the frequent calls of a single step:
+//
+//   Task<CallResult> Part::Name(OpenCall call);
+//   Task<CallResult> Part::Name(OpenCall call, Request request);
+//   void Part::Name(const ClockReading& now, OpenCall call);  // Ends with CallTable::Finish.
+//
+// The functions are not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_CALLS_HANDLER_H_
+#define RASPUTIN_SERVER_FRONT_CALLS_HANDLER_H_
+
+#include <utility>
+
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/calls/strict_request.h"
+#include "server/front/routing/front_part.h"
+
+namespace rasputin::server {
+
+template <typename Part>
+void StartHandler(FrontPart* part, Task<CallResult> (Part::*handler)(OpenCall),
+                  const ClockReading& /*now*/, OpenCall call) {
+  const CallId id = call.id;
+  part->calls()->Serve(id, (static_cast<Part*>(part)->*handler)(std::move(call)));
+}
+
+template <typename Part, typename Request>
+void StartHandler(FrontPart* part, Task<CallResult> (Part::*handler)(OpenCall, Request),
+                  const ClockReading& /*now*/, OpenCall call) {
+  const CallId id = call.id;
+  Request request;
+  const absl::Status parsed = ParseRequest(std::exchange(call.request, {}).Flatten(), &request);
+  if (!parsed.ok()) return part->calls()->Finish(id, RefuseInvalid(parsed));
+  part->calls()->Serve(id,
+                       (static_cast<Part*>(part)->*handler)(std::move(call), std::move(request)));
+}
+
+template <typename Part>
+void StartHandler(FrontPart* part, void (Part::*handler)(const ClockReading&, OpenCall),
+                  const ClockReading& now, OpenCall call) {
+  (static_cast<Part*>(part)->*handler)(now, std::move(call));
+}
+
+// `part` is the object that has the handler.
+template <auto kHandler>
+void StartCall(FrontPart* part, const ClockReading& now, OpenCall call) {
+  StartHandler(part, kHandler, now, std::move(call));
+}
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_CALLS_HANDLER_H_
