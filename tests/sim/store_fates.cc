@@ -270,7 +270,7 @@ std::string StoreFates::ProblemOf(const RangeDescriptor& range) {
   if (voters > factor) return absl::StrCat("range ", id, " has ", voters, " voters");
   // An even number is never aimed at.
   const uint32_t able = std::min(factor, staying + free);
-  if (staying < able - (able % 2 == 0 ? 1 : 0)) {
+  if (staying + (able % 2 == 0 ? 1 : 0) < able) {
     return absl::StrCat("range ", id, " has ", staying, " voters where ", able, " could be");
   }
   return "";
