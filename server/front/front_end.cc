@@ -298,7 +298,11 @@ void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }
 bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTurn(); }
 
 void FrontEnd::Run(const ClockReading& now) {
-  for (bool worked = true; worked;) {
+  // Time stands still here, so the rest waits for the next turn. Otherwise a task that repeats a
+  // failing request without a pause would never reach its deadline, and would stop the node.
+  constexpr int kRoundsMax = 1000;
+  bool worked = true;
+  for (int round = 0; worked && round < kRoundsMax; ++round) {
     worked = impl_->pipeline_calls.Run(now);
     worked |= impl_->combiner.Run(now);
     // The dispatcher comes before the tasks, so that an answer beats a deadline of the same turn.

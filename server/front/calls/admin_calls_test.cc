@@ -341,6 +341,17 @@ TEST(TransferLease, AnswersWhenTheTargetLeads) {
             absl::StatusCode::kFailedPrecondition);
 }
 
+TEST(TransferLease, PausesBetweenItsRoundsAtANodeThatIsCutOff) {
+  FakeCluster cluster;
+  cluster.disconnected = {{2, 1}, {2, 3}};
+  admin::v1::TransferLeaseRequest request;
+  request.set_range_id(2);
+  request.set_target_store_id(3);
+  const FakeCall call = cluster.Call(2, Rpc::kClusterTransferLease, request);
+  EXPECT_EQ(call.result->code, absl::StatusCode::kDeadlineExceeded);
+  EXPECT_LT(cluster.front(2).counters().forwarded, 1000u);
+}
+
 TEST(TransferLease, AsksALeaderThatRefusesAgainForAWhileAndThenSaysItsReason) {
   FakeCluster cluster;
   admin::v1::TransferLeaseRequest request;

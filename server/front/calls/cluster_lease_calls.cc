@@ -34,7 +34,7 @@ Task<CallResult> ClusterLeaseCalls::TransferLease(OpenCall call,
   const uint64_t target = request.target_store_id();
   Backoff backoff(scheduler_, kRoundMin, kRoundMax);
   int refused = 0;
-  do {
+  for (bool has_time = true; has_time;) {
     const auto range = co_await meta_->FindRangeById(request.range_id(), call.deadline);
     if (!range.ok()) co_return ToCallResult(range, *router_);
     if (!client::HasMember(*range, target)) {
@@ -42,25 +42,27 @@ Task<CallResult> ClusterLeaseCalls::TransferLease(OpenCall call,
           absl::StrCat("store ", target, " holds no replica of range ", request.range_id()));
     }
     const auto leader = co_await leaders_->Find(*range, call.deadline, /*briefly=*/true);
-    if (!leader->serving()) continue;
-    if (leader->store_id() == target) {
+    if (leader->serving() && leader->store_id() == target) {
       admin::v1::TransferLeaseResponse response;
       *response.mutable_route() = RouteOf(leader->range(), *router_);
       co_return OkResult(response);
     }
-    RangeCall handover;
-    handover.kind = ForwardKind::kTransferLease;
-    handover.range = RangeId(request.range_id());
-    handover.store = StoreId(leader->store_id());
-    handover.target = StoreId(target);
-    handover.mutates = true;
-    handover.repeatable = true;
-    handover.deadline = std::min(call.deadline, now().boot + options_->attempt_wait);
-    const RangeAnswer answer = co_await dispatcher_->Send(std::move(handover));
-    if (answer.outcome() == Outcome::kFailedPrecondition && ++refused >= kRefusedMax) {
-      co_return ToCallResult(answer, *router_);
+    if (leader->serving()) {
+      RangeCall handover;
+      handover.kind = ForwardKind::kTransferLease;
+      handover.range = RangeId(request.range_id());
+      handover.store = StoreId(leader->store_id());
+      handover.target = StoreId(target);
+      handover.mutates = true;
+      handover.repeatable = true;
+      handover.deadline = std::min(call.deadline, now().boot + options_->attempt_wait);
+      const RangeAnswer answer = co_await dispatcher_->Send(std::move(handover));
+      if (answer.outcome() == Outcome::kFailedPrecondition && ++refused >= kRefusedMax) {
+        co_return ToCallResult(answer, *router_);
+      }
     }
-  } while (co_await backoff.Wait(call.deadline));
+    has_time = co_await backoff.Wait(call.deadline);
+  }
   co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
                        rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
                        "the target did not become leader in time; it may still do so");

@@ -78,10 +78,11 @@ Task<bool> RealTimeOrder::Tell(StoreId store, absl::Cord collection, Instant unt
   call.repeatable = true;
   call.deadline = until;
   Backoff pauses(scheduler_, kTellPause, kTellPause);
-  do {
+  for (bool has_time = true; has_time;) {
     const RangeAnswer told = co_await dispatcher_->Send(call);
     if (told.ok()) co_return true;
-  } while (co_await pauses.Wait(until));
+    has_time = co_await pauses.Wait(until);
+  }
   co_return false;
 }
 

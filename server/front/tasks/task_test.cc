@@ -270,9 +270,10 @@ TEST_F(Tasks, ShareOneFlightThatOutlivesTheirDeadlines) {
 TEST_F(Tasks, BackoffDoublesUpToItsLimitAndGivesUpBeforeTheDeadline) {
   const auto attempts = [&]() -> Task<> {
     Backoff backoff(&scheduler_, milliseconds(1), milliseconds(4));
-    do {
+    for (bool has_time = true; has_time;) {
       Note("try");
-    } while (co_await backoff.Wait(At(15)));
+      has_time = co_await backoff.Wait(At(15));
+    }
     Note("end");
   };
   group_.Spawn(attempts());

@@ -338,6 +338,11 @@ class AwaitsTest(unittest.TestCase):
                      "Use(A{x}, co_await H());", "if (Ok(co_await H(), A{x})) f();"):
             self.assertEqual(self.lines(text), [2], text)
 
+    def test_an_await_that_continue_would_skip_is_found(self):
+        for text in ("do { f(); } while (co_await F());", "for (f(); g(); co_await F()) {}"):
+            self.assertEqual(self.lines(text), [2], text)
+        self.assertEqual(self.lines("for (f(); g(); h()) co_await F();"), [])
+
     def test_plain_statements_pass(self):
         for text in ('A a{}; auto [i, x] = co_await P(a[0], "{?");',
                      "while (!co_await F()) {}", "if (Ok(co_await F())) co_return a ? x : A{};"):
