@@ -128,7 +128,7 @@ constexpr MutantInfo kMutants[] = {
     {82, "what drains is forgotten", {kSim, "placement", 600, false}},
     {83,
      "a move goes on though others have changed the range's members",
-     {kSim, "placement-changes", 600, false}},
+     {kSim, "placement-changes", 3000, false}},
     {84,
      "a store that was taken off the list meanwhile gets a vote",
      {kSim, "leaving-stores", 2000, false}},
