@@ -29,6 +29,9 @@ _GCC_LICENCE = "GPL-3.0-only WITH GCC-exception-3.1"
 # None of these restricts the licence of a program that uses the library.
 _ACCEPTED_LICENCES = {"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "BSL-1.0", "MIT", "Zlib",
                       "bzip2-1.0.6", _GCC_LICENCE}
+# This licence does not either, as long as users can replace the library's file. Only this package
+# may have it, because docs/operate/install.md names those whose sources must be offered.
+_REPLACEABLE = ("libxcrypt", "LGPL-2.1-or-later")
 # Some libraries name their environment, as OpenSSL does for its settings and modules. On another
 # machine anybody might own that path, whereas only root can create this one.
 _NO_PREFIX = b"/nonexistent"
@@ -90,7 +93,7 @@ class Environment:
     def package(self, path: Path) -> Package:
         record = self._owner(path)
         name, version, licence = record["name"], record["version"], record.get("license", "")
-        if licence not in _ACCEPTED_LICENCES:
+        if licence not in _ACCEPTED_LICENCES and (name, licence) != _REPLACEABLE:
             _fail(f"{name} has the licence '{licence}'; if the packages may carry it, add it to "
                   "_ACCEPTED_LICENCES in deploy/libraries.py")
         if licence == _GCC_LICENCE:

@@ -48,7 +48,8 @@ _FLAG_SECTIONS = (
 _METRIC_SECTIONS = (
     ("Health", "problem|client_trouble|sick|shard_hung",
      "While no client has trouble, `rasputin_client_trouble` is 0 and has no labels."),
-    ("Requests", "request|calls_|refused_|expired_|led_|direct|follower_|closes_", ""),
+    ("Requests",
+     "request|calls_|waiting_calls|refused_|expired_|led_|direct|follower_|closes_", ""),
     ("Damage and repair",
      "comparisons_|quarantined_|ranges_replaced|replica_halts|scrubbed_|store_damaged", ""),
     ("Ranges and replication",
@@ -60,7 +61,9 @@ _METRIC_SECTIONS = (
      "Large values of logs and objects lie in bulk files, and a row in the engine points to\n"
      "each. A background task, the sweeper, frees the values to which no row points any more."),
     ("Connections", "connections|stranger", ""),
-    ("Security", "access_|rights_|tls_", ""),
+    ("Security", "access_|rights_|tls_",
+     "With `--etcd-tls`, the metrics of certificates have further series with the label\n"
+     "`flag=\"etcd-tls\"`, which show the worst of all keyspaces."),
     ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
     ("Changes", "change_|subscription|watches", ""),
     ("Asynchronous writes", "async_",

@@ -13,6 +13,7 @@
 #define RASPUTIN_KV_COLLECTION_TYPE_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -30,6 +31,7 @@
 #include "kv/format/key.h"
 #include "kv/format/outcome.h"
 #include "kv/range_state/range_scope.h"
+#include "kv/range_state/slice.h"
 
 namespace rasputin::kv {
 
@@ -88,6 +90,12 @@ class CollectionType {
   // it is proposed again when the locks of the range have changed.
   virtual absl::StatusOr<Outcome> Apply(const RangeScope& scope, const Command& command,
                                         IndexedBatch* batch) const = 0;
+  // [H-23] Returns the work of a command that Apply has found kTooLong, apart from its request id.
+  // The last slice sets `outcome`. Reads between the slices must show a consistent state.
+  virtual SlicedWork PlanSlices(const RangeScope& /*scope*/, const Command& /*command*/,
+                                const std::shared_ptr<Outcome>& /*outcome*/) const {
+    return {};
+  }
   // This is only asked while room is short.
   virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
   // [C-16] The leader asks this before it logs a command that may be answered early. `engine` has
@@ -144,12 +152,15 @@ class CollectionType {
     return absl::OkStatus();
   }
   // [E-16] Takes a recovered range past the revisions that its lost members may have made.
-  virtual absl::Status SkipLostRevisions(const RangeScope& /*scope*/,
+  // `unix_ms` is the time of the recovery [E-20], or 0 before cluster version 9.
+  virtual absl::Status SkipLostRevisions(const RangeScope& /*scope*/, uint64_t /*unix_ms*/,
                                          IndexedBatch* /*batch*/) const {
     return absl::OkStatus();
   }
   // Visits the rows with which a range begins anew at `version`, after all its replicas were lost.
-  virtual void ListRowsAfterLoss(uint64_t /*version*/, RowVisitor /*visit*/) const {}
+  // `raises_term` needs cluster version 9 [E-20].
+  virtual void ListRowsAfterLoss(uint64_t /*version*/, bool /*raises_term*/,
+                                 RowVisitor /*visit*/) const {}
 
  protected:
   ~CollectionType() = default;

@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "etcd/rpc.pb.h"
+#include "kv/etcd/keyspace_rows.h"
 #include "kv/format/key.h"
 #include "kv/range_state/session_rows.h"
 #include "kv/range_state/slice.h"
@@ -16,6 +19,7 @@
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
@@ -219,6 +223,145 @@ TEST(StoreSlices, ABatchMovesOnlySoMuchToTheHistory) {
   EXPECT_TRUE(first.results(15).delete_().found() && first.results(15).delete_().value_omitted());
   EXPECT_TRUE(first.results(16).has_error() && first.results(17).has_error());
   EXPECT_TRUE(stores.Batch(batch).results(16).delete_().found());
+}
+
+// Range 10 is a keyspace with 400 keys at revision 2, and store 1 leads it.
+class SlicedKeyspace : public testing::Test, public Completion {
+ protected:
+  static constexpr uint64_t kKeyspace = 9;
+
+  SlicedKeyspace() {
+    storage::v1::SplitCommand split;
+    EXPECT_TRUE(split.ParseFromString(SplitBody(CollectionPrefix(kKeyspace), 10, kKeyspace)));
+    split.set_child_collection_type(type::v1::COLLECTION_TYPE_ETCD);
+    stores_.steps.Step(2, kv::Operation::kSplit, split.SerializeAsString());
+    EXPECT_TRUE(stores_.steps.Lead(10, 1));
+    etcdserverpb::TxnRequest puts;
+    for (int i = 0; i < 400; ++i) {
+      puts.add_success()->mutable_request_put()->set_key(absl::StrCat("k", i));
+    }
+    EXPECT_EQ(cluster_.Call(1, WriteOf(puts, 1)).outcome, Outcome::kOk);
+    EXPECT_TRUE(cluster_.Converges(10));
+  }
+
+  void Done(Response response) override { answer_ = std::move(response); }
+
+  Request WriteOf(const etcdserverpb::TxnRequest& transaction, uint64_t sequence) {
+    storage::v1::KeyspaceWrite write;
+    write.add_transactions()->set_request(transaction.SerializeAsString());
+    Request request;
+    request.range = RangeId(10);
+    request.generation = Generation(stores_.steps.Of(10).generation());
+    request.operation = kv::Operation::kKeyspaceWrite;
+    request.first_key = CollectionPrefix(kKeyspace);
+    request.body = write.SerializeAsString();
+    request.id = {7, sequence, 1, static_cast<uint64_t>(cluster_.Now().wall_us / 1000)};
+    return request;
+  }
+  Request Deletion() {
+    etcdserverpb::TxnRequest transaction;
+    transaction.add_success()->mutable_request_delete_range()->set_key("k");
+    transaction.mutable_success(0)->mutable_request_delete_range()->set_range_end("l");
+    Request request = WriteOf(transaction, 2);
+    request.completion = this;
+    return request;
+  }
+  kv::KeyspaceStateRow StateAt(int store) {
+    const kv::IndexedBatch rows(&cluster_.engine(store));
+    return kv::KeyspaceRows({10, kKeyspace}, rows).State();
+  }
+  void BeginDeletion() {
+    cluster_.store(1).Submit(cluster_.NowAt(1), Deletion());
+    ASSERT_TRUE(cluster_.RunUntil([this] { return StateAt(1).unfinished != 0; }));
+  }
+  // Repeats the deletion, which must have taken effect once.
+  void ExpectOneDeletion() {
+    ASSERT_TRUE(cluster_.RunUntil([this] { return cluster_.Leader(10) != 0; }));
+    storage::v1::KeyspaceResult result;
+    ASSERT_TRUE(
+        result.ParseFromString(std::string(cluster_.Call(cluster_.Leader(10), Deletion()).body)));
+    ASSERT_EQ(result.decisions_size(), 1);
+    EXPECT_EQ(result.decisions(0).deleted(0), 400u);
+    EXPECT_TRUE(cluster_.Converges(10));
+    for (const int store : {1, 2, 3}) EXPECT_EQ(StateAt(store).revision, 3u);
+  }
+
+  std::optional<Response> answer_;
+  SlicedStores stores_;
+  TestCluster& cluster_ = stores_.cluster;
+};
+
+TEST_F(SlicedKeyspace, ServesReadsRenewalsAndOtherRangesDuringALargeDeletion) {
+  BeginDeletion();
+  storage::v1::KeyspaceRead count;
+  count.mutable_page();
+  storage::v1::KeyspaceAnswer counted;
+  ASSERT_TRUE(counted.ParseFromString(std::string(
+      stores_.steps.Step(10, kv::Operation::kKeyspaceRead, count.SerializeAsString()).body)));
+  EXPECT_EQ(counted.count(), 400u);
+  storage::v1::KeyspaceLeaseRead renewal;
+  renewal.set_kind(storage::v1::KeyspaceLeaseRead::KIND_KEEP_ALIVE);
+  EXPECT_EQ(stores_.steps.Step(10, kv::Operation::kKeyspaceLeaseRead, renewal.SerializeAsString())
+                .outcome,
+            Outcome::kOk);
+  EXPECT_EQ(stores_.steps.Set(2, "a", "v").outcome, Outcome::kOk);
+  EXPECT_FALSE(answer_.has_value());
+  ExpectOneDeletion();
+}
+
+TEST_F(SlicedKeyspace, BeginsAnewAfterTheLeaderHasDiedBetweenTwoSlices) {
+  BeginDeletion();
+  cluster_.RunFor(20);
+  stores_.FlushAndRestart(1);
+  EXPECT_NE(StateAt(1).unfinished, 0u);
+  ExpectOneDeletion();
+}
+
+TEST_F(SlicedKeyspace, AReplicaThatACrashHasSetBackServesNoReadUntilItHasCaughtUp) {
+  storage::v1::KeyspaceRead any;
+  any.set_any_replica(true);
+  const auto read_at_follower = [&] {
+    Request request = WriteOf({}, 0);
+    request.operation = kv::Operation::kKeyspaceRead;
+    request.body = any.SerializeAsString();
+    request.id = {};
+    return cluster_.Call(2, std::move(request)).outcome;
+  };
+  stores_.FlushAndRestart(2);
+  ASSERT_EQ(cluster_.Call(1, Deletion()).outcome, Outcome::kOk);
+  ASSERT_TRUE(cluster_.Converges(10));
+  cluster_.Isolate(2, true);
+  EXPECT_EQ(read_at_follower(), Outcome::kOk);
+  cluster_.Crash(2);
+  cluster_.Restart(2);
+  ASSERT_EQ(StateAt(2).revision, 2u);
+  EXPECT_EQ(read_at_follower(), Outcome::kNotLeader);
+  cluster_.Isolate(2, false);
+  ASSERT_TRUE(cluster_.Converges(10));
+  EXPECT_EQ(read_at_follower(), Outcome::kOk);
+}
+
+TEST_F(SlicedKeyspace, ANewMemberGoesOnFromASnapshotOfTheMiddle) {
+  ASSERT_TRUE(cluster_.SetVoters(10, {1, 2}));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return stores_.steps.IsGone(3, 10); }));
+  // The leader takes no snapshot for a store that does not support it.
+  cluster_.Isolate(3, true);
+  cluster_.RunFor(5000);
+  ASSERT_TRUE(cluster_.AddLearner(10, 3));
+  etcdserverpb::TxnRequest slow;  // It outlasts the time between two requests for support.
+  for (int i = 400; i < 4000; ++i) {
+    slow.add_success()->mutable_request_put()->set_key(absl::StrCat("k", i));
+  }
+  Request request = WriteOf(slow, 2);
+  request.completion = this;
+  cluster_.store(1).Submit(cluster_.NowAt(1), std::move(request));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return StateAt(1).unfinished != 0; }));
+  cluster_.Isolate(3, false);
+  ASSERT_TRUE(cluster_.RunUntil([this] { return StateAt(3).keys != 0; }));
+  EXPECT_NE(StateAt(3).unfinished, 0u);
+  ASSERT_TRUE(cluster_.RunUntil([this] { return answer_.has_value(); }));
+  EXPECT_TRUE(cluster_.Converges(10));
+  EXPECT_EQ(StateAt(3).keys, 4000u);
 }
 
 }  // namespace

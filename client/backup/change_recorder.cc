@@ -123,6 +123,7 @@ bool ChangeRecorder::TakeItems(const change::v1::SubscribeResponse& response) {
   const std::lock_guard<std::mutex> lock(mutex_);
   position_.complete_to = std::max(position_.complete_to, to);
   position_.stream = absl::OkStatus();
+  if (std::string note = copier_->TakeNote(); !note.empty()) position_.note = std::move(note);
   return goes_on;
 }
 
@@ -131,7 +132,9 @@ absl::StatusOr<ChangeRecorder::Position> ChangeRecorder::Sync() {
   const absl::StatusOr<Extent> changes = writer_.Sync();
   if (!changes.ok()) return changes.status();
   position_.changes = *changes;
-  return position_;
+  Position position = position_;
+  position_.note.clear();
+  return position;
 }
 
 }  // namespace rasputin::client::backup

@@ -28,6 +28,7 @@ class ChangeRecorder {
     Extent changes;
     uint64_t complete_to = 0;
     absl::Status stream;  // Says why there is no stream at present.
+    std::string note;     // Only one Sync returns this sentence for the operator.
   };
 
   // Continues `saved`. It keeps `snapshot`, which may be null, until the stream has begun. The

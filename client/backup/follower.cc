@@ -79,6 +79,7 @@ absl::Status Follower::Step() {
   for (const auto& [id, recorder] : recorders_) {
     const absl::StatusOr<ChangeRecorder::Position> position = recorder->Sync();
     if (!position.ok()) return position.status();
+    if (!position->note.empty()) options_->on_note(position->note);
     positions[id] = *position;
   }
   absl::StatusOr<Source::Collections> listed = source_->List(manifest_.names);

@@ -25,6 +25,9 @@ namespace rasputin::client::backup {
 
 using AddRecord = std::function<absl::Status(Record)>;
 
+struct RestoreOptions;
+struct Restored;
+
 class ItemCopier {
  public:
   virtual ~ItemCopier() = default;
@@ -44,6 +47,17 @@ class ItemCopier {
   virtual absl::Status SaveBetween(uint64_t /*after*/, uint64_t /*to*/, const AddRecord& /*add*/) {
     return absl::OkStatus();
   }
+  // Returns a sentence for the operator about what could not be saved, once, or nothing.
+  virtual std::string TakeNote() { return ""; }
+
+  // A restore first shows all its records to Survey, in their order. Plan then says what they mean
+  // for `result`, or refuses the restore.
+  virtual void Survey(const Record& /*record*/) {}
+  virtual absl::Status Plan(const RestoreOptions& /*options*/, Restored* /*result*/) {
+    return absl::OkStatus();
+  }
+  // Returns whether Load restores the leases of its records.
+  virtual bool KeepsLeases() const { return false; }
 
   virtual absl::StatusOr<bool> IsEmpty() = 0;
   // These three are for a type that refuses its clients during a restore.

@@ -4,8 +4,10 @@
 
 #include <grpcpp/client_context.h>
 
+#include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "client/internal/caller.h"
 #include "rasputin/keyspace/v1/keyspace.grpc.pb.h"
 
@@ -49,9 +51,14 @@ absl::StatusOr<keyspace::v1::DescribeResponse> KeyspaceClient::Describe(uint64_t
   return CallKeyspace(*caller_, name_, &KeyspaceStub::Describe, request);
 }
 
+absl::StatusOr<keyspace::v1::DumpResponse> KeyspaceClient::DumpPage(
+    keyspace::v1::DumpRequest request) const {
+  return CallKeyspace(*caller_, name_, &KeyspaceStub::Dump, std::move(request));
+}
+
 absl::Status KeyspaceClient::Dump(keyspace::v1::DumpRequest* request, const TakePage& take) const {
   do {
-    const auto page = CallKeyspace(*caller_, name_, &KeyspaceStub::Dump, *request);
+    const auto page = DumpPage(*request);
     if (!page.ok()) return page.status();
     request->set_revision(page->revision());
     if (absl::Status status = take(*page); !status.ok()) return status;
@@ -60,25 +67,25 @@ absl::Status KeyspaceClient::Dump(keyspace::v1::DumpRequest* request, const Take
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::vector<int64_t>> KeyspaceClient::ListLoadedLeases() const {
+  std::vector<int64_t> ids;
+  keyspace::v1::DumpRequest request;
+  request.set_leases(true);
+  const absl::Status status = Dump(&request, [&](const keyspace::v1::DumpResponse& page) {
+    for (const keyspace::v1::Lease& lease : page.leases()) ids.push_back(lease.id());
+    return absl::OkStatus();
+  });
+  if (status.ok() || absl::StrContains(status.message(), "is being loaded")) return ids;
+  return status;
+}
+
 absl::StatusOr<keyspace::v1::ListChangesResponse> KeyspaceClient::ListChanges(
     keyspace::v1::ListChangesRequest request) const {
   return CallKeyspace(*caller_, name_, &KeyspaceStub::ListChanges, std::move(request));
 }
 
-absl::Status KeyspaceClient::BeginLoad() const {
-  keyspace::v1::LoadRequest request;
-  request.set_begin(true);
-  return Load(std::move(request));
-}
-
 absl::Status KeyspaceClient::Load(keyspace::v1::LoadRequest request) const {
   return CallKeyspace(*caller_, name_, &KeyspaceStub::Load, std::move(request), true).status();
-}
-
-absl::Status KeyspaceClient::EndLoad(uint64_t revision) const {
-  keyspace::v1::LoadRequest request;
-  request.set_end_revision(revision);
-  return Load(std::move(request));
 }
 
 absl::StatusOr<keyspace::v1::DeletePrefixResponse> KeyspaceClient::DeletePrefix(
@@ -117,7 +124,62 @@ absl::Status KeyspaceBatch::Flush() {
   keyspace::v1::LoadRequest request;
   for (auto& [id, lease] : std::exchange(leases_, {})) *request.add_leases() = std::move(lease);
   for (auto& [name, key] : std::exchange(keys_, {})) *request.add_keys() = std::move(key);
-  return client_->Load(std::move(request));
+  return send_(std::move(request));
+}
+
+absl::Status KeyspaceBatch::SendAlone(keyspace::v1::LoadRequest request) {
+  const absl::Status status = Flush();
+  return status.ok() ? send_(std::move(request)) : status;
+}
+
+absl::Status KeyspaceBatch::Begin() {
+  keyspace::v1::LoadRequest request;
+  request.set_begin(true);
+  return SendAlone(std::move(request));
+}
+
+absl::Status KeyspaceBatch::RemoveLeases(const std::vector<int64_t>& ids) {
+  absl::Status status = Flush();
+  for (size_t first = 0; status.ok() && first < ids.size(); first += kKeyspaceBatchItemsMax) {
+    const size_t end = std::min(ids.size(), first + kKeyspaceBatchItemsMax);
+    keyspace::v1::LoadRequest request;
+    for (size_t i = first; i < end; ++i) request.add_ended_leases(ids[i]);
+    status = send_(request);
+    // Below cluster version 9 a load cannot remove a lease, so that runs out right after the load.
+    if (absl::IsInvalidArgument(status) || absl::StrContains(status.message(), "cluster version")) {
+      request.Clear();
+      for (size_t i = first; i < end; ++i) {
+        keyspace::v1::Lease* const lease = request.add_leases();
+        lease->set_id(ids[i]);
+        lease->set_ttl_ms(1);
+      }
+      status = send_(std::move(request));
+    }
+  }
+  return status;
+}
+
+absl::Status KeyspaceBatch::ReplaceUsers(const std::vector<keyspace::v1::Users>& parts) {
+  keyspace::v1::LoadRequest request;
+  request.set_clear_users(true);
+  absl::Status status = SendAlone(request);
+  // An older node refuses the field, which it does not know.
+  if (absl::IsInvalidArgument(status)) {
+    return absl::FailedPreconditionError(
+        "the nodes are too old for the users of a keyspace; upgrade them");
+  }
+  request.clear_clear_users();
+  for (const keyspace::v1::Users& part : parts) {
+    *request.mutable_users() = part;
+    if (status.ok()) status = send_(request);
+  }
+  return status;
+}
+
+absl::Status KeyspaceBatch::End(uint64_t revision) {
+  keyspace::v1::LoadRequest request;
+  request.set_end_revision(revision);
+  return SendAlone(std::move(request));
 }
 
 }  // namespace rasputin::client::backup

@@ -11,6 +11,8 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/client_options.h"
@@ -24,6 +26,8 @@ namespace rasputin::client::backup {
 
 // [E-16] A restore, an import and an export skip at least so many revisions.
 inline constexpr uint64_t kRevisionsSkipped = 1'000'000'000;
+// No keyspace makes so many revisions in a millisecond.
+inline constexpr uint64_t kRevisionsPerMs = 100;
 
 class KeyspaceClient {
  public:
@@ -33,13 +37,14 @@ class KeyspaceClient {
   ~KeyspaceClient();
 
   absl::StatusOr<keyspace::v1::DescribeResponse> Describe(uint64_t at_version = 0) const;
+  absl::StatusOr<keyspace::v1::DumpResponse> DumpPage(keyspace::v1::DumpRequest request) const;
   // Passes all pages to `take`. After an error, `request` names the page that was not taken.
   absl::Status Dump(keyspace::v1::DumpRequest* request, const TakePage& take) const;
+  // Returns the ids of the leases that a load has stored. Nodes of version 0.3.0 show none.
+  absl::StatusOr<std::vector<int64_t>> ListLoadedLeases() const;
   absl::StatusOr<keyspace::v1::ListChangesResponse> ListChanges(
       keyspace::v1::ListChangesRequest request) const;
-  absl::Status BeginLoad() const;
   absl::Status Load(keyspace::v1::LoadRequest request) const;
-  absl::Status EndLoad(uint64_t revision) const;
   absl::StatusOr<keyspace::v1::DeletePrefixResponse> DeletePrefix(
       keyspace::v1::DeletePrefixRequest request) const;
 
@@ -51,17 +56,27 @@ class KeyspaceClient {
 // Of several states of one key, the last one counts. A lease must be added before its keys.
 class KeyspaceBatch {
  public:
-  explicit KeyspaceBatch(const KeyspaceClient* client) : client_(client) {}
+  using Send = std::function<absl::Status(keyspace::v1::LoadRequest)>;
+
+  explicit KeyspaceBatch(Send send) : send_(std::move(send)) {}
 
   absl::Status Add(keyspace::v1::Key key);
   absl::Status Add(const keyspace::v1::Lease& lease);
   absl::Status Remove(const std::string& key);
   absl::Status Flush();
 
+  // These flush the batch first, and then take their step.
+  absl::Status Begin();
+  absl::Status RemoveLeases(const std::vector<int64_t>& ids);  // They must have no keys.
+  // Removes all users and roles, and stores these parts. Only the last may have `enabled`.
+  absl::Status ReplaceUsers(const std::vector<keyspace::v1::Users>& parts);
+  absl::Status End(uint64_t revision);
+
  private:
+  absl::Status SendAlone(keyspace::v1::LoadRequest request);
   absl::Status MakeRoom(uint64_t bytes);
 
-  const KeyspaceClient* const client_;
+  const Send send_;
   std::map<std::string, keyspace::v1::Key> keys_;
   std::map<int64_t, keyspace::v1::Lease> leases_;
   uint64_t bytes_ = 0;

@@ -6,24 +6,28 @@
 #include <mutex>
 #include <optional>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "client/backup/item_copier.h"
 #include "client/backup/keyspace_client.h"
+#include "client/backup/keyspace_extras.h"
+#include "client/backup/keyspace_records.h"
+#include "client/backup/keyspace_survey.h"
+#include "client/backup/restore.h"
 #include "client/client.h"
 #include "client/versions.h"
 
 namespace rasputin::client::backup {
 namespace {
 
-constexpr char kDumpPosition[] = "dump";
-constexpr char kReachedPosition[] = "reached";
-// No keyspace makes so many revisions in a millisecond.
-constexpr uint64_t kRevisionsPerMs = 100;
+// A lease gets this time to live if the backup has only its keys.
+constexpr uint64_t kUnsavedLeaseSeconds = 60;
 
 class KeyspaceCopier final : public ItemCopier {
  public:
   KeyspaceCopier(const ClientOptions& cluster, const std::string& name)
-      : cluster_(cluster), name_(name), keyspace_(cluster, name) {}
+      : cluster_(cluster), name_(name), keyspace_(cluster, name), extras_(&keyspace_, name) {}
 
   absl::Status Save(uint64_t at, const AddRecord& add) override {
     if (dump_.revision() == 0) {
@@ -35,10 +39,14 @@ class KeyspaceCopier final : public ItemCopier {
   }
 
   absl::Status Continue(const std::string& folder, const SavedCollection& saved) override {
-    // The rows are complete, so their first record says enough.
-    absl::Status status = ReadRecords(
-        saved.RowsPath(folder), saved.rows, UINT64_MAX,
-        [&](Record* r) { return Recall(*r) ? absl::CancelledError() : MalformedRecordError(); });
+    // The rows are complete, so the records before their keys say enough.
+    absl::Status status =
+        ReadRecords(saved.RowsPath(folder), saved.rows, UINT64_MAX, [&](Record* r) {
+          if (r->position().empty() || r->position() == kReachedPosition) {
+            return absl::CancelledError();
+          }
+          return Recall(*r) ? absl::OkStatus() : MalformedRecordError();
+        });
     if (!status.ok() && !absl::IsCancelled(status)) return status;
     if (dump_.revision() == 0) return MalformedRecordError();
     Reach(dump_.revision());
@@ -56,9 +64,11 @@ class KeyspaceCopier final : public ItemCopier {
     }
     if (to <= after) return absl::OkStatus();
     const absl::StatusOr<uint64_t> revision = RevisionAt(to);
-    if (!revision.ok() || *revision < next_.from_revision()) return revision.status();
+    if (!revision.ok()) return revision.status();
     version_ = std::max(version_, after + 1);
-    absl::Status status = SaveRevisions(*revision, add);
+    absl::Status status = SaveExtras(next_.from_revision(), add);
+    if (!status.ok() || *revision < next_.from_revision()) return status;
+    status = SaveRevisions(*revision, add);
     // A load leaves no changes, but it only happens to a keyspace that was never written.
     if (!absl::IsOutOfRange(status) || next_.from_revision() != 2 || next_.skipped() != 0) {
       return status;
@@ -67,10 +77,39 @@ class KeyspaceCopier final : public ItemCopier {
     return status.ok() ? FinishDump(add) : status;
   }
 
+  std::string TakeNote() override { return extras_.TakeNote(); }
+
+  void Survey(const Record& record) override { is_sound_ &= survey_.Add(record); }
+
+  absl::Status Plan(const RestoreOptions& options, Restored* result) override {
+    if (!is_sound_) return MalformedRecordError();
+    keeps_leases_ = options.with_leases;
+    const std::string keyspace = absl::StrCat("the keyspace '", name_, "'");
+    if (keeps_leases_) {
+      const std::vector<int64_t> ids = survey_.LeaseIds();
+      result->leases += ids.size();
+      const auto unsaved = std::count_if(
+          ids.begin(), ids.end(), [&](int64_t id) { return survey_.LeaseOf(id).ttl_ms() == 0; });
+      if (unsaved > 0) {
+        result->left_out.push_back(absl::StrCat(unsaved, " leases of ", keyspace,
+                                                " get a time to live of ", kUnsavedLeaseSeconds,
+                                                " s, because the backup lacks their own"));
+      }
+    } else if (survey_.leased_keys() > 0 && !options.with_leased_keys) {
+      result->left_out.push_back(
+          absl::StrCat(survey_.leased_keys(), " keys of ", keyspace,
+                       " are left out, because they have a lease; --with-leases restores them"));
+    }
+    return PlanUsers(keyspace, options, result);
+  }
+
+  bool KeepsLeases() const override { return keeps_leases_; }
+
   absl::StatusOr<bool> IsEmpty() override {
     const auto state = keyspace_.Describe();
     if (!state.ok()) return state.status();
-    return state->revision() == 1 && state->leases() == 0 && !state->loading();
+    return state->revision() == 1 && state->leases() == 0 && !state->loading() &&
+           (!restores_users_ || state->users_revision() == 0);
   }
 
   absl::StatusOr<bool> IsLoading() override {
@@ -79,10 +118,29 @@ class KeyspaceCopier final : public ItemCopier {
     return state->loading();
   }
 
-  absl::Status BeginLoad() override { return keyspace_.BeginLoad(); }
+  absl::Status BeginLoad() override {
+    KeyspaceBatch batch = NewBatch();
+    absl::Status status = batch.Begin();
+    if (status.ok() && restores_users_) {
+      status = batch.ReplaceUsers(survey_.users());
+      if (absl::IsPermissionDenied(status) || absl::IsFailedPrecondition(status)) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            "the users of the keyspace '", name_, "' cannot be restored: ", status.message(),
+            "; it refuses its clients until a restore succeeds, and --without-keyspace-users "
+            "restores all else"));
+      }
+    }
+    if (!status.ok() || !keeps_leases_) return status;
+    for (const int64_t id : survey_.LeaseIds()) {
+      keyspace::v1::Lease lease = survey_.LeaseOf(id);
+      if (lease.ttl_ms() == 0) lease.set_ttl_ms(kUnsavedLeaseSeconds * 1000);
+      if (status = batch.Add(lease); !status.ok()) return status;
+    }
+    return batch.Flush();
+  }
 
   absl::Status Load(const NextRecord& next) override {
-    KeyspaceBatch batch(&keyspace_);
+    KeyspaceBatch batch = NewBatch();
     uint64_t highest = 0;
     while (const std::optional<Record> record = next()) {
       keyspace::v1::Key key;
@@ -90,7 +148,8 @@ class KeyspaceCopier final : public ItemCopier {
       highest = std::max(highest, static_cast<uint64_t>(key.mod_revision()));
       if (!record->position().empty()) continue;
       key.set_key(record->key());
-      key.clear_lease();
+      // A later record replaces a key whose lease is gone by the restore point.
+      if (!HasLease(key.lease())) key.clear_lease();
       const absl::Status status =
           record->deleted() ? batch.Remove(record->key()) : batch.Add(std::move(key));
       if (!status.ok()) return status;
@@ -104,22 +163,69 @@ class KeyspaceCopier final : public ItemCopier {
   // [E-16] The age covers the revisions that clients have seen since the mark. It does not cover
   // those of an earlier restore of an older backup, so the clock sets a floor too.
   absl::Status EndLoad(uint64_t mark) override {
+    if (absl::Status status = RemoveStaleLeases(); !status.ok()) return status;
     txn::v1::SnapshotRequest request;
     request.add_intervals()->set_collection(name_);
     const auto now = Client(cluster_).Snapshot(request);
     if (!now.ok()) return now.status();
     const uint64_t now_ms = MsOfVersion(std::max(now->version(), mark));
     const uint64_t age_ms = now_ms - MsOfVersion(mark);
-    return keyspace_.EndLoad(std::max(
-        highest_loaded_ + kRevisionsSkipped + age_ms * kRevisionsPerMs, now_ms * kRevisionsPerMs));
+    return NewBatch().End(std::max(highest_loaded_ + kRevisionsSkipped + age_ms * kRevisionsPerMs,
+                                   now_ms * kRevisionsPerMs));
   }
 
  private:
+  KeyspaceBatch NewBatch() const {
+    return KeyspaceBatch(
+        [this](keyspace::v1::LoadRequest request) { return keyspace_.Load(std::move(request)); });
+  }
+
+  bool HasLease(int64_t id) const { return keeps_leases_ && survey_.HasLease(id); }
+
+  absl::Status PlanUsers(const std::string& keyspace, const RestoreOptions& options,
+                         Restored* result) {
+    if (survey_.users().empty()) return absl::OkStatus();
+    restores_users_ = options.with_keyspace_users && !survey_.lacks_users();
+    if (restores_users_) {
+      if (survey_.authenticates()) result->authenticating.push_back(name_);
+    } else if (survey_.authenticates() && options.with_keyspace_users) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          keyspace,
+          " had authentication enabled, but the backup lacks its users, because it was made "
+          "without the right admin; --without-keyspace-users restores it without authentication"));
+    } else {
+      result->left_out.push_back(absl::StrCat(
+          "the users and roles of ", keyspace, " are left out",
+          survey_.authenticates() ? ", SO IT ASKS FOR NO PASSWORDS unless it has users already"
+                                  : ""));
+    }
+    return absl::OkStatus();
+  }
+
+  // An earlier attempt may have had another restore point, or other options.
+  absl::Status RemoveStaleLeases() const {
+    absl::StatusOr<std::vector<int64_t>> stale = keyspace_.ListLoadedLeases();
+    if (!stale.ok()) return stale.status();
+    std::erase_if(*stale, [this](int64_t id) { return HasLease(id); });
+    return NewBatch().RemoveLeases(*stale);
+  }
+
   // A keyspace counts as never written until its load ends.
-  absl::StatusOr<uint64_t> RevisionAt(uint64_t version) const {
-    const auto state = keyspace_.Describe(version);
+  absl::StatusOr<uint64_t> RevisionAt(uint64_t version) {
+    absl::StatusOr<keyspace::v1::DescribeResponse> state = keyspace_.Describe(version);
     if (!state.ok()) return state.status();
-    return state->loading() ? 1 : state->revision();
+    state_ = *std::move(state);
+    return state_.loading() ? 1 : state_.revision();
+  }
+
+  KeyspaceExtras::Add AddExtra(uint64_t revision, const AddRecord& add) const {
+    return [this, revision, &add](const char* position, const std::string& payload, int64_t kind) {
+      return add(MakeKeyspaceRecord(position, version_, revision, payload, kind));
+    };
+  }
+
+  absl::Status SaveExtras(uint64_t revision, const AddRecord& add) {
+    return state_.loading() ? absl::OkStatus() : extras_.Save(state_, AddExtra(revision, add));
   }
 
   Record RecordOfKey(keyspace::v1::Key key) const {
@@ -127,14 +233,6 @@ class KeyspaceCopier final : public ItemCopier {
     Record record = MakeRecord(name, version_, key);
     record.set_deleted(key.version() == 0);
     record.set_lease_id(static_cast<uint64_t>(key.lease()));
-    return record;
-  }
-
-  Record RecordOfRevision(const char* position, uint64_t revision) const {
-    keyspace::v1::Key key;
-    key.set_mod_revision(static_cast<int64_t>(revision));
-    Record record = MakeRecord("", version_, key);
-    record.set_position(position);
     return record;
   }
 
@@ -154,6 +252,8 @@ class KeyspaceCopier final : public ItemCopier {
       dump_.set_revision(revision);
     } else if (record.position() == kReachedPosition) {
       Reach(revision);
+    } else if (!record.position().empty()) {
+      return extras_.Recall(record);
     } else if (dump_.revision() == 0) {
       Reach(revision - 1);
     }
@@ -163,7 +263,7 @@ class KeyspaceCopier final : public ItemCopier {
   absl::Status BeginDump(uint64_t revision, uint64_t version, const AddRecord& add) {
     version_ = version;
     dump_.set_revision(revision);
-    return add(RecordOfRevision(kDumpPosition, revision));
+    return add(MakeKeyspaceRecord(kDumpPosition, version_, revision));
   }
 
   absl::Status FinishDump(const AddRecord& add) {
@@ -174,11 +274,24 @@ class KeyspaceCopier final : public ItemCopier {
       return absl::OkStatus();
     };
     const uint64_t revision = dump_.revision();
+    // The leases are read as soon as possible after the moment of the keys.
+    if (dump_.resume_key().empty()) {
+      if (absl::Status status = SaveExtras(revision, add); !status.ok()) return status;
+    }
     if (revision > 1) {
       if (absl::Status status = keyspace_.Dump(&dump_, take); !status.ok()) return status;
     }
     Reach(revision);
-    return add(RecordOfRevision(kReachedPosition, revision));
+    return add(MakeKeyspaceRecord(kReachedPosition, version_, revision));
+  }
+
+  absl::Status SaveChangedKey(const keyspace::v1::Key& key, const AddRecord& add) {
+    absl::Status status;
+    if (key.lease() != 0) {
+      const auto revision = static_cast<uint64_t>(key.mod_revision());
+      status = extras_.SaveLease(key.lease(), AddExtra(revision, add));
+    }
+    return status.ok() ? add(RecordOfKey(key)) : status;
   }
 
   absl::Status SaveRevisions(uint64_t until, const AddRecord& add) {
@@ -186,28 +299,35 @@ class KeyspaceCopier final : public ItemCopier {
     while (next_.from_revision() <= until) {
       const auto page = keyspace_.ListChanges(next_);
       if (!page.ok()) return page.status();
-      if (page->keys().empty() && page->next_revision() <= next_.from_revision()) {
+      if (page->keys().empty() && page->next_revision() <= next_.from_revision() &&
+          page->next_skipped() == next_.skipped()) {
         return absl::UnavailableError("the keyspace has not sent its changes yet");
       }
       for (int i = 0; i < page->keys_size(); ++i) {
         if (i < page->versions_size()) version_ = std::max(version_, page->versions(i));
-        if (absl::Status status = add(RecordOfKey(page->keys(i))); !status.ok()) return status;
+        if (absl::Status status = SaveChangedKey(page->keys(i), add); !status.ok()) return status;
       }
       next_.set_from_revision(page->next_revision());
       next_.set_skipped(page->next_skipped());
     }
     Reach(until);
-    return add(RecordOfRevision(kReachedPosition, until));
+    return add(MakeKeyspaceRecord(kReachedPosition, version_, until));
   }
 
   const ClientOptions cluster_;
   const std::string name_;
   const KeyspaceClient keyspace_;
+  KeyspaceExtras extras_;
+  keyspace::v1::DescribeResponse state_;   // RevisionAt has found this.
   keyspace::v1::DumpRequest dump_;         // It has a revision while a dump is under way.
   keyspace::v1::ListChangesRequest next_;  // It names the first change that is not saved.
   uint64_t version_ = 0;                   // Later records get no lower version.
   std::mutex mutex_;                       // It guards the next one while Load runs.
   uint64_t highest_loaded_ = 0;
+  KeyspaceSurvey survey_;
+  bool is_sound_ = true;
+  bool keeps_leases_ = false;
+  bool restores_users_ = false;
 };
 
 }  // namespace

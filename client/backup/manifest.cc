@@ -58,8 +58,10 @@ std::string Line(absl::string_view name, const Extent& extent) {
                       extent.checksum, "\n");
 }
 
-// A backup has the lowest format that knows its types, so that older programs can read it.
-uint64_t FormatOf(type::v1::CollectionType type) {
+// A backup has the lowest format that knows its records, so that older programs can read it.
+uint64_t FormatOf(const SavedCollection& saved) {
+  if (saved.rows.needs_format_4 || saved.changes.needs_format_4) return 4;
+  const type::v1::CollectionType type = saved.collection.type();
   if (type == type::v1::COLLECTION_TYPE_KV) return 1;
   return type == type::v1::COLLECTION_TYPE_ETCD ? 3 : 2;
 }
@@ -67,7 +69,7 @@ uint64_t FormatOf(type::v1::CollectionType type) {
 std::string Encode(const Manifest& manifest) {
   uint64_t format = 1;
   for (const SavedCollection& saved : manifest.collections) {
-    format = std::max(format, FormatOf(saved.collection.type()));
+    format = std::max(format, FormatOf(saved));
   }
   std::string text = absl::StrCat(kTitle, " ", format, "\ncluster ", manifest.cluster_id,
                                   "\nmarks ", manifest.first_mark, " ", manifest.last_mark, "\n");
@@ -175,6 +177,7 @@ absl::StatusOr<Manifest> ReadManifest(const std::string& folder) {
   }
   Manifest manifest;
   if (!Decode(words, &manifest)) return DamageError(path, "cannot be understood");
+  for (SavedCollection& saved : manifest.collections) saved.rows.needs_format_4 = format >= 4;
   if (absl::Status same = CheckSeeds(path, manifest); !same.ok()) return same;
   return manifest;
 }

@@ -17,7 +17,7 @@
 namespace rasputin::client::backup {
 
 // This program reads all formats up to this one.
-inline constexpr uint64_t kBackupFormat = 3;
+inline constexpr uint64_t kBackupFormat = 4;
 inline constexpr char kManifestName[] = "MANIFEST";
 // The next manifest is written under this name. Alone, it shows a backup that was interrupted.
 inline constexpr char kDraftName[] = "MANIFEST.new";

@@ -17,7 +17,8 @@ namespace {
 constexpr uint64_t kHeadBytes = 8;
 constexpr uint64_t kBlockBytes = 1 << 20;
 // A block exceeds kBlockBytes by one record at most. A damaged length must not cost more memory.
-constexpr uint64_t kBlockBytesMax = 8 << 20;
+constexpr uint64_t kBlockBytesMax = 40 << 20;
+constexpr uint64_t kBlockBytesMaxBeforeFormat4 = 8 << 20;
 // A record takes about this much more in memory than encoded.
 constexpr uint64_t kRecordOverheadBytes = 128;
 
@@ -49,6 +50,8 @@ RecordWriter::RecordWriter(std::string path, const Extent& extent)
 absl::Status RecordWriter::Add(Record record) {
   if (!status_.ok()) return status_;
   block_bytes_ += record.ByteSizeLong() + kRecordOverheadBytes;
+  // Only a keyspace has records without a key.
+  extent_.needs_format_4 |= record.key().empty() && record.position() == kKeyspaceUsersPosition;
   *block_.add_changes() = std::move(record);
   if (block_bytes_ >= kBlockBytes) status_ = WriteBlock();
   return status_;
@@ -67,6 +70,7 @@ absl::Status RecordWriter::WriteBlock() {
   extent_.records += static_cast<uint64_t>(block_.changes_size());
   const std::string body = std::exchange(block_, {}).SerializeAsString();
   block_bytes_ = 0;
+  extent_.needs_format_4 |= body.size() > kBlockBytesMaxBeforeFormat4;
   extent_.bytes += kHeadBytes + body.size();
   extent_.checksum = Checksum(extent_.checksum, body);
   return file_.Write(

@@ -1,6 +1,7 @@
 // Writes and reads the files that hold a collection's rows or changes; README.md has the format.
 //
-// Both sides keep one block of about 1 MiB in memory. Nothing here is thread-safe.
+// Both sides keep one block in memory, which is about 1 MiB and one record. Nothing here is
+// thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_RECORD_FILE_H_
 #define RASPUTIN_CLIENT_BACKUP_RECORD_FILE_H_
@@ -18,12 +19,17 @@ namespace rasputin::client::backup {
 // A row is saved as the change that wrote it.
 using Record = change::v1::Change;
 
+// The position of the records with a keyspace's users.
+inline constexpr char kKeyspaceUsersPosition[] = "users";
+
 // The part of a file that belongs to the backup. Bytes behind it mean nothing.
 struct Extent {
   uint64_t bytes = 0;
   uint64_t records = 0;
   uint32_t seed = 0;  // The checksums begin with this, so that no other file passes for this one.
   uint32_t checksum = 0;  // That of the last block, which depends on all before it.
+  // An older program would overlook a keyspace's users in it, or take a large block for damage.
+  bool needs_format_4 = false;
 };
 
 class RecordWriter {

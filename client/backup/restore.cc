@@ -137,9 +137,9 @@ class Restorer {
   absl::Status Run() {
     absl::Status status = InspectAll();
     if (status.ok()) status = ForEach(&Restorer::Check);
-    if (options_.dry_run) return status;
-    // Checking the files may have taken long.
+    // Checking the files may have taken long, and has shown whether a keyspace gets users.
     if (status.ok()) status = InspectAll();
+    if (options_.dry_run) return status;
     if (status.ok()) status = ForEach(&Restorer::Create);
     if (status.ok()) status = SetUnfinished(true);
     result_->begun = status.ok();
@@ -171,7 +171,9 @@ class Restorer {
         CheckFiles(options_.folder, *target->saved, result_->mark, [&](const Record& record) {
           options_.on_checked(++checked_, records_);
           if (options_.with_retention) forecast.Add(record);
+          if (target->copier != nullptr) target->copier->Survey(record);
         });
+    if (status.ok() && target->copier != nullptr) status = target->copier->Plan(options_, result_);
     const std::string aged = forecast.Describe();
     if (status.ok() && !aged.empty()) options_.on_aged(name, aged);
     return status;
@@ -418,7 +420,8 @@ class Restorer {
           options_.on_loaded(++loaded_, records_);
           EndExpiry(record);
           const bool expired = record->expires() != 0 && record->expires() <= result_->mark;
-          const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
+          const bool leased =
+              record->lease_id() != 0 && !options_.with_leased_keys && !copier->KeepsLeases();
           ++(leased ? result_->leased : expired ? result_->expired : result_->written);
           if (leased || expired) record->set_deleted(true);
           const uint64_t lane = copier->LaneOf(*record);

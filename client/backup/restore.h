@@ -31,6 +31,8 @@ struct RestoreOptions {
   std::vector<std::string> collections;  // None means all.
   std::string into;                      // Another name for the only collection, or empty.
   bool with_leased_keys = false;         // They become keys without a lease.
+  bool with_leases = false;              // Keyspaces keep their leases, and the keys of those.
+  bool with_keyspace_users = true;
   bool with_options = true;
   bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
   bool dry_run = false;        // Everything is checked, and nothing is changed.
@@ -53,7 +55,10 @@ struct Restored {
   uint64_t written = 0;
   uint64_t expired = 0;
   uint64_t leased = 0;
-  // These sentences say what a fill has left out. It is incomplete if that is still missing.
+  uint64_t leases = 0;  // Keyspaces have got so many back.
+  // These keyspaces have their own authentication enabled again.
+  std::vector<std::string> authenticating;
+  // These sentences say what is left out. A fill is incomplete if that is still missing.
   std::vector<std::string> left_out;
   bool incomplete = false;
 };

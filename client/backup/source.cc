@@ -196,6 +196,9 @@ absl::Status Source::CopyRows(SavedCollection* saved) {
     if (std::exchange(got_on, false)) progress_at = Clock::now();
     if (!MayPassWithTime(scanned) || Clock::now() - progress_at > options_->hold) return scanned;
   }
+  if (const std::string note = copier == nullptr ? "" : copier->TakeNote(); !note.empty()) {
+    options_->on_note(note);
+  }
   const absl::StatusOr<Extent> rows = writer.Sync();
   if (rows.ok()) saved->rows = *rows;
   return rows.status();

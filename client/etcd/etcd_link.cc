@@ -6,8 +6,11 @@
 #include <grpcpp/grpcpp.h>
 
 #include <utility>
+#include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "client/identity/secret_file.h"
 #include "client/route/host_port.h"
@@ -17,89 +20,182 @@
 namespace rasputin::client::etcd {
 namespace {
 
-constexpr int kEtcdResponseBytesMax = 128 << 20;
+// An event has room for two of the largest values that a keyspace takes.
+constexpr int kEtcdResponseBytesMax = 160 << 20;
+// etcd sends a stream at most this far ahead of its reader.
+constexpr int kEtcdWindowBytes = 8 << 20;
+constexpr int kEtcdReconnectMsMax = 1000;
+
+class GrpcEtcdStream final : public EtcdStream {
+ public:
+  GrpcEtcdStream(const std::string& token, std::chrono::milliseconds timeout) : timeout_(timeout) {
+    if (!token.empty()) context_.AddMetadata("token", token);
+  }
+
+  ~GrpcEtcdStream() override {
+    if (!finished_) {
+      context_.TryCancel();
+      if (reading_) Succeeds();
+      Finish().IgnoreError();
+    }
+    queue_.Shutdown();
+  }
+
+  void DemandLeader() { context_.AddMetadata("hasleader", "true"); }
+
+  void Start(grpc::GenericStub* stub, const std::string& method, const EtcdLink::Message& request,
+             bool leaves_open) {
+    call_ = stub->PrepareCall(&context_, "/etcdserverpb." + method, &queue_);
+    call_->StartCall(this);
+    open_ = Succeeds();
+    if (!open_) return;
+    const grpc::Slice bytes(request.SerializeAsString());
+    const grpc::ByteBuffer sent(&bytes, 1);
+    call_->Write(sent, leaves_open ? grpc::WriteOptions() : grpc::WriteOptions().set_last_message(),
+                 this);
+    Succeeds();
+  }
+
+  absl::StatusOr<Arrival> Next(EtcdLink::Message* response,
+                               std::chrono::milliseconds wait) override {
+    if (open_) {
+      if (!std::exchange(reading_, true)) call_->Read(&received_, this);
+      if (!Await(wait, &open_)) return Arrival::kNothingYet;
+      reading_ = false;
+    }
+    if (!open_) {
+      if (absl::Status status = Finish(); !status.ok()) return status;
+      return Arrival::kEnd;
+    }
+    grpc::Slice slice;
+    const bool joined = received_.DumpToSingleSlice(&slice).ok();
+    received_.Clear();
+    if (joined && response->ParseFromArray(slice.begin(), static_cast<int>(slice.size()))) {
+      return Arrival::kResponse;
+    }
+    return absl::InvalidArgumentError("the answer is not one of etcd");
+  }
+
+  // Waits for the end of the call. No read may be under way.
+  absl::Status Finish() {
+    finished_ = true;
+    grpc::Status ended;
+    call_->Finish(&ended, this);
+    Succeeds();
+    if (timed_out_) return EtcdTimeoutError();
+    // Older versions of etcd give some refusals no code.
+    if (ended.error_code() == grpc::StatusCode::UNKNOWN &&
+        absl::StartsWith(ended.error_message(), "auth: ")) {
+      return absl::PermissionDeniedError(ended.error_message());
+    }
+    return {static_cast<absl::StatusCode>(ended.error_code()), ended.error_message()};
+  }
+
+ private:
+  // These two wait for the one operation that is under way.
+  bool Await(std::chrono::milliseconds wait, bool* ok) {
+    void* tag = nullptr;
+    return queue_.AsyncNext(&tag, ok, std::chrono::system_clock::now() + wait) !=
+           grpc::CompletionQueue::TIMEOUT;
+  }
+
+  bool Succeeds() {
+    bool ok = false;
+    if (Await(timeout_, &ok)) return ok;
+    timed_out_ = true;
+    context_.TryCancel();
+    void* tag = nullptr;
+    queue_.Next(&tag, &ok);
+    return false;
+  }
+
+  const std::chrono::milliseconds timeout_;
+  grpc::CompletionQueue queue_;
+  grpc::ClientContext context_;
+  std::unique_ptr<grpc::GenericClientAsyncReaderWriter> call_;
+  grpc::ByteBuffer received_;
+  bool open_ = false;
+  bool reading_ = false;
+  bool timed_out_ = false;
+  bool finished_ = false;
+};
+
+// etcd refuses a token that it has forgotten, or that is older than a change of its users. It
+// misses one if authentication has been enabled meanwhile.
+bool AsksForLogin(const absl::Status& status) {
+  return absl::IsUnauthenticated(status) ||
+         status.message() == "etcdserver: revision of auth store is old" ||
+         status.message() == "etcdserver: user name is empty";
+}
 
 class GrpcEtcdLink final : public EtcdLink {
  public:
-  GrpcEtcdLink(EtcdAccess access, const std::shared_ptr<grpc::Channel>& channel)
-      : access_(std::move(access)), stub_(channel) {}
+  GrpcEtcdLink(EtcdAccess access, std::vector<grpc::GenericStub> members)
+      : access_(std::move(access)), members_(std::move(members)) {}
 
-  absl::Status Call(const std::string& method, const Message& request, Message* response,
-                    const std::function<bool()>& wants_more) override {
-    if (access_.user.empty()) return Attempt(method, request, response, wants_more);
-    if (!token_.empty()) {
-      absl::Status status = Attempt(method, request, response, wants_more);
-      if (!absl::IsUnauthenticated(status)) return status;
+  absl::Status Call(const std::string& method, const Message& request, Message* response) override {
+    absl::Status status;
+    for (size_t tried = 0; tried < members_.size(); ++tried) {
+      status = CallAsUser(method, request, response);
+      if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status)) break;
+      MoveOn();
+    }
+    return status;
+  }
+
+  std::unique_ptr<EtcdStream> Open(const std::string& method, const Message& request,
+                                   bool leaves_open) override {
+    auto stream = std::make_unique<GrpcEtcdStream>(token_, access_.timeout);
+    stream->DemandLeader();
+    stream->Start(&members_[member_], method, request, leaves_open);
+    return stream;
+  }
+
+  void MoveOn() override { member_ = (member_ + 1) % members_.size(); }
+  size_t member() const override { return member_; }
+  std::chrono::milliseconds timeout() const override { return access_.timeout; }
+
+ private:
+  absl::Status CallAsUser(const std::string& method, const Message& request, Message* response) {
+    if (access_.user.empty()) return Attempt(method, request, response);
+    if (logged_in_) {
+      absl::Status status = Attempt(method, request, response);
+      if (!AsksForLogin(status)) return status;
     }
     token_.clear();
     etcdserverpb::AuthenticateRequest login;
     login.set_name(access_.user);
     login.set_password(access_.password);
     etcdserverpb::AuthenticateResponse granted;
-    absl::Status status = Attempt("Auth/Authenticate", login, &granted, nullptr);
-    if (status.message() == "etcdserver: authentication is not enabled") {
-      access_.user.clear();
-    } else if (!status.ok()) {
-      return status;
-    }
+    absl::Status status = Attempt("Auth/Authenticate", login, &granted);
+    logged_in_ = status.ok() || status.message() == kEtcdHasNoAuthentication;
+    if (!logged_in_) return status;
     token_ = granted.token();
-    return Attempt(method, request, response, wants_more);
+    return Attempt(method, request, response);
   }
 
- private:
-  absl::Status Attempt(const std::string& method, const Message& request, Message* response,
-                       const std::function<bool()>& wants_more) {
-    grpc::ClientContext context;
-    if (!token_.empty()) context.AddMetadata("token", token_);
-    grpc::CompletionQueue queue;
-    absl::Status own;
-    // Waits for the one operation that is under way.
-    const auto succeeds = [&] {
-      void* tag = nullptr;
-      bool ok = false;
-      if (queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + access_.timeout) ==
-          grpc::CompletionQueue::TIMEOUT) {
-        own = absl::DeadlineExceededError("no answer came within --timeout");
-        context.TryCancel();
-        queue.Next(&tag, &ok);
-      }
-      return ok;
-    };
-    const auto call = stub_.PrepareCall(&context, "/etcdserverpb." + method, &queue);
-    const grpc::Slice bytes(request.SerializeAsString());
-    const grpc::ByteBuffer sent(&bytes, 1);
-    call->StartCall(this);
-    bool open = succeeds();
-    if (open) {
-      call->Write(sent, wants_more ? grpc::WriteOptions() : grpc::WriteOptions().set_last_message(),
-                  this);
-      succeeds();
+  absl::Status Attempt(const std::string& method, const Message& request, Message* response) {
+    GrpcEtcdStream stream(token_, access_.timeout);
+    stream.Start(&members_[member_], method, request, /*leaves_open=*/false);
+    const absl::StatusOr<EtcdStream::Arrival> arrival = stream.Next(response, access_.timeout);
+    // A member that is stopping cancels its calls.
+    if (absl::IsCancelled(arrival.status())) {
+      return absl::UnavailableError(arrival.status().message());
     }
-    bool satisfied = false;
-    while (open && !satisfied) {
-      grpc::ByteBuffer received;
-      call->Read(&received, this);
-      open = succeeds();
-      if (!open) break;
-      grpc::Slice slice;
-      const bool parsed = received.DumpToSingleSlice(&slice).ok() &&
-                          response->ParseFromArray(slice.begin(), static_cast<int>(slice.size()));
-      if (!parsed) own = absl::InternalError("the answer is not one of etcd");
-      satisfied = !parsed || !wants_more || !wants_more();
+    if (!arrival.ok()) return arrival.status();
+    if (*arrival == EtcdStream::Arrival::kNothingYet) return EtcdTimeoutError();
+    if (*arrival == EtcdStream::Arrival::kEnd) {
+      return absl::UnavailableError("the call has ended without an answer");
     }
-    if (satisfied && wants_more) context.TryCancel();
-    grpc::Status ended;
-    call->Finish(&ended, this);
-    succeeds();
-    queue.Shutdown();
-    if (!own.ok() || satisfied) return own;
-    if (ended.ok()) return absl::UnavailableError("the call has ended without an answer");
-    return {static_cast<absl::StatusCode>(ended.error_code()), ended.error_message()};
+    stream.Finish().IgnoreError();
+    return absl::OkStatus();
   }
 
-  EtcdAccess access_;
-  grpc::GenericStub stub_;
-  std::string token_;
+  const EtcdAccess access_;
+  std::vector<grpc::GenericStub> members_;
+  size_t member_ = 0;
+  bool logged_in_ = false;
+  std::string token_;  // It is empty while etcd has no authentication.
 };
 
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> TlsCredentialsOf(
@@ -123,29 +219,47 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> TlsCredentialsOf(
   return grpc::SslCredentials(options);
 }
 
-}  // namespace
-
-absl::StatusOr<std::unique_ptr<EtcdLink>> NewEtcdLink(const EtcdAccess& access) {
-  absl::string_view address = absl::StripSuffix(access.url, "/");
+absl::StatusOr<std::shared_ptr<grpc::Channel>> ChannelToMember(const EtcdAccess& access,
+                                                               absl::string_view url) {
+  absl::string_view address = absl::StripSuffix(url, "/");
   const bool has_files = !(access.cacert_path + access.cert_path + access.key_path).empty();
   const bool tls = absl::ConsumePrefix(&address, "https://") || has_files;
   if (absl::ConsumePrefix(&address, "http://") && tls) {
     return absl::InvalidArgumentError("--cacert, --cert and --key need https:// in --from");
   }
-  if (address.find_first_of("/,@") != absl::string_view::npos || !SplitHostPort(address)) {
+  if (address.find_first_of("/@") != absl::string_view::npos || !SplitHostPort(address)) {
     return absl::InvalidArgumentError(
-        "flag --from must name one member of etcd, like https://10.0.0.1:2379");
+        "flag --from must name members of etcd, like https://10.0.0.1:2379; for a snapshot, give "
+        "its FILE behind NAME instead");
   }
   const auto credentials = tls ? TlsCredentialsOf(access) : grpc::InsecureChannelCredentials();
   if (!credentials.ok()) return credentials.status();
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(kEtcdResponseBytesMax);
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
+  arguments.SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kEtcdWindowBytes);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kEtcdReconnectMsMax);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, std::string(address));
   const std::string target =
       TargetDespiteSharedAlias(address).value_or(absl::StrCat("dns:///", address));
-  return std::make_unique<GrpcEtcdLink>(access,
-                                        grpc::CreateCustomChannel(target, *credentials, arguments));
+  return grpc::CreateCustomChannel(target, *credentials, arguments);
+}
+
+}  // namespace
+
+absl::Status EtcdTimeoutError() {
+  return absl::DeadlineExceededError("no answer came within --timeout");
+}
+
+absl::StatusOr<std::unique_ptr<EtcdLink>> NewEtcdLink(const EtcdAccess& access) {
+  std::vector<grpc::GenericStub> members;
+  for (const absl::string_view url : absl::StrSplit(access.urls, ',')) {
+    const auto channel = ChannelToMember(access, url);
+    if (!channel.ok()) return channel.status();
+    members.emplace_back(*channel);
+  }
+  return std::make_unique<GrpcEtcdLink>(access, std::move(members));
 }
 
 }  // namespace rasputin::client::etcd

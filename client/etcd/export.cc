@@ -6,79 +6,125 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/etcd_snapshot/scratch_file.h"
+#include "api/etcd_snapshot/snapshot_writer.h"
 #include "client/backup/file.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/snapshot_keeper.h"
 #include "client/client.h"
-#include "client/etcd/snapshot_writer.h"
 
 namespace rasputin::client::etcd {
 namespace {
 
 constexpr uint64_t kExportHoldMs = 300'000;
 
-absl::StatusOr<Exported> ReadKeyspace(const ClientOptions& cluster, const std::string& name,
-                                      const std::function<absl::Status(uint64_t)>& on_keys,
-                                      SnapshotWriter* writer) {
-  const backup::KeyspaceClient source(cluster, name);
-  const auto state = source.Describe();
-  if (!state.ok()) return state.status();
-  if (state->loading()) {
-    return absl::FailedPreconditionError(
-        "the keyspace is being loaded; finish its restore or import first");
-  }
-  // The snapshot keeps compactions from sweeping the revision away.
-  Client client(cluster);
-  txn::v1::SnapshotRequest hold;
-  hold.add_intervals()->set_collection(name);
-  hold.set_hold_ms(kExportHoldMs);
-  const auto snapshot = client.Snapshot(hold);
-  if (!snapshot.ok()) return snapshot.status();
-  hold.set_at(snapshot->version());
-  const backup::SnapshotKeeper keeper(&client, hold);
+// Hands the pages of a keyspace to a writer, and that one's pieces to a file.
+class Exporter {
+ public:
+  Exporter(std::string folder, const std::function<absl::Status(uint64_t)>& on_keys)
+      : on_keys_(on_keys), scratch_(std::move(folder), "make room, and run the command again") {}
 
-  Exported result;
-  const auto take = [&](const keyspace::v1::DumpResponse& page) {
-    for (const keyspace::v1::Key& key : page.keys()) {
-      const absl::Status status = writer->AddKey(static_cast<uint64_t>(key.mod_revision()),
-                                                 key.lease(), key.SerializeAsString());
+  absl::Status Read(const ClientOptions& cluster, const std::string& name) {
+    const backup::KeyspaceClient source(cluster, name);
+    const auto state = source.Describe();
+    if (!state.ok()) return state.status();
+    if (state->loading()) {
+      return absl::FailedPreconditionError(
+          "the keyspace is being loaded; finish its restore or import first");
+    }
+    const auto take = [this](const keyspace::v1::DumpResponse& page) { return Take(page); };
+    // The snapshot keeps compactions from sweeping the revision away.
+    Client client(cluster);
+    txn::v1::SnapshotRequest hold;
+    hold.add_intervals()->set_collection(name);
+    hold.set_hold_ms(kExportHoldMs);
+    const auto snapshot = client.Snapshot(hold);
+    if (!snapshot.ok()) return snapshot.status();
+    hold.set_at(snapshot->version());
+    const backup::SnapshotKeeper keeper(&client, hold);
+
+    keyspace::v1::DumpRequest request;
+    if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
+    result_.revision = request.revision();
+    // The leases come later, so one that is missing has ended.
+    request.set_leases(true);
+    if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
+    return ReadUsers(source);
+  }
+
+  absl::StatusOr<Exported> Write(backup::File* draft) {
+    std::sort(leases_.begin(), leases_.end());
+    writer_.Seal(result_.revision + backup::kRevisionsSkipped, [this](int64_t lease) {
+      return !std::binary_search(leases_.begin(), leases_.end(), lease);
+    });
+    while (!writer_.done()) {
+      const absl::StatusOr<std::string> piece = writer_.NextPiece();
+      absl::Status status = piece.ok() ? draft->Write(*piece) : piece.status();
+      if (status.ok()) status = on_keys_(result_.keys);
       if (!status.ok()) return status;
     }
-    for (const keyspace::v1::Lease& lease : page.leases()) {
-      writer->AddLease(lease.id(), (lease.ttl_ms() + 999) / 1000);
-    }
-    result.leases += page.leases_size();
-    return on_keys(result.keys += page.keys_size());
-  };
-  keyspace::v1::DumpRequest request;
-  if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
-  result.revision = request.revision();
-  // The leases come last, so one that is missing has ended.
-  request.set_leases(true);
-  if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
-  return result;
-}
+    if (absl::Status status = draft->SyncAndClose(); !status.ok()) return status;
+    result_.keys = writer_.keys();
+    result_.leases = leases_.size();
+    return result_;
+  }
 
-absl::StatusOr<Exported> WriteExport(const ClientOptions& cluster, const std::string& name,
-                                     const std::function<absl::Status(uint64_t)>& on_keys,
-                                     backup::File* draft) {
-  backup::File scratch(draft->path() + ".sort");
-  if (absl::Status status = scratch.Open(O_RDWR | O_CREAT | O_EXCL); !status.ok()) return status;
-  unlink(scratch.path().c_str());
-  SnapshotWriter writer(draft, &scratch);
-  absl::StatusOr<Exported> result = ReadKeyspace(cluster, name, on_keys, &writer);
-  if (!result.ok()) return result;
-  const absl::StatusOr<uint64_t> keys = writer.Finish(result->revision + backup::kRevisionsSkipped);
-  if (!keys.ok()) return keys.status();
-  result->keys = *keys;
-  if (absl::Status status = draft->SyncAndClose(); !status.ok()) return status;
-  return result;
-}
+ private:
+  // The users come last, so no key that was written under authentication is exported without it.
+  // Their pages belong together if nothing has changed from before the first to behind the last.
+  absl::Status ReadUsers(const backup::KeyspaceClient& source) {
+    std::vector<keyspace::v1::DumpResponse> pages;
+    for (std::pair<uint64_t, bool> read(0, false);;) {
+      const auto state = source.Describe();
+      if (!state.ok()) return state.status();
+      const std::pair<uint64_t, bool> present(state->users_revision(), state->authenticates());
+      if (std::exchange(read, present) == present) break;
+      pages.clear();
+      keyspace::v1::DumpRequest request;
+      request.set_users(true);
+      const absl::Status status = source.Dump(&request, [&](const auto& page) {
+        pages.push_back(page);
+        return on_keys_(result_.keys);
+      });
+      if (!status.ok()) return status;
+    }
+    absl::Status status;
+    for (const keyspace::v1::DumpResponse& page : pages) status.Update(Take(page));
+    return status;
+  }
+
+  absl::Status Take(const keyspace::v1::DumpResponse& page) {
+    for (const keyspace::v1::Key& key : page.keys()) writer_.AddKey(key.SerializeAsString());
+    for (const keyspace::v1::Lease& lease : page.leases()) {
+      writer_.AddLease(lease.id(), (lease.ttl_ms() + 999) / 1000);
+      leases_.push_back(lease.id());
+    }
+    for (const std::string& user : page.users().users()) writer_.AddUser(user);
+    for (const std::string& role : page.users().roles()) writer_.AddRole(role);
+    if (page.users().enabled()) {
+      writer_.EnableAuthentication();
+      result_.authenticates = true;
+    }
+    result_.keys += page.keys_size();
+    result_.users += page.users().users_size();
+    result_.roles += page.users().roles_size();
+    return writer_.status().ok() ? on_keys_(result_.keys) : writer_.status();
+  }
+
+  const std::function<absl::Status(uint64_t)>& on_keys_;
+  api::etcd::UnlinkedFile scratch_;
+  api::etcd::SnapshotWriter writer_{&scratch_};
+  std::vector<int64_t> leases_;
+  Exported result_;
+};
 
 }  // namespace
 
@@ -91,7 +137,10 @@ absl::StatusOr<Exported> Export(const ClientOptions& cluster, const std::string&
   }
   backup::File draft(absl::StrCat(path, ".", getpid(), ".part"));
   if (absl::Status status = draft.Open(O_RDWR | O_CREAT | O_TRUNC); !status.ok()) return status;
-  absl::StatusOr<Exported> result = WriteExport(cluster, name, on_keys, &draft);
+  const std::string folder = std::filesystem::path(path).parent_path() / ".";
+  Exporter exporter(folder, on_keys);
+  const absl::Status read = exporter.Read(cluster, name);
+  absl::StatusOr<Exported> result = read.ok() ? exporter.Write(&draft) : read;
   if (result.ok() && std::rename(draft.path().c_str(), path.c_str()) != 0) {
     result = backup::FileError("create", path);
   }
@@ -99,7 +148,7 @@ absl::StatusOr<Exported> Export(const ClientOptions& cluster, const std::string&
     unlink(draft.path().c_str());
     return result;
   }
-  const absl::Status synced = backup::SyncFolder(std::filesystem::path(path).parent_path() / ".");
+  const absl::Status synced = backup::SyncFolder(folder);
   if (!synced.ok()) return synced;
   return result;
 }

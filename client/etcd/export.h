@@ -1,7 +1,8 @@
 // Exports a keyspace as a snapshot of etcd, while it serves.
 //
-// The keys are those of one revision, and etcd goes on far above it [E-16]. Errors are those of the
-// client and of client/backup/file.h. The function blocks.
+// The keys are those of one revision, and etcd goes on far above it [E-16]. The keyspace's own
+// users and roles come along, which needs `admin`. Errors are those of the client and of
+// client/backup/file.h. The function blocks.
 
 #ifndef RASPUTIN_CLIENT_ETCD_EXPORT_H_
 #define RASPUTIN_CLIENT_ETCD_EXPORT_H_
@@ -19,6 +20,9 @@ struct Exported {
   uint64_t revision = 0;  // The keys are those of this revision.
   uint64_t keys = 0;
   uint64_t leases = 0;
+  uint64_t users = 0;
+  uint64_t roles = 0;
+  bool authenticates = false;
 };
 
 // The file must not exist, and appears as a whole. Meanwhile its folder needs room for a second

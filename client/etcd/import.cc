@@ -1,204 +1,213 @@
-// See import.h.
+// Imports a running etcd; see import.h.
 
 #include "client/etcd/import.h"
 
 #include <algorithm>
-#include <set>
+#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "etcd/rpc.pb.h"
+#include "client/etcd/etcd_source.h"
+#include "client/etcd/import_target.h"
+#include "client/etcd/key_mirror.h"
+#include "client/etcd/lease_mirror.h"
+#include "client/etcd/patience.h"
+#include "client/etcd/user_mirror.h"
 
 namespace rasputin::client::etcd {
 namespace {
 
-// etcd limits a page only by its number of keys, so that follows the size of the last page.
-constexpr int64_t kFirstPageKeys = 64;
-constexpr int64_t kPageKeysMax = 10'000;
-constexpr int64_t kPageBytesWanted = 8 << 20;
+// A following import asks for etcd's revision after each such time.
+constexpr std::chrono::milliseconds kListeningTime{200};
+// It compares the leases and users after a pause that grows with the time that this takes.
+constexpr auto kComparisonPauseMin = std::chrono::seconds(2);
+constexpr auto kComparisonPauseMax = std::chrono::seconds(10);
+constexpr int kPausePerComparisonTime = 10;
+// It has caught up when it reaches etcd's revision within the first time, and has fallen behind
+// when that takes more than the second.
+constexpr auto kCaughtUpLagMax = std::chrono::seconds(1);
+constexpr auto kTolerableLagMax = std::chrono::seconds(10);
 
-absl::Status SourceError(const absl::Status& error) {
-  if (error.ok()) return error;
-  return absl::FailedPreconditionError(absl::StrCat(
-      "cannot read from etcd: ", error.message(),
-      absl::IsOutOfRange(error) ? "; switch its compaction off during the import"
-                                : "; check --from, and the flags for TLS and the user"));
-}
-
-class Importer {
+class LiveImport {
  public:
-  Importer(EtcdLink* source, const backup::KeyspaceClient* target)
-      : source_(source), target_(target), batch_(target) {}
+  LiveImport(EtcdLink* link, const ClientOptions& cluster, const ImportOptions* options,
+             Imported* result)
+      : options_(options),
+        result_(result),
+        timeout_(link->timeout()),
+        patience_(options),
+        source_(link, &patience_),
+        target_(cluster, options, &patience_),
+        leases_(&source_, &target_),
+        users_(&source_, &target_, options, result),
+        keys_(link, &patience_, &source_, &target_, &leases_, options,
+              [this](const mvccpb::Event& event) { return Judge(event); }) {}
 
-  // The call needs the right to read all keys, so a lack of it shows before anything is changed.
-  absl::StatusOr<int64_t> PresentRevision() {
-    etcdserverpb::RangeRequest request = AllKeys();
-    request.set_count_only(true);
-    etcdserverpb::RangeResponse response;
-    const absl::Status status = source_->Call("KV/Range", request, &response, nullptr);
-    if (!status.ok()) return SourceError(status);
-    return response.header().revision();
+  absl::Status Run() {
+    absl::Status status = Prepare();
+    if (status.ok()) status = target_.Begin();
+    if (!status.ok()) return status;
+    result_->begun = true;
+    status = users_.Store();
+    if (status.ok()) status = leases_.Adopt();
+    if (!status.ok()) return status;
+    return options_->follow ? Follow() : CopyOnce();
   }
 
-  // Removes the keys of an earlier attempt. Its leases hold nothing then, and run out later.
-  absl::Status Clear() {
-    keyspace::v1::DumpRequest request;
-    return target_->Dump(&request, [&](const keyspace::v1::DumpResponse& page) {
-      request.clear_revision();
-      for (const keyspace::v1::Key& key : page.keys()) {
-        if (absl::Status status = batch_.Remove(key.key()); !status.ok()) return status;
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  // Finds all that stands in the way, before anything is changed.
+  absl::Status Prepare() {
+    absl::Status status = source_.CountKeys(0).status();
+    if (status.ok()) status = target_.Inspect();
+    if (!status.ok()) return status;
+    if (const std::optional<etcdserverpb::StatusResponse> state = source_.ReadStatus()) {
+      const int64_t bytes = std::max({state->dbsizequota(), state->dbsizeinuse(), int64_t{0}});
+      const std::string advice = target_.AdviceOnQuota(static_cast<uint64_t>(bytes));
+      if (!advice.empty()) {
+        options_->on_note(absl::StrCat("etcd ", bytes > state->dbsizeinuse() ? "may hold" : "holds",
+                                       " ", bytes, " bytes with its history, but ", advice));
       }
-      return batch_.Flush();
-    });
+    }
+    patience_.Begin();
+    return users_.Read(/*last=*/false);
   }
 
-  absl::Status CopyKeys(int64_t revision, const std::function<void(uint64_t, uint64_t)>& on_keys) {
-    etcdserverpb::RangeRequest request = AllKeys();
-    request.set_revision(revision);
-    request.set_limit(kFirstPageKeys);
-    for (uint64_t done = 0;;) {
-      etcdserverpb::RangeResponse page;
-      absl::Status status = source_->Call("KV/Range", request, &page, nullptr);
-      if (absl::IsResourceExhausted(status) && request.limit() > 1) {
-        request.set_limit(std::max<int64_t>(1, request.limit() / 8));
-        continue;
-      }
-      if (!status.ok()) return SourceError(status);
-      for (const mvccpb::KeyValue& key : page.kvs()) {
-        if (status = Store(key); !status.ok()) return status;
-      }
-      on_keys(done + page.kvs_size(), done + page.count());
-      done += page.kvs_size();
-      if (!page.more()) return absl::OkStatus();
-      if (page.kvs().empty()) return SourceError(absl::InternalError("a page has no keys"));
-      request.set_key(page.kvs().rbegin()->key() + '\0');
-      const int64_t fitting =
-          kPageBytesWanted * page.kvs_size() / static_cast<int64_t>(page.ByteSizeLong());
-      request.set_limit(
-          std::clamp<int64_t>(std::min(fitting, 2 * request.limit()), 1, kPageKeysMax));
+  absl::Status CopyOnce() {
+    absl::Status status = keys_.Copy();
+    if (status.ok()) status = Compare(/*last=*/true);
+    if (status.ok()) status = leases_.LookUpDoubtful();
+    if (status.ok()) status = End();
+    return absl::IsOutOfRange(status) ? SourceError(status) : status;
+  }
+
+  absl::Status Follow() {
+    while (true) {
+      absl::Status status = keys_.Copy();
+      written_at_ = next_comparison_ = Clock::now();
+      if (ordered_at_.has_value()) ordered_at_ = written_at_;
+      while (status.ok() && result_->revision == 0) status = Step();
+      if (!absl::IsOutOfRange(status)) return status;
+      caught_up_ = false;
+      options_->on_note(
+          "etcd has compacted changes that had not arrived, so all keys are compared again");
     }
   }
 
-  // Also copies the leases that no key has.
-  absl::Status CopyLeases() {
-    etcdserverpb::LeaseLeasesResponse listed;
-    const absl::Status status =
-        source_->Call("Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest(), &listed, nullptr);
-    if (!status.ok()) return SourceError(status);
-    for (const etcdserverpb::LeaseStatus& lease : listed.leases()) {
-      if (const absl::StatusOr<bool> lives = CopyLease(lease.id()); !lives.ok())
-        return lives.status();
+  absl::Status Step() {
+    absl::Status status = keys_.Listen(kListeningTime);
+    if (status.ok() && Clock::now() >= next_comparison_) status = Compare(/*last=*/false);
+    const Clock::time_point asked_at = Clock::now();
+    if (status.ok()) status = keys_.CatchUp();
+    if (status.ok()) status = target_.batch()->Flush();
+    if (!status.ok()) return status;
+    const Clock::duration lag = Clock::now() - asked_at;
+    if (!caught_up_ && lag <= kCaughtUpLagMax) {
+      caught_up_ = true;
+      options_->on_caught_up(static_cast<uint64_t>(keys_.reached()));
+    } else if (caught_up_ && lag > kTolerableLagMax) {
+      caught_up_ = false;
+      options_->on_note("the import has fallen behind etcd, and says when it has caught up again");
+    }
+    if (caught_up_ && !ordered_at_.has_value() && options_->should_finish()) {
+      ordered_at_ = Clock::now();
+    }
+    return ordered_at_.has_value() ? TryToFinish() : absl::OkStatus();
+  }
+
+  // Brings the users and the leases up to date, and then the keys.
+  absl::Status Compare(bool last) {
+    const Clock::time_point began = Clock::now();
+    absl::Status status = users_.Read(last);
+    if (status.ok()) status = users_.Store();
+    if (status.ok()) status = leases_.Compare([this] { return keys_.CatchUp(); });
+    const Clock::time_point now = Clock::now();
+    next_comparison_ = now + std::clamp<Clock::duration>((now - began) * kPausePerComparisonTime,
+                                                         kComparisonPauseMin, kComparisonPauseMax);
+    return status;
+  }
+
+  // The last comparison reads etcd's revision after the quiet time, and reaches it. If that brings
+  // no write, etcd has had none for all of that time.
+  absl::Status TryToFinish() {
+    if (written_at_ > *ordered_at_ + timeout_) {
+      ordered_at_.reset();
+      const std::string sentence = absl::StrCat("etcd is still being written, now at revision ",
+                                                keys_.reached(), "; stop all programs that use it");
+      if (!options_->on_still_written()) return absl::FailedPreconditionError(sentence);
+      options_->on_note(sentence + ", and finish again");
+      return absl::OkStatus();
+    }
+    const Clock::time_point written_at = written_at_;
+    if (Clock::now() < written_at + options_->quiet_time) return absl::OkStatus();
+    if (absl::Status status = Compare(/*last=*/true); !status.ok()) return status;
+    return written_at_ == written_at && leases_.IsSettled() ? End() : absl::OkStatus();
+  }
+
+  absl::Status End() {
+    const absl::StatusOr<uint64_t> count = source_.CountKeys(keys_.reached());
+    if (!count.ok()) return count.status();
+    const auto revision = static_cast<uint64_t>(keys_.reached());
+    const absl::Status status = target_.End(*count, revision);
+    if (status.ok()) result_->revision = revision;
+    return status;
+  }
+
+  absl::Status Judge(const mvccpb::Event& event) {
+    const bool deletes = event.type() == mvccpb::Event::DELETE;
+    if (options_->follow) {
+      const absl::StatusOr<bool> expires = deletes ? IsEndOfLease(event) : false;
+      if (expires.ok() && !*expires) written_at_ = Clock::now();
+      return expires.status();
+    }
+    const bool existed = deletes || event.kv().version() > 1;
+    if ((existed && event.prev_kv().lease() == 0) || (!deletes && event.kv().lease() == 0)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "a key without a lease has changed in etcd at revision ", event.kv().mod_revision(),
+          "; stop all programs that write to it, or import with --follow"));
     }
     return absl::OkStatus();
   }
 
-  // Every revision has an event, and a response has whole revisions.
-  absl::Status CopyChanges(int64_t* reached, int64_t until) {
-    if (*reached >= until) return batch_.Flush();
-    etcdserverpb::WatchRequest request;
-    etcdserverpb::WatchCreateRequest* const watch = request.mutable_create_request();
-    watch->set_key(AllKeys().key());
-    watch->set_range_end(AllKeys().range_end());
-    watch->set_start_revision(*reached + 1);
-    watch->set_prev_kv(true);
-    etcdserverpb::WatchResponse response;
-    absl::Status stored;
-    const absl::Status watched = source_->Call("Watch/Watch", request, &response, [&] {
-      if (response.compact_revision() != 0) {
-        stored = SourceError(absl::OutOfRangeError("its latest changes have been compacted"));
-      } else if (response.canceled()) {
-        stored = SourceError(absl::CancelledError(response.cancel_reason()));
-      }
-      for (const mvccpb::Event& event : response.events()) {
-        if (stored.ok()) stored = StoreChange(event);
-        *reached = event.kv().mod_revision();
-      }
-      return stored.ok() && *reached < until;
-    });
-    stored.Update(SourceError(watched));
-    return stored.ok() ? batch_.Flush() : stored;
-  }
-
- private:
-  static etcdserverpb::RangeRequest AllKeys() {
-    etcdserverpb::RangeRequest request;
-    request.set_key(std::string(1, '\0'));
-    request.set_range_end(std::string(1, '\0'));
-    return request;
-  }
-
-  // Returns false if the lease has ended.
-  absl::StatusOr<bool> CopyLease(int64_t id) {
-    if (copied_leases_.count(id) != 0) return true;
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(id);
-    etcdserverpb::LeaseTimeToLiveResponse response;
-    absl::Status status = source_->Call("Lease/LeaseTimeToLive", request, &response, nullptr);
-    if (!status.ok()) return SourceError(status);
-    if (response.grantedttl() <= 0) return false;
-    keyspace::v1::Lease lease;
-    lease.set_id(id);
-    lease.set_ttl_ms(static_cast<uint64_t>(response.grantedttl()) * 1000);
-    if (status = batch_.Add(lease); !status.ok()) return status;
-    copied_leases_.insert(id);
-    return true;
-  }
-
-  absl::Status Store(const mvccpb::KeyValue& given) {
-    if (given.lease() != 0) {
-      const absl::StatusOr<bool> lives = CopyLease(given.lease());
-      if (!lives.ok()) return lives.status();
-      if (!*lives) return batch_.Remove(given.key());
+  // Until the order to finish, every deletion counts as a write, which saves a call.
+  absl::StatusOr<bool> IsEndOfLease(const mvccpb::Event& deletion) {
+    const int64_t lease = deletion.prev_kv().lease();
+    if (lease == 0 || !ordered_at_.has_value()) return false;
+    const std::pair<int64_t, int64_t> question(deletion.kv().mod_revision(), lease);
+    if (std::exchange(judged_, question) != question) {
+      const absl::StatusOr<int64_t> seconds = source_.GrantedSeconds(lease);
+      if (!seconds.ok()) return seconds.status();
+      judged_has_ended_ = *seconds == 0;
+      if (judged_has_ended_) leases_.NoteEnd(lease);
     }
-    keyspace::v1::Key key;
-    key.set_key(given.key());
-    key.set_create_revision(given.create_revision());
-    key.set_mod_revision(given.mod_revision());
-    key.set_version(given.version());
-    key.set_value(given.value());
-    key.set_lease(given.lease());
-    return batch_.Add(std::move(key));
+    return judged_has_ended_;
   }
 
-  absl::Status StoreChange(const mvccpb::Event& event) {
-    const bool deletes = event.type() == mvccpb::Event::DELETE;
-    const bool existed = deletes || event.kv().version() > 1;
-    if ((existed && event.prev_kv().lease() == 0) || (!deletes && event.kv().lease() == 0)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("a key without a lease has changed in etcd at revision ",
-                       event.kv().mod_revision(), "; stop all programs that write to it"));
-    }
-    return Store(event.kv());
-  }
-
-  EtcdLink* const source_;
-  const backup::KeyspaceClient* const target_;
-  backup::KeyspaceBatch batch_;
-  std::set<int64_t> copied_leases_;
+  const ImportOptions* const options_;
+  Imported* const result_;
+  const std::chrono::milliseconds timeout_;
+  Patience patience_;
+  EtcdSource source_;
+  ImportTarget target_;
+  LeaseMirror leases_;
+  UserMirror users_;
+  KeyMirror keys_;
+  bool caught_up_ = false;
+  Clock::time_point next_comparison_;
+  Clock::time_point written_at_;                 // The last write of a program arrived then.
+  std::optional<Clock::time_point> ordered_at_;  // The operator told the import to finish then.
+  std::pair<int64_t, int64_t> judged_;           // IsEndOfLease has seen this revision and lease.
+  bool judged_has_ended_ = false;
 };
 
 }  // namespace
 
-absl::Status Import(EtcdLink* source, const backup::KeyspaceClient& target,
-                    const std::function<void(uint64_t, uint64_t)>& on_keys, Imported* result) {
-  Importer importer(source, &target);
-  const absl::StatusOr<int64_t> first = importer.PresentRevision();
-  if (!first.ok()) return first.status();
-  const auto before = target.Describe();
-  if (!before.ok()) return before.status();
-  if (absl::Status status = target.BeginLoad(); !status.ok()) return status;
-  result->begun = true;
-  absl::Status status = before->keys() == 0 ? absl::OkStatus() : importer.Clear();
-  if (status.ok()) status = importer.CopyKeys(*first, on_keys);
-  if (status.ok()) status = importer.CopyLeases();
-  if (!status.ok()) return status;
-  const absl::StatusOr<int64_t> last = importer.PresentRevision();
-  if (!last.ok()) return last.status();
-  int64_t reached = *first;
-  if (status = importer.CopyChanges(&reached, *last); !status.ok()) return status;
-  result->revision = static_cast<uint64_t>(reached);
-  return target.EndLoad(result->revision + backup::kRevisionsSkipped);
+absl::Status ImportRunningEtcd(EtcdLink* link, const ClientOptions& cluster,
+                               const ImportOptions& options, Imported* result) {
+  return LiveImport(link, cluster, &options, result).Run();
 }
 
 }  // namespace rasputin::client::etcd

@@ -1,31 +1,30 @@
-// Copies the keys, with their revisions, and the leases of a running etcd into a keyspace.
+// Copies the keys, with their revisions, the leases and the users of etcd into a keyspace.
 //
-// It reads all keys at one revision, and then the changes since. Keys with a lease may change
-// meanwhile, because leases run out even when all programs are stopped. The function blocks.
+// The keyspace must never have been written, or be left by an import that failed. It refuses etcd's
+// calls until an import succeeds. Errors are those of the client, CANCELLED after `should_stop`,
+// DATA_LOSS for a damaged file, and FAILED_PRECONDITION for all else that concerns the source.
+// README.md has the design. The functions block.
 
 #ifndef RASPUTIN_CLIENT_ETCD_IMPORT_H_
 #define RASPUTIN_CLIENT_ETCD_IMPORT_H_
 
-#include <cstdint>
-#include <functional>
+#include <string>
 
 #include "absl/status/status.h"
-#include "client/backup/keyspace_client.h"
+#include "client/client_options.h"
 #include "client/etcd/etcd_link.h"
+#include "client/etcd/import_options.h"
 
 namespace rasputin::client::etcd {
 
-struct Imported {
-  bool begun = false;     // The keyspace may have been changed.
-  uint64_t revision = 0;  // The keys are those of this revision of the source.
-};
+// Without `follow`, it fails if a key without a lease changes meanwhile. Those with a lease may,
+// because leases run out even when all programs are stopped.
+absl::Status ImportRunningEtcd(EtcdLink* link, const ClientOptions& cluster,
+                               const ImportOptions& options, Imported* result);
 
-// The keyspace must never have been written, or be left by an import that failed. It refuses etcd's
-// calls until an import succeeds. Errors are those of the client, and FAILED_PRECONDITION for all
-// that concerns the source. `on_keys` is told how many keys have been read, and of how many.
-absl::Status Import(EtcdLink* source, const backup::KeyspaceClient& target,
-                    const std::function<void(uint64_t done, uint64_t total)>& on_keys,
-                    Imported* result);
+// Checks the whole file, and whether it fits the keyspace, before it changes anything.
+absl::Status ImportSnapshot(const std::string& path, const ClientOptions& cluster,
+                            const ImportOptions& options, Imported* result);
 
 }  // namespace rasputin::client::etcd
 

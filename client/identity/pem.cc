@@ -106,6 +106,7 @@ std::string TextOf(BIO* memory) {
 
 void OpenSslDeleter::operator()(X509* certificate) const { X509_free(certificate); }
 void OpenSslDeleter::operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
+void OpenSslDeleter::operator()(X509_CRL* revocations) const { X509_CRL_free(revocations); }
 
 absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(absl::string_view bytes) {
   const ErrorQueueCleaner cleaner;
@@ -149,6 +150,26 @@ absl::StatusOr<KeyPtr> ParseKey(absl::string_view bytes) {
   }
   if (key == nullptr) return Lacks("private key", bytes);
   return key;
+}
+
+absl::StatusOr<std::vector<RevocationsPtr>> ParseRevocations(absl::string_view bytes) {
+  const ErrorQueueCleaner cleaner;
+  std::vector<RevocationsPtr> lists;
+  const auto append = [&lists](absl::string_view der) {
+    lists.emplace_back(TakeDer(d2i_X509_CRL, &der));
+    return lists.back() != nullptr && der.empty();
+  };
+  if (append(bytes)) return lists;
+  lists.clear();
+  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(AsciiText(bytes));
+  if (!blocks.ok()) return blocks.status();
+  for (const Block& block : *blocks) {
+    if (block.label != "X509 CRL") continue;
+    std::string der;
+    if (!absl::Base64Unescape(block.body, &der) || !append(der)) return Damaged();
+  }
+  if (lists.empty()) return Lacks("list of revoked certificates", bytes);
+  return lists;
 }
 
 std::string CertificatePem(const X509* certificate) {

@@ -18,6 +18,7 @@ constexpr char kFormat = 1;
 // These two have the same layout.
 constexpr char kForcedFormat = 2;
 constexpr char kNewHistoryFormat = 3;
+constexpr char kDatedFormat = 4;
 constexpr size_t kHeaderBytes = 1 + 3 * sizeof(uint32_t);
 constexpr size_t kMemberBytes = 2 * sizeof(uint64_t);
 
@@ -65,8 +66,15 @@ absl::Cord EncodeConfiguration(const Configuration& configuration) {
   return Encode(kFormat, configuration);
 }
 
-absl::Cord EncodeForcedConfiguration(const Configuration& configuration, bool begins_history) {
-  return Encode(begins_history ? kNewHistoryFormat : kForcedFormat, configuration);
+absl::Cord EncodeForcedConfiguration(const Configuration& configuration, bool begins_history,
+                                     uint64_t unix_ms) {
+  if (!begins_history) return Encode(kForcedFormat, configuration);
+  if (unix_ms == 0) return Encode(kNewHistoryFormat, configuration);
+  absl::Cord bytes = Encode(kDatedFormat, configuration);
+  std::string time;
+  PutBigEndian(unix_ms, sizeof(uint64_t), &time);
+  bytes.Append(time);
+  return bytes;
 }
 
 bool IsForcedConfiguration(const absl::Cord& bytes) {
@@ -74,18 +82,27 @@ bool IsForcedConfiguration(const absl::Cord& bytes) {
 }
 
 bool BeginsHistory(const absl::Cord& bytes) {
-  return !bytes.empty() && bytes[0] == kNewHistoryFormat;
+  return !bytes.empty() && (bytes[0] == kNewHistoryFormat || bytes[0] == kDatedFormat);
+}
+
+uint64_t ForcedAtMs(const absl::Cord& bytes) {
+  if (bytes.size() < kHeaderBytes || bytes[0] != kDatedFormat) return 0;
+  const std::string flat(bytes.Subcord(bytes.size() - sizeof(uint64_t), sizeof(uint64_t)));
+  absl::string_view time = flat;
+  return TakeBigEndian(sizeof(uint64_t), &time);
 }
 
 absl::StatusOr<Configuration> DecodeConfiguration(const absl::Cord& bytes) {
-  if (bytes.size() < kHeaderBytes ||
-      bytes.size() > kHeaderBytes + 3 * kConfigurationMembersMax * kMemberBytes) {
+  const size_t time_bytes = !bytes.empty() && bytes[0] == kDatedFormat ? sizeof(uint64_t) : 0;
+  if (bytes.size() < kHeaderBytes + time_bytes ||
+      bytes.size() > kHeaderBytes + time_bytes + 3 * kConfigurationMembersMax * kMemberBytes) {
     return Malformed();
   }
   const std::string flat(bytes);
   absl::string_view left = flat;
   if (left[0] != kFormat && !IsForcedConfiguration(bytes)) return Malformed();
   left.remove_prefix(1);
+  left.remove_suffix(time_bytes);
   std::array<uint64_t, 3> counts{};
   uint64_t members = 0;
   for (uint64_t& count : counts) {

@@ -60,6 +60,15 @@ TEST(ConfigurationCodec, MarksAForcedOneThatBeginsAHistory) {
   EXPECT_TRUE(DecodeConfiguration(begins).value() == Joint());
 }
 
+TEST(ConfigurationCodec, GivesBackTheTimeOfAForcedOne) {
+  const absl::Cord dated = EncodeForcedConfiguration(Joint(), /*begins_history=*/true, 1234567);
+  EXPECT_TRUE(BeginsHistory(dated) && IsForcedConfiguration(dated));
+  EXPECT_EQ(ForcedAtMs(dated), 1234567u);
+  EXPECT_EQ(ForcedAtMs(EncodeForcedConfiguration(Joint(), /*begins_history=*/true)), 0u);
+  EXPECT_TRUE(DecodeConfiguration(dated).value() == Joint());
+  EXPECT_FALSE(DecodeConfiguration(dated.Subcord(0, dated.size() - 8)).ok());
+}
+
 TEST(ConfigurationCodec, RefusesWhatIsCutOrTooLong) {
   const std::string bytes(EncodeConfiguration(Joint()));
   for (size_t size = 0; size < bytes.size(); ++size) {
@@ -70,7 +79,7 @@ TEST(ConfigurationCodec, RefusesWhatIsCutOrTooLong) {
 
 TEST(ConfigurationCodec, RefusesAnotherFormatUnsortedListsAndUnsetIds) {
   std::string bytes(EncodeConfiguration(Joint()));
-  bytes[0] = 4;
+  bytes[0] = 5;
   EXPECT_FALSE(DecodeConfiguration(absl::Cord(bytes)).ok());
   const std::vector<std::vector<Member>> lists = {
       {}, {At(2, 1), At(1, 2)}, {At(2, 1), At(2, 2)}, {At(0, 1)}, {At(1, 0)}};

@@ -69,6 +69,9 @@ enum class ForwardKind : uint8_t {
   kCollectionChanged = 11,
   // Awaits or ends the turn that `body`, a storage.v1.TxnTurn, names [T-67].
   kTurn = 12,
+  // `body` has the id of a keyspace in 8 bytes. Returns the lowest revision of it that the store's
+  // answers still read, likewise, or nothing [E-10]. It needs cluster version 9.
+  kPinnedRevision = 13,
 };
 
 template <typename Operation, typename RequestId>

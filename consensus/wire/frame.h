@@ -30,8 +30,9 @@ namespace rasputin::consensus::wire {
 
 // Format of the frames, carried by Hello.
 inline constexpr uint32_t kFormat = 1;
-// Limits of one frame; a sender that has more splits (see EncodedBytes).
-inline constexpr size_t kFrameBytesMax = size_t{64} << 20;
+// Limits of one frame; a sender that has more splits (see EncodedBytes). Before cluster version 9
+// no frame exceeds 64 MiB. Since then, one event of a keyspace may hold two values of 32 MiB.
+inline constexpr size_t kFrameBytesMax = size_t{96} << 20;
 inline constexpr size_t kFrameElementsMax = 131072;  // Messages, requests and replies together.
 inline constexpr size_t kFrameEntriesMax = size_t{1} << 20;  // Log entries, over all messages.
 inline constexpr size_t kLeaseMessagesMax = 4096;

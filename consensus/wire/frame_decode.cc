@@ -532,7 +532,7 @@ bool ReadRequestNumber(FrameReader& reader, uint32_t number, ForwardRequest* req
       request->hops = ReadUint32(reader);
       return true;
     case 3:
-      request->kind = ReadEnum(reader, ForwardKind::kTurn);
+      request->kind = ReadEnum(reader, ForwardKind::kPinnedRevision);
       return true;
     case 4:
       request->payload.range = ReadId<RangeId>(reader);

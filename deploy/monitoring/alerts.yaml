@@ -376,6 +376,25 @@ groups:
           description: Run `rasputin doctor` to see the node and the reason.
           runbook: docs/operate/troubleshooting.md#etcd-port-closed
 
+      - alert: RasputinEtcdOpenElsewhere
+        expr: max by (job) (rasputin_problem{id="etcd-open-elsewhere"}) > 0
+        for: 15m
+        labels: {id: etcd-open-elsewhere, severity: warning}
+        annotations:
+          summary: A keyspace of {{ $labels.job }} asks for credentials, but another port does not.
+          description: Run `rasputin doctor` to find it. Secure the cluster with --certs-dir.
+          runbook: docs/operate/troubleshooting.md#etcd-open-elsewhere
+
+      # The nodes differ while they are restarted with the flag.
+      - alert: RasputinEtcdTlsDiffers
+        expr: max by (job) (rasputin_problem{id="etcd-tls-differs"}) > 0
+        for: 1h
+        labels: {id: etcd-tls-differs, severity: warning}
+        annotations:
+          summary: Only some nodes of {{ $labels.job }} give a keyspace its own TLS.
+          description: Run `rasputin doctor` to see the node. Give all nodes the same --etcd-tls.
+          runbook: docs/operate/troubleshooting.md#etcd-tls-differs
+
       # Operators pause placement for maintenance.
       - alert: RasputinPlacementPaused
         expr: max by (job) (rasputin_problem{id="placement-paused"}) > 0

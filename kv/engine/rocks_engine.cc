@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -231,6 +232,7 @@ class RocksEngine : public Engine {
               const RocksOptions& options)
       : parts_(std::move(parts)),
         throttle_(std::move(throttle)),
+        on_written_(options.on_written),
         flush_on_close_(options.flush_on_close),
         flush_margin_bytes_(std::min(kFreeBytesToClose, options.memtable_bytes / 3)),
         leave_free_bytes_(options.staging_leaves_free_bytes),
@@ -251,10 +253,14 @@ class RocksEngine : public Engine {
 
   absl::Status Write(const EngineBatch& batch) override {
     if (batch.Empty()) return absl::OkStatus();
+    const uint64_t began_ns = on_written_ ? db_->GetEnv()->NowNanos() : 0;
     absl::Status status = throttle_->Admit(db_);
     if (room_ == DiskRoom::kFull && absl::IsResourceExhausted(status)) status = absl::OkStatus();
     if (status.ok()) status = write_back_->Write(batch);
     if (status.ok()) Reclaim(batch);
+    if (status.ok() && on_written_) {
+      on_written_(std::chrono::nanoseconds(db_->GetEnv()->NowNanos() - began_ns));
+    }
     return status;
   }
 
@@ -462,6 +468,7 @@ class RocksEngine : public Engine {
   WriteBack* const write_back_ = &parts_->write_back;
   RocksReclaim* const reclaim_ = &parts_->reclaim;
   const std::shared_ptr<RocksThrottle> throttle_;
+  const std::function<void(std::chrono::nanoseconds)> on_written_;
   const bool flush_on_close_;
   const uint64_t flush_margin_bytes_;
   const uint64_t leave_free_bytes_;

@@ -7,7 +7,9 @@
 #ifndef RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
 #define RASPUTIN_KV_ENGINE_ROCKS_ENGINE_H_
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -42,6 +44,8 @@ struct RocksOptions {
   bool flush_on_close = true;
   // The engine must exist, and no file is changed. Writes stay in memory, and flushes fail.
   bool read_only = false;
+  // It is told how long each batch took to write, in the writing thread. It may be empty.
+  std::function<void(std::chrono::nanoseconds)> on_written{};
 };
 
 // Opens or creates an engine. The message of an error says what to do.

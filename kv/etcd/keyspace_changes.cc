@@ -19,6 +19,13 @@ constexpr uint64_t kChangesBytesMax = 1 << 20;
 // Each row, and each wanted change, is a step. So are 256 bytes of a row.
 constexpr uint64_t kChangesStepsMax = 4000;
 
+// A place in a revision is the number of changes before it, as older programs expect. In the parts
+// of an unlimited command it has this bit, and names a part and a change there instead.
+constexpr uint64_t kPlaceNamesPart = uint64_t{1} << 48;
+constexpr int kPlaceChangeBits = 16;
+
+uint64_t PlaceOfPart(uint64_t number) { return kPlaceNamesPart + (number << kPlaceChangeBits); }
+
 // The first revision and the target of a jump have no changes. Neither lies above this one.
 uint64_t OldestRevision(const KeyspaceStateRow& state) {
   return std::max<uint64_t>(state.swept, 1);
@@ -92,9 +99,17 @@ class ChangesPage {
     storage::v1::KeyspaceRevision* out = nullptr;
     Size own;
     uint64_t place = 0;
-    for (uint32_t number = 0;; ++number) {
+    bool names_parts = skipped >= kPlaceNamesPart;
+    const auto first = static_cast<uint32_t>(names_parts ? skipped >> kPlaceChangeBits : 0);
+    for (uint32_t number = first;; ++number) {
+      if (names_parts && IsFull(own)) {
+        answer_->set_skipped(PlaceOfPart(number));
+        return false;
+      }
       const std::optional<std::string> bytes = rows_->Get(rows_->ChangesKey(revision, number));
-      if (!bytes.has_value() && revision <= OldestRevision(state_) && number == 0) return true;
+      // A client may name any place, even one behind the last part.
+      const bool may_lack = number == first && (first != 0 || revision <= OldestRevision(state_));
+      if (!bytes.has_value() && may_lack) return true;
       RowView row;
       if (bytes.has_value()) rows_->Fail(DecodeRow(*bytes, &row));
       const std::optional<KeyspacePart> part = KeyspacePart::Decode(row.payload);
@@ -102,7 +117,10 @@ class ChangesPage {
         rows_->Fail(DamagedKeyspaceRow());
         return false;
       }
-      whole_.steps += 1 + (row.payload.size() >> 8);
+      const uint64_t steps = 1 + (row.payload.size() >> 8);
+      whole_.steps += steps;
+      names_parts |= part->is_unlimited;
+      if (names_parts) place = PlaceOfPart(number);
       for (const KeyspaceChange& change : part->changes) {
         if (place++ < skipped || !IsWanted(change.key)) continue;
         if (IsFull(own)) {
@@ -117,6 +135,7 @@ class ChangesPage {
         out->add_events(std::move(event));
       }
       if (!part->goes_on) return true;
+      if (names_parts) own.steps += steps;
     }
   }
 

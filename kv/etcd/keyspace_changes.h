@@ -14,7 +14,7 @@
 namespace rasputin::kv {
 
 // Takes at most 1 MiB for `bytes_wanted`, and that much if it is 0. A revision is only divided
-// between two wanted changes.
+// before a wanted change, unless an unlimited command has made it. Then a part of it may be empty.
 void ReadKeyspaceChanges(const storage::v1::KeyspaceChangesRead& read,
                          const KeyspaceStateRow& state, KeyspaceRows* rows,
                          storage::v1::KeyspaceAnswer* answer);

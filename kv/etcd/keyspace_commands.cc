@@ -2,8 +2,6 @@
 
 #include "kv/etcd/keyspace_commands.h"
 
-#include <google/protobuf/arena.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -12,11 +10,16 @@
 #include "absl/strings/string_view.h"
 #include "etcd/mvcc.pb.h"
 #include "etcd/rpc.pb.h"
+#include "kv/etcd/keyspace_bodies.h"
+#include "kv/etcd/keyspace_load.h"
 #include "kv/etcd/keyspace_rows.h"
 #include "kv/etcd/keyspace_sweep.h"
+#include "kv/etcd/keyspace_users.h"
+#include "kv/etcd/keyspace_users_judge.h"
 #include "kv/etcd/keyspace_writer.h"
-#include "kv/etcd/skipped_revisions.h"
 #include "kv/etcd/transaction_planner.h"
+#include "kv/etcd/transaction_rules.h"
+#include "kv/format/wire.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 
 namespace rasputin::kv {
@@ -28,43 +31,28 @@ using storage::v1::KeyspaceLoad;
 // An expiry begins no further lease once it has reached one of these [E-14].
 constexpr int kExpiredLeasesMax = 512;
 constexpr KeyspaceWork kExpiryWork = {10'000, 0, 8 << 20};
-// Loaded numbers stay below this, so that no later one overflows etcd's signed fields.
-constexpr uint64_t kLoadedNumberEnd = uint64_t{1} << 62;
 
-bool ParseKeyspaceBody(const absl::Cord& body, google::protobuf::MessageLite* message) {
-  const auto flat = body.TryFlat();
-  return flat.has_value() ? message->ParseFromArray(flat->data(), static_cast<int>(flat->size()))
-                          : message->ParseFromString(std::string(body));
+// Returns what an unlimited command may do in one turn.
+KeyspaceWork UnslicedWorkMax(const RangeScope& scope) {
+  const auto keys = static_cast<int64_t>(scope.unsliced_keys_max);
+  return {keys, 8 * keys, keys << 10};
 }
 
-// A KeyspaceWrite with its requests. If any part is malformed, it has no transactions.
-class ParsedKeyspaceWrite {
- public:
-  explicit ParsedKeyspaceWrite(const absl::Cord& body) {
-    if (!ParseKeyspaceBody(body, write_)) return;
-    requests_.reserve(static_cast<size_t>(write_->transactions_size()));
-    for (const auto& transaction : write_->transactions()) {
-      auto* request = TxnRequest::default_instance().New(&arena_);
-      if (!request->ParseFromString(transaction.request())) {
-        requests_.clear();
-        return;
-      }
-      requests_.push_back(request);
+// Returns whether a write is sliced for its size alone, so that no turn needs to parse it.
+bool IsSlicedUnparsed(const RangeScope& scope, const Command& command) {
+  if (!command.unlimited ||
+      static_cast<int64_t>(command.body.size()) <= UnslicedWorkMax(scope).bytes) {
+    return false;
+  }
+  int transactions = 0;
+  for (WireReader fields(command.body); fields.Next();) {
+    if (fields.field() == storage::v1::KeyspaceWrite::kTransactionsFieldNumber &&
+        fields.type() == WireType::kBytes) {
+      ++transactions;
     }
   }
-
-  const std::vector<const TxnRequest*>& requests() const { return requests_; }
-  const storage::v1::KeyspaceCaller& caller(int i) const {
-    return write_->transactions(i).caller();
-  }
-
- private:
-  alignas(8) char first_block_[4096];
-  google::protobuf::Arena arena_{first_block_, sizeof(first_block_)};
-  storage::v1::KeyspaceWrite* const write_ =
-      storage::v1::KeyspaceWrite::default_instance().New(&arena_);
-  std::vector<const TxnRequest*> requests_;
-};
+  return transactions == 1;
+}
 
 // Kubernetes must make this put before it can compact, and so free space.
 bool AnnouncesCompaction(const etcdserverpb::PutRequest& put) {
@@ -81,7 +69,7 @@ bool MayAddValues(const TxnRequest* request) {
 }
 
 // Works like ListKeyspaceRowsRead, for both branches.
-bool ListRowsOfTransaction(const TxnRequest& request, const KeyspaceRows& rows,
+bool ListRowsOfTransaction(const TxnRequest& request, bool judges_leases, const KeyspaceRows& rows,
                            std::vector<std::string>* keys) {
   bool finds_more = false;
   const auto add = [&](const std::string& key, const std::string& range_end) {
@@ -98,32 +86,40 @@ bool ListRowsOfTransaction(const TxnRequest& request, const KeyspaceRows& rows,
         const etcdserverpb::PutRequest& put = operation.request_put();
         add(put.key(), "");
         if (put.lease() != 0) keys->push_back(rows.LeaseKey(static_cast<uint64_t>(put.lease())));
-        finds_more |= put.ignore_value();
+        finds_more |= put.ignore_value() || (put.lease() != 0 && judges_leases);
       } else if (operation.has_request_delete_range()) {
         add(operation.request_delete_range().key(), operation.request_delete_range().range_end());
       } else if (operation.has_request_txn()) {
-        finds_more |= ListRowsOfTransaction(operation.request_txn(), rows, keys);
+        finds_more |= ListRowsOfTransaction(operation.request_txn(), judges_leases, rows, keys);
       }
     }
   }
   return finds_more;
 }
 
-bool IsLoadable(const mvccpb::KeyValue& key) {
-  const auto fits = [](int64_t number) { return static_cast<uint64_t>(number) < kLoadedNumberEnd; };
-  if (key.key().empty() || !fits(key.mod_revision()) || !fits(key.version())) return false;
-  return key.version() == 0 ||
-         (key.create_revision() > 0 && key.create_revision() <= key.mod_revision());
-}
-
 // Carries out one command. Each method checks all that can refuse it before it changes anything.
+// An unlimited command that proves too long is taken back.
 class KeyspaceExecution {
  public:
   KeyspaceExecution(const RangeScope& scope, const Command& command, IndexedBatch* batch)
-      : command_(command), writer_(scope, command.version, batch) {}
+      : command_(command),
+        batch_(batch),
+        writer_(scope, command.version, command.unlimited, batch) {}
 
   absl::StatusOr<Outcome> Run() {
+    if (state_.unfinished != 0) {
+      // The trial of a later command must not take back a million keys that will stay.
+      if (state_.unfinished == command_.version || writer_.scope().is_trial) return TooLong();
+      writer_.TakeBackUnfinished();
+      if (absl::Status status = writer_.Finish(); !status.ok()) return status;
+      return KeyspaceExecution(writer_.scope(), command_, batch_).Run();
+    }
+    const size_t edits = batch_->edit_count();
     if (rows_.ok()) Dispatch();
+    if (is_too_long_ && rows_.ok()) {
+      batch_->RollBack(edits);
+      return TooLong();
+    }
     if (absl::Status status = writer_.Finish(); !status.ok()) return status;
     if (failure_.has_value()) return *std::move(failure_);
     *result_.mutable_state() = state_.Describe(writer_.scope().term);
@@ -131,6 +127,8 @@ class KeyspaceExecution {
   }
 
  private:
+  static Outcome TooLong() { return {OutcomeCode::kTooLong, {}, {}}; }
+
   void Dispatch() {
     if (command_.operation == Operation::kKeyspaceWrite) return Write();
     if (command_.operation == Operation::kKeyspaceLoad) return With(&KeyspaceExecution::Load);
@@ -146,6 +144,8 @@ class KeyspaceExecution {
         return With(&KeyspaceExecution::Revoke);
       case Operation::kKeyspaceExpire:
         return With(&KeyspaceExecution::Expire);
+      case Operation::kKeyspaceUsers:
+        return With(&KeyspaceExecution::ChangeUsers);
       default:
         return Malformed();
     }
@@ -158,16 +158,22 @@ class KeyspaceExecution {
     (this->*execute)(body);
   }
 
+  bool IsRefused() const { return result_.refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED; }
   void Malformed() { failure_ = RefuseMalformedKeyspaceRequest(); }
 
   void Write() {
+    is_too_long_ = IsSlicedUnparsed(writer_.scope(), command_);
+    if (is_too_long_) return;
     const ParsedKeyspaceWrite write(command_.body);
     const auto count = static_cast<int>(write.requests().size());
     if (count == 0) return Malformed();
-    TransactionPlanner planner(&rows_, count);
+    const bool may_slice = command_.unlimited && count == 1;
+    TransactionPlanner planner(&rows_, count,
+                               may_slice ? UnslicedWorkMax(writer_.scope()) : kKeyspaceWorkMax);
     for (int i = 0; i < count; ++i) {
       storage::v1::KeyspaceDecision* decision = result_.add_decisions();
       planner.Plan(*write.requests()[static_cast<size_t>(i)], write.caller(i), state_, decision);
+      is_too_long_ = may_slice && planner.IsSpent();
       for (const TransactionPlanner::Change& change : planner.changes()) Make(change);
       decision->set_changed(writer_.EndRevision());
     }
@@ -175,11 +181,7 @@ class KeyspaceExecution {
 
   void Make(const TransactionPlanner::Change& change) {
     if (change.put == nullptr) return writer_.Delete(change.key(), change.old);
-    const etcdserverpb::PutRequest& put = *change.put;
-    const uint64_t lease =
-        put.ignore_lease() ? change.old.lease : static_cast<uint64_t>(put.lease());
-    if (!put.ignore_value()) return writer_.Put(put.key(), change.old, put.value(), lease);
-    writer_.Put(put.key(), change.old, rows_.Value(put.key(), change.old.mod), lease);
+    MakeKeyspacePut(*change.put, change.old, &writer_);
   }
 
   void Compact(const storage::v1::KeyspaceCompact& compact) {
@@ -200,6 +202,8 @@ class KeyspaceExecution {
 
   void Grant(const storage::v1::KeyspaceLeaseChange& grant) {
     if (grant.id() == 0) return Malformed();
+    result_.set_refusal(KeyspaceJudge(&rows_, state_, grant.caller()).CheckCaller());
+    if (IsRefused()) return;
     if (rows_.Lease(static_cast<uint64_t>(grant.id())).has_value()) {
       return result_.set_refusal(storage::v1::KEYSPACE_REFUSAL_LEASE_EXISTS);
     }
@@ -212,114 +216,73 @@ class KeyspaceExecution {
   }
 
   // Deletes the keys of a lease in one revision, and adds that work to `spent`. If they are too
-  // many, it deletes the first ones, marks the lease as ending and sets `more`.
+  // many, it sets `more`. A limited command then deletes the first ones, and marks the lease as
+  // ending.
   void EndLease(uint64_t id, KeyspaceWork* spent) {
     const KeySpan span = rows_.AttachedSpan(id, "");
+    const KeyspaceWork most =
+        command_.unlimited ? UnslicedWorkMax(writer_.scope()) : kKeyspaceWorkMax;
     std::vector<std::string> keys;
     int64_t bytes = 0;
     rows_.ForEachWhile(span, [&](absl::string_view row_key, absl::string_view) {
-      result_.set_more(static_cast<int64_t>(keys.size()) >= kKeyspaceWorkMax.keys ||
-                       bytes >= kKeyspaceWorkMax.bytes);
+      result_.set_more(static_cast<int64_t>(keys.size()) >= most.keys || bytes >= most.bytes);
       if (result_.more()) return false;
       keys.emplace_back(row_key.substr(span.begin.size()));
       bytes += static_cast<int64_t>(row_key.size());
       return true;
     });
+    is_too_long_ = command_.unlimited && result_.more();
+    if (is_too_long_) return;
     for (const std::string& key : keys) writer_.Delete(key, rows_.Newest(key));
     writer_.EndRevision();
     spent->keys += static_cast<int64_t>(keys.size());
     spent->bytes += bytes;
     if (result_.more()) return writer_.MarkAsEnding(id);
-    writer_.Erase(rows_.LeaseKey(id));
-    --state_.leases;
+    writer_.EraseLease(id);
   }
 
   void Revoke(const storage::v1::KeyspaceLeaseChange& revoke) {
     const auto id = static_cast<uint64_t>(revoke.id());
-    result_.set_refusal(CheckKeyspaceLease(rows_.Lease(id), revoke.caller()));
+    KeyspaceJudge judge(&rows_, state_, revoke.caller());
+    result_.set_refusal(judge.CheckCaller());
+    if (!IsRefused()) result_.set_refusal(judge.CheckLease(rows_.Lease(id)));
     KeyspaceWork spent;
-    if (result_.refusal() == storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) EndLease(id, &spent);
+    if (!IsRefused()) EndLease(id, &spent);
   }
 
-  // [E-14] In another term, a leader may have renewed the leases since they were found due.
   void Expire(const storage::v1::KeyspaceExpire& expire) {
-    if (expire.term() != writer_.scope().term) return;
+    if (!IsExpiryOfTerm(expire, state_, writer_.scope().term)) return;
+    const KeyspaceWork most = command_.unlimited ? UnslicedWorkMax(writer_.scope()) : kExpiryWork;
     KeyspaceWork spent;
     int ended = 0;
     for (const storage::v1::KeyspaceLease& due : expire.leases()) {
-      const auto id = static_cast<uint64_t>(due.id());
-      const std::optional<storage::v1::KeyspaceLease> lease = rows_.Lease(id);
-      if (!lease.has_value() || lease->version() != due.version()) continue;
-      if (ended++ == kExpiredLeasesMax || spent.keys >= kExpiryWork.keys ||
-          spent.bytes >= kExpiryWork.bytes) {
+      if (!HasDueLease(due, &rows_)) continue;
+      if (ended++ == kExpiredLeasesMax || spent.keys >= most.keys || spent.bytes >= most.bytes) {
+        is_too_long_ = command_.unlimited;
         return result_.set_more(true);
       }
-      EndLease(id, &spent);
+      EndLease(static_cast<uint64_t>(due.id()), &spent);
       if (result_.more()) return;
     }
   }
 
-  void Load(const KeyspaceLoad& load) {
-    const auto refuse = [this](const char* message) {
-      failure_ = Outcome{OutcomeCode::kFailedPrecondition, {}, message};
-    };
-    const bool ends = load.step() == KeyspaceLoad::STEP_END;
-    if (load.step() == KeyspaceLoad::STEP_BEGIN) {
-      // Each change counts in `bytes` until a sweep removes it, and that raises `sweep_from`.
-      if (state_.loading == 0 && ((state_.bytes | state_.leases) != 0 || state_.sweep_from > 1)) {
-        return refuse("the keyspace has been written already: load into a new collection");
-      }
-      state_.loading = 1;
-    } else if (ends ? load.revision() >= kLoadedNumberEnd : load.step() != KeyspaceLoad::STEP_ADD) {
-      Malformed();
-    } else if (state_.loading == 0) {
-      if (ends && state_.swept >= std::max(load.revision(), kSkippedRevisions)) return;
-      refuse("the keyspace is not being loaded: begin the load anew, into a new collection");
-    } else if (ends) {
-      state_.JumpTo(std::max(state_.revision + kSkippedRevisions, load.revision()));
-      state_.loading = 0;
-    } else {
-      Add(load);
-    }
+  void ChangeUsers(const storage::v1::KeyspaceUsersChange& change) {
+    const std::optional<storage::v1::KeyspaceRefusal> refusal =
+        ChangeKeyspaceUsers(change, &writer_);
+    if (!refusal.has_value()) return Malformed();
+    result_.set_refusal(*refusal);
   }
 
-  void Add(const KeyspaceLoad& load) {
-    std::vector<int64_t> ids;
-    for (const storage::v1::KeyspaceLease& lease : load.leases()) {
-      if (lease.id() == 0) return Malformed();
-      ids.push_back(lease.id());
-    }
-    std::sort(ids.begin(), ids.end());
-    std::vector<mvccpb::KeyValue> keys;
-    for (const std::string& bytes : load.keys()) {
-      mvccpb::KeyValue& key = keys.emplace_back();
-      if (!key.ParseFromString(bytes) || !IsLoadable(key)) return Malformed();
-      if (key.version() != 0 && key.lease() != 0 &&
-          !std::binary_search(ids.begin(), ids.end(), key.lease()) &&
-          !rows_.Lease(static_cast<uint64_t>(key.lease())).has_value()) {
-        return result_.set_refusal(storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND);
-      }
-    }
-    for (const storage::v1::KeyspaceLease& lease : load.leases()) {
-      if (!rows_.Lease(static_cast<uint64_t>(lease.id())).has_value()) ++state_.leases;
-      writer_.PutLease(lease);
-    }
-    for (const mvccpb::KeyValue& key : keys) {
-      const KeyspaceKeyRow row = {static_cast<uint64_t>(key.version()),
-                                  static_cast<uint64_t>(key.create_revision()),
-                                  static_cast<uint64_t>(key.lease()),
-                                  static_cast<uint64_t>(key.mod_revision()), key.value().size()};
-      writer_.Load(key.key(), row.lives() ? row : KeyspaceKeyRow(), key.value());
-      state_.revision = std::max(state_.revision, row.mod);
-    }
-  }
+  void Load(const KeyspaceLoad& load) { failure_ = LoadKeyspace(load, &writer_, &result_); }
 
   const Command& command_;
+  IndexedBatch* const batch_;
   KeyspaceWriter writer_;
   KeyspaceRows& rows_ = writer_.rows();
   KeyspaceStateRow& state_ = writer_.state();
   storage::v1::KeyspaceResult result_;
   std::optional<Outcome> failure_;
+  bool is_too_long_ = false;
 };
 
 }  // namespace
@@ -357,19 +320,14 @@ bool ListKeyspaceRowsRead(const RangeScope& scope, const Command& command,
     return false;
   }
   if (command.operation != Operation::kKeyspaceWrite) return true;
+  if (IsSlicedUnparsed(scope, command)) return false;
   const ParsedKeyspaceWrite write(command.body);
   bool finds_more = false;
+  int number = 0;
   for (const TxnRequest* request : write.requests()) {
-    finds_more |= ListRowsOfTransaction(*request, rows, keys);
+    finds_more |= ListRowsOfTransaction(*request, !write.caller(number++).any_user(), rows, keys);
   }
   return finds_more;
-}
-
-Outcome RefuseMalformedKeyspaceRequest() {
-  return {OutcomeCode::kInvalidArgument,
-          {},
-          "a request for a keyspace is malformed: check the keys and leases of a load, and whether "
-          "the other node is newer"};
 }
 
 }  // namespace rasputin::kv

@@ -18,7 +18,7 @@
 namespace rasputin::kv {
 
 // Does not look at the request id. With kOk the response is a KeyspaceResult, and with any other
-// code nothing was changed.
+// code nothing of the command was executed. After kTooLong, see keyspace_slices.h.
 absl::StatusOr<Outcome> ExecuteKeyspaceCommand(const RangeScope& scope, const Command& command,
                                                IndexedBatch* batch);
 // Returns whether the command may add data.
@@ -27,8 +27,6 @@ bool KeyspaceCommandGrows(Operation operation, const absl::Cord& body);
 // rows that it finds through other rows.
 bool ListKeyspaceRowsRead(const RangeScope& scope, const Command& command,
                           std::vector<std::string>* keys);
-
-Outcome RefuseMalformedKeyspaceRequest();
 
 }  // namespace rasputin::kv
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
+#include "api/wire/flat_fields.h"
 
 namespace rasputin::kv {
 namespace {
@@ -23,6 +24,8 @@ constexpr int64_t kOldRowSeekSteps = 24;
 constexpr uint64_t kPagePassesMax = 1000;
 // A page ends with the key in which it reaches this size.
 constexpr uint64_t kKeyPageBytes = 1 << 20;
+// An encoded key takes at most so much beyond its key and its value.
+constexpr uint64_t kKeyValueExtraBytesMax = 80;
 constexpr size_t kPageLeasesMax = 2000;
 
 // Visits the rows of `span` while steps are left, and always gets on. Returns the engine key at
@@ -92,7 +95,7 @@ class KeyPage {
   void ReadNamed() {
     for (const std::string& key : read_.named()) {
       // The caller goes on behind the returned keys, so a page without any must not end.
-      const bool is_spent = steps_ <= 0 && answer_->keys_size() > 0;
+      const bool is_spent = steps_ <= 0 && Listed() > 0;
       if (is_spent || !Take(key, rows_->Newest(key))) return EndBefore(key);
       steps_ -= kValueSteps;
     }
@@ -103,7 +106,7 @@ class KeyPage {
     const std::string& start = read_.keys().start();
     const std::string& end = read_.keys().end();
     if (end.size() == start.size() + 1 && end.back() == '\0' && absl::StartsWith(end, start)) {
-      Take(start, rows_->Newest(start));
+      if (!Take(start, rows_->Newest(start))) EndBefore(start);
       return;
     }
     const bool needs_no_revisions = is_current && !HasFilter();
@@ -129,7 +132,10 @@ class KeyPage {
     return read_.min_mod_revision() != 0 || read_.max_mod_revision() != 0 ||
            read_.min_create_revision() != 0 || read_.max_create_revision() != 0;
   }
-  bool HasLimit() const { return static_cast<uint64_t>(answer_->keys_size()) >= read_.limit(); }
+  uint64_t Listed() const {
+    return static_cast<uint64_t>(answer_->keys_size()) + answer_->measured_keys();
+  }
+  bool HasLimit() const { return Listed() >= read_.limit(); }
   bool OnlyCounts() const { return read_.limit() == 0 || (read_.counts_rest() && HasLimit()); }
 
   void EndBefore(const std::string& key) {
@@ -137,18 +143,32 @@ class KeyPage {
     answer_->set_resume_key(key);
   }
 
-  // Returns whether the key passes the filters.
-  bool Count(const KeyspaceKeyRow& row) {
+  bool PassesFilters(const KeyspaceKeyRow& row) const {
     const auto within = [](uint64_t revision, int64_t min, int64_t max) {
       const auto number = static_cast<int64_t>(revision);
       return number >= min && (max == 0 || number <= max);
     };
-    const bool matches =
-        within(row.mod, read_.min_mod_revision(), read_.max_mod_revision()) &&
-        within(row.create, read_.min_create_revision(), read_.max_create_revision());
+    return within(row.mod, read_.min_mod_revision(), read_.max_mod_revision()) &&
+           within(row.create, read_.min_create_revision(), read_.max_create_revision());
+  }
+
+  void Count(const KeyspaceKeyRow& row) {
     answer_->set_count(answer_->count() + 1);
-    answer_->set_matching(answer_->matching() + (matches ? 1 : 0));
-    return matches;
+    answer_->set_matching(answer_->matching() + (PassesFilters(row) ? 1 : 0));
+  }
+
+  // Returns what the key would add to the page if that has no room for it, and otherwise 0.
+  uint64_t UnfitBytes(absl::string_view key, const KeyspaceKeyRow& row,
+                      uint64_t value_bytes) const {
+    const auto fits = [this](uint64_t bytes) {
+      return answer_->measured_keys() == 0 && bytes_ + bytes <= read_.bytes_max();
+    };
+    // Only a key that may not fit is worth encoding twice.
+    if (read_.bytes_max() == 0 || fits(key.size() + value_bytes + kKeyValueExtraBytesMax)) return 0;
+    uint64_t bytes = EncodeKeyValue(key, row, "").size();
+    if (value_bytes != 0) bytes += api::FieldHeadBytes(value_bytes) + value_bytes;
+    bytes += api::FieldHeadBytes(bytes);
+    return fits(bytes) ? 0 : bytes;
   }
 
   // Returns false if the page must end before the key.
@@ -161,11 +181,23 @@ class KeyPage {
     if (!row.lives()) return true;
     const bool only_counts = OnlyCounts();
     if (!only_counts && (HasLimit() || bytes_ >= kKeyPageBytes)) return false;
-    if (!Count(row) || only_counts) return true;
+    if (only_counts || !PassesFilters(row)) {
+      Count(row);
+      return true;
+    }
     const bool has_value = !read_.keys_only() && row.value_bytes != 0;
+    const uint64_t unfit_bytes = UnfitBytes(key, row, has_value ? row.value_bytes : 0);
+    answer_->set_unfit_bytes(std::max(answer_->unfit_bytes(), unfit_bytes));
+    if (unfit_bytes != 0 && !read_.measures_rest()) return false;
+    Count(row);
+    if (unfit_bytes != 0) {
+      answer_->set_measured_keys(answer_->measured_keys() + 1);
+      answer_->set_measured_bytes(answer_->measured_bytes() + unfit_bytes);
+      return true;
+    }
     if (has_value) steps_ -= kValueSteps;
     std::string encoded = EncodeKeyValue(key, row, has_value ? rows_->Value(key, row.mod) : "");
-    bytes_ += encoded.size();
+    bytes_ += api::FieldHeadBytes(encoded.size()) + encoded.size();
     answer_->add_keys(std::move(encoded));
     return true;
   }
@@ -191,7 +223,8 @@ void ReadKeyPage(const storage::v1::KeyspacePageRead& read, const KeyspaceStateR
     return answer->set_refusal(storage::v1::KEYSPACE_REFUSAL_COMPACTED);
   }
   KeyPage page(read, revision, rows, answer);
-  if (read.named().empty()) return page.ReadInterval(engine, revision == state.revision);
+  const bool is_current = revision == state.revision && state.unfinished == 0;
+  if (read.named().empty()) return page.ReadInterval(engine, is_current);
   page.ReadNamed();
 }
 

@@ -4,6 +4,7 @@
 
 #include <google/protobuf/io/coded_stream.h>
 
+#include <array>
 #include <initializer_list>
 #include <utility>
 
@@ -18,6 +19,12 @@ namespace rasputin::kv {
 namespace {
 
 constexpr size_t kPartNumberBytes = 4;
+// These follow the numbers that every state row has.
+constexpr std::array kLaterStateNumbers = {
+    &KeyspaceStateRow::term_base,     &KeyspaceStateRow::unfinished,
+    &KeyspaceStateRow::unswept_part,  &KeyspaceStateRow::users_revision,
+    &KeyspaceStateRow::authenticates, &KeyspaceStateRow::loader,
+    &KeyspaceStateRow::load_sequence};
 
 std::string JoinNumbers(std::initializer_list<uint64_t> numbers) {
   std::string bytes;
@@ -59,14 +66,23 @@ storage::v1::KeyspaceState KeyspaceStateRow::Describe(uint64_t term) const {
   state.set_live_bytes(live_bytes);
   state.set_leases(leases);
   state.set_loading(loading != 0);
-  state.set_term(term);
-  state.set_sweep_from(sweep_from);
+  state.set_users_revision(users_revision);
+  state.set_authenticates(authenticates != 0);
+  state.set_term(term_base + term);
+  state.set_sweep_from(sweep_from - (unswept_part == 0 ? 0 : 1));
   return state;
 }
 
 std::string KeyspaceStateRow::Encode() const {
-  return JoinNumbers({revision, compacted, swept, keys, bytes, live_bytes, leases, loading,
-                      has_compacted, sweep_from});
+  std::string payload = JoinNumbers({revision, compacted, swept, keys, bytes, live_bytes, leases,
+                                     loading, has_compacted, sweep_from});
+  size_t end = payload.size();
+  for (const auto number : kLaterStateNumbers) {
+    AppendVarint(this->*number, &payload);
+    if (this->*number != 0) end = payload.size();
+  }
+  payload.resize(end);
+  return payload;
 }
 
 std::string KeyspaceKeyRow::Encode() const {
@@ -86,6 +102,7 @@ std::optional<KeyspacePart> KeyspacePart::Decode(absl::string_view payload) {
   if (payload.empty()) return std::nullopt;
   KeyspacePart part;
   part.goes_on = payload[0] != 0;
+  part.is_unlimited = payload[0] == EncodeFlag(/*goes_on=*/true, /*is_unlimited=*/true);
   for (payload.remove_prefix(1); !payload.empty();) {
     KeyspaceChange& change = part.changes.emplace_back();
     uint64_t size = 0;
@@ -200,6 +217,12 @@ KeyspaceKeyRow KeyspaceRows::DecodeKeyRow(absl::string_view row) {
   return {};
 }
 
+KeyspaceKeyRow KeyspaceRows::DecodeKeyRowAt(absl::string_view engine_key, absl::string_view row,
+                                            uint64_t revision) {
+  const KeyspaceKeyRow newest = DecodeKeyRow(row);
+  return newest.mod <= revision ? newest : At(KeyOfKeyRow(engine_key), newest, revision);
+}
+
 bool KeyspaceRows::KeyRowLives(absl::string_view row) {
   const absl::string_view payload = PayloadOf(row);
   if (payload.empty()) Fail(DamagedKeyspaceRow());
@@ -258,6 +281,10 @@ KeyspaceStateRow KeyspaceRows::State() {
                                  &state.bytes, &state.live_bytes, &state.leases, &state.loading,
                                  &state.has_compacted, &state.sweep_from})) {
     Fail(DamagedKeyspaceRow());
+  }
+  for (const auto number : kLaterStateNumbers) {
+    if (!payload.empty() && !ConsumeNumbers(&payload, {&(state.*number)}))
+      Fail(DamagedKeyspaceRow());
   }
   return state;
 }

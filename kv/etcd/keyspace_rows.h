@@ -38,6 +38,10 @@ struct KeyspaceStateRow {
     revision = compacted = swept = to;
     has_compacted = 1;
   }
+  // [E-20] Lets the term that clients see be at least `unix_ms`, while the range has `term`.
+  void RaiseTerm(uint64_t unix_ms, uint64_t term) {
+    if (unix_ms > term + term_base) term_base = unix_ms - term;
+  }
 
   uint64_t revision = 1;
   uint64_t compacted = 0;
@@ -50,6 +54,19 @@ struct KeyspaceStateRow {
   uint64_t has_compacted = 0;  // This is 0 or 1, because a compaction at 0 succeeds once.
   // No changes row lies below this revision. It lags behind `swept` after a jump.
   uint64_t sweep_from = 0;
+
+  // The rest needs cluster version 9. The payload leaves out the zeros at its end.
+  uint64_t term_base = 0;  // [E-20] Clients are shown this much more than the range's term.
+  // [E-19] The command with this version is being applied in slices, unless this is 0. Rows of the
+  // next revision may then exist, and the figures above do not count them.
+  uint64_t unfinished = 0;
+  // A sweep has yet to remove the values that `sweep_from` replaced, from this part of it on.
+  uint64_t unswept_part = 0;
+  uint64_t users_revision = 0;
+  uint64_t authenticates = 0;  // This is 0 or 1.
+  // During a load, these name who has begun it last, and his last step.
+  uint64_t loader = 0;
+  uint64_t load_sequence = 0;
 };
 
 // What a change has made of a key, without the value. A key without a row has the defaults.
@@ -80,10 +97,14 @@ struct KeyspaceChange {
 
 // The payload of a changes row is one byte, which says whether another part follows, and entries.
 struct KeyspacePart {
+  static char EncodeFlag(bool goes_on, bool is_unlimited) {
+    return static_cast<char>(!goes_on ? 0 : is_unlimited ? 2 : 1);
+  }
   // The keys point into `payload`. Returns nullopt if it is malformed.
   static std::optional<KeyspacePart> Decode(absl::string_view payload);
 
   bool goes_on = false;
+  bool is_unlimited = false;  // It goes on, and an unlimited command has written it [E-19].
   std::vector<KeyspaceChange> changes;
 };
 
@@ -106,6 +127,8 @@ class KeyspaceRows {
   bool ok() const { return status_.ok(); }
   void Fail(const absl::Status& status) { status_.Update(status); }
 
+  // Returns the engine key at which the item begins whose name is `kind` and `name`.
+  std::string ItemStart(char kind, absl::string_view name) const;
   // These return engine keys.
   std::string StateKey() const;
   std::string KeyRowKey(absl::string_view key) const;
@@ -121,6 +144,9 @@ class KeyspaceRows {
   // These decode what an iterator has found.
   std::string KeyOfKeyRow(absl::string_view engine_key);
   KeyspaceKeyRow DecodeKeyRow(absl::string_view row);
+  // Returns the key of that key row as it was at `revision`; see At.
+  KeyspaceKeyRow DecodeKeyRowAt(absl::string_view engine_key, absl::string_view row,
+                                uint64_t revision);
   bool KeyRowLives(absl::string_view row);  // This is much cheaper than decoding the row.
   storage::v1::KeyspaceLease DecodeLease(absl::string_view row);
   absl::string_view PayloadOf(absl::string_view row);
@@ -129,6 +155,10 @@ class KeyspaceRows {
   KeyspaceKeyRow Newest(absl::string_view key);
   // [E-5] Returns the key as it was at `revision`, which must not lie below the swept one.
   KeyspaceKeyRow At(absl::string_view key, const KeyspaceKeyRow& newest, uint64_t revision);
+  // Returns the key at the current `revision`, even if slices have changed it since [E-19].
+  KeyspaceKeyRow Current(absl::string_view key, uint64_t revision) {
+    return At(key, Newest(key), revision);
+  }
   // Returns the value that `revision` gave the key, which must not be swept. `row` may be null.
   std::string Value(absl::string_view key, uint64_t revision, KeyspaceKeyRow* row = nullptr);
   bool HasValue(absl::string_view key, uint64_t revision) {
@@ -144,8 +174,6 @@ class KeyspaceRows {
   void ForEachWhile(const KeySpan& span, Visitor visit);
 
  private:
-  // Returns the engine key at which the item begins whose name is `kind` and `name`.
-  std::string ItemStart(char kind, absl::string_view name) const;
   std::optional<ValueHead> GetHead(absl::string_view engine_key);
   // `head` is the beginning of a value row of `size` bytes.
   KeyspaceKeyRow DecodeValueHead(uint64_t revision, absl::string_view head, uint64_t size);

@@ -2,20 +2,26 @@
 
 #include "kv/etcd/keyspace_type.h"
 
+#include <memory>
 #include <utility>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "etcd/rpc.pb.h"
+#include "kv/etcd/keyspace_bodies.h"
 #include "kv/etcd/keyspace_changes.h"
 #include "kv/etcd/keyspace_commands.h"
 #include "kv/etcd/keyspace_pages.h"
 #include "kv/etcd/keyspace_rows.h"
+#include "kv/etcd/keyspace_slices.h"
+#include "kv/etcd/keyspace_users_judge.h"
+#include "kv/etcd/keyspace_users_rows.h"
 #include "kv/etcd/keyspace_writer.h"
 #include "kv/etcd/transaction_planner.h"
 #include "kv/format/key.h"
 #include "kv/format/separation.h"
 #include "kv/format/wire.h"
+#include "kv/history/row_reader.h"
 #include "kv/range_state/apply_once.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 
@@ -46,7 +52,8 @@ bool DecideTransaction(const std::string& bytes, const KeyspaceStateRow& state, 
   if (!request.ParseFromString(bytes)) return false;
   storage::v1::KeyspaceCaller anybody;
   anybody.set_any_user(true);
-  TransactionPlanner(rows, 1).Plan(request, anybody, state, answer->mutable_decision());
+  TransactionPlanner(rows, 1, kKeyspaceWorkMax)
+      .Plan(request, anybody, state, answer->mutable_decision());
   answer->set_refusal(answer->decision().refusal());
   return true;
 }
@@ -61,8 +68,14 @@ absl::StatusOr<Outcome> AnswerKeyspaceRead(const RangeScope& scope, const Keyspa
   *answer.mutable_state() = state.Describe(scope.term);
   if (state.revision < read.applied_min()) {
     answer.set_refusal(storage::v1::KEYSPACE_REFUSAL_BEHIND);
+  } else if (const auto stale = JudgeKeyspaceReader(read, state, rows);
+             stale != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) {
+    answer.set_refusal(stale);
+  } else if (read.has_users()) {
+    if (!ReadKeyspaceUsers(read.users(), state, rows, &answer))
+      return RefuseMalformedKeyspaceRequest();
   } else if (state.loading != 0 && read.query_case() != KeyspaceRead::QUERY_NOT_SET &&
-             !read.page().continued()) {
+             !read.page().continued() && !read.has_leases_from()) {
     answer.set_refusal(storage::v1::KEYSPACE_REFUSAL_LOADING);
   } else if (read.has_page()) {
     ReadKeyPage(read.page(), state, engine, rows, &answer);
@@ -76,7 +89,10 @@ absl::StatusOr<Outcome> AnswerKeyspaceRead(const RangeScope& scope, const Keyspa
     FindKeyspaceRevision(read.revision_at(), state, rows, &answer);
   } else if (read.has_leases_from()) {
     ReadLeasePage(read.leases_from(), rows, &answer);
+    JudgeListedLeases(read, state, rows, &answer);
   } else if (read.has_attached()) {
+    // [E-19] Attachments have no history, so the read waits for the end of a sliced command.
+    if (state.unfinished > scope.floor) return RefuseNotClosed(state.unfinished);
     ReadAttachedPage(read.attached(), engine, rows, &answer);
   }
   return source.Checked(Outcome{OutcomeCode::kOk, absl::Cord(answer.SerializeAsString()), {}});
@@ -91,6 +107,11 @@ class EtcdKeyspace final : public CollectionType {
                                 IndexedBatch* batch) const override {
     return ApplyOnce(scope, command, batch,
                      [&] { return ExecuteKeyspaceCommand(scope, command, batch); });
+  }
+
+  SlicedWork PlanSlices(const RangeScope& scope, const Command& command,
+                        const std::shared_ptr<Outcome>& outcome) const override {
+    return PlanKeyspaceSlices(scope, command, outcome);
   }
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
@@ -170,15 +191,17 @@ class EtcdKeyspace final : public CollectionType {
     return std::optional<uint64_t>(state->bytes());
   }
 
-  absl::Status SkipLostRevisions(const RangeScope& scope, IndexedBatch* batch) const override {
-    return SkipKeyspaceRevisions(scope, scope.floor, kSkippedRevisions, batch);
+  absl::Status SkipLostRevisions(const RangeScope& scope, uint64_t unix_ms,
+                                 IndexedBatch* batch) const override {
+    return SkipKeyspaceRevisions(scope, kSkippedRevisions, unix_ms, batch);
   }
 
   // [E-16] Nobody knows the last revision of a lost keyspace. No keyspace makes a revision in each
   // microsecond, so the time in that unit lies above it. It stays below 2^53 for two centuries.
-  void ListRowsAfterLoss(uint64_t version, RowVisitor visit) const override {
+  void ListRowsAfterLoss(uint64_t version, bool raises_term, RowVisitor visit) const override {
     KeyspaceStateRow state;
     state.JumpTo(kSkippedRevisions + (version >> 16) * 1000);
+    if (raises_term) state.RaiseTerm(version >> 16, /*term=*/0);
     visit(KeyspaceStateKey(), state.Encode());
   }
 };
@@ -211,10 +234,13 @@ absl::StatusOr<std::vector<storage::v1::KeyspaceLease>> ListKeyspaceLeases(const
   return source.Checked(ReadLeasesFrom(from, count_max, &source.rows));
 }
 
-absl::Status SkipKeyspaceRevisions(const RangeScope& scope, uint64_t version, uint64_t count,
+absl::Status SkipKeyspaceRevisions(const RangeScope& scope, uint64_t count, uint64_t unix_ms,
                                    IndexedBatch* batch) {
-  KeyspaceWriter writer(scope, version, batch);
+  KeyspaceWriter writer(scope, scope.floor, /*unlimited=*/false, batch);
+  if (writer.state().unfinished != 0) writer.TakeBackUnfinished();
+  writer.state().RaiseTerm(unix_ms, scope.term);
   writer.state().JumpTo(writer.state().revision + count);
+  if (writer.state().users_revision != 0) writer.state().users_revision += count;
   return writer.Finish();
 }
 

@@ -33,9 +33,9 @@ absl::StatusOr<std::vector<storage::v1::KeyspaceLease>> ListKeyspaceLeases(const
                                                                            uint64_t from,
                                                                            size_t count_max,
                                                                            const Engine& engine);
-// [E-16] Adds `count` to the revision, and moves the compacted and the swept one there. `version`
-// becomes that of the state row.
-absl::Status SkipKeyspaceRevisions(const RangeScope& scope, uint64_t version, uint64_t count,
+// [E-16] Adds `count` to the revision, and moves the compacted and the swept one there. It also
+// raises the term to `unix_ms` [E-20]. The state row gets the scope's floor as its version.
+absl::Status SkipKeyspaceRevisions(const RangeScope& scope, uint64_t count, uint64_t unix_ms,
                                    IndexedBatch* batch);
 
 }  // namespace rasputin::kv

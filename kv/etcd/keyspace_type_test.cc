@@ -2,11 +2,14 @@
 
 #include "kv/etcd/keyspace_type.h"
 
+#include <glog/logging.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <random>
 #include <set>
 #include <string>
@@ -19,6 +22,7 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/history/close.h"
 #include "kv/history/window.h"
+#include "kv/range_state/apply_once.h"
 #include "rasputin/storage/v1/history.pb.h"
 
 namespace rasputin::kv {
@@ -180,9 +184,42 @@ class Keyspace : public testing::Test {
     command.version = scope_.floor + (1 << 16);
     command.body = body.SerializeAsString();
     if (sequence != 0) command.session = RequestId{7, sequence, 0, command.version >> 16};
+    command.unlimited = unlimited_;
     Outcome outcome = KeyspaceType().Apply(scope_, command, &edits_).value();
+    if (outcome.code == OutcomeCode::kTooLong) {
+      outcome = ApplyOnce(scope_, command, &edits_, [&] { return InSlices(command); }).value();
+    }
+    if (has_twin_) {
+      RangeScope at_once = scope_;
+      at_once.unsliced_keys_max = 1 << 20;
+      EXPECT_EQ(KeyspaceType().Apply(at_once, command, &twin_).value().response, outcome.response);
+    }
     scope_.floor = command.version;
     return outcome;
+  }
+
+  enum class Then { kGoOn, kBeginAnew, kGiveUp };
+
+  Outcome InSlices(const Command& command) {
+    const auto outcome = std::make_shared<Outcome>();
+    SlicedWork work = KeyspaceType().PlanSlices(scope_, command, outcome);
+    for (Then then = Then::kGoOn; then != Then::kGiveUp; ++slices_) {
+      if (then == Then::kBeginAnew) work = KeyspaceType().PlanSlices(scope_, command, outcome);
+      Slice slice({}, slice_rows_);
+      CHECK(slice.Run(work, edits_).ok());
+      slice_edits_max_ = std::max(slice_edits_max_, slice.edits.edits().size());
+      slice.WriteTo(&edits_);
+      if (slice.Completes(work)) break;
+      then = between_slices_();
+    }
+    return *outcome;
+  }
+
+  // Gives the keys k0 to k<count - 1> the value "v", in one revision.
+  void PutMany(int count, int64_t lease = 0) {
+    TxnRequest puts;
+    for (int i = 0; i < count; ++i) puts.MergeFrom(PutOf(absl::StrCat("k", i), "v", lease));
+    ASSERT_TRUE(Write({puts}).decisions(0).changed());
   }
 
   pb::KeyspaceResult Send(Operation operation, const google::protobuf::MessageLite& body,
@@ -280,6 +317,22 @@ class Keyspace : public testing::Test {
     return rows;
   }
 
+  static std::map<std::string, std::string> WholeRows(const IndexedBatch& batch) {
+    std::map<std::string, std::string> rows;
+    const auto add = [&](absl::string_view key, absl::string_view row) { rows.emplace(key, row); };
+    EXPECT_TRUE(batch.ForEach(DataKey(1, ""), DataEnd(1), add).ok());
+    return rows;
+  }
+
+  bool unlimited_ = false;
+  uint64_t slice_rows_ = kSliceRows;
+  std::function<Then()> between_slices_ = [] { return Then::kGoOn; };
+  int slices_ = 0;  // It does not count the last one of a command.
+  size_t slice_edits_max_ = 0;
+  // The twin applies each command at once.
+  bool has_twin_ = false;
+  MemoryEngine twin_engine_;
+  IndexedBatch twin_{&twin_engine_};
   MemoryEngine engine_;
   IndexedBatch edits_{&engine_};
   RangeScope scope_{1, 1, "", "", VersionAfter(0, 1'700'000'000'000)};
@@ -327,7 +380,7 @@ class RandomKeyspace : public Keyspace, public testing::WithParamInterface<int> 
 
   void WriteSome() {
     std::vector<TxnRequest> requests;
-    for (int i = Below(4); i >= 0; --i) {
+    for (int i = unlimited_ ? 0 : Below(4); i >= 0; --i) {
       std::set<std::string> used;
       requests.push_back(Below(20) == 0 ? DeletionOf(Key(), End())
                                         : Transaction(2, Below(2) == 0 ? "" : Key(), &used));
@@ -349,7 +402,8 @@ class RandomKeyspace : public Keyspace, public testing::WithParamInterface<int> 
       const bool granted = Lease(Operation::kKeyspaceGrant, id).refusal() == 0;
       EXPECT_EQ(granted, model_.leases.insert(id).second);
     } else if (kind == 2) {
-      EXPECT_EQ(Lease(Operation::kKeyspaceRevoke, id).refusal() == 0, model_.Revoke(id));
+      const bool revoked = Lease(Operation::kKeyspaceRevoke, id).refusal() == 0;
+      EXPECT_EQ(revoked, model_.Revoke(id));
     } else if (kind == 3) {
       const int64_t at = Below(model_.revision() + 3) - 1;
       const bool is_allowed = at > model_.compacted && at <= model_.revision();
@@ -423,6 +477,23 @@ TEST_P(RandomKeyspace, AgreesWithTheModelAndLeavesNoRowsBehind) {
   EXPECT_EQ(state.bytes(), 5u);
   EXPECT_EQ(state.live_bytes(), 5u);
   EXPECT_EQ(Rows().size(), 4u);  // These are the state, and the three rows of the last put.
+}
+
+TEST_P(RandomKeyspace, ShowsNothingBetweenSlicesAndEndsWithTheSameRows) {
+  unlimited_ = has_twin_ = true;
+  scope_.unsliced_keys_max = static_cast<uint64_t>(Below(2));
+  slice_rows_ = 1 + static_cast<uint64_t>(Below(2));
+  int restarts_left = 0;
+  between_slices_ = [&] {
+    if (Below(4) == 0) CheckPages();
+    return Below(4) == 0 && restarts_left-- > 0 ? Then::kBeginAnew : Then::kGoOn;
+  };
+  for (int i = 0; i < 300 && !HasFailure(); ++i) {
+    restarts_left = 2;
+    Step();
+  }
+  EXPECT_GT(slices_, 50);
+  EXPECT_EQ(WholeRows(edits_), WholeRows(twin_));
 }
 INSTANTIATE_TEST_SUITE_P(Seeds, RandomKeyspace, testing::Range(0, 20));
 
@@ -505,6 +576,149 @@ TEST_F(Keyspace, DividesLargeWorkOrRefusesIt) {
   EXPECT_EQ(Rows().size(), 5u);  // The last deletion and the value that it ended are left.
 }
 
+TEST_F(Keyspace, DeletesAnyNumberOfKeysInOneRevisionAndSweepsThemInSteps) {
+  unlimited_ = scope_.bounded = true;
+  PutMany(60'000);
+  const pb::KeyspaceResult deleted = Write({DeletionOf("k", "l")});
+  EXPECT_EQ(deleted.decisions(0).deleted(0), 60'000u);
+  EXPECT_EQ(deleted.state().revision(), 3u);
+  EXPECT_LT(slice_edits_max_, 3 * kSliceRows);
+  EXPECT_EQ(Changes(3, 0).at(3).size(), 60'000u);
+  Compact(3);
+  int sweeps = 0;
+  for (pb::KeyspaceResult swept = Sweep(); swept.more(); swept = Sweep()) {
+    EXPECT_LT(swept.state().sweep_from(), 3u);
+    ++sweeps;
+  }
+  EXPECT_GT(sweeps, 100);
+  EXPECT_EQ(Rows().size(), 1 + 2 * 60'000u + 120);  // The marks of the deletions are left.
+  Write({PutOf("k5", "")});
+  EXPECT_EQ(Write({DeletionOf("k", "l")}).decisions(0).deleted(0), 1u);
+  Compact(static_cast<int64_t>(Write({PutOf("z", "")}).state().revision()));
+  while (Sweep().more()) continue;
+  EXPECT_EQ(Read({}).state().bytes(), 1u);
+  EXPECT_EQ(Rows().size(), 4u);
+}
+
+TEST_F(Keyspace, ReadsOnlyAPartOfALargeRevisionEvenIfNothingIsWanted) {
+  unlimited_ = true;
+  PutMany(150'000);
+  pb::KeyspaceRead read;
+  read.mutable_changes()->set_from(2);
+  read.mutable_changes()->mutable_keys()->set_start("z");
+  const pb::KeyspaceAnswer first = Read(read);
+  EXPECT_EQ(first.revision(), 2u);
+  EXPECT_NE(first.skipped(), 0u);
+  for (const uint64_t skipped : {first.skipped(), ~uint64_t{0}}) {
+    read.mutable_changes()->set_skipped(skipped);
+    EXPECT_EQ(Read(read).revision(), 3u);
+  }
+}
+
+TEST_F(Keyspace, EndsEachLeaseInOneRevisionEvenIfItsSlicesBeginAnew) {
+  unlimited_ = has_twin_ = true;
+  pb::KeyspaceExpire expire;
+  for (const int64_t id : {1, 2, 3}) {
+    Lease(Operation::kKeyspaceGrant, id);
+    pb::KeyspaceLease* const due = expire.add_leases();
+    due->set_id(id);
+    due->set_version(scope_.floor);
+  }
+  *expire.add_leases() = pb::KeyspaceLease(expire.leases(0));
+  Write({PutOf("a", "", 1), PutOf("z", "", 3)});
+  PutMany(5000, 2);
+  pb::KeyspaceRead attached;
+  attached.mutable_attached()->set_id(2);
+  between_slices_ = [&, count = 0]() mutable {
+    EXPECT_EQ(Read({}).state().keys(), 5001u);
+    const absl::Cord body(attached.SerializeAsString());
+    EXPECT_EQ(KeyspaceType().Read(scope_, Operation::kKeyspaceRead, body, engine_).value().code,
+              OutcomeCode::kNotClosed);
+    return ++count == 3 ? Then::kBeginAnew : Then::kGoOn;
+  };
+  const pb::KeyspaceResult ended = Send(Operation::kKeyspaceExpire, expire);
+  EXPECT_FALSE(ended.more());
+  EXPECT_EQ(ended.state().revision(), 7u);
+  EXPECT_EQ(ended.state().leases(), 0u);
+  EXPECT_EQ(Changes(6, 0).at(6).size(), 5000u);
+  EXPECT_EQ(WholeRows(edits_), WholeRows(twin_));
+}
+
+TEST_F(Keyspace, TakesBackTheSlicesOfACommandThatNeverEnds) {
+  unlimited_ = true;
+  Lease(Operation::kKeyspaceGrant, 1);
+  Write({PutOf("b", "1"), PutOf("b", "2", 1), PutOf("c", ""), DeletionOf("c", "")});
+  PutMany(5000, 1);
+  const Strings before = Rows();
+  TxnRequest request = PutOf("a", "new", 1);
+  request.MergeFrom(PutOf("b", "3"));
+  request.MergeFrom(PutOf("c", "again"));
+  request.MergeFrom(DeletionOf("k", "l"));
+  between_slices_ = [] { return Then::kGiveUp; };
+  pb::KeyspaceWrite write;
+  write.add_transactions()->set_request(request.SerializeAsString());
+  Apply(Operation::kKeyspaceWrite, write);
+  EXPECT_NE(Rows(), before);
+  RangeScope trial = scope_;
+  trial.is_trial = true;
+  Command later;
+  later.operation = Operation::kKeyspaceWrite;
+  later.version = scope_.floor + 1;
+  const size_t edits = edits_.edit_count();
+  EXPECT_EQ(KeyspaceType().Apply(trial, later, &edits_).value().code, OutcomeCode::kTooLong);
+  EXPECT_EQ(edits_.edit_count(), edits) << "a trial takes nothing back";
+  EXPECT_FALSE(Write({DeletionOf("absent", "")}).decisions(0).changed());
+  EXPECT_EQ(Rows(), before);
+  Apply(Operation::kKeyspaceWrite, write);
+  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, 100, 0, &edits_).ok());
+  EXPECT_EQ(List({}, ~uint64_t{0}).size(), 5001u);
+  EXPECT_EQ(Rows().size(), before.size());
+}
+
+TEST_F(Keyspace, RaisesItsTermWithEachJumpOnlyFromVersionNine) {
+  scope_.term = 4;
+  pb::KeyspaceLoad load;
+  load.set_step(pb::KeyspaceLoad::STEP_BEGIN);
+  EXPECT_EQ(Send(Operation::kKeyspaceLoad, load).state().term(), 4u);
+  EXPECT_EQ(Rows(), Strings{"73000100 01000000000000010000"});
+  unlimited_ = true;
+  load.set_step(pb::KeyspaceLoad::STEP_END);
+  const uint64_t loaded = Send(Operation::kKeyspaceLoad, load).state().term();
+  EXPECT_EQ(loaded, scope_.floor >> 16);
+  ++scope_.term;
+  EXPECT_EQ(Read({}).state().term(), loaded + 1);
+  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, 100, loaded - 5, &edits_).ok());
+  EXPECT_EQ(Read({}).state().term(), loaded + 1);
+  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, 100, loaded + 50, &edits_).ok());
+  EXPECT_EQ(Read({}).state().term(), loaded + 50);
+  Lease(Operation::kKeyspaceGrant, 9);
+  pb::KeyspaceExpire expire;
+  expire.add_leases()->set_id(9);
+  expire.mutable_leases(0)->set_version(scope_.floor);
+  expire.set_term(loaded + 50);
+  EXPECT_EQ(Send(Operation::kKeyspaceExpire, expire).state().leases(), 0u);
+  KeyspaceType().ListRowsAfterLoss((loaded + 90) << 16, /*raises_term=*/true,
+                                   [this](const std::string& key, const std::string& payload) {
+                                     edits_.Put(DataKey(1, key), EncodeRowHeader({1}, 0) + payload);
+                                   });
+  EXPECT_GT(Read({}).state().term(), loaded + 90);
+}
+
+TEST_F(Keyspace, MeasuresTheKeysThatDoNotFitIntoAPage) {
+  Write({PutOf("a", "1"), PutOf("b", std::string(200, 'v')), PutOf("c", "3")});
+  pb::KeyspaceRead read;
+  read.mutable_page()->set_limit(10);
+  pb::KeyspaceAnswer whole;
+  *whole.mutable_keys() = Read(read).keys();
+  read.mutable_page()->set_bytes_max(100);
+  EXPECT_EQ(Read(read).resume_key(), "b");
+  read.mutable_page()->set_measures_rest(true);
+  const pb::KeyspaceAnswer measured = Read(read);
+  ASSERT_EQ(measured.keys_size(), 1);
+  EXPECT_EQ(measured.measured_keys(), 2u);
+  EXPECT_EQ(2 + measured.keys(0).size() + measured.measured_bytes(), whole.ByteSizeLong());
+}
+
 TEST_F(Keyspace, ServesALoadOnlyAfterItsEndAndAboveItsRevisions) {
   pb::KeyspaceLoad load;
   load.set_step(pb::KeyspaceLoad::STEP_BEGIN);
@@ -548,7 +762,7 @@ TEST_F(Keyspace, ACompactionFreesWhatItsOwnRevisionDeleted) {
 
 TEST_F(Keyspace, SweepsTheHistoryBelowASkip) {
   Write({PutOf("a", "2"), PutOf("a", "3")});
-  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, scope_.floor, 100, &edits_).ok());
+  ASSERT_TRUE(SkipKeyspaceRevisions(scope_, 100, 0, &edits_).ok());
   EXPECT_EQ(Write({PutOf("b", "")}).decisions(0).began(), 103u);
   EXPECT_EQ(Changes(103, 0).begin()->first, 104);
   EXPECT_EQ(Read({}).state().sweep_from(), 0u);

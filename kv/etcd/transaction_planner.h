@@ -6,8 +6,8 @@
 #ifndef RASPUTIN_KV_ETCD_TRANSACTION_PLANNER_H_
 #define RASPUTIN_KV_ETCD_TRANSACTION_PLANNER_H_
 
+#include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "etcd/rpc.pb.h"
 #include "kv/etcd/keyspace_rows.h"
+#include "kv/etcd/keyspace_users_judge.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 
 namespace rasputin::kv {
@@ -30,11 +31,6 @@ struct KeyspaceWork {
 };
 inline constexpr KeyspaceWork kKeyspaceWorkMax = {50'000, 500'000, 64 << 20};
 
-// Returns the refusal, if the lease is missing or the caller may not use it [E-15].
-storage::v1::KeyspaceRefusal CheckKeyspaceLease(
-    const std::optional<storage::v1::KeyspaceLease>& lease,
-    const storage::v1::KeyspaceCaller& caller);
-
 class TransactionPlanner {
  public:
   struct Change {
@@ -45,17 +41,19 @@ class TransactionPlanner {
     KeyspaceKeyRow old;
   };
 
-  // Serves the `transactions` of one command. They share kKeyspaceWorkMax, but each may use an
+  // Serves the `transactions` of one command. They share `work_max`, but each may use an
   // equal share of it even after the others have used it up. So a command does at most twice that
   // work.
-  TransactionPlanner(KeyspaceRows* rows, int transactions)
-      : rows_(rows), transactions_(transactions) {}
+  TransactionPlanner(KeyspaceRows* rows, int transactions, const KeyspaceWork& work_max)
+      : rows_(rows), transactions_(transactions), work_max_(work_max) {}
 
   // Sets all fields of the empty `decision` but `changed`. `request` must outlive changes().
   void Plan(const etcdserverpb::TxnRequest& request, const storage::v1::KeyspaceCaller& caller,
             const KeyspaceStateRow& state, storage::v1::KeyspaceDecision* decision);
   // Returns the changes of the last plan in their order. A refused one has none.
   const std::vector<Change>& changes() const { return changes_; }
+  // Returns whether the last plan has used up its work.
+  bool IsSpent() const { return std::min({left_.keys, left_.rows, left_.bytes}) < 0; }
 
  private:
   using KeyVisitor = absl::FunctionRef<bool(absl::string_view key, const KeyspaceKeyRow& row)>;
@@ -70,15 +68,16 @@ class TransactionPlanner {
                 const KeyspaceKeyRow& row);
   bool Holds(const etcdserverpb::Compare& compare);
   void ChoosePath(const etcdserverpb::TxnRequest& request, storage::v1::KeyspaceDecision* decision);
-  void CheckRange(const etcdserverpb::RangeRequest& range, const KeyspaceStateRow& state);
-  void PlanPut(const etcdserverpb::PutRequest& put, const storage::v1::KeyspaceCaller& caller);
+  void PlanPut(const etcdserverpb::PutRequest& put, KeyspaceJudge* judge);
   uint64_t PlanDeletion(const etcdserverpb::DeleteRangeRequest& deletion);
 
   KeyspaceRows* const rows_;
   const int transactions_;
+  const KeyspaceWork work_max_;
   KeyspaceWork spent_;  // By all transactions so far.
   // The rest belongs to one transaction.
   KeyspaceWork left_;
+  uint64_t revision_ = 0;  // The transaction begins at it.
   storage::v1::KeyspaceRefusal refusal_ = storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED;
   std::vector<const etcdserverpb::RequestOp*> path_;
   std::vector<Change> changes_;

@@ -17,6 +17,8 @@ namespace rasputin::kv {
 namespace {
 
 constexpr uint8_t kFormat = 1;
+// The layout is the same. No flag was left, and older programs must not apply such a command.
+constexpr uint8_t kUnlimitedFormat = 2;
 constexpr uint8_t kHasSession = 1;
 constexpr uint8_t kHasEarlyWrites = 2;
 constexpr uint8_t kIsEarly = 4;
@@ -55,7 +57,7 @@ absl::Cord EncodeCommand(const Command& command) {
       << "operation " << static_cast<int>(command.operation) << " never belongs in a log";
   std::string header;
   header.reserve(kHeaderBytesMax);
-  header.push_back(static_cast<char>(kFormat));
+  header.push_back(static_cast<char>(command.unlimited ? kUnlimitedFormat : kFormat));
   header.push_back(static_cast<char>(command.operation));
   header.push_back(static_cast<char>(
       (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
@@ -113,10 +115,10 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   const uint8_t format = static_cast<uint8_t>(in[0]);
   const uint8_t operation = static_cast<uint8_t>(in[1]);
   const uint8_t flags = static_cast<uint8_t>(in[2]);
-  if (format != kFormat) {
+  if (format != kFormat && format != kUnlimitedFormat) {
     return absl::InvalidArgumentError(absl::StrCat("a command has format ", format,
-                                                   "; this program knows format ", kFormat,
-                                                   ": is it older?"));
+                                                   "; this program knows formats up to ",
+                                                   kUnlimitedFormat, ": is it older?"));
   }
   if (!IsWrite(static_cast<Operation>(operation))) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
@@ -141,6 +143,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   command.early = (flags & kIsEarly) != 0;
   command.bounded = (flags & kIsBounded) != 0;
   command.frugal = (flags & kIsFrugal) != 0;
+  command.unlimited = format == kUnlimitedFormat;
   if (!ok) return absl::InvalidArgumentError("not a command: its header is cut short");
   command.body = encoded.Subcord(head_size - in.size(), encoded.size());
   return command;

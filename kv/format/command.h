@@ -45,6 +45,9 @@ struct Command {
   bool frugal = false;
   // A single node's clock was so far ahead of `version` [T-70]. It needs cluster version 8.
   uint64_t unconfirmed_ms = 0;
+  // It is a command of a keyspace, and the leader knew cluster version 9 to be in force. No limit
+  // on keys refuses it [E-19], and a jump of revisions raises the term [E-20].
+  bool unlimited = false;
 };
 
 absl::Cord EncodeCommand(const Command& command);

@@ -109,12 +109,21 @@ TEST(Command, CarriesAnUnconfirmedJump) {
   EXPECT_EQ(decoded.body, command.body);
 }
 
+TEST(Command, ThatIsUnlimitedHasAFormatThatOlderProgramsRefuse) {
+  Command command = Sample();
+  EXPECT_FALSE(DecodeCommand(EncodeCommand(command)).value().unlimited);
+  command.unlimited = true;
+  const absl::Cord bytes = EncodeCommand(command);
+  EXPECT_EQ(bytes[0], 2);
+  EXPECT_TRUE(DecodeCommand(bytes).value().unlimited);
+}
+
 TEST(Command, OfANewerFormatIsRefusedByName) {
   std::string bytes(EncodeCommand(Sample()));
-  bytes[0] = 2;
+  bytes[0] = 3;
   const absl::Status status = DecodeCommand(absl::Cord(bytes)).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("format 2"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("format 3"));
 }
 
 TEST(Command, WithAnUnknownOperationOrFlagIsRefused) {

@@ -92,6 +92,7 @@ constexpr Row kRows[] = {
     {Operation::kKeyspaceExpire,
      Family::kKeyspace,
      {kWrite, kOfClients, kOfItems, kCountdowns, kUrgent}},
+    {Operation::kKeyspaceUsers, Family::kKeyspace, {kWrite, kOfClients, kOfItems}},
     {Operation::kKeyspaceLoad, Family::kKeyspace, {kWrite, kOfClients, kOfItems, kCountdowns}},
 
     {Operation::kSurvey, Family::kSplits, {kNeedsRows}},

@@ -69,6 +69,7 @@ enum class Operation : uint8_t {
   kKeyspaceRevoke = 84,
   kKeyspaceExpire = 85,
   kKeyspaceLoad = 86,
+  kKeyspaceUsers = 87,  // It needs cluster version 9.
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
   kSurvey = 11,   // The body is a SurveyRead. It needs cluster version 4.

@@ -23,6 +23,7 @@ enum class OutcomeCode : uint8_t {
   kLocked = 8,       // A lock stands in the way, and nothing was changed or remembered.
   kHistoryGone = 9,  // The version lies below the horizon, which `version` gives.
   kNotClosed = 10,   // The read can be answered once the range is closed at `version`.
+  kTooLong = 11,     // The command must be applied in slices [H-23]. No caller gets this code.
 };
 
 struct Outcome {

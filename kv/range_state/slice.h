@@ -56,6 +56,8 @@ class Slice {
   absl::Status Run(const SlicedWork& work, const IndexedBatch& rows);
   bool Completes(const SlicedWork& work) const { return cursor.phase >= work.phases.size(); }
   void WriteTo(IndexedBatch* batch) const;
+  // A phase that reads rows for itself keeps to this, and sets the cursor's key unless it is done.
+  uint64_t rows_left() const { return rows_left_; }
 
   // Returns the next rows of `span` that fit. Its last rows end the phase.
   absl::StatusOr<Rows> Take(const IndexedBatch& rows, const KeySpan& span);

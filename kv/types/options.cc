@@ -32,8 +32,6 @@ constexpr uint64_t kKeyspaceQuotaBytes = uint64_t{64} << 30;
 constexpr uint64_t kKeyspaceRequestBytes = 3 << 19;
 constexpr uint32_t kKeyspaceOperations = 128;
 constexpr uint64_t kKeyspaceRequestBytesMin = 1 << 10;
-constexpr uint64_t kKeyspaceRequestBytesMax = 4 << 20;
-constexpr uint32_t kKeyspaceOperationsMax = 1024;
 constexpr int kResourceAttributesMax = 64;
 constexpr size_t kResourceAttributeBytesMax = 128;
 constexpr int kClientUrlsMax = 16;
@@ -241,6 +239,10 @@ absl::Status CheckUnchanged(const CollectionOptions& before, const CollectionOpt
 }
 
 }  // namespace
+
+bool AllowsLargeRequests(const KeyspaceOptions& keyspace) {
+  return keyspace.request_bytes_max() > (4 << 20) || keyspace.operations_max() > 1024;
+}
 
 absl::Status SettleOptions(type::v1::CollectionType type, const CollectionOptions* before,
                            CollectionOptions* options) {

@@ -45,9 +45,9 @@ TEST(KeyspaceOptions, RefusalsNameTheLimit) {
            std::pair("durability: DURABILITY_ASYNC", "has no async"),
            {"retention_bytes: 1", "has no retention_bytes"},
            {"keyspace { slot_number: 1025 }", "the slot is 1024; it must be from 0 to 1023"},
-           {"keyspace { request_bytes_max: 4194305 }", "from 1024 to 4194304"},
-           {"keyspace { request_bytes_max: 1023 }", "from 1024 to 4194304"},
-           {"keyspace { operations_max: 1025 }", "at most 1024"},
+           {"keyspace { request_bytes_max: 33554433 }", "from 1024 to 33554432"},
+           {"keyspace { request_bytes_max: 1023 }", "from 1024 to 33554432"},
+           {"keyspace { operations_max: 131073 }", "at most 131072"},
            {"keyspace { client_urls: 'node1:2379' }", "https://HOST:PORT"},
            {"keyspace { client_urls: 'http://a b' }", "without spaces"},
        }) {

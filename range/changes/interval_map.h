@@ -58,6 +58,9 @@ class IntervalMap {
     root_ = Filtered(std::move(root_), erases);
   }
 
+  // Erases the interval, which must exist. The bounds may point into its value.
+  void Erase(absl::string_view start, absl::string_view end) { EraseBelow(&root_, {start, end}); }
+
  private:
   using Bounds = std::pair<absl::string_view, absl::string_view>;
   struct Node;
@@ -105,6 +108,16 @@ class IntervalMap {
     }
     after->left = Join(std::move(before), std::move(after->left));
     return Mended(std::move(after));
+  }
+
+  static void EraseBelow(Tree* tree, const Bounds& bounds) {
+    Node& node = **tree;
+    if (bounds == node.bounds()) {
+      *tree = Join(std::move(node.left), std::move(node.right));
+      return;
+    }
+    EraseBelow(bounds < node.bounds() ? &node.left : &node.right, bounds);
+    *tree = Mended(std::move(*tree));
   }
 
   template <typename Visit>

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "kv/etcd/keyspace_type.h"
+#include "kv/etcd/keyspace_users_judge.h"
 
 namespace rasputin::range {
 namespace {
@@ -42,11 +43,12 @@ absl::StatusOr<KeyspaceLeaseAnswer> KeyspaceCountdowns::Answer(Instant now,
                                                                const kv::RangeScope& scope,
                                                                const KeyspaceLeaseRead& read,
                                                                const kv::Engine& engine) {
-  auto state = kv::ReadKeyspaceState(scope, engine);
+  kv::RangeScope in_term = scope;
+  in_term.term = term_.value();
+  auto state = kv::ReadKeyspaceState(in_term, engine);
   if (!state.ok()) return state.status();
   KeyspaceLeaseAnswer answer;
   *answer.mutable_state() = *std::move(state);
-  answer.mutable_state()->set_term(term_.value());
   const Rows rows{now, scope, engine};
   absl::Status status;
   // Nobody can renew a lease during a load, so its time begins afterwards.
@@ -54,14 +56,19 @@ absl::StatusOr<KeyspaceLeaseAnswer> KeyspaceCountdowns::Answer(Instant now,
   if (read.kind() == KeyspaceLeaseRead::KIND_LIST_DUE) {
     answer.set_again_ms(read.period_ms());
     if (!loading) status = ListDue(rows, milliseconds(read.period_ms()), &answer);
+  } else if (loading) {
+    for (int i = 0; i < read.ids_size(); ++i) {
+      answer.add_leases()->set_refusal(storage::v1::KEYSPACE_REFUSAL_LOADING);
+    }
   } else {
-    for (const int64_t id : read.ids()) {
+    const auto refusals = kv::JudgeKeyspaceLeaseRead(scope, read, engine);
+    if (!refusals.ok()) return refusals.status();
+    for (const storage::v1::KeyspaceRefusal refusal : *refusals) {
+      const int64_t id = read.ids(answer.leases_size());
       KeyspaceLeaseAnswer::Countdown* const result = answer.add_leases();
-      if (loading) {
-        result->set_refusal(storage::v1::KEYSPACE_REFUSAL_LOADING);
-      } else {
+      result->set_refusal(refusal);
+      if (refusal == storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED)
         status.Update(Ask(rows, read, id, result));
-      }
     }
   }
   if (!status.ok()) return status;
@@ -114,10 +121,6 @@ absl::Status KeyspaceCountdowns::Ask(const Rows& rows, const KeyspaceLeaseRead& 
   }
   const Lease& lease = **stored;
   const bool renews = read.kind() == KeyspaceLeaseRead::KIND_KEEP_ALIVE;
-  if (renews && !read.caller().any_user() && read.caller().user() != lease.user()) {
-    result->set_refusal(storage::v1::KEYSPACE_REFUSAL_FOREIGN_LEASE);
-    return absl::OkStatus();
-  }
   *result->mutable_lease() = lease;
   const Countdown& countdown = by_id_.at(id);
   result->set_run_out(countdown.run_out);

@@ -18,6 +18,7 @@
 #include "kv/types/table.h"
 #include "range/offline/recovery_plan.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 
 namespace rasputin::range {
@@ -59,8 +60,8 @@ class LossPlanner {
  public:
   LossPlanner(const std::vector<SurvivorReport>& reports,
               const std::vector<consensus::StoreId>& lost,
-              const std::vector<RangeVerdict>& verdicts)
-      : reports_(reports) {
+              const std::vector<RangeVerdict>& verdicts, uint32_t cluster_version)
+      : reports_(reports), raises_terms_(cluster_version >= kKeyspaceUsersClusterVersion) {
     for (const consensus::StoreId store : lost) lost_.insert(store.value());
     for (const RangeVerdict& verdict : verdicts) verdicts_[verdict.range.value()] = verdict;
     std::vector<uint64_t> clocks;
@@ -242,7 +243,7 @@ class LossPlanner {
     if (kv::HasItems(collection.type())) range->set_collection_type(collection.type());
     if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) EndLeases(made);
     if (const kv::TypeEntry* entry = kv::FindType(collection.type())) {
-      entry->get().ListRowsAfterLoss(version_,
+      entry->get().ListRowsAfterLoss(version_, raises_terms_,
                                      [made](const std::string& key, const std::string& payload) {
                                        PutRow(key, payload, made);
                                      });
@@ -298,6 +299,7 @@ class LossPlanner {
   }
 
   const std::vector<SurvivorReport>& reports_;
+  const bool raises_terms_;
   std::set<uint64_t> lost_;
   std::set<uint64_t> reported_;
   std::map<uint64_t, RangeVerdict> verdicts_;
@@ -328,11 +330,12 @@ std::vector<storage::v1::StoreReport> StoreReportsOf(const std::vector<SurvivorR
 }
 
 absl::StatusOr<LossPlan> PlanLostRanges(const std::vector<SurvivorReport>& reports,
-                                        const std::vector<consensus::StoreId>& lost) {
+                                        const std::vector<consensus::StoreId>& lost,
+                                        uint32_t cluster_version) {
   const absl::StatusOr<std::vector<RangeVerdict>> verdicts =
       PlanRecovery(StoreReportsOf(reports), lost);
   if (!verdicts.ok()) return verdicts.status();
-  return LossPlanner(reports, lost, *verdicts).Plan();
+  return LossPlanner(reports, lost, *verdicts, cluster_version).Plan();
 }
 
 }  // namespace rasputin::range

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_RANGE_OFFLINE_LOST_RANGES_H_
 #define RASPUTIN_RANGE_OFFLINE_LOST_RANGES_H_
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -37,9 +38,10 @@ struct LossPlan {
 std::vector<storage::v1::StoreReport> StoreReportsOf(
     const std::vector<storage::v1::SurvivorReport>& reports);
 
-// Fails as PlanRecovery does.
+// Fails as PlanRecovery does. `cluster_version` is that of the store which makes the ranges.
 absl::StatusOr<LossPlan> PlanLostRanges(const std::vector<storage::v1::SurvivorReport>& reports,
-                                        const std::vector<consensus::StoreId>& lost);
+                                        const std::vector<consensus::StoreId>& lost,
+                                        uint32_t cluster_version);
 
 }  // namespace rasputin::range
 

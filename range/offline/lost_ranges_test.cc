@@ -13,6 +13,7 @@
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -71,7 +72,7 @@ class LostRangesTest : public testing::Test {
 
   // Returns "ID COLLECTION:START" for each new range.
   std::vector<std::string> Plan() {
-    plan_ = PlanLostRanges(reports_, {consensus::StoreId(3)}).value();
+    plan_ = PlanLostRanges(reports_, {consensus::StoreId(3)}, kNewestClusterVersion).value();
     std::vector<std::string> lines;
     for (const NewRange& made : plan_.ranges) {
       lines.push_back(absl::StrCat(made.lost.range().range_id(), " ", made.lost.collection(), ":",

@@ -71,7 +71,8 @@ bool IsLone(const Configuration& configuration, StoreId self) {
 absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
     const StoreOptions& options, consensus::log::SegmentDirectory* directory, kv::Engine* engine,
     const ClockReading& now) {
-  auto store = std::unique_ptr<OfflineStore>(new OfflineStore(directory, engine));
+  const auto now_ms = static_cast<uint64_t>(std::max<int64_t>(now.wall_us / 1000, 0));
+  auto store = std::unique_ptr<OfflineStore>(new OfflineStore(directory, engine, now_ms));
   absl::StatusOr<storage::v1::StoreManifest> manifest = Store::ReadManifest(directory);
   if (!manifest.ok()) return manifest.status();
   store->manifest_ = *std::move(manifest);
@@ -291,9 +292,10 @@ absl::Status OfflineStore::MakeLone(RangeId range) {
     hard_state.term = consensus::Term(report->term()).Next();
     hard_state.released_term = recovered_.ranges.at(range).hard_state.released_term;
     append.hard_state = hard_state;
-    append.entries.push_back({hard_state.term, Index(report->last_index()).Next(),
-                              consensus::EntryType::kConfig,
-                              consensus::EncodeForcedConfiguration(lone, BeginsHistories())});
+    const bool is_dated = manifest_.cluster_version() >= kKeyspaceUsersClusterVersion;
+    append.entries.push_back(
+        {hard_state.term, Index(report->last_index()).Next(), consensus::EntryType::kConfig,
+         consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? opened_ms_ : 0)});
     recovered_.ranges.at(range).hard_state = hard_state;
     log_->Append({std::move(append)});
     return WriteNow(log_.get());

@@ -55,8 +55,8 @@ class OfflineStore {
   absl::Status MakeAnew(const NewRange& made);
 
  private:
-  OfflineStore(consensus::log::SegmentDirectory* directory, kv::Engine* engine)
-      : directory_(directory), engine_(engine) {}
+  OfflineStore(consensus::log::SegmentDirectory* directory, kv::Engine* engine, uint64_t opened_ms)
+      : directory_(directory), engine_(engine), opened_ms_(opened_ms) {}
 
   absl::Status Settle(const StoreOptions& options, const ClockReading& now);
   absl::StatusOr<consensus::Configuration> InForce(const RangeDescriptor& descriptor,
@@ -68,6 +68,7 @@ class OfflineStore {
 
   consensus::log::SegmentDirectory* const directory_;
   kv::Engine* const engine_;
+  const uint64_t opened_ms_;  // This is a Unix time.
   storage::v1::StoreManifest manifest_;
   consensus::log::Recovered recovered_;
   std::unique_ptr<consensus::log::SharedLog> log_;

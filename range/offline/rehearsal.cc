@@ -49,7 +49,7 @@ absl::Status Rehearsal::Apply(const consensus::Entry& entry) {
     if (!consensus::IsForcedConfiguration(entry.payload)) return absl::OkStatus();
     generation_ += kIdsSkipped;
     if (descriptor_->range_id() == kMetaRangeId) return SkipIds(kIdsSkipped, &rows_);
-    return data_->SkipLostRevisions(&rows_);
+    return data_->SkipLostRevisions(entry.term, consensus::ForcedAtMs(entry.payload), &rows_);
   }
   if (entry.type != consensus::EntryType::kCommand) return absl::OkStatus();
   const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);

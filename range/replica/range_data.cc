@@ -48,6 +48,7 @@ void RangeData::CopyVersions(const RangeData& original) {
   window_ = original.window_.Copy();
   removal_version_ = original.removal_version_;
   scope_.term = original.scope_.term;
+  scope_.is_trial = true;  // A copy takes no other commands.
 }
 
 void RangeData::CopyLocks(const RangeData& original) {
@@ -145,9 +146,11 @@ void RangeData::Drop(kv::IndexedBatch* batch) {
   window_.Drop(scope_.range_id, batch);
 }
 
-absl::Status RangeData::SkipLostRevisions(kv::IndexedBatch* batch) {
+absl::Status RangeData::SkipLostRevisions(consensus::Term term, uint64_t unix_ms,
+                                          kv::IndexedBatch* batch) {
   if (descriptor_->dropped()) return absl::OkStatus();
-  return kv::TypeOf(scope_).SkipLostRevisions(scope_, batch);
+  scope_.term = term.value();
+  return kv::TypeOf(scope_).SkipLostRevisions(scope_, unix_ms, batch);
 }
 
 // The rows of the meta range have no versions, and a dropped range has none at all.

@@ -54,6 +54,7 @@ class RangeData {
   void SetFloor(uint64_t floor) { scope_.floor = floor; }
   void SetTerm(uint64_t term) { scope_.term = term; }  // That of the last applied entry.
   void SetChangeSink(kv::ChangeSink* sink) { scope_.changes = sink; }
+  void SetUnslicedKeysMax(uint64_t keys) { scope_.unsliced_keys_max = keys; }
   void OnDescriptor();
   // [T-40] Disowns all positions that were given so far, here or by lost members.
   void BeginHistory(kv::HistoryStart::Cause cause, kv::IndexedBatch* batch) {
@@ -69,7 +70,8 @@ class RangeData {
   absl::StatusOr<kv::Outcome> Apply(consensus::Instant now, consensus::Term term,
                                     const kv::Command& command, kv::IndexedBatch* batch);
   // [E-16] Takes the collection past the revisions that lost members may have made.
-  absl::Status SkipLostRevisions(kv::IndexedBatch* batch);
+  // `term` and `unix_ms` are those of the forced configuration.
+  absl::Status SkipLostRevisions(consensus::Term term, uint64_t unix_ms, kv::IndexedBatch* batch);
   // These prepare rows, sessions and window for a floor that falls to `version` [T-60]. The second
   // takes what the work of the first has carried.
   kv::SlicedWork PlanRewind(uint64_t version) const;

@@ -68,6 +68,7 @@ Response ToResponse(const kv::Outcome& outcome) {
       break;
     }
     case kv::OutcomeCode::kNotClosed:
+    case kv::OutcomeCode::kTooLong:
       response.outcome = Outcome::kNotLeader;
       break;
   }

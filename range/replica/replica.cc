@@ -72,6 +72,7 @@ Replica::Replica(ReplicaContext* context, RangeDescriptor descriptor,
       log_failure_(data_.Load(context->ports->engine)) {
   log_failure_.Update(context->integrity->Load(range(), *context->ports->engine));
   data_.SetTerm(applied_.term);
+  data_.SetUnslicedKeysMax(2 * context->slice_rows);
   data_.sessions().verifies = context->verifies_sessions;
   data_.sessions().budget = context->session_budget;
   const auto progress = kv::ReadSliceProgress(range().value(), *context->ports->engine);
@@ -212,6 +213,8 @@ absl::StatusOr<kv::Command> Replica::MakeCommand(const ClockReading& now, const 
   command.session = request.id;
   command.bounded = context_->cluster_version >= kIntegrityClusterVersion;
   if (command.bounded) command.unconfirmed_ms = context_->versions->LoneJumpMs();
+  command.unlimited = context_->cluster_version >= kKeyspaceUsersClusterVersion &&
+                      kv::IsOfKeyspaces(request.operation);
   command.operation = request.operation;
   command.body = request.body;
   command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;

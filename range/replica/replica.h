@@ -219,6 +219,9 @@ class Replica final : public ChangeSource {
   std::optional<Response> RefuseBySize(const ClockReading& now, const Request& request);
   absl::Status RaiseVersionFloor();
   absl::StatusOr<kv::Outcome> ApplyRewind(const kv::Command& command, kv::IndexedBatch* batch);
+  // Applies a command that its type may find too long for a turn [E-19].
+  absl::StatusOr<kv::Outcome> ApplyUnlimited(const kv::Command& command, consensus::Term term,
+                                             kv::IndexedBatch* batch);
   // Refuses requests that a frozen or dropped range does not serve.
   std::optional<Response> RefuseClosed(const Request& request) const;
   absl::Status CheckMergeStep(const ClockReading& now, const Request& request);
@@ -246,7 +249,7 @@ class Replica final : public ChangeSource {
                                 kv::Outcome* outcome);
   absl::Status ApplyConfiguration(const consensus::Entry& entry, kv::IndexedBatch* batch,
                                   ApplyResults* results);
-  absl::Status SkipLostIds(kv::IndexedBatch* batch);
+  absl::Status SkipLostIds(const consensus::Entry& forced, kv::IndexedBatch* batch);
   absl::StatusOr<kv::Outcome> ApplyCommand(const kv::Command& command,
                                            const consensus::Entry& entry, kv::IndexedBatch* batch,
                                            ApplyResults* results);
@@ -351,6 +354,7 @@ class Replica final : public ChangeSource {
   std::vector<consensus::Entry> deferred_;
   LoadProgress loading_;
   std::unique_ptr<SlicedEntry> sliced_;
+  std::shared_ptr<kv::Outcome> sliced_outcome_;  // It is set while ApplyUnlimited has slices.
   consensus::Index half_applied_;  // No row may be read until this entry is applied [H-23].
   std::optional<AwaitedRange> awaited_;
   bool absorbed_ = false;   // The current batch absorbs this range, so it applies nothing more.

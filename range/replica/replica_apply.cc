@@ -173,6 +173,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyCommand(const kv::Command& command,
                                                   kv::IndexedBatch* batch, ApplyResults* results) {
   if (IsRewind(command.operation, command.body)) return ApplyRewind(command, batch);
   if (IsMergeStep(command.operation)) return ApplyMergeStep(command, batch, results);
+  if (command.unlimited) return ApplyUnlimited(command, entry.term, batch);
   switch (command.operation) {
     case kv::Operation::kSplit:
       return ApplySplit(command, ProposedHere(entry, command), batch, results);

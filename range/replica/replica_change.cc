@@ -148,7 +148,7 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Inde
   SetMembers(*configuration, &descriptor_);
   descriptor_.set_generation(descriptor_.generation() + 1);
   if (consensus::IsForcedConfiguration(entry.payload)) {
-    if (absl::Status status = SkipLostIds(batch); !status.ok()) return status;
+    if (absl::Status status = SkipLostIds(entry, batch); !status.ok()) return status;
   }
   if (consensus::BeginsHistory(entry.payload)) {
     data_.BeginHistory(kv::HistoryStart::Cause::kRecovered, batch);
@@ -163,11 +163,11 @@ absl::Status Replica::ApplyConfiguration(const consensus::Entry& entry, kv::Inde
 // The lost members may have used generations and ids that this replica never heard of.
 // Counter-example without the skip: they split the range and added a replica on a surviving store.
 // The directory would ignore this replica's descriptors, and that store would refuse the reused id.
-absl::Status Replica::SkipLostIds(kv::IndexedBatch* batch) {
+absl::Status Replica::SkipLostIds(const consensus::Entry& forced, kv::IndexedBatch* batch) {
   descriptor_.set_generation(descriptor_.generation() + kIdsSkipped);
   descriptor_.set_next_replica_id(descriptor_.next_replica_id() + kIdsSkipped);
   if (range().value() == kMetaRangeId) return SkipIds(kIdsSkipped, batch);
-  return data_.SkipLostRevisions(batch);
+  return data_.SkipLostRevisions(forced.term, consensus::ForcedAtMs(forced.payload), batch);
 }
 
 void Replica::AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,

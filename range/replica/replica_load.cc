@@ -5,6 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "kv/range_state/apply_once.h"
+#include "kv/types/table.h"
+#include "range/changes/change_server.h"
 #include "range/replica/replica.h"
 
 namespace rasputin::range {
@@ -69,6 +72,26 @@ absl::StatusOr<std::optional<uint64_t>> Replica::RunInSlices(
                                &loading_);
   }
   return std::optional<uint64_t>();
+}
+
+absl::StatusOr<kv::Outcome> Replica::ApplyUnlimited(const kv::Command& command,
+                                                    consensus::Term term, kv::IndexedBatch* batch) {
+  if (sliced_ == nullptr) {
+    const size_t edits = batch->edit_count();
+    absl::StatusOr<kv::Outcome> outcome = data_.Apply(context_->turn_began, term, command, batch);
+    if (!outcome.ok() || outcome->code != kv::OutcomeCode::kTooLong) return outcome;
+    // The request id is new. It is admitted again with the last slice.
+    batch->RollBack(edits);
+    data_.sessions().Clear();
+    sliced_outcome_ = std::make_shared<kv::Outcome>();
+  }
+  const auto carried = RunInSlices(
+      [&] { return kv::TypeOf(scope()).PlanSlices(scope(), command, sliced_outcome_); }, batch);
+  if (sliced_ != nullptr) return kv::Outcome();
+  const std::shared_ptr<kv::Outcome> outcome = std::exchange(sliced_outcome_, nullptr);
+  if (!carried.ok()) return carried.status();
+  context_->changes->Forget(range());  // It has not been told of the slices' changes.
+  return kv::ApplyOnce(scope(), command, batch, [&] { return std::move(*outcome); });
 }
 
 }  // namespace rasputin::range

@@ -45,7 +45,12 @@ void Replica::SubmitRead(const ClockReading& now, Request request, std::vector<A
   consensus::Core& core = group_->core();
   const kv::ReadPlan time = PlanOf(scope(), request);
   PendingRequest read;
-  read.any_replica = time.at != 0 || time.staleness_max_ms != 0 || time.any_state;
+  // [E-9] After a crash, the rows lack what the replica has shown, such as the revocation of a
+  // right, until it has applied its log again. Entries that a leader has replaced were never
+  // applied.
+  const bool is_rewound = applied() < logged_at_start_ && kv::IsOfKeyspaces(request.operation) &&
+                          applied() < context_->log->Last(range()).index;
+  read.any_replica = time.at != 0 || time.staleness_max_ms != 0 || (time.any_state && !is_rewound);
   if (!Leads() && (!read.any_replica || FindReplica(descriptor_, self_) == nullptr)) {
     answers->push_back({request.completion, NotLeader()});
     return;
@@ -86,8 +91,11 @@ void Replica::OnReadIndex(const consensus::ReadIndexResult& result) {
 }
 
 bool Replica::Servable(const ClockReading& now, const PendingRequest& read) const {
-  if (!IsWritten() || applied() < read.needed || scope().floor < read.closed_at) return false;
+  if (!IsWritten() || scope().floor < read.closed_at) return false;
   if (halted_ || applied() < half_applied_) return false;
+  // [E-19] Nobody has heard of the entries that a leader has yet to apply, as with a permit.
+  // So a read by lease, such as the renewal of a client's lease, need not wait for the slices.
+  if (applied() < read.needed && (sliced_outcome_ == nullptr || read.confirmed)) return false;
   if (read.confirmed || read.any_replica) return true;
   return !read.request.read_index && group_->core().MayServeRead(now);
 }

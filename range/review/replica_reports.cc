@@ -21,6 +21,7 @@ ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
   status.descriptor = replica.descriptor();
   status.replica = replica.self();
   status.applied = replica.applied();
+  status.halted = replica.halt() != nullptr;
   status.stuck = replica.halt() != nullptr && !replica.halt()->outvoted;
   status.leader_store = replica.LeaderStore();
   status.approximate_bytes = replica.load.size_bytes;

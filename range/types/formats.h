@@ -25,7 +25,9 @@ inline constexpr uint32_t kSeriesClusterVersion = 7;
 // It allows checksums in entries, comparisons of replicas, sessions that forget what was
 // acknowledged, and collections that begin on replicas of their own.
 inline constexpr uint32_t kIntegrityClusterVersion = 8;
-inline constexpr uint32_t kNewestClusterVersion = kIntegrityClusterVersion;
+// It allows the users of keyspaces, their transactions of any size, and terms that never fall.
+inline constexpr uint32_t kKeyspaceUsersClusterVersion = 9;
+inline constexpr uint32_t kNewestClusterVersion = kKeyspaceUsersClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

@@ -24,6 +24,7 @@ struct ReplicaStatus {
   consensus::Index last;
   StoreId leader_store;
   bool serving = false;              // The replica leads with a valid lease.
+  bool halted = false;               // It has halted for any reason.
   bool stuck = false;                // It has halted at an entry that it cannot apply.
   consensus::Duration lease_left{};  // This is 0 without a leader lease.
   uint64_t approximate_bytes = 0;    // The engine's last estimate, or 0 if there is none.

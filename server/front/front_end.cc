@@ -83,6 +83,8 @@
 #include "server/front/range_changes/range_splitter.h"
 #include "server/front/routing/dispatcher.h"
 #include "server/front/routing/leader_finder.h"
+#include "server/front/routing/revision_pins.h"
+#include "server/front/routing/workers.h"
 #include "server/front/rpc_table.h"
 #include "server/front/store_responder.h"
 #include "server/front/transactions/coordinator.h"
@@ -107,6 +109,7 @@ class FrontEnd::Impl {
   const FrontPorts ports;
   FrontCounters counters;
   client::Router router;
+  RevisionPins pins;
   Scheduler scheduler;
   CallTable calls{&router, &scheduler};
   DecisionLog decisions{ports.store->manifest().store_id()};
@@ -124,6 +127,7 @@ class FrontEnd::Impl {
                            &order,
                            &coordinator,
                            &turn_queues,
+                           &pins,
                            {std::bind_front(&PlacementController::Describe, &placement),
                             std::bind_front(&Autopilot::WhyNotMerged, &autopilot),
                             std::bind_front(&Autopilot::ListColocationRequests, &autopilot),
@@ -134,6 +138,7 @@ class FrontEnd::Impl {
       options, ports,     &scheduler, &admission,
       &router, &counters, &responder, std::bind_front(&MetaClient::LookUpOnce, &meta)};
 
+  Workers workers{context, ports.workers};
   LeaderFinder leaders{context};
   MetaClient meta{context};
   ClusterVersion version{context, ports.versions};
@@ -182,7 +187,7 @@ class FrontEnd::Impl {
   QueryCalls query_calls{context, &items};
   RemoteWrites remote_writes{context, &ingestion};
   RemoteReads remote_reads{context, &items};
-  EtcdCalls etcd_calls{context, &items, &upkeep};
+  EtcdCalls etcd_calls{context, &items, &upkeep, &workers, &inner_calls, &pins};
 
   ClusterRangeCalls range_calls{context, &leaders, &splitter, &merger};
   ClusterLeaseCalls lease_calls{context, &leaders};
@@ -238,7 +243,7 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
     deadline = now.boot + impl_->options.call_duration_max;
   }
   impl_->Start(now, {id, call.method, std::move(call.request), deadline, call.completion,
-                     call.keyspace, call.needs_leader});
+                     call.keyspace, call.needs_leader, call.visitor});
   return id;
 }
 

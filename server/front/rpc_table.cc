@@ -42,11 +42,14 @@
 #include "server/front/calls/turn_calls.h"
 #include "server/front/calls/txn_calls.h"
 #include "server/front/etcd/cluster/cluster_service.h"
+#include "server/front/etcd/cluster/hash_service.h"
 #include "server/front/etcd/keys/key_service.h"
 #include "server/front/etcd/leases/lease_service.h"
 #include "server/front/etcd/link/etcd_handler.h"
 #include "server/front/etcd/locks/lock_service.h"
+#include "server/front/etcd/snapshots/snapshot_service.h"
 #include "server/front/etcd/transfer/transfer_service.h"
+#include "server/front/etcd/users/user_service.h"
 #include "server/front/etcd/watch/watch_service.h"
 
 namespace rasputin::server {
@@ -270,34 +273,42 @@ constexpr RpcRow kRows[] = {
                                     kEndless),
     ServeEtcd<&LeaseService::LeaseKeepAlive>(Rpc::kEtcdLeaseKeepAlive,
                                              {Demand::kEtcdStream, Effect::kData}, kEndless),
-    // The port answers these two to anybody; see server/net/rpc/etcd_login.h.
-    Pass<Target::kPort>(Rpc::kEtcdAuthenticate, {Demand::kNothing, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdAuthStatus, {Demand::kNothing, Effect::kNone}),
+    ServeEtcd<&HashService::Hash>(Rpc::kEtcdHash, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&HashService::HashKv>(Rpc::kEtcdHashKV, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&ClusterService::MoveLeader>(Rpc::kEtcdMoveLeader,
+                                           {Demand::kEtcdCall, Effect::kCluster}),
+    ServeEtcd<&SnapshotService::Snapshot>(Rpc::kEtcdSnapshot, {Demand::kEtcdCall, Effect::kNone},
+                                          kEndless),
+    ServeEtcd<&UserService::Authenticate>(Rpc::kEtcdAuthenticate,
+                                          {Demand::kEtcdCall, Effect::kNone}, kWaits),
+    ServeEtcd<&UserService::AuthStatus>(Rpc::kEtcdAuthStatus, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&UserService::UserGet>(Rpc::kEtcdUserGet, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&UserService::UserList>(Rpc::kEtcdUserList, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&UserService::RoleGet>(Rpc::kEtcdRoleGet, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&UserService::RoleList>(Rpc::kEtcdRoleList, {Demand::kEtcdCall, Effect::kNone}),
+    ServeEtcd<&UserService::AuthEnable>(Rpc::kEtcdAuthEnable, {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::AuthDisable>(Rpc::kEtcdAuthDisable,
+                                         {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::UserAdd>(Rpc::kEtcdUserAdd, {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::UserDelete>(Rpc::kEtcdUserDelete, {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::UserChangePassword>(Rpc::kEtcdUserChangePassword,
+                                                {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::UserGrantRole>(Rpc::kEtcdUserGrantRole,
+                                           {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::UserRevokeRole>(Rpc::kEtcdUserRevokeRole,
+                                            {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::RoleAdd>(Rpc::kEtcdRoleAdd, {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::RoleDelete>(Rpc::kEtcdRoleDelete, {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::RoleGrantPermission>(Rpc::kEtcdRoleGrantPermission,
+                                                 {Demand::kEtcdCall, Effect::kRights}),
+    ServeEtcd<&UserService::RoleRevokePermission>(Rpc::kEtcdRoleRevokePermission,
+                                                  {Demand::kEtcdCall, Effect::kRights}),
     // The port refuses these to everybody; see server/net/rpc/etcd_refusals.h.
     Pass<Target::kPort>(Rpc::kEtcdMemberAdd, {Demand::kAdmin, Effect::kNone}),
     Pass<Target::kPort>(Rpc::kEtcdMemberRemove, {Demand::kAdmin, Effect::kNone}),
     Pass<Target::kPort>(Rpc::kEtcdMemberUpdate, {Demand::kAdmin, Effect::kNone}),
     Pass<Target::kPort>(Rpc::kEtcdMemberPromote, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdHash, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdHashKV, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdSnapshot, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdMoveLeader, {Demand::kAdmin, Effect::kNone}),
     Pass<Target::kPort>(Rpc::kEtcdDowngrade, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdAuthEnable, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdAuthDisable, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserAdd, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserGet, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserList, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserDelete, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserChangePassword, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserGrantRole, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdUserRevokeRole, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleAdd, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleGet, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleList, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleDelete, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleGrantPermission, {Demand::kAdmin, Effect::kNone}),
-    Pass<Target::kPort>(Rpc::kEtcdRoleRevokePermission, {Demand::kAdmin, Effect::kNone}),
     // The port for nodes has checked the caller.
     Serve<&PeerCalls::Join>(Rpc::kPeerJoin, {Demand::kNothing, Effect::kCluster}),
 };

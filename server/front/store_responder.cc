@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "server/front/load_report.h"
 #include "server/front/ports/replica_report.h"
 #include "server/front/range_changes/member_change.h"
@@ -36,8 +37,8 @@ Response Success(const Message& message) {
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
                                RealTimeOrder* order, const Coordinator* coordinator,
-                               TurnQueues* turns, AutopilotReports autopilot,
-                               OnRightsChange on_rights_change)
+                               TurnQueues* turns, const RevisionPins* pins,
+                               AutopilotReports autopilot, OnRightsChange on_rights_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
@@ -45,6 +46,7 @@ StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
       order_(order),
       coordinator_(coordinator),
       turns_(turns),
+      pins_(pins),
       autopilot_(std::move(autopilot)),
       on_rights_change_(std::move(on_rights_change)) {}
 
@@ -69,6 +71,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return coordinator_->DescribeAttempt(request.body);
     case ForwardKind::kCollectionChanged:
       return order_->OnAnnounced(request.body);
+    case ForwardKind::kPinnedRevision:
+      return NameLowestPin(request.body);
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
     case ForwardKind::kTurn:
@@ -192,6 +196,14 @@ Response StoreResponder::ConfirmRights(const absl::Cord& change) const {
   if (!position.ParseFromString(std::string(change)))
     return range::Refuse(Outcome::kInvalidArgument);
   return Success(on_rights_change_(position));
+}
+
+Response StoreResponder::NameLowestPin(const absl::Cord& keyspace) const {
+  Response response;
+  if (const auto revision = pins_->Lowest(api::ReadBigEndian(std::string(keyspace)))) {
+    response.body = api::BigEndian(*revision, sizeof(*revision));
+  }
+  return response;
 }
 
 Response StoreResponder::NoReplica(RangeId range) const {

@@ -20,6 +20,7 @@
 #include "server/front/history/real_time_order.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_options.h"
+#include "server/front/routing/revision_pins.h"
 #include "server/front/routing/store_request_handler.h"
 #include "server/front/transactions/coordinator.h"
 #include "server/front/transactions/turn_queues.h"
@@ -48,7 +49,8 @@ class StoreResponder final : public StoreRequestHandler {
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
                  ClusterVersion* version, RealTimeOrder* order, const Coordinator* coordinator,
-                 TurnQueues* turns, AutopilotReports autopilot, OnRightsChange on_rights_change);
+                 TurnQueues* turns, const RevisionPins* pins, AutopilotReports autopilot,
+                 OnRightsChange on_rights_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
@@ -67,6 +69,7 @@ class StoreResponder final : public StoreRequestHandler {
   range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
   range::Response RecordVersion(const ClockReading& now, const absl::Cord& body);
   range::Response ConfirmRights(const absl::Cord& change) const;
+  range::Response NameLowestPin(const absl::Cord& keyspace) const;
   // Returns kNotFound, and names the range that absorbed `range` if the store knows of one.
   range::Response NoReplica(RangeId range) const;
 
@@ -77,6 +80,7 @@ class StoreResponder final : public StoreRequestHandler {
   RealTimeOrder* const order_;
   const Coordinator* const coordinator_;
   TurnQueues* const turns_;
+  const RevisionPins* const pins_;
   const AutopilotReports autopilot_;
   const OnRightsChange on_rights_change_;
 };

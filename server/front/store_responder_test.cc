@@ -99,6 +99,7 @@ class StoreResponderTest : public ::testing::Test {
                             /*order=*/nullptr,
                             /*coordinator=*/nullptr,
                             /*turns=*/nullptr,
+                            /*pins=*/nullptr,
                             Reports(),
                             [](const auto& change) { return change; }};
 };

@@ -29,6 +29,7 @@
 #include "server/front/routing/front_options.h"
 #include "server/loop/direct/direct_metrics.h"
 #include "server/loop/direct/direct_reader.h"
+#include "server/loop/passwords/bcrypt_hasher.h"
 #include "server/loop/runtime/flag_options.h"
 #include "server/loop/runtime/memory_options.h"
 #include "server/loop/turn/event_loop.h"
@@ -36,6 +37,7 @@
 #include "server/node/bootstrap/init_permit.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/node/recovery/skipped_entries.h"
+#include "server/node/storage/snapshot_folder.h"
 #include "server/os/clock/clock.h"
 #include "server/status/health/security_report.h"
 #include "server/status/health/status_page.h"
@@ -87,6 +89,8 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
            &registry_, &slow_work_),
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
+      keyspace_pages_(&runtime_, /*shows_names=*/flags.certs_dir.empty(), api::Version(),
+                      api::Commit()),
       listeners_(&registry_, runtime_.access()),
       links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.loop(),
              runtime_.lease_thread(), tls_.handshaker(), PeerQueueBytes(flags.memory_bytes)),
@@ -118,7 +122,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                 &runtime_, ReporterPorts()),
       inspector_(&reporter_, &clients_, tls_.caller(), &registry_) {
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);
-  dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max);
+  dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max, WaitingCallBytes(flags.memory_bytes));
   dispatch_.SetRights(&rights_);
   dispatch_.health()->SetSource([this] { return readiness_.NotReadyText().empty(); });
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
@@ -220,11 +224,17 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
   front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   front.own_key_id = [this] { return tls_.KeyId(); };
+  front.passwords = std::make_shared<BcryptHasher>();
+  front.snapshot_files =
+      std::make_shared<SnapshotFolder>(flags_.storage_dir, front.disk_space, bulk.free_bytes_min);
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
   front.own_store.set_etcd_port(flags_.etcd_port_first);
   if (flags_.etcd_port_first != 0) {
-    front.on_keyspaces = [this](auto slots) { keyspace_ports_.OnKeyspaces(std::move(slots)); };
+    front.on_keyspaces = [this](auto slots) {
+      keyspace_pages_.OnKeyspaces(slots);
+      keyspace_ports_.OnKeyspaces(std::move(slots));
+    };
   }
   front.book = store_list_.Load(info_.seeds, identity_check_.RecentProbes());
   front.program = reporter_.program();
@@ -244,6 +254,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);
   hooks.rights = &rights_keeper_;
+  hooks.workers = &workers_;
   runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks),
                   [this] { dispatch_.ReconsiderHeld(); });
   metrics_page_.AddStoreMetrics();
@@ -437,6 +448,7 @@ NodeReporter::Ports Node::ReporterPorts() {
   };
   ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };
   ports.closed_keyspace_ports = [this] { return keyspace_ports_.ListClosed(); };
+  ports.secured_keyspace_ports = [this] { return keyspace_ports_.ListSecured(); };
   ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };
   ports.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   ports.clients = [this](Duration wait) { return listeners_.ListClients(wait); };
@@ -450,6 +462,9 @@ KeyspacePorts::Ports Node::KeyspaceListeners() {
     return listeners_.client_port()->OpenKeyspace(slot, port);
   };
   ports.close = [this](uint64_t keyspace) { listeners_.client_port()->CloseKeyspace(keyspace); };
+  ports.has_authority = [this](const std::string& name) {
+    return tls_.keyspaces()->Find(name)->credentials()->has_authorities();
+  };
   ports.create = [this](const auto& request, const auto& done) {
     runtime_.access()->StartCall(Rpc::kCollectionCreateCollection,
                                  absl::Cord(request.SerializeAsString()), kKeyspaceCreationTimeout,
@@ -495,6 +510,8 @@ Listeners::Handlers Node::PortHandlers() {
   }
   handlers.peer_calls.push_back(inspector_.PeerMethod());
   handlers.handshaker = tls_.handshaker();
+  handlers.keyspace_tls = tls_.keyspaces();
+  handlers.meter_of = [this](uint64_t keyspace) { return keyspace_pages_.MeterOf(keyspace); };
   handlers.peer_claims = [this](const auto& node, const auto& path, const auto& message) {
     return links_.hosts()->Check(node, path, message);
   };
@@ -511,7 +528,7 @@ Listeners::Handlers Node::PortHandlers() {
     };
   }
   handlers.other_pages = [this](const auto& request, const auto& reply) {
-    console_.Handle(request, reply);
+    if (!keyspace_pages_.Handle(request, reply)) console_.Handle(request, reply);
   };
   handlers.pages["/replicas"] = [this] {
     return RenderStatusPage({info_.peer_address, info_.client_address,

@@ -27,6 +27,7 @@
 #include "server/loop/runtime/page_calls.h"
 #include "server/loop/runtime/peer_links.h"
 #include "server/loop/runtime/store_runtime.h"
+#include "server/loop/runtime/worker_threads.h"
 #include "server/net/services/catalog.h"
 #include "server/node/bootstrap/bootstrap_service.h"
 #include "server/node/bootstrap/join_loop.h"
@@ -48,6 +49,7 @@
 #include "server/os/flags/flags.h"
 #include "server/os/memory/free_pages.h"
 #include "server/status/health/isolation.h"
+#include "server/status/health/keyspace_pages.h"
 #include "server/status/health/metrics_page.h"
 #include "server/status/health/readiness.h"
 #include "server/status/inspection/client_monitor.h"
@@ -123,6 +125,8 @@ class Node {
   LocalStore store_;
   std::unique_ptr<range::CrashJournal> crashes_;
   StoreRuntime runtime_;
+  WorkerThreads workers_{runtime_.loop()};
+  KeyspacePages keyspace_pages_;
   Listeners listeners_;
   PeerLinks links_;
   CallDispatch dispatch_;
@@ -147,7 +151,8 @@ class Node {
   PageCalls page_calls_{runtime_.loop(), &slow_work_,
                         [this](const auto& path, const auto& request, const auto& finish) {
                           return inspector_.StartClientCall(path, request, finish);
-                        }};
+                        },
+                        [this](const std::string& name) { return flags_.etcd_tls.contains(name); }};
   client::Console console_{{/*shows_keys=*/flags_.certs_dir.empty(), info_.peer_address},
                            page_calls_.port()};
 };

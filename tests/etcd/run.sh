@@ -4,7 +4,8 @@
 #   tests/etcd/run.sh [--light | --only NAME [ARGUMENT...]] [--events FILE]
 #
 #   --light   runs only those of ./test.sh: requests, etcdctl, aetcd, etcd3, etcd3gw and reports
-#   --only    runs one of these, or programs, suites, robustness or kubernetes, with the arguments
+#   --only    runs one of these, or programs, suites, production, alerts, robustness, kubernetes
+#             or move, with the arguments
 #   --events  writes a line for each judge that begins with passed, failed or skipped
 #   --build   only builds etcd and the light judges
 #   --vet     only runs go vet
@@ -23,7 +24,7 @@ python="$RASPUTIN_TEST_PYTHON"
 
 readonly skipped=77
 light=(requests etcdctl aetcd etcd3 etcd3gw reports)
-all=(requests etcdctl reports programs suites robustness kubernetes)
+all=(requests etcdctl reports programs suites production alerts robustness kubernetes move)
 
 usage_error() { echo "run.sh: $* (see --help)" >&2; exit 2; }
 
@@ -59,7 +60,13 @@ judge() {  # NAME ARGUMENT...
         --rasputind="$RASPUTIN_BIN/server/rasputind" \
         --error-table="$root/server/front/etcd/link/etcd_errors.cc" "${@:2}"
       ;;
+    production)
+      build && (cd "$here" && go build -buildvcs=false -o bin/etcdutl go.etcd.io/etcd/etcdutl/v3) &&
+        "$here/bin/production" --etcd="$etcd" --etcdctl="$here/bin/etcdctl" \
+          --etcdutl="$here/bin/etcdutl" --programs="$RASPUTIN_BIN" "${@:2}"
+      ;;
     aetcd | etcd3 | etcd3gw) "$python" "$here/programs/run.py" --only "$@" ;;
+    move) "$python" "$here/kubernetes/move.py" "${@:2}" ;;
     robustness) "$here/robustness/run.sh" "${@:2}" ;;
     *) "$python" "$here/$1/run.py" "${@:2}" ;;
   esac

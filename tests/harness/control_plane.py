@@ -5,8 +5,8 @@
         plane.check("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
 
 No pod runs. The packages also hold a kubelet, kube-proxy and kubeadm, which would change the host,
-so never start those. A program ends with the thread that has started it at the latest. Any thread
-may send requests.
+so never start those, except as `make_etcd_certificates` does. A program ends with the thread that
+has started it at the latest. Any thread may send requests.
 """
 
 import collections
@@ -41,6 +41,24 @@ def install() -> pathlib.Path:
     return pathlib.Path(done.stdout.strip(), "bin")
 
 
+def make_etcd_certificates(programs: Path, folder: pathlib.Path) -> None:
+    """Has kubeadm write the certificates for etcd and its clients, as in /etc/kubernetes/pki."""
+    folder.mkdir()
+    kind = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
+    # With all of these given, kubeadm looks for no version, route or container runtime.
+    start = {**kind, "kind": "InitConfiguration",
+             "localAPIEndpoint": {"advertiseAddress": "198.51.100.1"},
+             "nodeRegistration": {"name": "control", "criSocket": f"unix://{folder}/none"}}
+    cluster = {**kind, "kind": "ClusterConfiguration", "kubernetesVersion": f"v{VERSION}",
+               "certificatesDir": str(folder)}
+    config = folder / "kubeadm.yaml"
+    config.write_text(f"{json.dumps(start)}\n---\n{json.dumps(cluster)}\n")
+    for phase in ("etcd-ca", "etcd-server", "etcd-healthcheck-client", "apiserver-etcd-client"):
+        done = subprocess.run([pathlib.Path(programs, "kubeadm"), "init", "phase", "certs", phase,
+                               "--config", config], capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+
+
 def _is_readable(connection: ssl.SSLSocket) -> bool:
     poller = select.poll()
     poller.register(connection, select.POLLIN)
@@ -63,7 +81,8 @@ class ControlPlane:
         self.certificate = self.folder / "api.crt"  # It is its own authority.
         self.kubeconfig = self.folder / "kubeconfig"
         self._scheduler, self._gates = scheduler, gates
-        self._flags = [f"--etcd-servers={','.join(etcd_servers)}", *flags]
+        self.etcd_servers = etcd_servers  # The next start of the API server takes these.
+        self._flags = list(flags)
         if etcd_certs:
             self._flags += [f"--etcd-cafile={etcd_certs}/ca.crt",
                             f"--etcd-certfile={etcd_certs}/tls.crt",
@@ -126,7 +145,8 @@ class ControlPlane:
                     "--service-cluster-ip-range=192.0.2.0/24",
                     "--service-account-key-file=accounts.key",
                     "--service-account-signing-key-file=accounts.key",
-                    f"--service-account-issuer=https://{network.LOOPBACK}", *self._flags)
+                    f"--service-account-issuer=https://{network.LOOPBACK}",
+                    f"--etcd-servers={','.join(self.etcd_servers)}", *self._flags)
 
         def is_ready() -> bool:
             self.expect_alive()

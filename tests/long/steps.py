@@ -69,6 +69,7 @@ def _fuzz(what, runs=1_000_000, alone=False):
                 ["{bin}/tests/system/fuzz/" + name], alone=alone, seconds_max=3600,
                 amounts=r"^(\d+) inputs, ",
                 environment={"FUZZ_RUNS": "{amount}", "TEST_TMPDIR": "{folder}",
+                             "FUZZ_SNAPSHOTS": "{bin}/api/etcd_snapshot/testdata",
                              "FUZZ_RASPUTIND": "{bin}/server/rasputind"}.items())
 
 
@@ -147,6 +148,7 @@ STEPS = (
     _fuzz("otlp", runs=100_000),
     _fuzz("prometheus", runs=20_000),
     _fuzz("etcd", runs=50_000),
+    _fuzz("snapshot", runs=200_000),
     _fuzz("gateway", runs=200_000),
     Step("site", "site-builds", 1, (), ["docs/site.sh"]),
     # Both cores.
@@ -217,6 +219,9 @@ STEPS = (
           amounts=r"^(\d+) commands of etcdctl", violations=_DIFFERENCES),
     _etcd("etcd-programs", "programs", "etcd-cases", 1, amounts=_CASES),
     _etcd("etcd-suites", "suites", "etcd-cases", 1, "--logs={folder}", amounts=_CASES),
+    _etcd("etcd-production", "production", "etcd-cases", 1, "--folder={folder}", amounts=_CASES),
+    _etcd("etcd-alerts", "alerts", "etcd-cases", 1, amounts=_CASES),
+    _etcd("etcd-move", "move", "etcd-cases", 1),
     _etcd("etcd-robustness", "robustness", "kills", 100, "--kills={amount}"),
     _etcd("etcd-kubernetes", "kubernetes", "etcd-cases", 20, "--minutes={amount}", amounts=_CASES),
     # The full size of the row `large` would need 135 GB of disk.

@@ -217,6 +217,19 @@ void KeyspaceLeases(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan)
   KeyspaceWith({"leases", "cuts"}, cluster, load, plan);
 }
 
+// Each slice changes one key and takes long, so reads and crashes meet unfinished commands.
+void KeyspaceSlices(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  KeyspaceWith({"keys", "leased", "ranges", "leases", "deaths"}, cluster, load, plan);
+  cluster->store.slice_rows = 1;
+  cluster->store.flush_bytes = 512;
+  cluster->speed.job_wait_mean = 3 * kMillisecond;
+  cluster->speed.flush_mean = 2 * kMillisecond;
+}
+
+void KeyspaceUsers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Only("users", cluster, load, plan);
+}
+
 constexpr CollectionFocus kFocuses[] = {
     {"bulk-crashes", BulkCrashes},
     {"bulk-snapshots", BulkSnapshots},
@@ -240,6 +253,8 @@ constexpr CollectionFocus kFocuses[] = {
     {"keyspace-watches", KeyspaceWatches},
     {"keyspace-deaths", KeyspaceDeaths},
     {"keyspace-leases", KeyspaceLeases},
+    {"keyspace-slices", KeyspaceSlices},
+    {"keyspace-users", KeyspaceUsers},
 };
 
 }  // namespace

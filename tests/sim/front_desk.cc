@@ -21,10 +21,28 @@ struct FrontDesk::Completion final : server::CallCompletion {
   std::shared_ptr<FrontStream> stream;
   server::CallId id = 0;
   std::optional<int> turns_left;
+  // A response in parts is joined here. A unary call's part is taken in the next turn.
+  uint64_t announced_bytes = 0;
+  absl::Cord parts;
+  bool is_watch = false;
+  bool part_waits = false;
 
   // All pipelines at a node count as one stream, so that their messages share its windows.
   uint64_t stream_number() const override { return 1; }
+  void AnnounceResponse(uint64_t bytes) override {
+    CHECK_EQ(announced_bytes, 0u) << "[E-10] an announcement within a response";
+    announced_bytes = bytes;
+  }
   bool Page(absl::Cord response) override {
+    if (announced_bytes != 0) {
+      CHECK(!part_waits) << "[E-10] a part does not wait for the client";
+      parts.Append(std::move(response));
+      CHECK_LE(parts.size(), announced_bytes) << "[E-10] more parts than announced";
+      part_waits = !is_watch;
+      if (part_waits || parts.size() < announced_bytes) return !part_waits;
+      announced_bytes = 0;
+      response = std::exchange(parts, {});
+    }
     if (stream != nullptr) {
       const bool taken = !stream->cancelled && stream->page(response);
       if (!taken) stream->page_waits = true;
@@ -40,6 +58,10 @@ struct FrontDesk::Completion final : server::CallCompletion {
     return {std::exchange(stream->input.messages, {}), stream->input.ended};
   }
   void Done(server::CallResult result) override {
+    if (announced_bytes != 0 && result.code == absl::StatusCode::kOk) {
+      result.body.Prepend(std::move(parts));
+      CHECK_EQ(result.body.size(), announced_bytes) << "[E-10] fewer parts than announced";
+    }
     answer.result = std::move(result);
     Answered once = std::move(answered);
     answered = nullptr;
@@ -83,10 +105,11 @@ bool FrontDesk::Call(server::Rpc method, absl::Cord request, consensus::Instant 
     }
   }
   if (direct && method == server::Rpc::kEtcdRange && caller == nullptr) {
+    const server::Visitor nobody;
     reader_.BeginRound();
     const bool served = reader_.ServeKeyspace(
-        DirectReader::kRangePath, keyspace, [](absl::string_view) { return true; }, &request,
-        &answer.result.body);
+        DirectReader::kRangePath, keyspace, stream != nullptr ? &stream->visitor : &nobody,
+        [](absl::string_view) { return true; }, &request, &answer.result.body);
     reader_.EndRound();
     if (served) {
       answered(std::move(answer));
@@ -136,6 +159,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     completion->answer = std::move(call.so_far);
     completion->caller = std::move(call.caller);
     completion->stream = std::move(call.stream);
+    completion->is_watch = call.method == server::Rpc::kEtcdWatch;
     if (call.turns > 0) completion->turns_left = call.turns;
     server::ClientCall client_call;
     client_call.method = call.method;
@@ -144,6 +168,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     client_call.completion = completion.get();
     client_call.caller = completion->caller.get();
     client_call.keyspace = call.keyspace;
+    if (completion->stream != nullptr) client_call.visitor = &completion->stream->visitor;
     completions_.push_back(std::move(completion));
     completions_.back()->id = front_.Start(now, std::move(client_call));
   }
@@ -159,6 +184,7 @@ void FrontDesk::SteerCalls() {
       hooks_.left();
       completion->Done({absl::StatusCode::kDeadlineExceeded, "the client has left", {}, {}});
     }
+    if (std::exchange(completion->part_waits, false)) front_.Resume(completion->id);
     if (completion->stream == nullptr) continue;
     if (completion->stream->cancelled) {
       front_.Cancel(completion->id);
@@ -175,6 +201,13 @@ void FrontDesk::Run(const consensus::ClockReading& now) {
       std::remove_if(completions_.begin(), completions_.end(),
                      [](const auto& completion) { return completion->answered == nullptr; }),
       completions_.end());
+}
+
+consensus::Instant FrontDesk::NextDeadline() const {
+  const bool part_waits =
+      std::any_of(completions_.begin(), completions_.end(),
+                  [](const auto& completion) { return completion->part_waits; });
+  return part_waits || WaitsForNextTurn() ? consensus::Instant::min() : front_.NextDeadline();
 }
 
 bool FrontDesk::Forward(range::StoreId to, server::ForwardRequest request) {

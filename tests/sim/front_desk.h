@@ -40,6 +40,7 @@ struct FrontStream {
   bool cancelled = false;
   bool page_waits = false;  // `page` has returned false. The client clears it before it resumes.
   server::CallInput input{{}, true};  // The client adds its later messages, and sets `resumed`.
+  server::Visitor visitor;            // It makes the call, if that has a keyspace and no caller.
 };
 
 class FrontDesk : private server::PeerPort,
@@ -92,9 +93,7 @@ class FrontDesk : private server::PeerPort,
 
   void TakeInputs(const consensus::ClockReading& now);
   void Run(const consensus::ClockReading& now);
-  consensus::Instant NextDeadline() const {
-    return front_.WaitsForNextTurn() ? consensus::Instant::min() : front_.NextDeadline();
-  }
+  consensus::Instant NextDeadline() const;
   const server::FrontEnd& front() const { return front_; }
   const server::FrontCounters& counters() const { return front_.counters(); }
   bool WaitsForNextTurn() const { return front_.WaitsForNextTurn(); }

@@ -237,14 +237,21 @@ class RecoveryRun {
   void Put(const FrontStage::Tried& tried) {
     etcdserverpb::PutRequest request;
     request.set_key("a");
-    stage_.Call(Rpc::kEtcdPut, request, [this, tried, known = revision_](const Reply& reply) {
-      const int64_t made = Parse<etcdserverpb::PutResponse>(reply.body).header().revision();
-      if (reply.ok() && made <= known)
-        stage_.Violate("Revisions", absl::StrCat("a put made revision ", made, " after ", known));
-      stage_.totals["puts after a recovery"] += reply.ok() && recovered_;
-      revision_ = std::max(revision_, made);
-      tried(reply.ok());
-    });
+    stage_.Call(
+        Rpc::kEtcdPut, request, [this, tried, known = revision_, term = term_](const Reply& reply) {
+          const auto header = Parse<etcdserverpb::PutResponse>(reply.body).header();
+          const int64_t made = header.revision();
+          if (reply.ok() && header.raft_term() < term)
+            stage_.Violate("Terms",
+                           absl::StrCat("a put shows term ", header.raft_term(), " after ", term));
+          term_ = std::max<uint64_t>(term_, header.raft_term());
+          if (reply.ok() && made <= known)
+            stage_.Violate("Revisions",
+                           absl::StrCat("a put made revision ", made, " after ", known));
+          stage_.totals["puts after a recovery"] += reply.ok() && recovered_;
+          revision_ = std::max(revision_, made);
+          tried(reply.ok());
+        });
   }
 
   void Split(const FrontStage::Tried& tried) {
@@ -263,12 +270,25 @@ class RecoveryRun {
       if (fault == 2 && node != survivor_) cluster_.network().CutBoth(node, survivor_);
     }
     RunFor(0, 3000);
+    if (stage_.keyspace != 0) ElectWithoutSurvivor();
     for (int node = 0; node < cluster_.stores(); ++node) {
       if (node == survivor_) continue;
       Kill(node);
       cluster_.node(node).Retire();
       lost_.emplace_back(node + 1);
       RunFor(0, 300);
+    }
+  }
+
+  // A survivor that is away misses these terms.
+  void ElectWithoutSurvivor() {
+    for (int64_t rounds = random_.Between(0, 4); rounds > 0; --rounds) {
+      for (int node = 0; node < cluster_.stores(); ++node) {
+        if (node == survivor_) continue;
+        Kill(node);
+        cluster_.node(node).Start();
+      }
+      RunFor(1500, 2000);
     }
   }
 
@@ -335,6 +355,7 @@ class RecoveryRun {
   std::deque<Copier> copiers_;
   uint64_t writes_ = 0;
   int64_t revision_ = 0;  // The highest one that a put was answered with.
+  uint64_t term_ = 0;     // Likewise.
   bool recovered_ = false;
 };
 

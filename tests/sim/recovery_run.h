@@ -18,7 +18,8 @@ struct RecoveryReport {
   std::map<std::string, uint64_t> totals;
 };
 
-// With `keyspace`, a client also writes to a keyspace, whose revisions must never repeat [E-16].
+// With `keyspace`, a client also writes to a keyspace, whose revisions must never repeat [E-16],
+// and whose term must never fall [E-20].
 RecoveryReport RunRecovery(uint64_t seed, bool trace = false, bool keyspace = false);
 
 }  // namespace rasputin::sim

@@ -35,8 +35,8 @@ OPTIONS = (
     Option("resource-attributes", ("timeseries",), ("default,team",)),
     Option("slot", ("etcd",), ("3", "7"), is_fixed=True),
     Option("client-url", ("etcd",), ("http://localhost:2379",)),
-    Option("request-bytes-max", ("etcd",), ("2MiB", "4MiB")),
-    Option("operations-max", ("etcd",), ("128", "1024")),
+    Option("request-bytes-max", ("etcd",), ("2MiB", "32MiB")),
+    Option("operations-max", ("etcd",), ("128", "131072")),
 )
 
 

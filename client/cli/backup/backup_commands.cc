@@ -137,17 +137,52 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
     }
   };
   excludes("lost", {"into", "without-options", "without-retention"});
-  excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys",
-                           "without-options", "without-retention"});
+  excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-leases",
+                           "without-keyspace-users", "without-options", "without-retention"});
   if (!usage.ok()) return usage;
   options->folder = line.Operand(0);
   options->at = *at;
   options->with_leased_keys = line.Has("with-leased-keys");
+  options->with_leases = line.Has("with-leases");
+  options->with_keyspace_users = !line.Has("without-keyspace-users");
   options->with_options = !line.Has("without-options");
   options->with_retention = !line.Has("without-retention");
   options->dry_run = line.Has("dry-run");
   options->now_ms = Context::NowMs();
   return usage;
+}
+
+// Adds the result to `json`, and returns it as text.
+std::string DescribeRestored(const Context& context, const backup::Restored& restored, Json* json) {
+  const bool fills = context.line.Has("lost");
+  const bool dry_run = context.line.Has("dry-run");
+  json->update({{"collections", restored.collections},
+                {"written", restored.written},
+                {"expired", restored.expired},
+                {"leased", restored.leased},
+                {"leases", restored.leases},
+                {"authenticating", restored.authenticating},
+                {"dropped", Json::array()}});
+  SetMark(json, "", restored.mark);
+  for (const auto& [name, last_mark] : restored.dropped) {
+    (*json)["dropped"].push_back(name);
+    context.Note(backup::DroppedText(name, last_mark));
+  }
+  std::string text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
+                                  fills ? "the lost ranges of " : "",
+                                  restored.collections.empty() ? "no collection" : "",
+                                  absl::StrJoin(restored.collections, ", "), " at restore point ",
+                                  MarkText(restored.mark), "\n");
+  if (!dry_run) {
+    absl::StrAppend(&text, restored.written,
+                    " rows and changes written; left out: ", restored.expired, " expired, ",
+                    restored.leased, " with a client lease\n");
+  }
+  if (restored.leases > 0) absl::StrAppend(&text, "leases of keyspaces: ", restored.leases, "\n");
+  for (const std::string& name : restored.authenticating) {
+    absl::StrAppend(&text, "the keyspace ", name, " has its users, and authentication enabled\n");
+  }
+  return text;
 }
 
 // Adds its result to `json` and `text`, and returns an exit code. With kNo there is a result too if
@@ -185,26 +220,7 @@ int RestoreCollections(const Context& context, backup::RestoreOptions options, J
                                     "command finishes it"));
     return kOutcomeUnknown;
   }
-  json->update({{"collections", restored.collections},
-                {"written", restored.written},
-                {"expired", restored.expired},
-                {"leased", restored.leased},
-                {"dropped", Json::array()}});
-  SetMark(json, "", restored.mark);
-  for (const auto& [name, last_mark] : restored.dropped) {
-    (*json)["dropped"].push_back(name);
-    context.Note(backup::DroppedText(name, last_mark));
-  }
-  *text = absl::StrCat(options.dry_run ? "nothing was changed; would restore " : "restored ",
-                       fills ? "the lost ranges of " : "",
-                       restored.collections.empty() ? "no collection" : "",
-                       absl::StrJoin(restored.collections, ", "), " at restore point ",
-                       MarkText(restored.mark), "\n");
-  if (!options.dry_run) {
-    absl::StrAppend(text, restored.written,
-                    " rows and changes written; left out: ", restored.expired, " expired, ",
-                    restored.leased, " with a client lease\n");
-  }
+  *text = DescribeRestored(context, restored, json);
   return restored.incomplete ? kNo : kDone;
 }
 

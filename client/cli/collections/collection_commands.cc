@@ -208,6 +208,8 @@ void AddKeyspaceState(const Context& context, const Collection& collection, Json
     (*json)["keyspace"][name] = value;
     rows->push_back({label, absl::StrCat(value)});
   }
+  (*json)["keyspace"]["authenticates"] = state->authenticates();
+  rows->push_back({"own-authentication", state->authenticates() ? "enabled" : "disabled"});
   (*json)["keyspace"]["loading"] = state->loading();
   if (state->loading()) rows->push_back({"loading", "a restore or an import has not ended"});
 }

@@ -41,8 +41,8 @@ std::vector<FlagRow> CollectionOptionFlags() {
        "one."},
       {"client-url", "URL,...", "none",
        "Etcd: the list of members names these URLs instead of the nodes."},
-      {"request-bytes-max", "BYTES", "1572864", "Etcd: size of a request; at most 4 MiB."},
-      {"operations-max", "COUNT", "128", "Etcd: operations of a transaction; at most 1,024."},
+      {"request-bytes-max", "BYTES", "1572864", "Etcd: size of a request; at most 32 MiB."},
+      {"operations-max", "COUNT", "128", "Etcd: operations of a transaction; at most 131,072."},
   };
 }
 

@@ -205,6 +205,8 @@ std::vector<std::string> OperatorExamples() {
       "backup /backups/all --keep 7",
       "restore /backups/orders --into orders-again --dry-run",
       "etcd import kubernetes --from http://10.0.0.1:2379",
+      "etcd import kubernetes --from http://10.0.0.1:2379,http://10.0.0.2:2379 --follow",
+      "etcd import kubernetes snapshot.db",
       "etcd export kubernetes snapshot.db",
       "cluster init --endpoints node1:8880",
       "cluster upgrade --hold",

@@ -176,6 +176,10 @@ std::vector<CommandRow> BackupCommands() {
         {"into", "NAME", "", "Gives the one collection that is restored another name."},
         {"with-leased-keys", "", "",
          "Also restores keys that had a client lease. They then stay for good."},
+        {"with-leases", "", "",
+         "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
+        {"without-keyspace-users", "", "",
+         "Keyspaces of etcd do not get their own users back, and so ask for no password."},
         {"without-options", "", "", "Leaves the options of the collections as they are."},
         {"without-retention", "", "",
          "Keeps what has grown too old: nothing restored is trimmed, rolled up or expires."},
@@ -192,10 +196,23 @@ std::vector<CommandRow> BackupCommands() {
 std::vector<CommandRow> EtcdCommands() {
   return {
       {"etcd import",
-       "NAME",
-       "Copies the keys and leases of a running etcd into a new collection of the type etcd. It "
-       "fails if a key without a lease changes meanwhile. If it fails, repeat it.",
-       {{"from", "URL", "", "One member of etcd, like https://10.0.0.1:2379."},
+       "NAME [FILE]",
+       "Copies the keys and leases of etcd's snapshot FILE, or of a running etcd, into a new "
+       "collection of the type etcd. Without --follow, it fails if a key without a lease changes "
+       "meanwhile. If it fails, repeat it. Exit code 1 if the file is damaged.",
+       {{"from", "URL,...", "", "Members of a running etcd, like https://10.0.0.1:2379."},
+        {"follow", "", "",
+         "Copies while programs write, and keeps up. When it prints `caught up`, stop them, and "
+         "type `finish` or send SIGUSR1."},
+        {"quiet-time", "TIME", "3s",
+         "--follow finishes only when nobody has written for so long. It waits --timeout for the "
+         "last write."},
+        {"with-users", "", "",
+         "Also brings users, roles, passwords and the switch of authentication, and replaces the "
+         "keyspace's own. FILE and --follow bring them by default. It needs the right admin, and "
+         "etcd's role root."},
+        {"without-users", "", "", "Leaves them out."},
+        {"skip-hash-check", "", "", "Accepts a FILE without a checksum, such as member/snap/db."},
         {"cacert", "PATH", "", "File with the authority of etcd's certificate."},
         {"cert", "PATH", "", "File with your certificate for etcd."},
         {"key", "PATH", "", "File with the key of that certificate."},
@@ -205,13 +222,14 @@ std::vector<CommandRow> EtcdCommands() {
          "File that holds the password, which others then cannot see."}}},
       {"etcd export",
        "NAME FILE",
-       "Writes the keys and leases of a keyspace into a new file for `etcdutl snapshot restore`. "
-       "Meanwhile the folder needs room for a second copy.",
+       "Writes the keys, leases, users and roles of a keyspace into a new file for `etcdutl "
+       "snapshot restore`. If there are users, that needs the right admin. Meanwhile the folder "
+       "needs room for a second copy.",
        {}},
       {"etcd delete",
        "NAME PREFIX",
-       "Deletes all keys of a keyspace that begin with a prefix, in as many revisions as it needs. "
-       "An empty prefix needs --yes.",
+       "Deletes all keys of a keyspace that begin with a prefix. It takes many small revisions, so "
+       "it holds up no writer. An empty prefix needs --yes.",
        {kHex, kYes}},
   };
 }

@@ -19,16 +19,6 @@ namespace {
 // With more accepted credentials than this, all are forgotten and verified again.
 constexpr size_t kRememberedMax = 1 << 15;
 
-// Returns the text behind the scheme, whose letter case does not matter (RFC 9110), or nothing.
-absl::string_view TokenText(const CallCredentials& credentials) {
-  constexpr absl::string_view kScheme = "Bearer ";
-  const absl::string_view header = credentials.authorization.value_or("");
-  if (!absl::StartsWithIgnoreCase(header, kScheme)) {
-    return credentials.scheme_optional ? absl::StripAsciiWhitespace(header) : absl::string_view();
-  }
-  return absl::StripAsciiWhitespace(header.substr(kScheme.size()));
-}
-
 // Returns the place of ID in rsp_ID_SECRET, without checking any of the text.
 absl::string_view UncheckedId(absl::string_view text) { return absl::ClippedSubstr(text, 4, 16); }
 
@@ -48,8 +38,18 @@ Caller Named(const std::string& user, const std::string& credential_id, uint64_t
 
 }  // namespace
 
+// The letter case of the scheme does not matter (RFC 9110).
+absl::string_view TokenTextOf(const CallCredentials& credentials) {
+  constexpr absl::string_view kScheme = "Bearer ";
+  const absl::string_view header = credentials.authorization.value_or("");
+  if (!absl::StartsWithIgnoreCase(header, kScheme)) {
+    return credentials.scheme_optional ? absl::StripAsciiWhitespace(header) : absl::string_view();
+  }
+  return absl::StripAsciiWhitespace(header.substr(kScheme.size()));
+}
+
 absl::string_view TokenIdOf(const CallCredentials& credentials) {
-  const auto token = client::ParseToken(TokenText(credentials));
+  const auto token = client::ParseToken(TokenTextOf(credentials));
   return token.has_value() ? token->id : absl::string_view();
 }
 
@@ -87,7 +87,7 @@ Authenticator::Result Authenticator::Authenticate(const CallCredentials& credent
     Result holder = ByCertificate(*credentials.certificate, now_seconds);
     if (!holder.ok() || !has_token) return holder;
   }
-  if (has_token) return ByToken(TokenText(credentials), now_seconds);
+  if (has_token) return ByToken(TokenTextOf(credentials), now_seconds);
   return absl::UnauthenticatedError(
       "the call has neither a certificate nor a token; get one with `rasputin certs user` or "
       "`rasputin token create`");

@@ -31,6 +31,8 @@ struct CallCredentials {
   bool scheme_optional = false;  // etcd's clients send the bare token.
 };
 
+// Returns the token of a call without its scheme, or nothing.
+absl::string_view TokenTextOf(const CallCredentials& credentials);
 // Returns the id in the token of a call, valid or not, or nothing.
 absl::string_view TokenIdOf(const CallCredentials& credentials);
 // These two return errors of Authenticate.

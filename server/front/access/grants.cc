@@ -104,6 +104,15 @@ std::optional<KeyInterval> Grants::Hull(absl::string_view collection, KeyInterva
   return hull;
 }
 
+std::vector<KeyInterval> Grants::ListWritable(absl::string_view collection) const {
+  std::vector<KeyInterval> all;
+  AnyScope(collection, [&all](const RoleIndex::Scope& scope) {
+    all.insert(all.end(), scope.write.intervals().begin(), scope.write.intervals().end());
+    return false;
+  });
+  return all;
+}
+
 // A pattern serves as a name here. No name has a `*`, so only wider patterns match it.
 bool Grants::CoversKeysOf(const Grants& others) const {
   for (const auto& role : others.roles_) {

@@ -71,6 +71,8 @@ class Grants {
   bool Covers(type::v1::Action action, absl::string_view collection, KeyInterval keys) const;
   // Returns the least interval that holds all keys within `bounds` that may be read or written.
   std::optional<KeyInterval> Hull(absl::string_view collection, KeyInterval bounds) const;
+  // Returns the intervals that may be written. They may overlap.
+  std::vector<KeyInterval> ListWritable(absl::string_view collection) const;
   // Returns whether these grants allow every read and write that the others allow.
   bool CoversKeysOf(const Grants& others) const;
 

@@ -27,6 +27,7 @@ class KeySet {
   // The bytes of the bounds must outlive the set.
   explicit KeySet(std::vector<KeyInterval> intervals);
 
+  const std::vector<KeyInterval>& intervals() const { return intervals_; }
   // Returns the interval that holds the key, or null.
   const KeyInterval* Find(absl::string_view key) const;
   // Returns the least interval that holds all keys of the set within `bounds`, if there are any.

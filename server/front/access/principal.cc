@@ -81,6 +81,15 @@ std::string Principal::Describe() const {
 
 bool Principal::ShowsAllRanges() const { return grants_.Has(type::v1::ACTION_INSPECT); }
 
+std::vector<std::pair<std::string, std::string>> Principal::ListWritable(
+    const std::string& collection) const {
+  std::vector<std::pair<std::string, std::string>> writable;
+  for (const KeyInterval& keys : grants_.ListWritable(collection)) {
+    writable.emplace_back(std::string(keys.start), std::string(keys.end));
+  }
+  return writable;
+}
+
 // A route cache holds one descriptor for each range. So the caller gets the hull of all his keys in
 // the range. Each of its bounds is a bound of a grant, or lies inside one.
 bool Principal::Cut(const std::string& collection, range::RangeDescriptor* range) const {

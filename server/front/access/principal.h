@@ -8,6 +8,8 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "server/front/access/grants.h"
 #include "server/front/access/rights.h"
@@ -48,6 +50,8 @@ class Principal final : public Sight {
                 const std::string& end) const override {
     return grants_.Covers(type::v1::ACTION_WRITE, collection, {start, end});
   }
+  std::vector<std::pair<std::string, std::string>> ListWritable(
+      const std::string& collection) const override;
 
  private:
   const Proof proof_;

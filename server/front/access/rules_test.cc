@@ -138,9 +138,11 @@ const Fields kJudged = {
      "resource_attributes resource_attributes_changed_ms"},
     {"KeyspaceOptions", "slot_number client_urls request_bytes_max operations_max"},
     {"keyspace.DescribeRequest", "collection at_version"},
-    {"keyspace.DumpRequest", "collection at_version revision resume_key leases"},
+    {"keyspace.DumpRequest", "collection at_version revision resume_key leases users"},
     {"keyspace.ListChangesRequest", "collection from_revision until_revision skipped"},
-    {"keyspace.LoadRequest", "collection begin leases keys end_revision"},
+    {"keyspace.LoadRequest",
+     "collection begin leases keys end_revision users clear_users ended_leases loader sequence"},
+    {"keyspace.Users", "users roles enabled"},  // The front end demands `admin` for these.
     {"keyspace.Lease", "id ttl_ms user"},
     {"keyspace.Key", "key create_revision mod_revision version value lease"},
     {"keyspace.DeletePrefixRequest", "collection prefix resume_key"},

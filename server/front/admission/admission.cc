@@ -26,6 +26,9 @@ constexpr int64_t kCostsAveraged = 8;
 constexpr int64_t kCostParts = 64;
 // A combined set costs at least as much as one of this size.
 constexpr uint64_t kCombinedSetBytesMin = 256;
+// A larger request of a keyspace counts as this size. Otherwise it would get into the queue only
+// when that is empty, and then keep all others out. Each node sends few such at a time [E-10].
+constexpr uint64_t kKeyspaceItemBytesMax = 4 << 20;
 constexpr size_t kFreeMax = 1024;
 // With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
@@ -82,6 +85,8 @@ FairItem Admission::ItemOf(const range::Request& request) const {
   item.cost = item.writes                     ? CostOfWrite(item.bytes)
               : ReadsPages(request.operation) ? ScanCost(item.collection) / kCostParts
                                               : CostOfRead(0);
+  if (kv::IsOfKeyspaces(request.operation))
+    item.bytes = std::min(item.bytes, kKeyspaceItemBytesMax);
   item.deadline = request.deadline;
   if (request.operation == kv::Operation::kBatch && request.body.StartsWith(kCombinedSetsMark)) {
     item.requests = std::max(kv::CountOperations(request.body).operations, 1u);

@@ -21,6 +21,7 @@ struct SubscriptionCounters {
   uint64_t feeds = 0;
   uint64_t bytes = 0;
   uint64_t watches = 0;
+  uint64_t etcd_watch_bytes = 0;  // The watches of etcd's API count here, and their events above.
 };
 
 // Counts what this node's coordinator and finisher did; see server/front/transactions/README.md.

@@ -380,12 +380,13 @@ TEST(PlacementView, ALateReportOfAnEarlierLeaderTakesNothingBack) {
 // A view of stores 1 to 3 with range 7, and what it says about the range.
 class OneRangeView {
  public:
-  OneRangeView() {
+  explicit OneRangeView(type::v1::CollectionType type = {}) {
     now.boot = Instant(seconds(1000));
     now.wall_us = 5'000'000'000;
     view = ThreeStores(now);
     storage::v1::MetaQueryResult changes;
     changes.add_ranges()->set_range_id(7);
+    changes.mutable_ranges(0)->set_collection_type(type);
     view.OnChanges(now, changes);
   }
 
@@ -436,6 +437,22 @@ TEST(PlacementView, WhatBalanceMovedIsNotTakenBackUntilTheStoreWasAwayOrMuchTime
   one.Move(range::MoveCause::kBalance);
   one.now.boot += seconds(600);
   EXPECT_FALSE(one.Range().leadership_left.IsSet());
+}
+
+TEST(PlacementView, OnlyAKeyspaceRestsAfterSomebodyElseHasMovedItsLeader) {
+  for (const bool is_keyspace : {false, true}) {
+    OneRangeView one(is_keyspace ? type::v1::COLLECTION_TYPE_ETCD : type::v1::CollectionType());
+    one.Report(1, true);
+    EXPECT_GT(one.Range().since_move, Duration(seconds(60)));
+    one.Report(1, false);
+    one.Report(2, true);
+    EXPECT_EQ(one.Range().since_move == Duration::zero(), is_keyspace);
+    EXPECT_EQ(one.Range().leadership_left == StoreId(1), is_keyspace);
+    one.Report(1, true);
+    one.Move(range::MoveCause::kDrain);
+    one.Report(2, true);
+    EXPECT_FALSE(one.Range().leadership_left.IsSet()) << "the controller has moved it";
+  }
 }
 
 TEST(PlacementView, ANewControllerLearnsWhatTheLastOneMoved) {

@@ -6,6 +6,7 @@
 #include "server/front/autopilot/placement_view.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kv/types/survey.h"
 #include "range/placement/demands.h"
@@ -72,6 +73,7 @@ void PlacementView::OnChanges(const ClockReading& now,
   for (const uint64_t gone : changes.gone_range_ids()) {
     ranges_.erase(gone);
     leaders_.erase(gone);
+    keyspace_leaders_.erase(gone);
     bytes_.erase(gone);
     range_loads_.erase(gone);
     learner_since_.erase(gone);
@@ -116,10 +118,22 @@ void PlacementView::PutLeader(const ClockReading& now, uint64_t range, StoreId l
   known = leader;
 }
 
+void PlacementView::NoteKeyspaceLeader(const ClockReading& now, uint64_t range, StoreId leader) {
+  const auto known = ranges_.find(range);
+  if (known == ranges_.end() || known->second.collection_type() != type::v1::COLLECTION_TYPE_ETCD) {
+    return;
+  }
+  const StoreId before = std::exchange(keyspace_leaders_[range], leader);
+  if (!before.IsSet() || before == leader) return;
+  moved_at_[range] = now.boot;
+  lease_departures_[range] = {before, now.boot};
+}
+
 void PlacementView::OnMoved(const ClockReading& now, const range::PlacementMove& move) {
   const uint64_t range = move.range.value();
   moved_at_[range] = now.boot;
   const bool hands_over = move.kind == range::MoveKind::kTransferLease;
+  if (hands_over) NoteKeyspaceLeader(now, range, move.to);
   std::map<uint64_t, Departure>& left = hands_over ? lease_departures_ : replica_departures_;
   left.erase(range);
   if (move.cause == range::MoveCause::kBalance) left[range] = {move.from, now.boot};
@@ -176,6 +190,7 @@ void PlacementView::OnLoad(const ClockReading& now, const type::v1::StoreLoad& l
   }
   for (int i = 0; i < load.led_range_ids_size(); ++i) {
     PutLeader(now, load.led_range_ids(i), store);
+    NoteKeyspaceLeader(now, load.led_range_ids(i), store);
     if (i < load.led_bytes_size()) bytes_[load.led_range_ids(i)] = load.led_bytes(i);
     range_loads_.erase(load.led_range_ids(i));
     if (!lagging_.empty()) lagging_.erase(load.led_range_ids(i));

@@ -81,6 +81,9 @@ class PlacementView {
 
   void PutRange(const ClockReading& now, const range::RangeDescriptor& range);
   void PutLeader(const ClockReading& now, uint64_t range, StoreId leader);
+  // Treats a keyspace whose leader has changed without this controller as if balancing had moved
+  // it. So `etcdctl move-leader` lasts, and clients of etcd see few changes of the leader.
+  void NoteKeyspaceLeader(const ClockReading& now, uint64_t range, StoreId leader);
   // Learns the moves of an earlier controller from the decisions in its store's report.
   void LearnMoves(const ClockReading& now, const type::v1::StoreLoad& load);
   // Returns the store that the range has recently left and should not return to, if there is one.
@@ -107,6 +110,8 @@ class PlacementView {
   std::map<uint64_t, type::v1::StoreLoad> loads_;
   // The key of this map and of all that follow is the range id.
   std::map<uint64_t, StoreId> leaders_;
+  // Unlike leaders_, this keeps the last leader of a keyspace while none is known.
+  std::map<uint64_t, StoreId> keyspace_leaders_;
   std::map<uint64_t, uint64_t> bytes_;
   std::map<uint64_t, type::v1::RangeLoad> range_loads_;
   std::map<uint64_t, PreviousLoad> previous_loads_;

@@ -24,6 +24,16 @@ const Caller* CallTable::CallerOf(CallId call) const {
   return it == callers_.end() ? nullptr : it->second;
 }
 
+void CallTable::AddReview(CallId call, std::unique_ptr<CallReview> review) {
+  CHECK(reviews_.emplace(call, std::move(review)).second);
+}
+
+CallReview* CallTable::ReviewOf(CallId call) const {
+  if (reviews_.empty()) return nullptr;
+  const auto it = reviews_.find(call);
+  return it == reviews_.end() ? nullptr : it->second.get();
+}
+
 void CallTable::MaskClientId(CallId call, kv::RequestId* id) const {
   const Caller* caller = CallerOf(call);
   // The id that equals the mask stays as it is. Only the invalid id 0 would give the same number.
@@ -35,6 +45,10 @@ void CallTable::MaskClientId(CallId call, kv::RequestId* id) const {
 bool CallTable::Page(CallId call, absl::Cord response) {
   const auto it = calls_.find(call);
   return it != calls_.end() && it->second->Page(std::move(response));
+}
+
+void CallTable::AnnounceResponse(CallId call, uint64_t bytes) {
+  if (const auto it = calls_.find(call); it != calls_.end()) it->second->AnnounceResponse(bytes);
 }
 
 Task<> CallTable::Write(CallId call, absl::Cord response) {
@@ -73,6 +87,7 @@ void CallTable::Cancel(CallId call) {
   if (!callers_.empty()) callers_.erase(call);
   // The destructors within the tasks may use this table, so the entry leaves it first.
   if (!work_.empty()) work_.extract(call);
+  if (!reviews_.empty()) reviews_.erase(call);
 }
 
 void CallTable::CancelAll() {
@@ -86,6 +101,11 @@ size_t CallTable::Deliver() {
     const auto it = calls_.find(one.call);
     if (it == calls_.end()) continue;
     CallCompletion* completion = it->second;
+    if (CallReview* review = ReviewOf(one.call); review && !review->Accepts(&one.result)) {
+      work_.extract(one.call);
+      review->Repeat();
+      continue;
+    }
     Cancel(one.call);
     completion->Done(std::move(one.result));
     ++delivered;

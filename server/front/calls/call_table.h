@@ -8,6 +8,7 @@
 #define RASPUTIN_SERVER_FRONT_CALLS_CALL_TABLE_H_
 
 #include <map>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -25,10 +26,21 @@ struct OpenCall {
   absl::Cord request;  // The encoded message. It is empty if the part gets the decoded one.
   // The answer is due then. It is max() only if the call's row in rpc_table.cc allows that.
   Instant deadline;
-  // These three are those of ClientCall. The completion is valid while the call is open.
+  // These four are those of ClientCall. The pointers are valid while the call is open.
   CallCompletion* completion = nullptr;
   uint64_t keyspace = 0;
   bool needs_leader = false;
+  const Visitor* visitor = nullptr;
+};
+
+// Sees the results of a call before its client does, and may have the call served once more.
+class CallReview {
+ public:
+  virtual ~CallReview() = default;
+  // Returns whether the client gets the result, which this may change. It runs outside of any task.
+  virtual bool Accepts(CallResult* result) = 0;
+  // Follows a result that was not accepted. The call is still open, and its tasks are cancelled.
+  virtual void Repeat() = 0;
 };
 
 class CallTable {
@@ -40,6 +52,10 @@ class CallTable {
   CallId Add(CallCompletion* completion, const Caller* caller = nullptr);
   // Returns null if the caller is anonymous, or if the call has gone.
   const Caller* CallerOf(CallId call) const;
+  // The call must be open and have no review yet. It keeps the review until it ends.
+  void AddReview(CallId call, std::unique_ptr<CallReview> review);
+  // Returns null if the call has none, or has gone.
+  CallReview* ReviewOf(CallId call) const;
   // Makes a client id the caller's own, so that no other user can repeat his requests. Different
   // ids stay different, and none becomes 0.
   void MaskClientId(CallId call, kv::RequestId* id) const;
@@ -47,6 +63,8 @@ class CallTable {
   bool Contains(CallId call) const { return calls_.count(call) != 0; }
   // Passes one page to CallCompletion::Page and returns its result, or false if the call has gone.
   bool Page(CallId call, absl::Cord response);
+  // See CallCompletion::AnnounceResponse. It does nothing if the call has gone.
+  void AnnounceResponse(CallId call, uint64_t bytes);
   // Passes one page, and waits until the client is ready for the next.
   Task<> Write(CallId call, absl::Cord response);
   // Waits for FrontEnd::Resume, unless one has come since the last wait. Returns false if the
@@ -89,6 +107,7 @@ class CallTable {
   absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.
   absl::flat_hash_map<CallId, const Caller*> callers_;  // It leaves anonymous callers out.
   std::map<CallId, Work> work_;                         // It has the calls that have tasks.
+  absl::flat_hash_map<CallId, std::unique_ptr<CallReview>> reviews_;
   std::vector<Finished> finished_;
   std::vector<Finished> spare_;  // It is empty, and keeps memory from one Deliver to the next.
 };

@@ -35,6 +35,7 @@ constexpr Duration kAfterDeadline = std::chrono::seconds(20);
 
 uint32_t ClusterVersionFor(type::v1::CollectionType type,
                            const type::v1::CollectionOptions& options) {
+  if (kv::AllowsLargeRequests(options.keyspace())) return range::kKeyspaceUsersClusterVersion;
   if (!options.resource_attributes().empty()) return range::kSeriesClusterVersion;
   if (type == type::v1::COLLECTION_TYPE_ETCD) return range::kKeyspacesClusterVersion;
   if (kv::HasItems(type) || options.quota_bytes() != 0 ||

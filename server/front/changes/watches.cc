@@ -85,7 +85,7 @@ struct Watches::Watch {
 
 Task<RangeAnswer> Watches::Await(CallId id, CollectionInterval interval, uint64_t after,
                                  Instant deadline) {
-  if (counters().watches >= options().watches_max || IsMemoryFull()) co_return RefuseAtLimit();
+  if (waiting_.size() >= options().watches_max || IsMemoryFull()) co_return RefuseAtLimit();
   auto watch = std::make_unique<Watch>(this, id, interval);
   if (after != 0) watch->pieces[0].unchanged_to = after;
   watch->deadline = deadline;
@@ -215,7 +215,7 @@ RangeAnswer Watches::Encode(uint64_t collection, bool changed, uint64_t version)
 
 RangeAnswer Watches::RefuseAtLimit() const {
   const std::string message = absl::StrCat(
-      "this node has ", counters().watches, " watches, and ", counters().bytes,
+      "this node has ", waiting_.size(), " watches, and ", counters().bytes,
       " bytes for them and its subscriptions; the limits are ", options().watches_max, " and ",
       options().memory_bytes, ": watch at another node, or fewer and wider intervals");
   return RefusedAnswer(Outcome::kOverloaded, message);

@@ -8,23 +8,30 @@
 
 #include <vector>
 
+#include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
 #include "server/front/calls/upkeep.h"
 #include "server/front/etcd/cluster/cluster_service.h"
+#include "server/front/etcd/cluster/hash_service.h"
 #include "server/front/etcd/keys/key_service.h"
 #include "server/front/etcd/leases/keyspace_reaper.h"
 #include "server/front/etcd/leases/lease_service.h"
 #include "server/front/etcd/link/keyspaces.h"
 #include "server/front/etcd/locks/lock_service.h"
+#include "server/front/etcd/snapshots/snapshot_service.h"
 #include "server/front/etcd/transfer/transfer_service.h"
+#include "server/front/etcd/users/user_service.h"
 #include "server/front/etcd/watch/watch_service.h"
 #include "server/front/ports/keyspace_report.h"
+#include "server/front/routing/revision_pins.h"
+#include "server/front/routing/workers.h"
 
 namespace rasputin::server {
 
 class EtcdCalls {
  public:
-  EtcdCalls(const FrontContext& context, Items* items, Upkeep* upkeep);
+  EtcdCalls(const FrontContext& context, Items* items, Upkeep* upkeep, Workers* workers,
+            InnerCalls* inner_calls, RevisionPins* pins);
 
   // The front end must run this service in each turn.
   WatchService& watches() { return watches_; }
@@ -38,6 +45,9 @@ class EtcdCalls {
   LeaseService leases_;
   KeyspaceReaper reaper_;
   ClusterService cluster_;
+  HashService hashes_;
+  UserService users_;
+  SnapshotService snapshots_;
   LockService locks_;
   TransferService transfer_;
 };

@@ -31,6 +31,13 @@ struct ClosedKeyspacePort {
   std::string why;  // It names the port and says what to do. It has no full stop.
 };
 
+// A keyspace whose port has its own TLS at this node (--etcd-tls).
+struct SecuredKeyspacePort {
+  uint64_t keyspace = 0;
+  std::string name;
+  bool has_authority = false;  // The port demands a certificate of every client.
+};
+
 }  // namespace rasputin::server
 
 #endif  // RASPUTIN_SERVER_FRONT_PORTS_KEYSPACE_PORT_H_

@@ -9,8 +9,10 @@
 #define RASPUTIN_SERVER_FRONT_PORTS_PORTS_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -56,6 +58,12 @@ class CallCompletion {
   // Takes one encoded response of a stream. Returns true if the next page may follow at
   // once. After false, the next page waits for FrontEnd::Resume.
   virtual bool Page(absl::Cord response) = 0;
+  // Says that the response of a unary call has `bytes` and comes in parts: each Page is one, and
+  // the body of the result is the last. A part ends between two fields at any depth, or behind the
+  // tag and the length of a nested message. A message has each field once, and the elements of a
+  // repeated one in a row. If the call fails after this, its client gets no response.
+  // In kEtcdWatch, it says the same of the next response, which ends with its last byte.
+  virtual void AnnounceResponse(uint64_t /*bytes*/) {}
   // Ends the call. The front end calls this exactly once, unless the call was cancelled.
   virtual void Done(CallResult result) = 0;
   // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
@@ -88,6 +96,11 @@ class Sight {
                        const std::string& end) const = 0;
   virtual bool MayWrite(const std::string& collection, const std::string& start,
                         const std::string& end) const = 0;
+  // Returns the intervals [start, end) of the collection that the caller may write, in any order.
+  virtual std::vector<std::pair<std::string, std::string>> ListWritable(
+      const std::string& /*collection*/) const {
+    return {};
+  }
 
  protected:
   ~Sight() = default;
@@ -104,6 +117,19 @@ struct Caller {
   bool operates = false;            // The caller may act on the client leases of others.
 };
 
+// What a caller who is no user of the cluster has shown at the port of a keyspace. The keyspace's
+// own users judge it. The default stands for somebody who has shown nothing at an open port.
+struct Visitor {
+  std::string token;        // Nobody has checked it yet.
+  std::string common_name;  // It is that of a certificate from the port's own authority.
+  bool needs_user = false;  // The visitor is refused even if the keyspace has no authentication.
+  bool is_probe = false;    // The node itself asks, to answer a probe of its health.
+  bool over_tls = false;    // The connection is encrypted.
+  // It may be empty. The front end calls it as soon as a token, name or password has proved a user
+  // of the keyspace, and before any response. A repeat does nothing.
+  std::function<void(const std::string& user)> on_recognized = nullptr;
+};
+
 struct ClientCall {
   Rpc method = Rpc::kKvGet;
   absl::Cord request;                 // The encoded request message, verbatim.
@@ -113,6 +139,8 @@ struct ClientCall {
   // A call of etcd's API concerns the collection with this id, whose port has taken it.
   uint64_t keyspace = 0;
   bool needs_leader = false;  // Its client has sent the metadata `hasleader: true`.
+  // It lives as long as `completion`, and counts only without `caller`. Null means the default.
+  const Visitor* visitor = nullptr;
 };
 
 // A member of a range as its leader sees it; see admin.v1.MemberStatus.
@@ -138,6 +166,7 @@ struct ReplicaSummary {
   uint64_t approximate_bytes = 0;
   std::vector<MemberSummary> members;  // Empty unless the replica leads.
   range::VersionSummary versions;
+  bool halted = false;  // The replica neither applies nor serves.
 };
 
 // The local store.
@@ -268,6 +297,19 @@ class RightsPort {
   virtual storage::v1::AccessPosition Confirmed() const = 0;
 };
 
+// Each kind of work has its own threads, so that none waits behind another.
+enum class WorkKind : uint8_t { kPasswords, kFiles };
+
+// Runs work that computes for long or blocks, outside the event loop.
+class WorkerPort {
+ public:
+  virtual ~WorkerPort() = default;
+  // Returns how many threads the kind has.
+  virtual size_t CountThreads(WorkKind kind) const = 0;
+  // Runs `work` on another thread, and later `done` in the front end's, unless that is gone.
+  virtual void Run(WorkKind kind, std::function<void()> work, std::function<void()> done) = 0;
+};
+
 struct FrontPorts {
   StorePort* store = nullptr;
   PeerPort* peers = nullptr;
@@ -275,6 +317,7 @@ struct FrontPorts {
   DecisionsPort* decisions = nullptr;  // May be null.
   RightsPort* rights = nullptr;        // May be null. The rights are not followed then.
   VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
+  WorkerPort* workers = nullptr;       // May be null. The front end then does that work itself.
 };
 
 using CallId = uint64_t;

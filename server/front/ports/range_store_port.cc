@@ -39,6 +39,7 @@ std::optional<ReplicaSummary> RangeStorePort::FindReplica(const ClockReading& no
   summary.descriptor = std::move(status->descriptor);
   summary.leader_store = status->leader_store;
   summary.serving = status->serving;
+  summary.halted = status->halted;
   summary.term = status->term.value();
   summary.committed_index = status->committed.value();
   summary.applied_index = status->applied.value();

@@ -111,6 +111,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
                                              client::Backoff(options_.retry, options_.seed ^ id));
   PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
   pending->began = now.boot;
+  if (pending->call.patient_until != Instant::min()) BeginPatiently(now, pending);
   SetTimer(pending, pending->call.deadline);
   if (located != nullptr && now.boot < pending->call.deadline) {
     CHECK(pending->call.kind == ForwardKind::kRange && !pending->call.pinned.has_value());
@@ -168,6 +169,7 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
 
 StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
                                 const range::RangeDescriptor& range) {
+  if (pending->call.only_local) return pending->destination = self_;
   pending->destination = StoreId(router_->Leader(range.range_id()));
   pending->at_follower = pending->call.any_replica && !pending->needs_leader &&
                          pending->destination != self_ && client::HasMember(range, self_.value());
@@ -327,6 +329,7 @@ void Dispatcher::LookUp(PendingCall* pending) {
 void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId from,
                           Response response) {
   pending->attempt_id = 0;
+  pending->seems_busy = false;
   // A store may know only the bounds of a range that absorbed the requested one. Such a descriptor
   // has no members and is useless for routing.
   for (const auto& descriptor : response.descriptors) {
@@ -338,12 +341,14 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     if (refused) reach_.OnRelayRefused(pending->destination, from);
     return Finish(pending, std::move(response));
   }
+  if (pending->call.only_local) return Finish(pending, std::move(response));
   // A follower may lag or be cut off, so its refusal says nothing about the route.
   if (pending->at_follower && IsNotExecuted(response.outcome)) {
     pending->needs_leader = true;
     pending->state = PendingCall::State::kBackingOff;
     return TrySend(now, pending, nullptr);
   }
+  if (IsCrowdedOut(pending->call, response)) return OnCrowded(now, pending, std::move(response));
   switch (response.outcome) {
     case Outcome::kOk:
       if (response.leader_store.IsSet() && !pending->at_follower) {
@@ -417,6 +422,7 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 // The store has waited already, or says how long to wait. So there is no backoff.
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
+  Prolong(now, pending);
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
   if ((pending->call.waits_once && !range::IsPaced(response)) || stopping_ ||
       pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
@@ -432,6 +438,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
                            bool better_route, Response response) {
   if (client::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
   pending->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
+  Prolong(now, pending);
   client::AttemptResult result;
   result.failure = failure;
   result.repeatable = pending->call.repeatable;
@@ -485,9 +492,18 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
       pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
       now.boot >= pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
   if (silent) OnSilence(now, *pending);
+  pending->seems_busy |= silent;
   Unpark(pending);
+  const bool was_due = now.boot >= pending->call.deadline;
+  Prolong(now, pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);
   SetTimer(pending, pending->call.deadline);
+  if (was_due && !silent && pending->state == PendingCall::State::kSent) {
+    // The deadline has moved, so the attempt goes on.
+    if (pending->next_hop == self_) return;
+    const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
+    return SetTimer(pending, std::min(pending->call.deadline, silent_at));
+  }
   const bool outdated =
       pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !silent;
   if (outdated && stopping_) {

@@ -51,6 +51,8 @@ struct RangeCall : range::RangeRequest {
   bool wants_descriptor = false;  // Asks for RangeAnswer::descriptor.
   // The read goes to the local replica first, if there is one, and to the leader if that refuses.
   bool any_replica = false;
+  // With `any_replica`, the read gets one attempt at the local store, and goes to no other.
+  bool only_local = false;
   // kLocked and kClocksDiffer end the call. Otherwise it is sent again until its deadline.
   bool waits_once = false;
   // If set, the call goes only to this range at this generation. A mismatch ends the call, unless
@@ -63,6 +65,9 @@ struct RangeCall : range::RangeRequest {
   // The store may keep the request for this long on purpose, which does not count as silence.
   Duration extra_wait{};
   Instant deadline;
+  // [E-10] While the range has a leader, `deadline` moves on up to this time, but by two minutes at
+  // most. So a repeatable call outlasts a range that is busy, and not one that is down.
+  Instant patient_until = Instant::min();
 };
 
 struct RangeAnswer {
@@ -229,8 +234,14 @@ class Dispatcher {
   void OnMismatch(const ClockReading& now, PendingCall* pending, range::Response response);
   // Handles kLocked and kClocksDiffer, which pass with time.
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
+  // Handles a keyspace's refusal for a full queue, which is no reason to give up [E-10].
+  void OnCrowded(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
                  bool better_route, range::Response response);
+  void BeginPatiently(const ClockReading& now, PendingCall* pending);
+  // Moves a deadline that is near, as far as RangeCall::patient_until allows.
+  void Prolong(const ClockReading& now, PendingCall* pending);
+  bool SeemsLed(const ClockReading& now, const PendingCall& pending) const;
   void OnTimer(const ClockReading& now, uint64_t id);
   void OnCallTimer(const ClockReading& now, PendingCall* pending);
   void Finish(PendingCall* pending, range::Response response);

@@ -1,4 +1,4 @@
-// The records and functions that dispatcher.cc and dispatcher_relay.cc share.
+// The records and functions that the sources of the dispatcher share.
 //
 // No other file includes this header. The records belong to a Dispatcher and are not thread-safe.
 
@@ -47,6 +47,7 @@ struct Dispatcher::PendingCall {
   bool unreachable = false;
   bool at_follower = false;       // The last attempt went to the local replica, which may not lead.
   bool needs_leader = false;      // The local replica has refused the read.
+  bool seems_busy = false;        // The last attempt met silence or a full queue.
   uint64_t outdated_attempt = 0;  // The range got a new leader while this attempt was under way.
   std::optional<range::Response> last_failure;
 };
@@ -73,6 +74,9 @@ inline bool IsRead(const RangeCall& call) {
       call.kind == ForwardKind::kTransferLease || call.kind == ForwardKind::kChangeReplicas;
   return !changes_range && (call.kind != ForwardKind::kRange || !call.mutates);
 }
+
+// Returns whether a keyspace has refused the call only for the moment [E-10].
+bool IsCrowdedOut(const RangeCall& call, const range::Response& response);
 
 inline range::Response Unreachable(StoreId store) {
   range::Response response;

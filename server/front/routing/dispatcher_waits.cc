@@ -38,6 +38,8 @@ const char* ObstacleOf(range::Outcome last_failure) {
       return "the lock of another transaction";
     case range::Outcome::kOverloaded:
       return "room at a store that is overloaded or has a full disk";
+    case range::Outcome::kDeadlineExceeded:
+      return "its turn at a busy keyspace";
     case range::Outcome::kClocksDiffer:
       return "the clock of the leader to catch up";
     case range::Outcome::kRangeMismatch:

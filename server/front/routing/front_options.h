@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,6 +25,9 @@
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
+
+class PasswordHasher;
+class SnapshotFiles;
 
 // Settings for automatic splits and merges; see server/front/autopilot/autopilot.h.
 struct AutopilotOptions {
@@ -210,8 +214,12 @@ struct FrontOptions {
   // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
-  // The answers to ranges and transactions of etcd take at most this much while they are read.
+  // Answers of etcd's API take about this much until their clients have them. Others wait.
   uint64_t etcd_answers_bytes_max = 512 << 20;
+  // A longer response of etcd's API is measured first, and sent in parts. Tests lower this.
+  uint64_t etcd_whole_answer_bytes_max = 2 << 20;
+  // The watches of etcd's API take at most this much, without their streams and events.
+  uint64_t etcd_watches_bytes_max = 512 << 20;
   // The stores and the meta range as this store's previous process knew them. It may be empty.
   storage::v1::StoreBook book;
   // Whether this store moves replicas and leases while it leads the meta range; see
@@ -234,6 +242,10 @@ struct FrontOptions {
   // front end refuses to change the rights.
   std::function<uint64_t()> secret_number;
   std::function<FreshToken()> fresh_token;
+  // These two block, so only Workers may run their methods. Without them, keyspaces refuse
+  // passwords and snapshots.
+  std::shared_ptr<PasswordHasher> passwords;
+  std::shared_ptr<SnapshotFiles> snapshot_files;
 };
 
 }  // namespace rasputin::server

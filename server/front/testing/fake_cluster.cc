@@ -296,6 +296,8 @@ void FakeCluster::Start(uint64_t store, Rpc method, const std::string& request, 
   client_call.caller = caller;
   client_call.keyspace = keyspace;
   client_call.needs_leader = needs_leader;
+  client_call.visitor = visitor;
+  call->method = method;
   call->store = store;
   call->id = front(store).Start(now, std::move(client_call));
 }

@@ -31,6 +31,8 @@ namespace rasputin::server {
 // Records what a call answers.
 struct FakeCall final : CallCompletion {
   bool Page(absl::Cord response) override;
+  // The parts are joined, so a test sees one body, or one page of a watch.
+  void AnnounceResponse(uint64_t bytes) override;
   void Done(CallResult call_result) override;
   CallInput TakeInput() override { return {std::exchange(input.messages, {}), input.ended}; }
   bool IsPageWaiting() const override { return page_waits; }
@@ -59,6 +61,10 @@ struct FakeCall final : CallCompletion {
   bool takes_pages = true;                  // Page returns this.
   bool page_waits = false;                  // See FakeCluster::TakeWaitingPage.
   CallInput input{{}, true};                // The messages that the front end has not taken.
+  std::vector<size_t> part_sizes;           // It has all parts of announced responses.
+  uint64_t announced_bytes = 0;             // The size of the response that is not whole yet.
+  absl::Cord joined_parts;
+  Rpc method = Rpc::kKvGet;
   uint64_t store = 0;
   CallId id = 0;
 };
@@ -154,10 +160,11 @@ class FakeCluster {
   std::set<uint64_t> stores_away;  // Leaders say that these do not support them.
   // The list that each node's StoresPort received last.
   std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> reported_stores;
-  bool give_hints = true;          // Refusals of stores that do not lead name the leader.
-  const Caller* caller = nullptr;  // Makes the calls that start from now on.
-  uint64_t keyspace = 0;           // Its port takes the calls of etcd's API from now on.
-  bool needs_leader = false;       // See ClientCall.
+  bool give_hints = true;            // Refusals of stores that do not lead name the leader.
+  const Caller* caller = nullptr;    // Makes the calls that start from now on.
+  const Visitor* visitor = nullptr;  // See ClientCall.
+  uint64_t keyspace = 0;             // Its port takes the calls of etcd's API from now on.
+  bool needs_leader = false;         // See ClientCall.
   // RestartFront gives these ports to the new front ends, by store id.
   std::map<uint64_t, RightsPort*> rights_ports;
 

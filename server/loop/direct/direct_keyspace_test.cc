@@ -75,11 +75,12 @@ class DirectKeyspace : public testing::Test, public range::Clock {
     write.add_transactions()->set_request(txn.SerializeAsString());
     Apply(kv::Operation::kKeyspaceWrite, write);
   }
-  bool Serve(uint64_t keyspace = kKeyspace) {
+  bool Serve(uint64_t keyspace = kKeyspace, const Visitor* visitor = nullptr) {
     absl::Cord request(request_.SerializeAsString());
     absl::Cord answer;
     const auto may_read = [](absl::string_view key) { return key != "secret"; };
-    return reader_.ServeKeyspace(DirectReader::kRangePath, keyspace, may_read, &request, &answer) &&
+    return reader_.ServeKeyspace(DirectReader::kRangePath, keyspace, visitor, may_read, &request,
+                                 &answer) &&
            response_.ParseFromString(std::string(answer));
   }
 
@@ -120,6 +121,26 @@ TEST_F(DirectKeyspace, LeavesAllElseToTheEventLoop) {
     EXPECT_FALSE(Serve()) << key;
   }
   EXPECT_EQ(permit_->keyspace->shown->load(), 0u);
+}
+
+TEST_F(DirectKeyspace, ServesNoVisitorWhomTheUsersMustJudge) {
+  using Change = storage::v1::KeyspaceUsersChange;
+  Visitor visitor;
+  EXPECT_TRUE(Serve(kKeyspace, &visitor));
+  visitor.needs_user = true;
+  EXPECT_FALSE(Serve(kKeyspace, &visitor));
+  visitor.needs_user = false;
+  Change change;
+  change.set_user("root");
+  change.set_role("root");
+  change.set_secret("secret");
+  for (const auto kind :
+       {Change::KIND_USER_ADD, Change::KIND_USER_GRANT_ROLE, Change::KIND_AUTH_ENABLE}) {
+    change.set_kind(kind);
+    Apply(kv::Operation::kKeyspaceUsers, change);
+  }
+  EXPECT_FALSE(Serve(kKeyspace, &visitor));
+  EXPECT_TRUE(Serve());
 }
 
 TEST_F(DirectKeyspace, AnswersNothingThatChangedWhileItWasRead) {

@@ -54,8 +54,8 @@ class DirectReader final : public DirectServer {
   void BeginRound() override {}
   uint64_t cluster_id() const override { return permits_->cluster_id(); }
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
-  bool ServeKeyspace(absl::string_view path, uint64_t keyspace, MayRead may_read,
-                     absl::Cord* request, absl::Cord* response) override;
+  bool ServeKeyspace(absl::string_view path, uint64_t keyspace, const Visitor* visitor,
+                     MayRead may_read, absl::Cord* request, absl::Cord* response) override;
   void EndRound() override;
 
  private:

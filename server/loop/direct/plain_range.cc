@@ -8,7 +8,7 @@
 #include "kv/etcd/keyspace_rows.h"
 #include "kv/format/wire.h"
 #include "kv/range_state/range_scope.h"
-#include "server/front/etcd/link/keyspaces.h"
+#include "server/front/etcd/link/keyspace_link.h"
 
 namespace rasputin::server {
 
@@ -29,15 +29,15 @@ absl::string_view ParsePlainRange(absl::string_view request) {
 }
 
 std::optional<PlainRange> ReadPlainRange(const range::ReadPermit& permit, absl::string_view key,
-                                         uint64_t value_bytes_end) {
+                                         uint64_t value_bytes_end, bool is_for_visitor) {
   const kv::IndexedBatch unwritten(const_cast<kv::Engine*>(permit.engine));
   kv::KeyspaceRows rows({permit.range.value(), permit.collection_id}, unwritten);
   // The state comes first, so a key row that is not newer was also the newest one then.
   const kv::KeyspaceStateRow state = rows.State();
-  if (state.loading != 0) return std::nullopt;
+  if (state.loading != 0 || (is_for_visitor && state.authenticates != 0)) return std::nullopt;
   const kv::KeyspaceKeyRow row = rows.Newest(key);
   if (row.mod > state.revision || row.value_bytes >= value_bytes_end) return std::nullopt;
-  PlainRange found{state.revision, {}};
+  PlainRange found{state.revision, state.term_base, {}};
   if (row.lives()) {
     found.pair = kv::EncodeKeyValue(key, row, rows.Value(key, row.mod));
   } else if (row.mod == 0 && rows.State().swept > state.revision) {
@@ -57,7 +57,8 @@ std::string EncodeRangeResponse(const range::ReadPermit& permit, const PlainRang
                             EtcdClusterId(keyspace.cluster_id, permit.collection_id), header);
   end = api::PutField(api::NumberTag(Header::kMemberIdFieldNumber), keyspace.store.value(), end);
   end = api::PutField(api::NumberTag(Header::kRevisionFieldNumber), found.revision, end);
-  end = api::PutField(api::NumberTag(Header::kRaftTermFieldNumber), keyspace.term.value(), end);
+  end = api::PutField(api::NumberTag(Header::kRaftTermFieldNumber),
+                      keyspace.term.value() + found.term_base, end);
   std::string response;
   response.reserve(sizeof(header) + found.pair.size() + 3 * api::kFieldHeadBytesMax);
   kv::AppendBytesField(Response::kHeaderFieldNumber, {header, static_cast<size_t>(end - header)},

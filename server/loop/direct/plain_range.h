@@ -22,15 +22,16 @@ absl::string_view ParsePlainRange(absl::string_view request);
 // One key of a keyspace, as of `revision`.
 struct PlainRange {
   uint64_t revision = 0;
-  std::string pair;  // This is an mvccpb.KeyValue. It is empty if the key does not exist.
+  uint64_t term_base = 0;  // See kv::KeyspaceStateRow.
+  std::string pair;        // This is an mvccpb.KeyValue. It is empty if the key does not exist.
 };
 
 // Returns nullopt if the value has `value_bytes_end` or more, if a row cannot be read, during a
-// load, or if a change has come in between.
+// load, if a change has come in between, or for a visitor whom the keyspace's users must judge.
 std::optional<PlainRange> ReadPlainRange(const range::ReadPermit& permit, absl::string_view key,
-                                         uint64_t value_bytes_end);
+                                         uint64_t value_bytes_end, bool is_for_visitor);
 
-// Returns the RangeResponse, with the header that Keyspaces::FillHeader would write.
+// Returns the RangeResponse, with the header that KeyspaceLink::FillHeader would write.
 std::string EncodeRangeResponse(const range::ReadPermit& permit, const PlainRange& found);
 
 }  // namespace rasputin::server

@@ -33,6 +33,31 @@ constexpr std::chrono::milliseconds kRetryAfter(100);
 constexpr uint64_t kSpareRenewals = 4096;
 constexpr uint64_t kRenewalBytesMax = 64;
 
+// Returns what a call takes while it waits for room. Its request counts too, because the port has
+// made room only for the compressed size.
+CallBounds::Claim ClaimInLine(const ServerCall* call) {
+  return {call->request_bytes(), 2 << 10, /*of_etcd=*/true};
+}
+
+// Returns the memory that a follower takes in its port and in the front end, as measured.
+uint64_t WaitingBytesOf(Rpc rpc) {
+  switch (rpc) {
+    case Rpc::kEtcdWatch:
+    case Rpc::kEtcdLeaseKeepAlive:
+    case Rpc::kLogRead:
+      return 5 << 10;
+    case Rpc::kLogPoll:
+    case Rpc::kEtcdLock:
+    case Rpc::kEtcdCampaign:
+    case Rpc::kEtcdObserve:
+      return 20 << 10;
+    case Rpc::kLockAcquire:
+      return 38 << 10;
+    default:
+      return 8 << 10;
+  }
+}
+
 CallResult Answer(const google::protobuf::MessageLite& message) {
   CallResult result;
   result.body = absl::Cord(message.SerializeAsString());
@@ -112,6 +137,9 @@ CallDispatch::CallDispatch(const Catalog* catalog, MetricsRegistry* registry, Ev
       refused_bytes_(AddRefusedCounter(registry, "call-bytes")) {
   registry_->AddGauge("rasputin_calls_under_way", "Calls of clients that have no answer yet.",
                       [this] { return static_cast<double>(bounds_.calls()); });
+  registry_->AddGauge("rasputin_waiting_calls_bytes",
+                      "Estimated memory of the calls that wait, such as watches and locks.",
+                      [this] { return static_cast<double>(bounds_.waiting_bytes()); });
   AddRoute("unknown", RowOf(Rpc::kKvGet));
   for (const char* path : kRpcPaths) {
     const RpcRow& row = RowOf(*FindRpc(path));
@@ -156,7 +184,7 @@ std::unique_ptr<PipelineCall> CallDispatch::TakeStandIn(ServerCall* call) {
 
 void CallDispatch::OnOperations(PipelineCall* call, Rpc method, absl::StatusCode code,
                                 uint32_t count) {
-  if (call->at_front) bounds_.Leave(false, 0, count);
+  if (call->at_front) bounds_.Leave({.calls = count});
   // The first route is that of unknown methods.
   const auto route = std::find_if(routes_.begin() + 1, routes_.end(),
                                   [method](const Route& one) { return one.rpc == method; });
@@ -241,15 +269,46 @@ void CallDispatch::ToFront(ServerCall* call, const Route& route) {
   } else if (!retired_.empty()) {
     call->Done(NoMember(retired_));
   } else if (IsReadyFor(call)) {
-    if (RefuseIfTooMany(call)) return;
-    call->at_front = true;
-    call->front_bytes = call->request_bytes();
-    bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
-    loop_->StartCall(call, route.rpc);
+    if (!WaitIfTooMany(call) && !RefuseIfTooMany(call)) StartAtFront(call);
   } else if (route.rpc == Rpc::kClusterGetStatus && !store_expected_ && lost_.empty()) {
     call->Done(Answer(admin::v1::GetStatusResponse()));
   } else {
     HoldOrRefuse(call);
+  }
+}
+
+void CallDispatch::StartAtFront(ServerCall* call) {
+  call->at_front = true;
+  call->front_bytes = call->request_bytes();
+  bounds_.Enter(ClaimOf(call, call->front_bytes));
+  loop_->StartCall(call, routes_[call->method].rpc);
+}
+
+bool CallDispatch::WaitIfTooMany(ServerCall* call) {
+  if (call->keyspace == 0) return false;
+  const CallBounds::Claim claim = ClaimOf(call, call->request_bytes());
+  if (claim.follows()) return false;
+  if (waiting_.First(claim.is_small()) == nullptr && !bounds_.BreachOf(claim)) return false;
+  if (bounds_.BreachOf(ClaimInLine(call)).has_value()) return false;
+  bounds_.Enter(ClaimInLine(call));
+  waiting_.Add(call, claim.is_small());
+  return true;
+}
+
+bool CallDispatch::StopWaiting(ServerCall* call) {
+  if (waiting_.empty() || !waiting_.Remove(call)) return false;
+  bounds_.Leave(ClaimInLine(call));
+  return true;
+}
+
+void CallDispatch::StartWaiting() {
+  if (waiting_.empty() || !loop_->attached()) return;
+  for (const bool is_small : {true, false}) {
+    while (ServerCall* call = waiting_.First(is_small)) {
+      if (bounds_.BreachOf(ClaimOf(call, call->request_bytes())).has_value()) break;
+      StopWaiting(call);
+      StartAtFront(call);
+    }
   }
 }
 
@@ -267,7 +326,7 @@ void CallDispatch::HoldOrRefuse(ServerCall* call) {
     return call->Done(WhyNoStore());
   if (RefuseIfTooMany(call)) return;
   call->front_bytes = call->request_bytes();
-  bounds_.Enter(Follows(call), call->front_bytes, WeightOf(call));
+  bounds_.Enter(ClaimOf(call, call->front_bytes));
   held_.Add(call, until);
   if (until >= held_wake_) return;
   held_wake_ = until;
@@ -275,7 +334,7 @@ void CallDispatch::HoldOrRefuse(ServerCall* call) {
 }
 
 void CallDispatch::ReleaseHeld(ServerCall* call) {
-  bounds_.Leave(Follows(call), call->front_bytes, WeightOf(call));
+  bounds_.Leave(ClaimOf(call, call->front_bytes));
 }
 
 void CallDispatch::ExpireHeld(consensus::Instant now) {
@@ -311,27 +370,32 @@ void CallDispatch::SetRetired(std::string text) {
   ReconsiderHeld();
 }
 
-bool CallDispatch::Follows(const ServerCall* call) const {
+CallBounds::Claim CallDispatch::ClaimOf(const ServerCall* call, uint64_t bytes) const {
   const Route& route = routes_[call->method];
-  return route.target == Target::kFront && route.Has(RpcRow::kEndless | RpcRow::kWaits);
+  const bool follows =
+      route.target == Target::kFront && route.Has(RpcRow::kEndless | RpcRow::kWaits);
+  return {bytes, follows ? WaitingBytesOf(route.rpc) : 0, call->keyspace != 0, WeightOf(call)};
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
-  if (routes_[call->method].rpc == Rpc::kLeaseKeepAlive &&
-      call->request_bytes() <= kRenewalBytesMax &&
-      bounds_.calls() < bounds_.calls_max() + kSpareRenewals) {
+  const Rpc rpc = routes_[call->method].rpc;
+  if (call->request_bytes() <= kRenewalBytesMax &&
+      ((rpc == Rpc::kLeaseKeepAlive && bounds_.counted() < bounds_.calls_max() + kSpareRenewals) ||
+       (rpc == Rpc::kEtcdLeaseKeepAlive &&
+        bounds_.waiting_bytes() <
+            bounds_.waiting_bytes_max() + kSpareRenewals * WaitingBytesOf(rpc)))) {
     return false;
   }
   const std::optional<CallBounds::Breach> breach =
-      bounds_.BreachOf(Follows(call), call->request_bytes());
+      bounds_.BreachOf(ClaimOf(call, call->request_bytes()));
   const uint64_t weight = WeightOf(call);
   if (breach.has_value()) {
     call->Done(Overloaded(*breach, weight));
     return true;
   }
   // There is room for one call, so only a pipeline's message can need more.
-  const uint64_t room = bounds_.calls_max() - bounds_.calls();
-  if (weight > room) {
+  const uint64_t room = bounds_.room();
+  if (call->shape() == CallShape::kPipeline && weight > room) {
     static_cast<PipelineCall*>(call)->RefuseBeyond(
         room, Overloaded(CallBounds::Breach::kCalls, weight - room));
   }
@@ -357,6 +421,14 @@ CallResult CallDispatch::Overloaded(CallBounds::Breach breach, uint64_t calls) {
           bounds_.followers_max(),
           " calls follow changes, logs or the directory at this node, all that may (half of "
           "--calls-max): use other nodes as well; retry later");
+      break;
+    case CallBounds::Breach::kWaitingBytes:
+      refused_followers_->Increment();
+      text = absl::StrCat(
+          "the calls that wait at this node, such as watches and locks, take all of their ",
+          bounds_.waiting_bytes_max(),
+          " bytes: give the node more memory (--memory-bytes), or use other nodes as "
+          "well; retry later");
       break;
     case CallBounds::Breach::kBytes:
       refused_bytes_->Add(calls);
@@ -395,6 +467,7 @@ void CallDispatch::OnGone(ServerCall* call) {
   const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
   if (stand_in != nullptr) call = stand_in.get();
   if (held_.Remove(call)) ReleaseHeld(call);
+  if (StopWaiting(call)) StartWaiting();
   if (call->at_front) loop_->CancelCall(call);
   LeaveFront(call);
   init_calls_.erase(call);
@@ -407,6 +480,7 @@ void CallDispatch::OnGone(ServerCall* call) {
 void CallDispatch::OnWithdrawn(ServerCall* call, const CallResult& refusal) {
   if (const auto found = stand_ins_.find(call); found != stand_ins_.end())
     call = found->second.get();
+  if (StopWaiting(call)) return call->Done(refusal);
   if (!held_.Remove(call)) return;
   ReleaseHeld(call);
   call->Done(refusal);
@@ -414,8 +488,9 @@ void CallDispatch::OnWithdrawn(ServerCall* call, const CallResult& refusal) {
 
 void CallDispatch::LeaveFront(ServerCall* call) {
   if (!call->at_front) return;
-  bounds_.Leave(Follows(call), call->front_bytes, WeightOf(call));
+  bounds_.Leave(ClaimOf(call, call->front_bytes));
   call->at_front = false;
+  StartWaiting();
 }
 
 void CallDispatch::OnFinished(ServerCall* call, int code) {

@@ -27,6 +27,7 @@
 #include "server/loop/intake/health_service.h"
 #include "server/loop/intake/held_calls.h"
 #include "server/loop/intake/pipeline_call.h"
+#include "server/loop/intake/waiting_calls.h"
 #include "server/loop/turn/event_loop.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/services/catalog.h"
@@ -69,9 +70,12 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // are held until it has one, because their keys may be refused. Set this before the first call,
   // and call ReconsiderHeld when the copy has come.
   void SetRights(const RightsHolder* rights) { rights_ = rights; }
-  // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread.
-  // The limits for one range or collection are far lower (server/front/admission/fair_queue.h).
-  void SetLimits(uint64_t calls_max, uint64_t bytes_max) { bounds_.Set(calls_max, bytes_max); }
+  // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread,
+  // but those of etcd's API wait, since its clients do not repeat them. The limits for one range or
+  // collection are far lower (server/front/admission/fair_queue.h).
+  void SetLimits(uint64_t calls_max, uint64_t bytes_max, uint64_t waiting_bytes_max) {
+    bounds_.Set(calls_max, bytes_max, waiting_bytes_max);
+  }
   // Starts a call that the node answers outside the event loop, such as ListAudit. The call must
   // end with FinishSlow under the same number. Returns false if it cannot start.
   using StartSlow =
@@ -125,8 +129,14 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   bool RefuseIfTooMany(ServerCall* call);
   // Counts the refusal of so many calls, and returns their error.
   CallResult Overloaded(CallBounds::Breach breach, uint64_t calls);
-  // Returns whether the call may wait long on purpose, as a subscription does.
-  bool Follows(const ServerCall* call) const;
+  // `bytes` is the size of the call's request.
+  CallBounds::Claim ClaimOf(const ServerCall* call, uint64_t bytes) const;
+  void StartAtFront(ServerCall* call);
+  // Puts a call of etcd's API in line and returns true, if it is to wait for room.
+  bool WaitIfTooMany(ServerCall* call);
+  // Returns false if the call does not wait for room.
+  bool StopWaiting(ServerCall* call);
+  void StartWaiting();
   void ToSlow(ServerCall* call);
 
   const Catalog* const catalog_;
@@ -145,6 +155,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   std::string awaited_ = "this node does not belong to a cluster yet";
   bool awaited_soon_ = false;
   HeldCalls held_;
+  WaitingCalls waiting_;
   // The time that was last passed to `wake_for_held_`.
   consensus::Instant held_wake_ = consensus::Instant::max();
   std::function<void(consensus::Instant)> wake_for_held_;

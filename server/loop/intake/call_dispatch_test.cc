@@ -176,7 +176,7 @@ TEST_F(HeldCallsTest, ANodeThatJoinsHoldsCallsUntilOnlyAnOperatorCanHelp) {
 }
 
 TEST_F(HeldCallsTest, HeldCallsCountAmongAllCalls) {
-  dispatch_.SetLimits(1, 1 << 20);
+  dispatch_.SetLimits(1, 1 << 20, 1 << 20);
   dispatch_.ExpectStore(false);
   AnyCall held(kGet, kTime);
   AnyCall refused(kGet, kTime);
@@ -191,7 +191,7 @@ TEST_F(HeldCallsTest, HeldCallsCountAmongAllCalls) {
 }
 
 TEST_F(HeldCallsTest, AFullNodeStillTakesSomeRenewalsOfLeases) {
-  dispatch_.SetLimits(1, 1 << 20);
+  dispatch_.SetLimits(1, 1 << 20, 1 << 20);
   dispatch_.ExpectStore(false);
   AnyCall held(kGet, kTime);
   dispatch_.OnCall(&held);
@@ -256,7 +256,7 @@ TEST_F(HeldCallsTest, ARefusalOfTheNodeAnswersEachOperationAndKeepsTheStream) {
 }
 
 TEST_F(HeldCallsTest, EachOperationCountsAsACall) {
-  dispatch_.SetLimits(5, 1 << 20);
+  dispatch_.SetLimits(5, 1 << 20, 1 << 20);
   dispatch_.ExpectStore(false);
   SetsMessage whole(&dispatch_, 3);
   SetsMessage partly(&dispatch_, 3);

@@ -42,6 +42,8 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
   options.handshaker = handlers.handshaker;
   options.troubles = handlers.troubles;
   options.is_sick = handlers.is_sick;
+  options.keyspace_tls = handlers.keyspace_tls;
+  options.meter_of = handlers.meter_of;
   options.name = "clients";
   options.connections_max = shares.clients;
   options.connections_advice =
@@ -55,6 +57,7 @@ PortOptions PeerPortOptions(const Flags& flags, const ConnectionShares& shares,
   options.port = flags.peer_port;
   options.port_flag = "--peer-port";
   options.memory_bytes = flags.peer_memory_bytes;
+  options.keyspace_tls = nullptr;
   options.name = "peers";
   options.connections_max = shares.peers;
   options.connections_advice =

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_LISTENERS_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_LISTENERS_H_
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -30,6 +31,8 @@ namespace rasputin::server {
 
 class EventQueue;
 class Handshaker;
+class KeyspaceMeter;
+class KeyspaceTls;
 class TroubleTally;
 
 class Listeners {
@@ -38,10 +41,12 @@ class Listeners {
   struct Handlers {
     const Catalog* catalog = nullptr;
     CallSink* client_calls = nullptr;
-    DirectServerFactory direct_servers;  // It may be empty.
-    std::optional<GuardOptions> guard;   // Without it, no rights are checked.
-    TroubleTally* troubles = nullptr;    // It may be null.
-    std::function<bool()> is_sick;       // See PortOptions.
+    DirectServerFactory direct_servers;   // It may be empty.
+    std::optional<GuardOptions> guard;    // Without it, no rights are checked.
+    TroubleTally* troubles = nullptr;     // It may be null.
+    std::function<bool()> is_sick;        // See PortOptions.
+    KeyspaceTls* keyspace_tls = nullptr;  // See PortOptions.
+    std::function<std::shared_ptr<KeyspaceMeter>(uint64_t keyspace)> meter_of;  // Likewise.
     FrameSink* replication = nullptr;
     FrameSink* leases = nullptr;
     std::vector<InboundCallMethod> peer_calls;

@@ -13,6 +13,9 @@
 namespace rasputin::server {
 namespace {
 
+// Some shares grow with any memory, since they hold what clients have asked to keep.
+constexpr uint64_t kUnboundedBytes = uint64_t{1} << 40;
+
 void LowerToShare(uint64_t memory_bytes, MemoryShare share, uint64_t* bytes) {
   *bytes = share.Of(memory_bytes, *bytes);
 }
@@ -53,6 +56,11 @@ void FitToMemory(uint64_t memory_bytes, FrontOptions* front) {
   LowerToShare(memory_bytes, {16, 32}, &front->subscriptions.memory_bytes);
   LowerToShare(memory_bytes, {16, 32}, &front->transactions.bytes_max);
   LowerToShare(memory_bytes, {16, 64}, &front->timeseries.memory_bytes);
+  front->etcd_watches_bytes_max = MemoryShare{5, 32}.Of(memory_bytes, kUnboundedBytes);
+}
+
+uint64_t WaitingCallBytes(uint64_t memory_bytes) {
+  return MemoryShare{3, 64}.Of(memory_bytes, kUnboundedBytes);
 }
 
 // The minimum lets the largest request wait beside a full frame.

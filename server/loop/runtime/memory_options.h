@@ -17,11 +17,13 @@
 
 namespace rasputin::server {
 
-// Each lowers the defaults in the options. A `memory_bytes` of 0 is unknown, and changes nothing.
+// Each fits the defaults in the options. A `memory_bytes` of 0 is unknown, and lowers none.
 void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk);
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store);
 void FitToMemory(uint64_t memory_bytes, FrontOptions* front);
 
+// Returns the limit for the calls that wait for long, such as watches and locks.
+uint64_t WaitingCallBytes(uint64_t memory_bytes);
 // Returns the limit of each queue to another store.
 uint64_t PeerQueueBytes(uint64_t memory_bytes);
 // Returns the size of one memtable. Its default also looks at the size of the disk.

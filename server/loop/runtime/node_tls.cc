@@ -34,24 +34,28 @@ NodeTls::NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry
       trust_(std::move(refused)),
       folder_(flags.certs_dir, flags.advertise_host, &trust_, registry),
       handshaker_(MakeHandshaker(flags, &trust_, registry)),
+      keyspaces_(flags.etcd_tls.empty() ? nullptr : std::make_unique<KeyspaceTls>(flags, registry)),
       client_(handshaker_.get()) {}
 
 absl::Status NodeTls::Load() {
-  return handshaker_ == nullptr ? absl::OkStatus() : folder_.Load(time(nullptr));
+  absl::Status status = handshaker_ == nullptr ? absl::OkStatus() : folder_.Load(time(nullptr));
+  if (status.ok() && keyspaces_ != nullptr) status = keyspaces_->Load(time(nullptr));
+  return status;
 }
 
 void NodeTls::Start() {
   if (!warning_.empty())
     LOG(WARNING) << "This node takes plaintext: " << warning_ << ". event=open-to-network";
-  if (handshaker_ != nullptr) KeepReloading();
+  if (handshaker_ != nullptr || keyspaces_ != nullptr) KeepReloading();
 }
 
 void NodeTls::ReloadSoon() {
-  if (handshaker_ != nullptr) scheduler_->Add([this] { Reload(); });
+  if (handshaker_ != nullptr || keyspaces_ != nullptr) scheduler_->Add([this] { Reload(); });
 }
 
 void NodeTls::Reload() {
-  if (folder_.Reload(time(nullptr))) handshaker_->ReviewConnections();
+  if (handshaker_ != nullptr && folder_.Reload(time(nullptr))) handshaker_->ReviewConnections();
+  if (keyspaces_ != nullptr) keyspaces_->Reload(time(nullptr));
 }
 
 void NodeTls::KeepReloading() {
@@ -61,13 +65,17 @@ void NodeTls::KeepReloading() {
 }
 
 std::map<std::string, int64_t> NodeTls::Expiries() const {
-  const std::shared_ptr<const Credentials> credentials = trust_.credentials();
-  return credentials == nullptr ? std::map<std::string, int64_t>() : credentials->expiries();
+  std::map<std::string, int64_t> expiries;
+  if (keyspaces_ != nullptr) expiries = keyspaces_->Expiries();
+  if (const std::shared_ptr<const Credentials> credentials = trust_.credentials()) {
+    expiries.insert(credentials->expiries().begin(), credentials->expiries().end());
+  }
+  return expiries;
 }
 
 std::string NodeTls::KeyId() const {
   const std::shared_ptr<const Credentials> credentials = trust_.credentials();
-  return credentials == nullptr ? "" : credentials->identity().key_id;
+  return credentials == nullptr ? "" : credentials->key_id();
 }
 
 PeerCaller NodeTls::caller() {

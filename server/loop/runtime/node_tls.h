@@ -1,7 +1,8 @@
 // Owns a node's certificates, its handshakes, and the client for its calls to other nodes.
 //
-// Without --certs-dir it has only that client, which then calls in plaintext. Like the node, it is
-// never destroyed. Load and Start are for the thread that starts the node. The rest is thread-safe.
+// The certificates include those of keyspaces. Without --certs-dir, the client calls in plaintext.
+// Like the node, the object is never destroyed. Load and Start are for the thread that starts the
+// node. The rest is thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
@@ -16,6 +17,7 @@
 #include "server/net/peer/peer_client.h"
 #include "server/net/tls/folder_watch.h"
 #include "server/net/tls/handshaker.h"
+#include "server/net/tls/keyspace_tls.h"
 #include "server/net/tls/trust.h"
 #include "server/os/background/work_scheduler.h"
 #include "server/os/flags/flags.h"
@@ -31,13 +33,15 @@ class NodeTls {
 
   // Reads the certificates. It comes before the ports open. An error is one sentence for the user.
   absl::Status Load();
-  // Warns if the ports are open to anybody, and begins to read the folder every ten seconds.
+  // Warns if the ports are open to anybody, and begins to read the files every ten seconds.
   void Start();
-  // Reads the folder in the background now.
+  // Reads the files in the background now.
   void ReloadSoon();
 
-  // Returns null without certificates.
+  // Returns null without --certs-dir.
   Handshaker* handshaker() { return handshaker_.get(); }
+  // Returns null without --etcd-tls.
+  KeyspaceTls* keyspaces() { return keyspaces_.get(); }
   PeerCaller caller();
   // See Credentials::expiries. The map is empty without certificates.
   std::map<std::string, int64_t> Expiries() const;
@@ -53,6 +57,7 @@ class NodeTls {
   Trust trust_;
   FolderWatch folder_;
   const std::unique_ptr<Handshaker> handshaker_;
+  const std::unique_ptr<KeyspaceTls> keyspaces_;
   PeerClient client_;
 };
 

@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "client/console/data_question.h"
 #include "client/console/question.h"
+#include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -84,9 +85,35 @@ void PageCalls::Start(const std::string& path, const absl::Cord& request, const 
     return finish(PageCallFailure(absl::StatusCode::kResourceExhausted,
                                   "This node has too many questions to answer. Ask again."));
   }
+  if (*method == Rpc::kKeyspaceDump) return DumpIfOpen(request, finish);
+  Enqueue({*method, request, finish});
+}
+
+void PageCalls::DumpIfOpen(const absl::Cord& request, const Finish& finish) {
+  const CallResult refusal = PageCallFailure(
+      absl::StatusCode::kPermissionDenied,
+      "This keyspace has its own users or certificates, which this address cannot check. Read it "
+      "with a client of etcd.");
+  keyspace::v1::DumpRequest dump;
+  if (!dump.ParseFromString(std::string(request))) return finish(refusal);
+  if (has_own_tls_ && has_own_tls_(dump.collection())) return finish(refusal);
+  keyspace::v1::DescribeRequest describe;
+  describe.set_collection(dump.collection());
+  const auto on_described = [this, request, finish, refusal](const CallResult& result) {
+    if (result.code != absl::StatusCode::kOk) return finish(result);
+    keyspace::v1::DescribeResponse described;
+    if (!described.ParseFromString(std::string(result.body)) || described.authenticates()) {
+      return finish(refusal);
+    }
+    Enqueue({Rpc::kKeyspaceDump, request, finish});
+  };
+  Enqueue({Rpc::kKeyspaceDescribe, absl::Cord(describe.SerializeAsString()), on_described});
+}
+
+void PageCalls::Enqueue(Waiting call) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (waiting_.empty()) background_->AddAfter({}, [this] { EnterLoop(); });
-  waiting_.push_back({*method, request, finish});
+  waiting_.push_back(std::move(call));
 }
 
 void PageCalls::EnterLoop() {

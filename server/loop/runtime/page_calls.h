@@ -27,10 +27,15 @@ class PageCalls {
   using Finish = std::function<void(const CallResult&)>;
   // Starts a call without waiting. Returns false, and never finishes it, if there is no room.
   using Inspect = std::function<bool(const std::string& path, const absl::Cord& request, Finish)>;
+  using HasOwnTls = std::function<bool(const std::string& keyspace)>;
 
   // The event loop and this object must live as long as the scheduler runs tasks.
-  PageCalls(EventLoop* loop, WorkScheduler* background, Inspect inspect)
-      : loop_(loop), background_(background), inspect_(std::move(inspect)) {}
+  PageCalls(EventLoop* loop, WorkScheduler* background, Inspect inspect,
+            HasOwnTls has_own_tls = nullptr)
+      : loop_(loop),
+        background_(background),
+        inspect_(std::move(inspect)),
+        has_own_tls_(std::move(has_own_tls)) {}
 
   // Returns the console's port. It refers to this object.
   client::Console::Call port();
@@ -43,12 +48,16 @@ class PageCalls {
   };
 
   void Start(const std::string& path, const absl::Cord& request, const Finish& finish);
+  // The HTTP port knows no callers, so it shows no keys of a keyspace that asks for credentials.
+  void DumpIfOpen(const absl::Cord& request, const Finish& finish);
+  void Enqueue(Waiting call);
   void EnterLoop();
   void StartInLoop(const Waiting& call);
 
   EventLoop* const loop_;
   WorkScheduler* const background_;
   const Inspect inspect_;
+  const HasOwnTls has_own_tls_;  // It may be empty.
 
   std::mutex mutex_;
   std::vector<Waiting> waiting_;  // A task is queued or running whenever this is not empty.

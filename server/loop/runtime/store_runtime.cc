@@ -83,7 +83,9 @@ void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
 absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
     const kv::RocksOptions& rocks, const kv::BulkOptions& bulk, const range::StoreOptions& options,
     consensus::log::SegmentDirectory* log, range::CrashJournal* crashes) {
-  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+  kv::RocksOptions timed = rocks;
+  timed.on_written = [this](std::chrono::nanoseconds took) { engine_writes_.Record(took); };
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(std::move(timed), bulk);
   if (!disk.ok()) return disk.status();
   disk_ = *std::move(disk);
 

@@ -36,6 +36,7 @@
 #include "server/os/disk/evidence_folder.h"
 #include "server/os/flags/flags.h"
 #include "server/telemetry/logging/event_recorder.h"
+#include "server/telemetry/metrics/bucket_histogram.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
@@ -85,6 +86,8 @@ class StoreRuntime {
   const DiskEngine* disk() const { return disk_.get(); }
   const DiskWatch& disk_watch() const { return disk_watch_; }
   const TurnWatch& turn_watch() const { return turn_watch_; }
+  // Says how long the engine took to write the batches of applied commands.
+  const BucketHistogram& engine_writes() const { return engine_writes_; }
 
  private:
   void AddPoolMetrics(MetricsRegistry* registry) const;
@@ -98,6 +101,7 @@ class StoreRuntime {
   EventRecorder recorder_;
   DiskWatch disk_watch_;
   TurnWatch turn_watch_;
+  BucketHistogram engine_writes_{kEtcdDiskBoundsUs};
   std::unique_ptr<DiskEngine> disk_;
   EvidenceFolder evidence_{storage_dir_};
   ReaderPool readers_;

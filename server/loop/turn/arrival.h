@@ -31,6 +31,9 @@ struct PeerContact {
   bool reaches_us = false;     // Its stream to this store is open.
   bool is_reached = false;     // And this store's to it.
   bool is_known_down = false;  // Its machine says that nothing listens there.
+  // The sizes of the frames of replication, since the link was made.
+  uint64_t sent_bytes = 0;
+  uint64_t received_bytes = 0;
 };
 
 class Arrival {

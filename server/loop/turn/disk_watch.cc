@@ -36,6 +36,7 @@ void DiskWatch::End(consensus::Instant now) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (stall_logged_) took = now - *began_;
+    if (began_.has_value()) durations_.Record(now - *began_);
     began_.reset();
   }
   if (took == consensus::Duration::zero()) return;

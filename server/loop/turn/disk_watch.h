@@ -12,6 +12,7 @@
 #include <string>
 
 #include "consensus/core/types.h"
+#include "server/telemetry/metrics/bucket_histogram.h"
 
 namespace rasputin::server {
 
@@ -27,12 +28,15 @@ class DiskWatch {
   void Look(consensus::Instant now);
   // What is wrong at this moment; empty: nothing.
   std::string Trouble(consensus::Instant now) const;
+  // Says how long the writes took, each with its sync.
+  const BucketHistogram& durations() const { return durations_; }
 
  private:
   bool Hangs(consensus::Instant now) const;
 
   const std::string folder_;
   const consensus::Duration limit_;
+  BucketHistogram durations_{kEtcdDiskBoundsUs};
   mutable std::mutex mutex_;  // Guards the rest.
   std::optional<consensus::Instant> began_;
   bool stall_logged_ = false;  // The warning about the current write has been logged.

@@ -189,6 +189,7 @@ void EventLoop::StartCalls(const ClockReading& now) {
     client_call.caller = call->caller;
     client_call.keyspace = call->keyspace;
     client_call.needs_leader = call->needs_leader;
+    client_call.visitor = call->visitor.get();
     call->tag = front_->Start(now, std::move(client_call));
   }
   calls_.clear();
@@ -263,6 +264,7 @@ void EventLoop::Attach(std::unique_ptr<range::Store> store, const FrontOptions& 
   ports.stores = this;
   ports.decisions = this;
   ports.rights = hooks_.rights;
+  ports.workers = hooks_.workers;
   front_ = std::make_unique<FrontEnd>(front_options, ports);
   for (const range::RangeDescriptor& descriptor : early_descriptors_) {
     front_->OnDescriptor(descriptor, false);
@@ -292,6 +294,8 @@ std::vector<PeerContact> EventLoop::Contacts() const {
     contact.reaches_us = newest != newest_inbound_.end() && inbound_.count(newest->second) > 0;
     contact.is_reached = link->stream()->Up();
     contact.is_known_down = !contact.is_reached && link->nobody_listens();
+    contact.sent_bytes = link->sent_bytes();
+    contact.received_bytes = link->received_bytes();
     contacts.push_back(contact);
   }
   return contacts;
@@ -315,10 +319,8 @@ void EventLoop::ResumeCall(ServerCall* call) {
 }
 
 void EventLoop::CancelCall(ServerCall* call) {
-  const auto waiting = std::find_if(calls_.begin(), calls_.end(),
-                                    [call](const auto& entry) { return entry.first == call; });
-  if (waiting != calls_.end()) {
-    calls_.erase(waiting);
+  if (call->tag == kNoCall) {
+    std::erase_if(calls_, [call](const auto& entry) { return entry.first == call; });
   } else if (front_ != nullptr) {
     front_->Cancel(call->tag);
   }
@@ -486,6 +488,7 @@ absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& f
   }
   const StoreId from = inbound_.at(stream);
   if (links_.count(from) == 0) return absl::FailedPreconditionError(kRetired);
+  links_.at(from)->OnReceived(frame.size());
   // A clone's greeting has turned the links to its address. The original must greet again, to get
   // them back or to hear that it was superseded [S-10].
   if (newest_inbound_[from] != stream) {

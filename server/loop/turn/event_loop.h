@@ -98,7 +98,8 @@ class EventLoop final : public range::Transport,
     // A known store, or one that shares a range with this one, opened a stream, and says that it
     // is reached at this address.
     std::function<void(StoreId store, const std::string& peer_address)> greeted;
-    RightsPort* rights = nullptr;  // It may be null.
+    RightsPort* rights = nullptr;   // It may be null.
+    WorkerPort* workers = nullptr;  // It may be null.
   };
 
   // ---- Inside only.

@@ -40,6 +40,15 @@ void LogReturns(const range::Store::LeaseOutput& output, std::set<consensus::Sto
   }
 }
 
+// A pong returns the time of this store's ping. One from the future belongs to a process before the
+// machine's restart.
+void RecordRoundTrip(const consensus::lease::LeaseMessage& message, PeerMeters* meters) {
+  const uint64_t now_us = Now().time_since_epoch() / std::chrono::microseconds(1);
+  const uint64_t pong = message.vitals.pong;
+  if (pong == 0 || pong > now_us) return;
+  meters->Of(message.from).round_trips.Record(std::chrono::microseconds(now_us - pong));
+}
+
 }  // namespace
 
 namespace wire = consensus::wire;
@@ -52,6 +61,7 @@ void LeaseThread::Link::Send(const consensus::lease::LeaseMessage& message) {
 void LeaseThread::Link::Doubt() { doubted_until_ = Now() + kDoubtFor; }
 
 void LeaseThread::Link::OnDown(const std::string&) {
+  is_down_ = true;
   messages_.clear();
   if (Now() < doubted_until_) Doubt();
 }
@@ -223,7 +233,9 @@ void LeaseThread::DriveLeases() {
   }
   for (const consensus::lease::LeaseMessage& message : output.send) {
     const auto link = links_.find(message.to);
-    if (link != links_.end()) link->second->Send(message);
+    if (link == links_.end()) continue;
+    link->second->Send(message);
+    if (link->second->is_down()) ++meters_.Of(message.to).send_failures;
   }
   TickLinks();
   for (const consensus::Event& event : output.events) ports_.recorder->Record(event);
@@ -288,7 +300,9 @@ absl::Status LeaseThread::OnFrame(uint64_t stream, bool first, const absl::Cord&
   // Before the messages: a store leads by the support of others, and by then knows their clocks.
   if (decoded->hello.has_value()) ports_.peer_clock(from, Now(), decoded->hello->wall_us);
   for (const consensus::lease::LeaseMessage& message : decoded->messages) {
-    if (message.from == from) received_.push_back(message);
+    if (message.from != from) continue;
+    received_.push_back(message);
+    RecordRoundTrip(message, &meters_);
   }
   return absl::OkStatus();
 }

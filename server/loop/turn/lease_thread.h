@@ -27,6 +27,7 @@
 #include "server/net/peer/outbound_stream.h"
 #include "server/net/peer/peer_listener.h"
 #include "server/telemetry/logging/event_recorder.h"
+#include "server/telemetry/metrics/peer_meters.h"
 
 namespace rasputin::server {
 
@@ -81,6 +82,8 @@ class LeaseThread final : public FrameSink {
   void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
   // Ends the thread; the store is not touched any more.
   void Stop();
+  // Any thread may use it.
+  PeerMeters* meters() { return &meters_; }
 
   absl::Status OnFrame(uint64_t stream, bool first, const absl::Cord& frame) override;
   void OnEnd(uint64_t stream) override;
@@ -92,9 +95,11 @@ class LeaseThread final : public FrameSink {
     explicit Link(const consensus::wire::Hello& hello) : hello_(hello) {}
     void Send(const consensus::lease::LeaseMessage& message);
     absl::Cord NextFrame(bool first) override;
-    void OnUp() override {}
+    void OnUp() override { is_down_ = false; }
     void OnDown(const std::string&) override;
     void Doubt();
+    // The last stream has ended, or could not be opened.
+    bool is_down() const { return is_down_; }
 
     std::unique_ptr<OutboundStream> stream;
 
@@ -103,6 +108,7 @@ class LeaseThread final : public FrameSink {
     std::deque<consensus::lease::LeaseMessage> messages_;
     consensus::Instant doubted_until_{};
     consensus::Instant pads_at_{};
+    bool is_down_ = false;
   };
 
   void Run();
@@ -117,6 +123,7 @@ class LeaseThread final : public FrameSink {
   const consensus::Duration period_;
   EventQueue* queue_ = nullptr;
   std::atomic<bool> stopping_{false};
+  PeerMeters meters_;
 
   std::mutex mutex_;  // Guards everything down to `output_pending_`, and the store's lease side.
   range::Store* store_ = nullptr;

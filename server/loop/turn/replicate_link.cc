@@ -33,12 +33,15 @@ std::vector<T> Take(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, s
   return taken;
 }
 
-// Drops the oldest until `bytes` is at most `bytes_max`; the newest stays, however large.
+// Drops the oldest until `bytes` is at most `bytes_max`. The newest stays, however large. So does
+// one huge element at the front, or a small one behind it could keep it from ever leaving.
 template <typename T>
 void DropOldest(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_t* bytes,
                 Counter* dropped) {
   while (*bytes > bytes_max && queue->size() > 1) {
-    *bytes -= queue->front().second;
+    const size_t oldest = queue->front().second;
+    if (oldest > bytes_max / 2 && *bytes - oldest <= bytes_max) return;
+    *bytes -= oldest;
     queue->pop_front();
     dropped->Increment();
   }
@@ -119,16 +122,20 @@ absl::Cord ReplicateLink::NextFrame(bool first) {
   size_t bytes = 0;
   const std::vector<consensus::Message> messages = Take(&messages_, kFrameBytes, &bytes);
   message_bytes_ -= bytes;
+  // A frame has room for only one huge element.
+  const auto wanted = [](size_t taken) { return taken > 2 * kFrameBytes ? 0 : kFrameBytes; };
   size_t bytes_of_replies = 0;
-  const std::vector<wire::ForwardReply> replies = Take(&replies_, kFrameBytes, &bytes_of_replies);
+  const std::vector<wire::ForwardReply> replies = Take(&replies_, wanted(bytes), &bytes_of_replies);
   reply_bytes_ -= bytes_of_replies;
   const size_t bytes_of_messages = bytes;
-  const std::vector<wire::ForwardRequest> requests = Take(&requests_, kFrameBytes, &bytes);
+  const std::vector<wire::ForwardRequest> requests =
+      Take(&requests_, wanted(bytes + bytes_of_replies), &bytes);
   request_bytes_ -= bytes - bytes_of_messages;
   frame.Append(wire::EncodeFrame(messages, requests, replies));
   sent_.frames->Increment();
   sent_.messages->Add(messages.size() + requests.size() + replies.size());
   sent_.bytes->Add(frame.size());
+  sent_bytes_ += frame.size();
   return frame;
 }
 

@@ -60,6 +60,10 @@ class ReplicateLink final : public FrameSource {
   void Stop();
   // The last attempt to open the stream was refused: the machine is there, the process is not.
   bool nobody_listens() const { return nobody_listens_; }
+  // Counts a frame that has come from the other store.
+  void OnReceived(size_t bytes) { received_bytes_ += bytes; }
+  uint64_t sent_bytes() const { return sent_bytes_; }
+  uint64_t received_bytes() const { return received_bytes_; }
 
   void Send(std::vector<consensus::Message> messages);
   // False: the stream is not up, or its queue is full; nothing was queued.
@@ -92,6 +96,8 @@ class ReplicateLink final : public FrameSource {
   size_t message_bytes_ = 0;
   size_t request_bytes_ = 0;
   size_t reply_bytes_ = 0;
+  uint64_t sent_bytes_ = 0;
+  uint64_t received_bytes_ = 0;
   bool was_up_ = false;
   bool stopped_ = false;
   bool reported_down_ = false;

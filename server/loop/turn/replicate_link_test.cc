@@ -121,6 +121,20 @@ TEST_F(ReplicateLinkTest, ManyBytesAreSpreadOverFrames) {
   EXPECT_FALSE(link_.NextFrame(false).empty());
 }
 
+TEST_F(ReplicateLinkTest, HugeElementsAreKeptAndTravelInFramesOfTheirOwn) {
+  link_.Send(Messages(1, 33 << 20));
+  ForwardReply reply;
+  reply.response.body = absl::Cord(std::string(65 << 20, 'x'));
+  link_.Send(reply);
+  link_.Send(ForwardReply());
+  EXPECT_TRUE(link_.Send(Request(1, 33 << 20)));
+  EXPECT_EQ(Next(false).messages.size(), 1u);
+  EXPECT_EQ(Next(false).replies.size(), 1u);
+  const wire::Frame last = Next(false);
+  EXPECT_EQ(last.replies.size(), 1u);
+  EXPECT_EQ(last.requests.size(), 1u);
+}
+
 TEST_F(ReplicateLinkTest, BeyondTheLimitTheOldestMessagesAreDropped) {
   for (int i = 0; i < 80; ++i) link_.Send(Messages(1, 1 << 20));
   EXPECT_GT(dropped_.messages->value(), 10u);

@@ -2,25 +2,23 @@
 
 #include "server/net/gateway/chunk_encoder.h"
 
+#include <cstddef>
+
 #include "absl/strings/str_cat.h"
 
 namespace rasputin::server {
-namespace {
 
-ResponsePart AsChunk(ResponsePart part) {
+ResponsePart ChunkEncoder::Wrap(ResponsePart part) {
   part.headers.emplace_back(kChunksHeader, "1");
-  if (!part.body.empty()) {
-    part.body = absl::StrCat(absl::Hex(part.body.size()), "\r\n", part.body, "\r\n");
+  const size_t bytes = part.body.size();
+  if (bytes == 0) return part;
+  if (chunk_bytes_left_ == 0) {
+    chunk_bytes_left_ = bytes + part.rest_bytes;
+    part.body = absl::StrCat(absl::Hex(chunk_bytes_left_), "\r\n", part.body);
   }
+  chunk_bytes_left_ -= bytes;
+  if (chunk_bytes_left_ == 0) part.body += "\r\n";
   return part;
 }
-
-}  // namespace
-
-ResponsePart ChunkEncoder::Encode(const absl::Cord& message) {
-  return AsChunk(inner_->Encode(message));
-}
-
-ResponsePart ChunkEncoder::End(const absl::Status& status) { return AsChunk(inner_->End(status)); }
 
 }  // namespace rasputin::server

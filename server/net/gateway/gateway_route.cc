@@ -164,13 +164,15 @@ class ProbeDecoder final : public BodyDecoder {
 };
 
 // One call decides all checks. Maintenance.Alarm needs a quorum, and Maintenance.Status reads from
-// any replica. Both tell whether the keyspace is full.
+// any replica. Both tell the alarms.
 struct HealthQuestion {
   bool linearizable = false;
   bool minds_space = false;
+  bool minds_corruption = false;
   bool verbose = false;
   bool in_json = false;                   // It is true for /health, which has no list of checks.
   std::vector<absl::string_view> checks;  // These are literals.
+  absl::string_view call_check;  // This one fails if the call does. Without it, none is made.
 };
 
 class ProbeEncoder final : public ResponseEncoder {
@@ -185,12 +187,19 @@ class ProbeEncoder final : public ResponseEncoder {
     const bool parsed =
         question_.linearizable ? alarms.ParseFromString(bytes) : status.ParseFromString(bytes);
     if (!parsed) return Report(absl::InternalError("the answer is damaged; try again"));
-    const auto says_full = [](const std::string& error) {
-      return absl::EndsWith(error, "alarm:NOSPACE");
+    const auto is_raised = [&](etcdserverpb::AlarmType type) {
+      const std::string ending = absl::StrCat("alarm:", etcdserverpb::AlarmType_Name(type));
+      return std::any_of(alarms.alarms().begin(), alarms.alarms().end(),
+                         [type](const auto& alarm) { return alarm.alarm() == type; }) ||
+             std::any_of(status.errors().begin(), status.errors().end(),
+                         [&ending](const auto& error) { return absl::EndsWith(error, ending); });
     };
-    const bool full = alarms.alarms_size() > 0 ||
-                      std::any_of(status.errors().begin(), status.errors().end(), says_full);
-    return full && question_.minds_space ? Health("ALARM NOSPACE") : Report(absl::OkStatus());
+    if (question_.minds_corruption && is_raised(etcdserverpb::CORRUPT)) {
+      return question_.in_json ? Health("ALARM CORRUPT")
+                               : List("data_corruption", "alarm activated: CORRUPT");
+    }
+    if (question_.minds_space && is_raised(etcdserverpb::NOSPACE)) return Health("ALARM NOSPACE");
+    return Report(absl::OkStatus());
   }
 
   ResponsePart End(const absl::Status& status) override {
@@ -214,13 +223,17 @@ class ProbeEncoder final : public ResponseEncoder {
       if (why == "etcdserver: no leader") return Health("RAFT NO LEADER");
       return Health(status.ok() ? "" : absl::StrCat("RANGE ERROR:", why));
     }
-    const char* const read = question_.linearizable ? "linearizable_read" : "serializable_read";
+    return List(status.ok() ? "" : question_.call_check, why);
+  }
+
+  // `failed` is empty if all checks have passed.
+  ResponsePart List(absl::string_view failed, absl::string_view why) const {
     std::string lines;
     for (const absl::string_view check : question_.checks) {
-      lines += status.ok() || check != read ? absl::StrCat("[+]", check, " ok\n")
-                                            : absl::StrCat("[-]", check, " failed: ", why, "\n");
+      lines += check != failed ? absl::StrCat("[+]", check, " ok\n")
+                               : absl::StrCat("[-]", check, " failed: ", why, "\n");
     }
-    if (!status.ok()) return WholeResponse(503, kPlainText, lines + "\n");
+    if (!failed.empty()) return WholeResponse(503, kPlainText, lines + "\n");
     return WholeResponse(200, kPlainText, question_.verbose ? lines + "ok\n" : "ok\n");
   }
 
@@ -255,17 +268,18 @@ GatewayRoute RouteToProbe(absl::string_view path, absl::string_view query) {
   question.verbose = std::any_of(words.begin(), words.end(), [](const std::string& word) {
     return word == "verbose" || absl::StartsWith(word, "verbose=");
   });
-  bool reads = question.in_json;
+  question.minds_corruption = question.in_json && !has("exclude=CORRUPT");
   for (const absl::string_view check : ChecksAt(path)) {
     if (path.rfind('/') == 0 && has(absl::StrCat("exclude=", check))) continue;
     question.checks.push_back(check);
     question.linearizable |= check == "linearizable_read";
-    reads |= absl::EndsWith(check, "_read");
+    question.minds_corruption |= check == "data_corruption";
+    if (check != "non_learner") question.call_check = check;
   }
   GatewayRoute route;
   route.translation.encoder = std::make_unique<ProbeEncoder>(question);
-  // The other two checks concern states that a keyspace does not have.
-  if (!reads) return route;
+  // The check for learners always passes, because here they serve every call.
+  if (!question.in_json && question.call_check.empty()) return route;
   route.path =
       absl::StrCat("/etcdserverpb.Maintenance/", question.linearizable ? "Alarm" : "Status");
   route.is_probe = true;

@@ -8,12 +8,15 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
 #include "etcd/rpc.pb.h"
 #include "gtest/gtest.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/net/transport/message_reader.h"
+#include "server/net/transport/room_line.h"
+#include "server/net/transport/translated_output.h"
 
 namespace rasputin::server {
 namespace {
@@ -49,8 +52,10 @@ TEST(GatewayRoute, AnswersWhatIsNoCallAsEtcdDoes) {
     EXPECT_EQ(route.path, "");
     return Shown(route.translation.encoder->End(absl::OkStatus()));
   };
-  EXPECT_EQ(answer("POST", "/v3/kv/rang"), R"(404 {"code":5,"message":"Not Found"})");
-  EXPECT_EQ(answer("GET", "/v3/kv/range"), R"(501 {"code":12,"message":"Method Not Allowed"})");
+  EXPECT_EQ(answer("POST", "/v3/kv/rang"),
+            R"(404 {"code":5,"message":"Not Found","error":"Not Found"})");
+  EXPECT_EQ(answer("GET", "/v3/kv/range"),
+            R"(501 {"code":12,"message":"Method Not Allowed","error":"Method Not Allowed"})");
   EXPECT_EQ(answer("GET", "/livez/linearizable_read"), "404 404 page not found\n");
   EXPECT_EQ(answer("POST", "/health"), "405 Method Not Allowed\n");
   EXPECT_EQ(answer("GET", "/readyz/non_learner?verbose"), "200 [+]non_learner ok\nok\n");
@@ -85,8 +90,19 @@ TEST(GatewayRoute, ASingleRequestIsTheFirstObjectOrAnError) {
     EXPECT_TRUE(reader.AtEnd());
     EXPECT_EQ(reader.bytes(), 0u);
   }
-  EXPECT_EQ(ReaderOfBody("/v3/kv/range", many, 1 << 20).status().message(),
+  EXPECT_EQ(ReaderOfBody("/v3/kv/range", many, 1 << 18).status().message(),
             "etcdserver: request is too large");
+}
+
+TEST(GatewayRoute, ATransactionOfTenThousandOperationsInEachListPasses) {
+  std::string puts = R"([{"request_put":{"key":"YQ==","value":"Yg==","lease":"1"}})";
+  const std::string one = puts.substr(1);
+  for (int i = 1; i < 10'000; ++i) absl::StrAppend(&puts, ",", one);
+  MessageReader reader = ReaderOfBody(
+      "/v3/kv/txn", absl::StrCat(R"({"success":)", puts, R"(],"failure":)", puts, "]}"), 2 << 20);
+  etcdserverpb::TxnRequest request;
+  ASSERT_TRUE(request.ParseFromString(std::string(reader.Take(Encoding::kIdentity).value())));
+  EXPECT_EQ(request.failure_size(), 10'000);
 }
 
 TEST(GatewayRoute, AStreamHasManyRequestsAndALineForEachAnswer) {
@@ -99,7 +115,9 @@ TEST(GatewayRoute, AStreamHasManyRequestsAndALineForEachAnswer) {
   const absl::Cord answer(std::string("\x10\1\x10\2\x18\0", 6));
   EXPECT_EQ(Shown(route.translation.encoder->Encode(answer)), "200 {\"result\":{\"ID\":\"2\"}}\n");
   EXPECT_EQ(Shown(route.translation.encoder->End(absl::UnavailableError("a \"b\""))),
-            "503 {\"error\":{\"code\":14,\"message\":\"a \\\"b\\\"\"}}\n");
+            R"(503 {"error":{"code":14,"message":"a \"b\"","grpc_code":14,"http_code":503,)"
+            R"("http_status":"Service Unavailable"}})"
+            "\n");
 }
 
 TEST(GatewayRoute, EachLineOfAStreamIsOneChunkIfTheBridgeAsks) {
@@ -109,6 +127,45 @@ TEST(GatewayRoute, EachLineOfAStreamIsOneChunkIfTheBridgeAsks) {
   EXPECT_EQ(Shown(route.translation.encoder->End(absl::OkStatus())), "200 ");
   const GatewayRoute single = Routed("POST", "/v3/kv/put?rasputin-chunks");
   EXPECT_EQ(Shown(single.translation.encoder->Encode(absl::Cord())), "200 {}");
+}
+
+TEST(GatewayRoute, ALargeLineIsWrittenInStepsAndStaysOneChunkWhileThereIsRoom) {
+  etcdserverpb::WatchResponse response;
+  response.add_events()->mutable_kv()->set_value(std::string(300'000, '\0'));
+  const absl::Cord message(response.SerializeAsString());
+  const std::string line = absl::StrCat(R"({"result":{"events":[{"kv":{"value":")",
+                                        std::string(400'000, 'A'), "\"}}]}}\n");
+  for (const size_t room_bytes : {1 << 20, 1 << 10}) {
+    RoomLine room(room_bytes);
+    TranslatedOutput output(Routed("POST", "/v3/watch?rasputin-chunks").translation.encoder);
+    output.Announce(message.size(), &room);
+    output.Add(message.Subcord(0, 100'000));
+    output.Add(message.Subcord(100'000, message.size()));
+    std::string body;
+    while (output.HasMore()) {
+      const ResponsePart part = output.Next();
+      EXPECT_LT(part.body.size(), 40u << 10);
+      body += part.body;
+    }
+    const bool is_one_chunk = body == absl::StrCat(absl::Hex(line.size()), "\r\n", line, "\r\n");
+    EXPECT_EQ(is_one_chunk, room_bytes > message.size());
+    EXPECT_TRUE(absl::EndsWith(body, "\"}}]}}\n\r\n"));
+    EXPECT_EQ(output.bytes(), 0u);
+  }
+}
+
+TEST(GatewayRoute, ADamagedReplicaIsNeitherHealthyNorReady) {
+  etcdserverpb::AlarmResponse damaged;
+  damaged.add_alarms()->set_alarm(etcdserverpb::CORRUPT);
+  const auto answer = [&damaged](const char* target) {
+    return Shown(
+        Routed("GET", target).translation.encoder->Encode(absl::Cord(damaged.SerializeAsString())));
+  };
+  EXPECT_EQ(answer("/health"), "503 {\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n");
+  EXPECT_EQ(answer("/health?exclude=CORRUPT"), R"(200 {"health":"true","reason":""})");
+  EXPECT_TRUE(absl::StartsWith(answer("/readyz"),
+                               "503 [-]data_corruption failed: alarm activated: CORRUPT\n[+]"));
+  EXPECT_EQ(answer("/readyz?exclude=data_corruption"), "200 ok\n");
 }
 
 TEST(GatewayRoute, HealthFollowsTheQuorumAndTheQuota) {

@@ -10,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/net/gateway/chunk_encoder.h"
+#include "server/net/gateway/json_encoder.h"
 #include "server/net/transport/grpc_headers.h"
 
 namespace rasputin::server {
@@ -38,30 +39,6 @@ bool IsPassedOn(absl::string_view name, absl::string_view value) {
   return name == "authorization" || name == "user-agent" || name == "origin" ||
          name == "content-encoding" || name == "rasputin-collection" || name == "grpc-timeout" ||
          absl::StartsWith(name, "grpc-metadata-");
-}
-
-absl::string_view ReasonPhraseOf(int status) {
-  static constexpr std::pair<int, absl::string_view> kPhrases[] = {
-      {200, "OK"},
-      {204, "No Content"},
-      {400, "Bad Request"},
-      {401, "Unauthorized"},
-      {403, "Forbidden"},
-      {404, "Not Found"},
-      {405, "Method Not Allowed"},
-      {409, "Conflict"},
-      {413, "Content Too Large"},
-      {415, "Unsupported Media Type"},
-      {429, "Too Many Requests"},
-      {431, "Request Header Fields Too Large"},
-      {500, "Internal Server Error"},
-      {501, "Not Implemented"},
-      {503, "Service Unavailable"},
-      {504, "Gateway Timeout"}};
-  for (const auto& [number, phrase] : kPhrases) {
-    if (number == status) return phrase;
-  }
-  return "Error";
 }
 
 absl::string_view TextOf(const uint8_t* bytes, size_t size) {
@@ -270,10 +247,18 @@ void Http1Bridge::SubmitRequest() {
   std::vector<nghttp2_nv> fields = {FieldOf(":method", request.method), FieldOf(":scheme", "http"),
                                     FieldOf(":path", path)};
   bool waits = false;
+  bool is_chunked = false;
+  uint64_t length = 0;
+  std::string length_text;
   for (const auto& [name, value] : exchange_.fields) {
     if (IsPassedOn(name, value)) fields.push_back(FieldOf(name, value));
+    is_chunked |= name == "transfer-encoding";
+    if (name == "content-length" && absl::SimpleAtoi(value, &length))
+      length_text = absl::StrCat(length);
     waits |= name == "expect" && absl::EqualsIgnoreCase(value, "100-continue");
   }
+  // The port of a keyspace sets so much memory aside for the body.
+  if (length > 0 && !is_chunked) fields.push_back(FieldOf("content-length", length_text));
   if (waits && !exchange_.is_old) to_client_.Append("HTTP/1.1 100 Continue\r\n\r\n");
   nghttp2_data_provider body{};
   body.read_callback = Callbacks::OfferBody;

@@ -28,7 +28,7 @@ absl::Status JsonDecoder::Split(absl::string_view bytes, bool last, size_t messa
       return absl::InvalidArgumentError(
           "invalid character looking for beginning of value; send a JSON object");
     }
-    const size_t size = Scan(bytes);
+    const size_t size = Scan(bytes, message_bytes_max / kMessageBytesPerValue);
     text_.Append(bytes.substr(0, size));
     bytes.remove_prefix(size);
     if (absl::Status status = CheckBounds(message_bytes_max); !status.ok()) {
@@ -47,7 +47,7 @@ absl::Status JsonDecoder::Split(absl::string_view bytes, bool last, size_t messa
   return absl::OkStatus();
 }
 
-size_t JsonDecoder::Scan(absl::string_view bytes) {
+size_t JsonDecoder::Scan(absl::string_view bytes, size_t values_max) {
   for (size_t at = 0; at < bytes.size(); ++at) {
     const char byte = bytes[at];
     if (in_string_) {
@@ -60,7 +60,7 @@ size_t JsonDecoder::Scan(absl::string_view bytes) {
     if (opens) ++depth_;
     if (opens || byte == ',') ++values_;
     if (byte == '}' || byte == ']') --depth_;
-    if (depth_ == 0 || depth_ > kDepthMax || values_ > kValuesMax) return at + 1;
+    if (depth_ == 0 || depth_ > kDepthMax || values_ > values_max) return at + 1;
   }
   return bytes.size();
 }
@@ -70,8 +70,10 @@ absl::Status JsonDecoder::CheckBounds(size_t message_bytes_max) const {
     return absl::InvalidArgumentError(
         absl::StrCat("exceeded max depth; nest at most ", kDepthMax, " objects and arrays"));
   }
-  if (values_ > kValuesMax) return absl::InvalidArgumentError("etcdserver: request is too large");
-  if (text_.size() <= 2 * message_bytes_max) return absl::OkStatus();
+  if (values_ > message_bytes_max / kMessageBytesPerValue) {
+    return absl::InvalidArgumentError("etcdserver: request is too large");
+  }
+  if (text_.size() <= kTextBytesPerByte * message_bytes_max) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("grpc: received message larger than max (",
                                                    text_.size(), " vs. ", message_bytes_max, ")"));
 }

@@ -23,13 +23,13 @@ class JsonDecoder final : public BodyDecoder {
  public:
   // Newer versions of protobuf read no deeper. A level of a transaction takes three.
   static constexpr int kDepthMax = 100;
-  // This bounds the time of Convert. A transaction needs about 8 values for each operation.
-  static constexpr int kValuesMax = 1 << 16;
+  // A request may have one value for so many bytes of the largest message, which bounds the time of
+  // Convert. A transaction needs about 4 values for each operation.
+  static constexpr size_t kMessageBytesPerValue = 4;
 
   // Without `many`, the first object is the request, and an empty body stands for an empty one.
   JsonDecoder(const google::protobuf::Descriptor* type, bool many) : type_(type), many_(many) {}
 
-  // A text may be twice as long as a message, which leaves room for base64.
   absl::Status Split(absl::string_view bytes, bool last, size_t message_bytes_max,
                      std::vector<absl::Cord>* texts) override;
   absl::StatusOr<absl::Cord> Convert(absl::Cord text) const override;
@@ -37,7 +37,7 @@ class JsonDecoder final : public BodyDecoder {
 
  private:
   // Returns how many of the bytes belong to the present object. It stops early at a bound.
-  size_t Scan(absl::string_view bytes);
+  size_t Scan(absl::string_view bytes, size_t values_max);
   absl::Status CheckBounds(size_t message_bytes_max) const;
 
   const google::protobuf::Descriptor* const type_;
@@ -46,7 +46,7 @@ class JsonDecoder final : public BodyDecoder {
   // These describe the object that is arriving.
   absl::Cord text_;
   int depth_ = 0;
-  int values_ = 0;
+  size_t values_ = 0;
   bool in_string_ = false;
   bool escaped_ = false;
 };

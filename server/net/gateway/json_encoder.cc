@@ -2,19 +2,28 @@
 
 #include "server/net/gateway/json_encoder.h"
 
+#include <cstddef>
 #include <iterator>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/console/proto_json.h"
-#include "google/protobuf/message.h"
-#include "google/protobuf/util/json_util.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr char kJsonType[] = "application/json";
+constexpr char kUnprintable[] = "the answer cannot be written as JSON; use gRPC";
+constexpr absl::string_view kEndOfLine = "}\n";
+constexpr size_t kJsonStepBytes = 16 << 10;
+
+ResponsePart BrokenOff() {
+  ResponsePart part;
+  part.failure = kUnprintable;
+  part.breaks_off = true;
+  return part;
+}
 
 int HttpStatusOf(const absl::Status& status) {
   // The index is the code of gRPC.
@@ -24,40 +33,96 @@ int HttpStatusOf(const absl::Status& status) {
   return code < std::size(kStatuses) ? kStatuses[code] : 500;
 }
 
-ResponsePart LineOfStream(int status, absl::string_view field, absl::string_view json) {
-  return {status, {{"content-type", kJsonType}}, absl::StrCat("{\"", field, "\":", json, "}\n")};
+// Adds fields to the object that StatusToJson writes.
+std::string StatusToJsonWith(const absl::Status& status, absl::string_view fields) {
+  std::string json = StatusToJson(status);
+  json.pop_back();
+  return absl::StrCat(json, ",", fields, "}");
+}
+
+ResponsePart ErrorOfStream(const absl::Status& status) {
+  const int http_status = HttpStatusOf(status);
+  const std::string older_fields =
+      absl::StrCat(R"("grpc_code":)", status.raw_code(), R"(,"http_code":)", http_status,
+                   R"(,"http_status":")", ReasonPhraseOf(http_status), "\"");
+  return {http_status,
+          {{"content-type", kJsonType}},
+          absl::StrCat(R"({"error":)", StatusToJsonWith(status, older_fields), "}\n")};
 }
 
 }  // namespace
 
 ResponsePart JsonEncoder::Encode(const absl::Cord& message) {
-  const auto fail = [this](const absl::Status& why) {
-    ResponsePart part = End(why);
-    part.failure = std::string(why.message());
-    return part;
-  };
-  if (!many_ && message.size() > kAnswerBytesMax) {
-    return fail(absl::ResourceExhaustedError(absl::StrCat(
-        "the call was executed, but its answer has ", message.size(),
-        " bytes, and JSON carries at most ", kAnswerBytesMax, "; set a limit or use gRPC")));
+  if (printer_ != nullptr) {
+    printer_->Append(message);
+    return Continue();
   }
-  // The encoding may repeat a field or spell out a default, and the printer would show both.
-  const std::unique_ptr<google::protobuf::Message> parsed(
-      google::protobuf::MessageFactory::generated_factory()->GetPrototype(type_)->New());
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  if (!parsed->ParseFromString(std::string(message)) ||
-      !google::protobuf::util::MessageToJsonString(*parsed, &json, options).ok()) {
-    return fail(absl::InternalError("the answer cannot be written as JSON; use gRPC"));
+  const std::optional<uint64_t> announced_bytes = std::exchange(announced_bytes_, std::nullopt);
+  printer_ = std::make_unique<JsonPrinter>(type_, announced_bytes.value_or(message.size()));
+  printer_->Append(message);
+  ResponsePart part{200, {{"content-type", kJsonType}}, many_ ? R"({"result":)" : ""};
+  bool is_sound = Print(&part.body);
+  if (announced_bytes.has_value()) return is_sound ? std::move(part) : BrokenOff();
+  if (is_sound && printer_ != nullptr) {
+    const std::optional<uint64_t> rest_bytes = printer_->MeasureRest();
+    is_sound = rest_bytes.has_value();
+    part.rest_bytes = rest_bytes.value_or(0) + (many_ ? kEndOfLine.size() : 0);
   }
-  return many_ ? LineOfStream(200, "result", json) : WholeResponse(200, kJsonType, std::move(json));
+  if (!is_sound) {
+    printer_.reset();
+    has_more_ = false;
+    part = End(absl::InternalError(kUnprintable));
+    part.failure = kUnprintable;
+  } else if (!many_) {
+    part.headers.emplace_back("content-length", absl::StrCat(part.body.size() + part.rest_bytes));
+  }
+  return part;
+}
+
+ResponsePart JsonEncoder::Continue() {
+  ResponsePart part;
+  if (!Print(&part.body)) return BrokenOff();
+  return part;
+}
+
+bool JsonEncoder::Print(std::string* json) {
+  using Progress = JsonPrinter::Progress;
+  const Progress progress = printer_->Print(kJsonStepBytes, json);
+  has_more_ = progress == Progress::kHasMore;
+  if (progress == Progress::kDone) {
+    printer_.reset();
+    if (many_) absl::StrAppend(json, kEndOfLine);
+  }
+  return progress != Progress::kMalformed;
 }
 
 ResponsePart JsonEncoder::End(const absl::Status& status) {
-  if (status.ok()) return {};
-  return many_ ? LineOfStream(HttpStatusOf(status), "error", StatusToJson(status))
-               : JsonError(status);
+  if (!status.ok()) return many_ ? ErrorOfStream(status) : JsonError(status);
+  return printer_ == nullptr ? ResponsePart() : BrokenOff();
+}
+
+absl::string_view ReasonPhraseOf(int status) {
+  static constexpr std::pair<int, absl::string_view> kPhrases[] = {
+      {200, "OK"},
+      {204, "No Content"},
+      {400, "Bad Request"},
+      {401, "Unauthorized"},
+      {403, "Forbidden"},
+      {404, "Not Found"},
+      {405, "Method Not Allowed"},
+      {409, "Conflict"},
+      {413, "Content Too Large"},
+      {415, "Unsupported Media Type"},
+      {429, "Too Many Requests"},
+      {431, "Request Header Fields Too Large"},
+      {500, "Internal Server Error"},
+      {501, "Not Implemented"},
+      {503, "Service Unavailable"},
+      {504, "Gateway Timeout"}};
+  for (const auto& [number, phrase] : kPhrases) {
+    if (number == status) return phrase;
+  }
+  return "Error";
 }
 
 std::string StatusToJson(const absl::Status& status) {
@@ -75,7 +140,10 @@ ResponsePart WholeResponse(int status, absl::string_view content_type, std::stri
 }
 
 ResponsePart JsonError(const absl::Status& status) {
-  ResponsePart response = WholeResponse(HttpStatusOf(status), kJsonType, StatusToJson(status));
+  ResponsePart response = WholeResponse(
+      HttpStatusOf(status), kJsonType,
+      StatusToJsonWith(status,
+                       absl::StrCat(R"("error":)", client::QuoteForJson(status.message()))));
   if (absl::IsUnauthenticated(status)) {
     response.headers.emplace_back("www-authenticate", std::string(status.message()));
   }

@@ -20,8 +20,8 @@
 namespace rasputin::server {
 namespace {
 
-// A frame is at most 64 MiB (peer.proto).
-constexpr uint64_t kFrameBytesMax = (64 << 20) + (1 << 20);
+// A frame is at most 96 MiB (peer.proto).
+constexpr uint64_t kFrameBytesMax = (96 << 20) + (1 << 20);
 // After so many frames the other side is told how many arrived.
 constexpr uint64_t kFramesPerReceipt = 1024;
 // After so many bytes a stream waits until its sink has caught up.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -14,13 +15,14 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "server/front/access/request_check.h"
+#include "server/front/access/rules.h"
 #include "server/front/etcd/link/etcd_errors.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/ports/ports.h"
 #include "server/front/rpc_table.h"
-#include "server/net/rpc/etcd_login.h"
 #include "server/net/rpc/etcd_refusals.h"
 #include "server/net/rpc/stream_guard.h"
+#include "server/net/rpc/visitors.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -31,6 +33,9 @@ constexpr size_t kProbeBytesMax = 1 << 10;
 // By default, nginx and HAProxy cut a stream that is silent for 60 s. Pings do not count there.
 constexpr int kSilentSecondsMax = 20;
 constexpr absl::string_view kFollowRangesPath = "/rasputin.admin.v1.DirectoryService/FollowRanges";
+// An import or a restore must pass the largest value that the options of a keyspace allow.
+constexpr absl::string_view kKeyspaceLoadPath = "/rasputin.keyspace.v1.KeyspaceService/Load";
+constexpr size_t kKeyspaceLoadBytesMax = 33 << 20;
 
 // Balancers and orchestrators ask for health without credentials, and learn no more than /readyz
 // tells anybody. Credentials that a call does show must be valid.
@@ -107,6 +112,13 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     UpdateWatch();
     watch_.Review(Now());
     ReviewCaller();
+    if (refused() && !stream_->finished()) stream_->ReviewEverySecond();
+  }
+  // While the rights stay the same, only time can end them, and it does so for the whole group.
+  std::optional<uint64_t> OnGroupReview() final {
+    const uint64_t generation = guard_->rights_generation();
+    OnReview();
+    return refused() ? std::nullopt : std::optional(generation);
   }
   void OnGone() final {
     UpdateWatch();
@@ -117,13 +129,18 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   // Authenticates the caller. Returns false if that has finished the stream.
   bool Admit(ExecutorGuard* executor) {
     refusal_ = guard_.emplace(executor, stream_, *method_.rpc).Review();
+    visitor_ = guard_->visitor();
     if (refused()) {
       Refuse();
+    } else if (method_.of_etcd && method_.endless) {
+      stream_->ReviewInGroup();
     } else {
       stream_->ReviewEverySecond();
     }
     return !refused();
   }
+  // Replaces Admit at the port of a keyspace that has no guard.
+  void MeetVisitor() { visitor_ = VisitorAtOpenPort(*stream_); }
 
  protected:
   // Ends the stream if its caller has lost his right, and keeps it alive otherwise.
@@ -180,6 +197,8 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
       watch_.SetCollection(stream_->remote().door->name);
       call->keyspace = stream_->remote().door->keyspace;
       call->needs_leader = stream_->headers().needs_leader;
+      call->visitor = visitor_;
+      call->SetDoorBudget(stream_->door_budget());
     }
     call->Start(std::move(request), stream_->deadline(), this);
   }
@@ -197,10 +216,10 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   }
   // Must be told of the result that the event loop has for the only call of the stream.
   void NoteEnd(const CallResult& result) {
-    if (!guard_.has_value()) return;
-    guard_->OnEnded();
-    if (method_.of_etcd && result.code == absl::StatusCode::kPermissionDenied) guard_->OnDenied();
+    if (guard_.has_value()) guard_->OnResult(result);
   }
+  // Returns whether the first request may be taken. Otherwise the guard advances the handler later.
+  bool HasTurn() { return !guard_.has_value() || guard_->AwaitTurn(this); }
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
     const bool offered =
         method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
@@ -208,11 +227,13 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     const uint64_t bound_to = stream_->headers().cluster_id;
     if (bound_to != 0 && bound_to != direct_->cluster_id()) return false;
     if (!method_.of_etcd) return direct_->Serve(method_.path, request, response);
+    if (guard_.has_value() && guard_->is_stranger()) return false;
     const KeyspaceDoor& door = *stream_->remote().door;
     const auto may_read = [this, &door](absl::string_view key) {
       return !guard_.has_value() || guard_->MayRead(door.name, key);
     };
-    return direct_->ServeKeyspace(method_.path, door.keyspace, may_read, request, response);
+    return direct_->ServeKeyspace(method_.path, door.keyspace, visitor_.get(), may_read, request,
+                                  response);
   }
   std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
     return std::make_shared<RelayedCall>(calls_, stream_->queue(), method_.path, method_.shape,
@@ -230,7 +251,8 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   const MethodTraits& method_;
   CallWatch watch_{method_.watched};
   std::optional<StreamGuard> guard_;
-  absl::Status refusal_;    // Once it is an error, no further request is taken.
+  std::shared_ptr<const Visitor> visitor_;  // It is null for a user of the cluster.
+  absl::Status refusal_;                    // Once it is an error, no further request is taken.
   bool withdrawn_ = false;  // The calls under way have until the next review to end.
   int silent_seconds_ = 0;
 
@@ -274,10 +296,15 @@ class OneRequestHandler final : public CallHandler {
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
-    if (!Review()) return CutOff(Refusal());
+    if (!Review()) return CutOff(guard_->effect() == Effect::kNone ? Refusal() : LostOutcome());
     stream_->WatchRelease(page);
     watch_.EndWait();
-    stream_->Send(std::move(page));
+    in_parts_ ? stream_->SendPart(std::move(page)) : stream_->Send(std::move(page));
+    if (!stream_->finished() && stream_->unsent_bytes() == 0) OnWritten();
+  }
+  void OnAnnounced(uint64_t bytes) override {
+    in_parts_ = true;
+    stream_->Announce(bytes, /*is_only=*/true);
   }
   void OnDone(RelayedCall*, CallResult result) override {
     NoteEnd(result);
@@ -286,11 +313,14 @@ class OneRequestHandler final : public CallHandler {
     }
     if (method_.rpc == Rpc::kKvBatch) watch_.OnBatchResponse(Now(), result.body);
     stream_->WatchRelease(result.body);
-    stream_->Answer(std::move(result.body));
+    if (!in_parts_) return stream_->Answer(std::move(result.body));
+    stream_->SendPart(std::move(result.body));
+    if (!stream_->finished()) stream_->Finish(absl::OkStatus());
   }
 
  private:
   void TakeRequest() {
+    if (!HasTurn()) return;
     std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (stream_->finished()) {
       if (WritesMetrics()) return TellOfLostMetrics(stream_->status());
@@ -304,6 +334,10 @@ class OneRequestHandler final : public CallHandler {
     if (!Allows(&*request)) {
       if (WritesMetrics() && absl::IsPermissionDenied(refusal_)) TellOfLostMetrics(refusal_);
       return Refuse();
+    }
+    if (std::optional<CallResult> answer = guard_ ? guard_->AnswerAtPort(*request) : std::nullopt) {
+      if (answer->code != absl::StatusCode::kOk) return End(*std::move(answer));
+      return stream_->Answer(std::move(answer->body));
     }
     absl::Cord response;
     if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));
@@ -321,6 +355,7 @@ class OneRequestHandler final : public CallHandler {
   }
 
   std::shared_ptr<RelayedCall> call_;
+  bool in_parts_ = false;
 };
 
 // Serves kClientStream. The call has no effect before the sink has learnt of the stream's end.
@@ -368,6 +403,7 @@ class ClientStreamHandler : public CallHandler {
   static constexpr size_t kFeedMessagesMax = 256;
 
   void TakeRequest() {
+    if (!HasTurn()) return;
     std::optional<absl::Cord> request = stream_->TakeFirstRequest();
     if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
     if (!request.has_value()) return;
@@ -417,9 +453,9 @@ class DuplexHandler final : public ClientStreamHandler {
     }
     return false;
   }
-  // A report costs a turn. The rest that is left unreported is too small to hold the sink up.
+  // A report costs a turn. A small rest stays unreported, unless the sink waits for it.
   void OnWritten() override {
-    if (unreported_cost_ < kDuplexCostMax / 2) return;
+    if (unreported_cost_ < kDuplexCostMax / 2 && !call_->IsPageWaiting()) return;
     call_->ReportPagesWritten(std::exchange(unreported_cost_, 0));
   }
   void ReviewCaller() override {
@@ -433,14 +469,17 @@ class DuplexHandler final : public ClientStreamHandler {
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
     if (!Review()) return CutOff(Refusal());
-    if (guard_.has_value() && method_.rpc == Rpc::kEtcdWatch && IsDeniedEtcdWatch(page)) {
-      guard_->OnDenied();
+    const bool is_part = stream_->is_inside_message();
+    if (method_.rpc == Rpc::kEtcdWatch && !is_part) {
+      if (guard_.has_value() && IsDeniedEtcdWatch(page)) guard_->OnDenied();
+      watch_.OnEtcdWatchResponse(page);
     }
-    if (method_.rpc == Rpc::kEtcdWatch) watch_.OnEtcdWatchResponse(page);
     unreported_cost_ += CostOfPage(page);
     stream_->WatchRelease(page);
-    stream_->Send(std::move(page));
+    is_part ? stream_->SendPart(std::move(page)) : stream_->Send(std::move(page));
+    if (!stream_->finished() && stream_->unsent_bytes() == 0) OnWritten();
   }
+  void OnAnnounced(uint64_t bytes) override { stream_->Announce(bytes, /*is_only=*/false); }
   void OnDone(RelayedCall*, CallResult result) override {
     NoteEnd(result);
     Finish(std::move(result));
@@ -574,12 +613,17 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
                                                OpenCalls* calls, DirectServer* direct,
                                                ExecutorGuard* guard) {
   if (method.of_etcd) {
-    if (IsLogin(*method.rpc)) return MakeLoginHandler(stream, *method.rpc, guard);
     if (absl::Status unserved = RefuseIfUnserved(*method.rpc); !unserved.ok()) {
       stream->Finish(std::move(unserved));
       return nullptr;
     }
+    if (method.shape == CallShape::kDuplex || RowOf(*method.rpc).rule.effect == Effect::kNone) {
+      stream->MarkAsRepeatable();
+    }
+  } else if (method.path == kKeyspaceLoadPath) {
+    stream->AllowMessagesOf(kKeyspaceLoadBytesMax);
   }
+  if (!stream->TakePlace(method.endless)) return nullptr;
   std::unique_ptr<CallHandler> handler;
   if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {
     handler = std::make_unique<OneRequestHandler>(stream, method, calls, direct);
@@ -590,8 +634,9 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
   } else {
     handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }
-  if (guard == nullptr) return handler;
-  if (IsProbe(*stream, *method.rpc)) {
+  if (guard == nullptr) {
+    if (method.of_etcd) handler->MeetVisitor();
+  } else if (IsProbe(*stream, *method.rpc)) {
     stream->MarkAsProbe(kProbeBytesMax);
   } else if (!handler->Admit(guard)) {
     return nullptr;

@@ -120,6 +120,7 @@ WatchedMethod WatchedMethod::Of(absl::string_view path, bool endless, TroubleTal
     const bool works_long =
         HasAnyOf(path, {"/Scan", "/List", "/Query", "RemoteStorage/Read", "/DeleteSeries", "Revoke",
                         "/Compact", "/Defragment", ".KeyspaceService/", ".AuthService/",
+                        "Maintenance/Hash", "Maintenance/Snapshot", "/MoveLeader",
                         "/CreateCollection", "/UpdateCollection", "/DropCollection"});
     method.patience = works_long ? kLongCallPatience : kShortCallPatience;
   }

@@ -16,10 +16,12 @@
 #include "server/net/gateway/metrics_route.h"
 #include "server/net/rpc/call_handlers.h"
 #include "server/net/rpc/relayed_call.h"
+#include "server/net/rpc/scrape_handler.h"
 #include "server/net/rpc/server_port.h"
 #include "server/net/rpc/stream_guard.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/server_connection.h"
+#include "server/telemetry/metrics/keyspace_meter.h"
 
 namespace rasputin::server {
 namespace {
@@ -92,6 +94,10 @@ class Port final : public ClientPort, public ServerPort::Service {
   std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
     const RequestHeaders& headers = stream->headers();
     if (headers.is_grpc) return OpenCall(lane, stream, headers.path, guards_[lane].get());
+    if (IsScrape(*stream)) {
+      ExecutorGuard* const guard = guards_[lane].get();
+      return MakeScrapeHandler(stream, guard == nullptr || guard->MayScrape(*stream));
+    }
     const bool of_keyspace = stream->remote().door != nullptr;
     if (!of_keyspace && methods_.contains(headers.path)) {
       stream->RefuseHeaders(headers.Check());
@@ -115,6 +121,10 @@ class Port final : public ClientPort, public ServerPort::Service {
                                           const std::string& path, ExecutorGuard* guard) {
     const auto method = methods_.find(path);
     if (method != methods_.end() && IsServedAt(method->second, stream->remote())) {
+      const KeyspaceDoor* door = stream->remote().door.get();
+      if (method->second.of_etcd && door->meter != nullptr && !stream->is_probe()) {
+        stream->CountIn(door->meter->Begin(*method->second.rpc));
+      }
       return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(), guard);
     }
     stream->Finish(absl::UnimplementedError(

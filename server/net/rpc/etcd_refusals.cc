@@ -21,34 +21,8 @@ const char* SubstituteFor(Rpc rpc) {
       return "use `rasputin store decommission`";
     case Rpc::kEtcdMemberUpdate:
       return "restart the node with another --advertise-host or --peer-port";
-    case Rpc::kEtcdHash:
-    case Rpc::kEtcdHashKV:
-      return "nodes verify their files by themselves, and `rasputin doctor` reports damage";
-    case Rpc::kEtcdSnapshot:
-      return "use `rasputin backup`, or `rasputin etcd export` for a file that etcd can restore";
-    case Rpc::kEtcdMoveLeader:
-      return "use `rasputin lease transfer`";
     case Rpc::kEtcdDowngrade:
       return "use `rasputin cluster upgrade` to see or hold the version of the cluster";
-    case Rpc::kEtcdAuthEnable:
-    case Rpc::kEtcdAuthDisable:
-      return "start the nodes with --certs-dir to have authentication, and without it to have none";
-    case Rpc::kEtcdUserChangePassword:
-      return "a password is a token, so use `rasputin token create` and `rasputin token revoke`";
-    case Rpc::kEtcdUserAdd:
-    case Rpc::kEtcdUserGet:
-    case Rpc::kEtcdUserList:
-    case Rpc::kEtcdUserDelete:
-    case Rpc::kEtcdUserGrantRole:
-    case Rpc::kEtcdUserRevokeRole:
-      return "use `rasputin user`";
-    case Rpc::kEtcdRoleAdd:
-    case Rpc::kEtcdRoleGet:
-    case Rpc::kEtcdRoleList:
-    case Rpc::kEtcdRoleDelete:
-    case Rpc::kEtcdRoleGrantPermission:
-    case Rpc::kEtcdRoleRevokePermission:
-      return "use `rasputin role`";
     default:
       return nullptr;
   }
@@ -65,6 +39,13 @@ CallResult WordAccessForEtcd(const absl::Status& refusal, const CallCredentials&
   if (credentials.authorization.has_value()) return EtcdRefusal(EtcdError::kInvalidAuthToken);
   if (credentials.certificate == nullptr) return EtcdRefusal(EtcdError::kUserEmpty);
   return ToRefusal(refusal);
+}
+
+bool ProvesNoUser(const CallResult& result) {
+  if (result.code == absl::StatusCode::kUnauthenticated) return true;
+  return result.code == absl::StatusCode::kInvalidArgument &&
+         (result.message == EtcdRefusal(EtcdError::kAuthFailed).message ||
+          result.message == EtcdRefusal(EtcdError::kUserEmpty).message);
 }
 
 CallResult WordIntakeForEtcd(CallResult result) {

@@ -8,12 +8,15 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
 namespace rasputin::server {
 
 class AcceptLoop;
 class Handshaker;
+class KeyspaceMeter;
+class KeyspaceTls;
 class TroubleTally;
 
 struct PortOptions {
@@ -32,6 +35,9 @@ struct PortOptions {
   Handshaker* handshaker = nullptr;  // It outlives the port. With null, there is no TLS.
   TroubleTally* troubles = nullptr;  // It outlives the port, and may be null.
   std::function<bool()> is_sick;     // It may be empty. Any thread may call it.
+  // These two concern the ports of keyspaces, and may be null. The first outlives the port.
+  KeyspaceTls* keyspace_tls = nullptr;
+  std::function<std::shared_ptr<KeyspaceMeter>(uint64_t keyspace)> meter_of;
   // A client's new connection waits at most so long for memory; see NewcomerLine.
   std::chrono::milliseconds newcomer_wait_max = std::chrono::seconds(10);
 };

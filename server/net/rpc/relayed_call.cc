@@ -86,9 +86,11 @@ void RelayedCall::Withdraw(CallResult refusal) {
 
 void RelayedCall::Abandon(bool cancel) {
   receiver_ = nullptr;
-  if (!cancel) return;
-  queue_->Deliver([call = shared_from_this()] {
-    if (!call->open_) return;
+  if (!cancel && keyspace == 0) return;
+  queue_->Deliver([call = shared_from_this(), cancel] {
+    // A call of etcd that waits before the front end has lost its room with its stream, so nothing
+    // would bound the memory of its request.
+    if (!call->open_ || (!cancel && call->at_front)) return;
     call->calls_->sink_->OnGone(call.get());
     call->End({absl::StatusCode::kCancelled, {}, {}, {}});
   });
@@ -125,17 +127,28 @@ CallInput RelayedCall::TakeInput() {
   return {std::exchange(input_.messages, {}), input_.ended};
 }
 
+void RelayedCall::AnnounceResponse(uint64_t bytes) {
+  if (!open_ || bytes == 0) return;
+  announced_ = true;
+  queue_->Post([call = shared_from_this(), bytes] {
+    if (call->receiver_ != nullptr) call->receiver_->OnAnnounced(bytes);
+  });
+}
+
 bool RelayedCall::Page(absl::Cord page) {
-  if (!open_ || shape_ == CallShape::kUnary) return false;
+  if (!open_ || (shape_ == CallShape::kUnary && !announced_)) return false;
+  bool takes_more = shape_ == CallShape::kPipeline;
   if (shape_ == CallShape::kDuplex) {
     unwritten_cost_ += CostOfPage(page);
-    page_waiting_ = unwritten_cost_ >= kDuplexCostMax;
+    const bool is_crowded = door_budget_ != nullptr && door_budget_->IsCrowded();
+    takes_more = unwritten_cost_ < kDuplexCostMax && !is_crowded;
+    page_waiting_ = !takes_more;
   }
   queue_->Post([call = shared_from_this(), page = std::move(page)]() mutable {
     if (call->receiver_ != nullptr) call->receiver_->OnPage(call.get(), std::move(page));
   });
   if (shape_ == CallShape::kDialogue) Done({});
-  return shape_ == CallShape::kPipeline || (shape_ == CallShape::kDuplex && !page_waiting_);
+  return takes_more;
 }
 
 void RelayedCall::Done(CallResult result) {

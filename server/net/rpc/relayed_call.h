@@ -21,13 +21,15 @@
 #include "consensus/core/types.h"
 #include "server/front/ports/ports.h"
 #include "server/net/rpc/server_call.h"
+#include "server/net/transport/door_budget.h"
 #include "server/net/transport/event_queue.h"
 
 namespace rasputin::server {
 
 class RelayedCall;
 
-// A kDuplex takes no further page while those that are not reported as written cost so much.
+// A kDuplex takes no further page while those that are not reported as written cost so much. While
+// the ports of keyspaces are crowded, it takes one at a time.
 inline constexpr size_t kDuplexCostMax = 256 << 10;
 inline size_t CostOfPage(const absl::Cord& page) { return page.size() + 128; }
 
@@ -55,6 +57,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   class Receiver {
    public:
     virtual void OnPage(RelayedCall* call, absl::Cord page) = 0;
+    // See CallCompletion::AnnounceResponse. The parts come by OnPage.
+    virtual void OnAnnounced(uint64_t /*bytes*/) {}
     virtual void OnDone(RelayedCall* call, CallResult result) = 0;
     // The sink of a kClientStream or kDuplex asks for one Feed.
     virtual void OnInputWanted() {}
@@ -72,6 +76,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // Names a function that learns how the call ends, even if its client has gone. It runs inside the
   // event loop. Call this before Start.
   void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
+  // Names the budget of the stream's port, or null. Call this before Start.
+  void SetDoorBudget(const DoorBudget* budget) { door_budget_ = budget; }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
@@ -88,9 +94,10 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // Returns false if no page of this pipeline's message holds an error so far.
   bool has_failed_operations() const { return has_failed_operations_; }
 
-  // These are called inside the event loop.
+  // These are called inside the event loop, and IsPageWaiting also on the socket side.
   CallInput TakeInput() override;
   bool Page(absl::Cord page) override;
+  void AnnounceResponse(uint64_t bytes) override;
   bool IsPageWaiting() const override { return page_waiting_; }
   void OnOperations(Rpc, absl::StatusCode code, uint32_t) override {
     if (code != absl::StatusCode::kOk) has_failed_operations_ = true;
@@ -104,16 +111,18 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   OpenCalls* const calls_;
   EventQueue* const queue_;
   const uint64_t stream_number_;
+  const DoorBudget* door_budget_ = nullptr;
   std::atomic<bool> has_failed_operations_{false};
+  std::atomic<bool> page_waiting_{false};
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.
   // These belong to the event loop. Done hands `result_` to the socket side.
   bool open_ = false;
+  bool announced_ = false;
+  bool input_wanted_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
   CallResult result_;
   CallInput input_;
-  bool input_wanted_ = false;
   size_t unwritten_cost_ = 0;
-  bool page_waiting_ = false;
   std::function<void(const CallResult&)> witness_;
 };
 

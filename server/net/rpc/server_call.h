@@ -56,6 +56,7 @@ class ServerCall : public CallCompletion {
   // These are set for the calls of etcd's API; see ClientCall.
   uint64_t keyspace = 0;
   bool needs_leader = false;
+  std::shared_ptr<const Visitor> visitor;
 
   // For the sink's use.
   uint64_t tag = 0;
@@ -78,7 +79,7 @@ class CallSink {
   virtual ~CallSink() = default;
   // A request has come (kDialogue: each of them).
   virtual void OnCall(ServerCall* call) = 0;
-  // kServerStream: the page was taken by the network; the next may follow.
+  // kServerStream, and kUnary in parts: the page was taken by the network; the next may follow.
   // kClientStream: the input that TakeInput has asked for is there.
   // kDuplex: either of these.
   virtual void OnPageWritten(ServerCall* call) = 0;
@@ -104,9 +105,10 @@ class DirectServer {
   // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.
   virtual bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) = 0;
   // Does the same for a kUnary request at the port of a keyspace, whose keys nobody has judged yet.
+  // The visitor is null exactly for a user of the cluster.
   using MayRead = absl::FunctionRef<bool(absl::string_view key)>;
-  virtual bool ServeKeyspace(absl::string_view /*path*/, uint64_t /*keyspace*/, MayRead,
-                             absl::Cord* /*request*/, absl::Cord* /*response*/) {
+  virtual bool ServeKeyspace(absl::string_view /*path*/, uint64_t /*keyspace*/, const Visitor*,
+                             MayRead, absl::Cord* /*request*/, absl::Cord* /*response*/) {
     return false;
   }
   // Ends the round. The executor is outside the event loop.

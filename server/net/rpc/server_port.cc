@@ -19,6 +19,7 @@
 #include "server/net/gateway/either_version.h"
 #include "server/net/rpc/newcomer_line.h"
 #include "server/net/tls/handshaker.h"
+#include "server/net/tls/keyspace_tls.h"
 #include "server/net/transport/connection_limit.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/net/transport/remote.h"
@@ -46,6 +47,13 @@ void DrainIfDoorIsClosed(ServerConnection* connection) {
 
 Handshaker::Port KindOf(bool between_nodes) {
   return between_nodes ? Handshaker::Port::kPeers : Handshaker::Port::kClients;
+}
+
+std::vector<Handshaker*> HandshakersOf(const PortOptions& options) {
+  std::vector<Handshaker*> all;
+  if (options.handshaker != nullptr) all.push_back(options.handshaker);
+  if (options.keyspace_tls != nullptr) all.push_back(options.keyspace_tls->handshaker());
+  return all;
 }
 
 // Clients that connected together, as after a restart, must not all come back together. With an
@@ -152,8 +160,8 @@ class ServerPort::Lane final : public ServerConnection::Owner {
     const PortOptions& limits = port_->options_;
     const ServerConnection::Options options{/*is_server=*/true, port_->between_nodes_,
                                             static_cast<uint32_t>(limits.streams_max)};
-    auto connection = std::make_unique<ServerConnection>(std::move(socket), options,
-                                                         limits.message_bytes_max, this);
+    auto connection = std::make_unique<ServerConnection>(
+        std::move(socket), options, limits.message_bytes_max, this, &port_->door_budget_);
     if (!port_->between_nodes_ && connection->remote().encrypted) {
       LimitAge(limits.tls_age_max, connection.get());
     }
@@ -189,6 +197,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
 ServerPort::ServerPort(PortOptions options, bool between_nodes, size_t lanes,
                        std::vector<EventQueue*> homes, Service* service)
     : options_(std::move(options)),
+      door_budget_(options_.memory_bytes),
       between_nodes_(between_nodes),
       service_(service),
       queues_(std::move(homes)),
@@ -224,8 +233,8 @@ absl::Status ServerPort::Listen() {
 }
 
 void ServerPort::Serve() {
-  if (options_.handshaker != nullptr) {
-    options_.handshaker->SetReceiver(
+  for (Handshaker* handshaker : HandshakersOf(options_)) {
+    handshaker->SetReceiver(
         KindOf(between_nodes_),
         {[this](Socket socket) { Accept(std::move(socket)); }, [this] { DrainDistrusted(); }});
   }
@@ -233,8 +242,12 @@ void ServerPort::Serve() {
 }
 
 void ServerPort::Greet(Socket socket) {
-  if (options_.handshaker == nullptr) return Accept(std::move(socket));
-  options_.handshaker->Accept(KindOf(between_nodes_), std::move(socket));
+  const KeyspaceDoor* door = socket.remote().door.get();
+  Handshaker* const handshaker = door != nullptr && door->trust != nullptr
+                                     ? options_.keyspace_tls->handshaker()
+                                     : options_.handshaker;
+  if (handshaker == nullptr) return Accept(std::move(socket));
+  handshaker->Accept(KindOf(between_nodes_), std::move(socket));
 }
 
 absl::Status ServerPort::OpenDoor(uint64_t keyspace, const std::string& name, int port,
@@ -245,6 +258,8 @@ absl::Status ServerPort::OpenDoor(uint64_t keyspace, const std::string& name, in
     door->keyspace = keyspace;
     door->name = name;
     door->port = port;
+    if (options_.keyspace_tls != nullptr) door->trust = options_.keyspace_tls->Find(name);
+    if (options_.meter_of) door->meter = options_.meter_of(keyspace);
   }
   CHECK_EQ(door->port, port);
   door->message_bytes_max = message_bytes_max;
@@ -270,7 +285,9 @@ void ServerPort::CloseDoor(uint64_t keyspace) {
 
 void ServerPort::StopAccepting() {
   options_.accept_loop->Close(number_);
-  if (options_.handshaker != nullptr) options_.handshaker->SetReceiver(KindOf(between_nodes_), {});
+  for (Handshaker* handshaker : HandshakersOf(options_)) {
+    handshaker->SetReceiver(KindOf(between_nodes_), {});
+  }
 }
 
 void ServerPort::DrainDistrusted() {
@@ -316,7 +333,7 @@ std::vector<ClientTally::Group> ServerPort::ListClients(consensus::Duration wait
       const consensus::Instant now = Now();
       std::vector<ClientTally::Group> connections;
       for (const ServerConnection* connection : ConnectionsOf(queue)) {
-        const Visitor& visitor = connection->visitor();
+        const ClientFacts& visitor = connection->visitor();
         connections.push_back({connection->remote().address, visitor.user, visitor.user_agent, 1,
                                connection->open_calls(), visitor.calls, now - visitor.since});
       }

@@ -22,6 +22,7 @@
 #include "server/net/accept/accept_loop.h"
 #include "server/net/rpc/client_tally.h"
 #include "server/net/rpc/port_options.h"
+#include "server/net/transport/door_budget.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/server_connection.h"
@@ -85,6 +86,7 @@ class ServerPort {
   void Reclaim(EventQueue* queue);
 
   PortOptions options_;
+  DoorBudget door_budget_;  // It must outlive the lanes.
   const bool between_nodes_;
   Service* const service_;
   std::vector<std::unique_ptr<Lane>> lanes_;

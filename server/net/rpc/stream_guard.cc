@@ -7,16 +7,28 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/identity/identity.h"
+#include "etcd/rpc.pb.h"
+#include "server/front/access/grants.h"
 #include "server/front/access/principal.h"
-#include "server/front/ports/ports.h"
+#include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/etcd/link/keyspace_token.h"
+#include "server/net/rpc/etcd_refusals.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/transport/remote.h"
 #include "server/telemetry/troubles/token_uses.h"
 
 namespace rasputin::server {
 namespace {
+
+constexpr size_t kLoginBytesMax = 4 << 10;
+// An executor has at most so many logins in the event loop.
+constexpr size_t kLoginsMax = 8;
+// The other calls of its strangers cost their bytes and a surcharge, and together at most so much.
+constexpr size_t kStrangerCostMax = 4 << 20;
+constexpr size_t kCostPerStrangerCall = 16 << 10;
 
 struct PlaintextMemo final : ConnectionMemo {
   int64_t reported_at_seconds = 0;
@@ -29,34 +41,53 @@ Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
       absl::StrCat("reason=\"", reason, "\""));
 }
 
-CallCredentials CredentialsOf(const Remote& remote) {
-  CallCredentials credentials;
-  credentials.encrypted = remote.encrypted;
-  if (remote.identity.has_value()) credentials.certificate = &*remote.identity;
-  credentials.scheme_optional = remote.door != nullptr;
-  return credentials;
+// The token of a visitor is the keyspace's business.
+CallCredentials CredentialsToCheck(const ServerStream& stream, bool of_visitor, Rpc rpc) {
+  return of_visitor || rpc == Rpc::kEtcdAuthenticate ? CredentialsOf(stream.remote())
+                                                     : CredentialsOf(stream);
 }
 
-CallCredentials CredentialsOf(const ServerStream& stream) {
-  CallCredentials credentials = CredentialsOf(stream.remote());
-  if (stream.remote().door != nullptr && !stream.headers().etcd_token.empty()) {
-    credentials.authorization = stream.headers().etcd_token;
-    return credentials;
-  }
-  credentials.authorization = stream.headers().authorization;
-  credentials.authorization_repeated = stream.headers().authorization_repeated;
-  return credentials;
+bool IsClusterToken(absl::string_view text) {
+  CallCredentials credentials;
+  credentials.authorization = text;
+  credentials.scheme_optional = true;
+  return !TokenIdOf(credentials).empty();
+}
+
+// The header is empty, because a stranger learns nothing of the keyspace.
+template <typename Response>
+CallResult AnswerStranger(Response response) {
+  response.mutable_header();
+  return {absl::StatusCode::kOk, "", absl::Cord(response.SerializeAsString()), ""};
+}
+
+// An error without details, such as that of a call whose client has gone, promises nothing.
+absl::StatusCode AuditedOutcome(const CallResult& result) {
+  const bool known = result.code == absl::StatusCode::kOk || !result.details.empty();
+  return known ? result.code : absl::StatusCode::kUnknown;
 }
 
 }  // namespace
 
 ExecutorGuard::ExecutorGuard(const GuardOptions& options)
-    : authenticator_({options.admits_plaintext, options.rights_age_max_seconds}, options.rights),
+    : admits_plaintext_(options.admits_plaintext),
+      authenticator_({options.admits_plaintext, options.rights_age_max_seconds}, options.rights),
       audit_(options.audit),
       unauthenticated_(AddRefusals(options.registry, "unauthenticated")),
       denied_(AddRefusals(options.registry, "denied")),
       unavailable_(AddRefusals(options.registry, "unavailable")),
-      token_uses_(options.token_uses) {}
+      token_uses_(options.token_uses),
+      logins_(kLoginsMax),
+      strangers_(kStrangerCostMax) {}
+
+bool ExecutorGuard::MayScrape(const ServerStream& stream) {
+  if (Trusts(stream.remote())) return true;
+  const Authenticator::Result found =
+      authenticator_.Authenticate(CredentialsOf(stream), std::time(nullptr));
+  if (!found.ok() || (*found)->provisional()) return false;
+  const Grants& grants = (*found)->grants();
+  return grants.Has(type::v1::ACTION_INSPECT) || grants.Names(stream.remote().door->name);
+}
 
 void ExecutorGuard::NoteToken(absl::string_view id, int64_t now_seconds) {
   if (token_uses_ == nullptr) return;
@@ -85,17 +116,63 @@ absl::Status ExecutorGuard::LogIn(const Remote& remote, const std::string& user,
   return status;
 }
 
+std::shared_ptr<GuardedVisitor> StreamGuard::FindVisitor(const ExecutorGuard& executor,
+                                                         ServerStream* stream, Rpc rpc) {
+  const Remote& remote = stream->remote();
+  if (remote.door == nullptr || absl::StartsWith(PathOf(rpc), "/grpc.health.")) return nullptr;
+  const bool trusted = executor.Trusts(remote);
+  if (!trusted && !remote.encrypted) return nullptr;
+  const bool logs_in = rpc == Rpc::kEtcdAuthenticate;
+  if (!logs_in) {
+    const CallCredentials credentials = CredentialsOf(*stream);
+    const absl::string_view token = TokenTextOf(credentials);
+    const bool visits =
+        trusted ? !IsClusterToken(token) : absl::StartsWith(token, kKeyspaceTokenPrefix);
+    if (!visits || credentials.authorization_repeated) return nullptr;
+  }
+  auto visitor = std::make_shared<GuardedVisitor>(stream);
+  visitor->needs_user = !trusted;
+  // Clients send their old token along when they ask for a new one.
+  if (logs_in) visitor->token.clear();
+  return visitor;
+}
+
 StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
     : executor_(executor),
       stream_(stream),
       rpc_(rpc),
-      check_(&executor->authenticator_, CredentialsOf(*stream), RowOf(rpc).rule) {}
+      visitor_(FindVisitor(*executor, stream, rpc)),
+      check_(&executor->authenticator_, CredentialsToCheck(*stream, visitor_ != nullptr, rpc),
+             RowOf(rpc).rule) {
+  const bool logs_in = rpc == Rpc::kEtcdAuthenticate;
+  if (logs_in || (rpc == Rpc::kEtcdAuthStatus && visitor_ == nullptr)) {
+    checks_ = false;
+    stream->MarkAsProbe(kLoginBytesMax);
+    if (logs_in) line_ = &executor->logins_;
+    return;
+  }
+  if (visitor_ == nullptr) return;
+  checks_ = check_.credentials().certificate != nullptr;
+  if (checks_ || !stream->of_stranger()) return;
+  if (!visitor_->needs_user) {
+    stream->SetUser(visitor_->ShownName());
+    return;
+  }
+  stream->MarkAsProbe(stream->remote().door->message_bytes_max);
+  line_ = &executor->strangers_;
+}
 
 absl::Status StreamGuard::Review() {
   const int64_t now_seconds = std::time(nullptr);
   if (!check_.credentials().encrypted && executor_->audit_ != nullptr) ReportPlaintext(now_seconds);
+  if (!checks_) return absl::OkStatus();
   Denials denials;
   absl::Status status = check_.Review(now_seconds, &denials);
+  // The event loop holds such a call of a user until it knows the refused keys, but not a
+  // visitor's.
+  if (status.ok() && visitor_ != nullptr && check_.principal()->provisional()) {
+    status = NoCopyOfRights();
+  }
   if (!status.ok()) {
     Report(status, denials);
   } else if (check_.principal()->is_user()) {
@@ -109,25 +186,80 @@ absl::Status StreamGuard::Review() {
 }
 
 absl::Status StreamGuard::Check(absl::Cord* request, absl::Cord* results) {
+  if (!checks_) return absl::OkStatus();
+  if (visitor_ != nullptr) return Review();
   Denials denials;
   absl::Status status = check_.Check(std::time(nullptr), request, results, &denials);
   if (!status.ok() || denials.count > 0) Report(status, denials);
   return status;
 }
 
-void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
-  call->principal = check_.principal();
-  if (call->principal->proof() != Principal::Proof::kNone)
-    call->caller = &call->principal->caller();
-  if (call->shape() != CallShape::kPipeline && call->shape() != CallShape::kDialogue) {
-    check_.KeepRequest(request);
+bool StreamGuard::AwaitTurn(StreamHandler* handler) {
+  if (line_ == nullptr || line_->HasRoom() || !stream_->input().HasMessage()) return true;
+  if (ticket_ != 0) return false;
+  ticket_ = line_->Wait(stream_->remote().address, [this, handler] {
+    ticket_ = 0;
+    if (!stream_->finished() && handler->Advance()) stream_->Resume();
+  });
+  return false;
+}
+
+std::optional<CallResult> StreamGuard::AnswerAtPort(const absl::Cord& request) {
+  if (rpc_ == Rpc::kEtcdAuthStatus && visitor_ == nullptr) {
+    etcdserverpb::AuthStatusResponse response;
+    response.set_enabled(true);
+    response.set_authrevision(1);
+    return AnswerStranger(std::move(response));
   }
-  if (!check_.rule().audited() || executor_->audit_ == nullptr) return;
-  call->SetWitness([audit = executor_->audit_, who = Describe(),
-                    request](const CallResult& result) {
-    // An error without details, such as that of a call whose client has gone, promises nothing.
-    const bool known = result.code == absl::StatusCode::kOk || !result.details.empty();
-    audit->OnChange(who, request, known ? result.code : absl::StatusCode::kUnknown, result.body);
+  if (rpc_ != Rpc::kEtcdAuthenticate) return std::nullopt;
+  etcdserverpb::AuthenticateRequest login;
+  if (!login.ParseFromString(std::string(request))) return EtcdMalformed("it does not parse");
+  if (visitor_ == nullptr || IsClusterToken(login.password())) {
+    return Authenticate(login.name(), login.password());
+  }
+  checks_ = check_.credentials().certificate != nullptr;
+  const absl::Status status = Review();
+  if (status.ok()) return std::nullopt;
+  return absl::IsUnauthenticated(status) ? EtcdRefusal(EtcdError::kAuthFailed) : ToRefusal(status);
+}
+
+CallResult StreamGuard::Authenticate(const std::string& user, const std::string& password) {
+  const absl::Status status = executor_->LogIn(stream_->remote(), user, password);
+  if (absl::IsUnauthenticated(status) && stream_->remote().encrypted) {
+    return EtcdRefusal(EtcdError::kAuthFailed);
+  }
+  if (!status.ok()) return ToRefusal(status);
+  etcdserverpb::AuthenticateResponse response;
+  response.set_token(password);
+  return AnswerStranger(std::move(response));
+}
+
+void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
+  if (visitor_ == nullptr) {
+    call->principal = check_.principal();
+    if (call->principal->proof() != Principal::Proof::kNone)
+      call->caller = &call->principal->caller();
+    if (call->shape() != CallShape::kPipeline && call->shape() != CallShape::kDialogue) {
+      check_.KeepRequest(request);
+    }
+  } else if (line_ != nullptr) {
+    visitor_->TakeTurn(line_,
+                       line_ == &executor_->logins_ ? 1 : kCostPerStrangerCall + request.size());
+  }
+  Audit* const audit = check_.rule().audited() ? executor_->audit_ : nullptr;
+  if (audit == nullptr && line_ == nullptr) return;
+  // A turn lasts as long as the event loop has the call, so that cancelling is no way around it.
+  call->SetWitness([audit, visitor = visitor_, who = Describe(), request,
+                    at_door = stream_->remote().door != nullptr](const CallResult& result) mutable {
+    if (visitor != nullptr) {
+      visitor->EndTurn();
+      if (visitor->recognized()) who.principal = visitor->ShownName();
+      // Such a call has changed nothing, and its line could push those of changes out of the log.
+      if (visitor->needs_user && !visitor->recognized()) return;
+    }
+    const bool refused = result.code == absl::StatusCode::kPermissionDenied || ProvesNoUser(result);
+    if (audit == nullptr || (at_door && refused)) return;  // OnResult reports a refusal.
+    audit->OnChange(who, request, AuditedOutcome(result), result.body);
   });
 }
 
@@ -137,10 +269,26 @@ void StreamGuard::OnDenied() {
   Report(absl::PermissionDeniedError(""), denials);
 }
 
+void StreamGuard::OnResult(const CallResult& result) {
+  OnEnded();
+  if (stream_->remote().door == nullptr) return;
+  if (result.code == absl::StatusCode::kPermissionDenied) return OnDenied();
+  if (visitor_ == nullptr || !ProvesNoUser(result)) return;
+  Report(absl::UnauthenticatedError(""), Denials());
+  if (is_stranger()) stream_->CountRefusal();
+}
+
+void StreamGuard::OnEnded() {
+  check_.ForgetRequest();
+  if (visitor_ != nullptr) visitor_->ForgetStream();
+  if (ticket_ != 0) line_->Forget(std::exchange(ticket_, 0));
+}
+
 AuditedCall StreamGuard::Describe() const {
   AuditedCall call;
   call.address = stream_->remote().address;
   call.path = PathOf(rpc_);
+  if (stream_->remote().door != nullptr) call.collection = stream_->remote().door->name;
   const Principal* principal = check_.principal().get();
   if (principal != nullptr && principal->is_user()) {
     call.principal = principal->caller().user;
@@ -150,6 +298,9 @@ AuditedCall StreamGuard::Describe() const {
     call.credential_id = certificate->key_id;
   } else {
     call.credential_id = std::string(TokenIdOf(check_.credentials()));
+  }
+  if (visitor_ != nullptr && (visitor_->recognized() || call.principal.empty())) {
+    call.principal = visitor_->ShownName();
   }
   return call;
 }
@@ -164,8 +315,7 @@ void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
   if (executor_->audit_ == nullptr || (denials.count == 0 && !absl::IsUnauthenticated(status)))
     return;
   AuditedCall call = Describe();
-  const KeyspaceDoor* door = stream_->remote().door.get();
-  call.collection = door != nullptr ? door->name : denials.collection;
+  if (stream_->remote().door == nullptr) call.collection = denials.collection;
   executor_->audit_->OnRefusal(
       call, denials.count > 0 ? absl::StatusCode::kPermissionDenied : status.code());
 }

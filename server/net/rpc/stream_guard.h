@@ -1,12 +1,15 @@
 // Applies the checks of server/front/access to the streams of the client port.
 //
-// It gives them the time and the credentials, and reports to the access log and the metrics. Both
-// classes belong to the socket side of one executor's queue.
+// It gives them the time and the credentials, and reports to the access log and the metrics. At the
+// port of a keyspace, it also decides who goes on as a visitor; see server/front/access/README.md.
+// Both classes belong to the socket side of one executor's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
 #define RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
 
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/container/flat_hash_set.h"
@@ -16,9 +19,12 @@
 #include "server/front/access/authenticator.h"
 #include "server/front/access/call_check.h"
 #include "server/front/access/request_check.h"
+#include "server/front/ports/ports.h"
 #include "server/front/rpc_table.h"
 #include "server/net/rpc/guard_options.h"
 #include "server/net/rpc/relayed_call.h"
+#include "server/net/rpc/turn_line.h"
+#include "server/net/rpc/visitors.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/server_connection.h"
 #include "server/telemetry/audit/audit.h"
@@ -31,15 +37,22 @@ class ExecutorGuard {
  public:
   explicit ExecutorGuard(const GuardOptions& options);
 
-  // Returns OK if `password` is a valid token of this user. The errors are those of Authenticator.
-  absl::Status LogIn(const Remote& remote, const std::string& user, const std::string& password);
+  // Returns whether the caller at the port of a keyspace may read its page /metrics.
+  bool MayScrape(const ServerStream& stream);
 
  private:
   friend class StreamGuard;
 
+  // Returns whether the connection alone lets its caller into a keyspace without users.
+  bool Trusts(const Remote& remote) const {
+    return remote.encrypted ? remote.common_name.has_value() : admits_plaintext_;
+  }
+  // Returns OK if `password` is a valid token of this user. The errors are those of Authenticator.
+  absl::Status LogIn(const Remote& remote, const std::string& user, const std::string& password);
   // Passes the use of a token on, at most once a second.
   void NoteToken(absl::string_view id, int64_t now_seconds);
 
+  const bool admits_plaintext_;
   Authenticator authenticator_;
   Audit* const audit_;
   Counter* const unauthenticated_;
@@ -48,29 +61,53 @@ class ExecutorGuard {
   TokenUses* const token_uses_;
   int64_t noted_at_seconds_ = 0;
   absl::flat_hash_set<std::string> noted_tokens_;  // These were used in that second.
+  // Passwords take long to check, so they must not delay the calls that have a token.
+  TurnLine logins_;
+  TurnLine strangers_;
 };
 
 class StreamGuard {
  public:
+  // It must be made while the stream is opened.
   StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc);
+  StreamGuard(const StreamGuard&) = delete;
+  ~StreamGuard() { OnEnded(); }
 
   Effect effect() const { return check_.rule().effect; }
   const CallCredentials& credentials() const { return check_.credentials(); }
+  // See RightsHolder::generation.
+  uint64_t rights_generation() const { return executor_->authenticator_.generation(); }
+  // Returns null unless the keyspace's own users are to judge the caller.
+  std::shared_ptr<const Visitor> visitor() const { return visitor_; }
+  // Returns whether the call began before anybody knew its caller. Only the front end may serve it.
+  bool is_stranger() const { return line_ != nullptr; }
+
   // See CallCheck. Neither may be called again after an error.
   absl::Status Review();
   absl::Status Check(absl::Cord* request, absl::Cord* results);
-  // Judges one key for the caller of a request that has passed Check.
+  // Returns whether the first request may be taken. Otherwise a posted task advances the handler
+  // when it may.
+  bool AwaitTurn(StreamHandler* handler);
+  // Returns the result of an Authenticate or AuthStatus that does not concern the keyspace's users.
+  std::optional<CallResult> AnswerAtPort(const absl::Cord& request);
+  // Judges one key for the caller of a request that has passed Check. A visitor has no grants.
   bool MayRead(absl::string_view collection, absl::string_view key) const {
-    return check_.principal()->grants().CoversKey(type::v1::ACTION_READ, collection, key);
+    return visitor_ == nullptr &&
+           check_.principal()->grants().CoversKey(type::v1::ACTION_READ, collection, key);
   }
   // Tells a call who makes it, before it starts with a request that has passed Check.
   void Prepare(const absl::Cord& request, RelayedCall* call);
   // Reports that the front end has denied the call, which it does for the keys of a keyspace.
   void OnDenied();
-  // Releases the request of a call that has ended.
-  void OnEnded() { check_.ForgetRequest(); }
+  // Takes the event loop's result for the only call of the stream, before the stream is finished.
+  void OnResult(const CallResult& result);
+  // Releases the request of a call that has ended, and its place in the line.
+  void OnEnded();
 
  private:
+  static std::shared_ptr<GuardedVisitor> FindVisitor(const ExecutorGuard& executor,
+                                                     ServerStream* stream, Rpc rpc);
+  CallResult Authenticate(const std::string& user, const std::string& password);
   AuditedCall Describe() const;
   void Report(const absl::Status& status, const Denials& denials);
   void ReportPlaintext(int64_t now_seconds);
@@ -78,7 +115,11 @@ class StreamGuard {
   ExecutorGuard* const executor_;
   ServerStream* const stream_;
   const Rpc rpc_;
-  CallCheck check_;
+  const std::shared_ptr<GuardedVisitor> visitor_;
+  CallCheck check_;  // Of a visitor, it sees only the certificate of the cluster that he may have.
+  bool checks_ = true;        // The call has credentials for `check_`, or needs some.
+  TurnLine* line_ = nullptr;  // The call needs a turn there.
+  uint64_t ticket_ = 0;       // It is not 0 while the call waits for that.
 };
 
 }  // namespace rasputin::server

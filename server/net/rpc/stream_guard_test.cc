@@ -18,6 +18,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "etcd/rpc.pb.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/access/testing/test_book.h"
@@ -55,6 +56,10 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
     methods_[PathOf(Rpc::kHealthWatch)].shape = CallShape::kServerStream;
     methods_[PathOf(Rpc::kKvPipeline)].shape = CallShape::kPipeline;
     methods_[PathOf(Rpc::kObjectPut)].shape = CallShape::kClientStream;
+    methods_[PathOf(Rpc::kEtcdRange)].of_etcd = true;
+    methods_[PathOf(Rpc::kEtcdAuthenticate)].of_etcd = true;
+    door_->name = "k8s";
+    door_->message_bytes_max = 1 << 20;
     PortOptions options;
     options.host = "127.0.0.1";
     options.accept_loop = &accept_loop_;
@@ -112,7 +117,10 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
 
   std::unique_ptr<StreamHandler> Open(size_t, ServerStream* stream) override {
     const_cast<Remote&>(stream->remote()).encrypted = encrypted_;  // The raw client has no TLS.
-    return MakeCallHandler(stream, methods_.at(stream->headers().path), &open_, this, &guard_);
+    const MethodTraits& method = methods_.at(stream->headers().path);
+    if (method.of_etcd) const_cast<Remote&>(stream->remote()).door = door_;
+    Note(&standings_, stream->of_stranger() ? "stranger" : "admitted");
+    return MakeCallHandler(stream, method, &open_, this, &guard_);
   }
   void BeginRound() override {}
   void EndRound() override {}
@@ -150,6 +158,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
   RightsHolder rights_;
   ExecutorGuard guard_{{&rights_, this, &registry_, /*admits_plaintext=*/true, 0}};
   std::map<std::string, MethodTraits> methods_;
+  const std::shared_ptr<KeyspaceDoor> door_ = std::make_shared<KeyspaceDoor>();
   OpenCalls open_{this};
   std::atomic<bool> encrypted_{true};
   std::atomic<bool> stopping_{false};
@@ -160,6 +169,7 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
   std::condition_variable_any changed_;
   std::vector<ServerCall*> calls_;
   Lines offered_;
+  Lines standings_;
   Lines audit_;
 };
 
@@ -252,6 +262,46 @@ TEST_F(StreamGuardTest, AChangeIsReportedEvenIfItsClientHasGone) {
   InLoop([this] { calls_[0]->Done({}); });
   client_.reset();
   Expect(audit_, {"web changed: 0", "web changed: 2"});
+}
+
+TEST_F(StreamGuardTest, AKeyspacesTokenAdmitsAConnectionOnlyOnceItIsRecognized) {
+  const auto range = [this](const std::string& token) {
+    const uint32_t id = client_->Open(PathOf(Rpc::kEtcdRange), {{"token", token}});
+    client_->Data(id, RawClient::Message(""), true);
+    return id;
+  };
+  EXPECT_EQ(client_->AwaitStatus(range("other")), "16");
+  for (const bool recognizes : {false, true, false}) {
+    const uint32_t id = range("rsk_claim");
+    AwaitCalls(1);
+    InLoop([&] {
+      const Visitor& visitor = *calls_[0]->visitor;
+      EXPECT_EQ(calls_[0]->caller, nullptr);
+      EXPECT_EQ(visitor.token, "rsk_claim");
+      EXPECT_TRUE(visitor.needs_user);
+      if (recognizes) visitor.on_recognized("root");
+      calls_[0]->at_front = true;
+      calls_[0]->Done({absl::StatusCode::kPermissionDenied, "", {}, {}});
+    });
+    EXPECT_EQ(client_->AwaitStatus(id), "7");
+  }
+  Expect(standings_, {"stranger", "stranger", "stranger", "admitted"});
+  Expect(audit_, {"/k8s refused: 16", "/k8s refused: 7", "keyspace:root/k8s refused: 7",
+                  "/k8s refused: 7"});
+}
+
+TEST_F(StreamGuardTest, OnlyAFewLoginsReachTheSinkAtOnceAndTheOthersWait) {
+  etcdserverpb::AuthenticateRequest login;
+  login.set_password("guess");
+  for (int i = 0; i < 10; ++i) {
+    client_->Call(PathOf(Rpc::kEtcdAuthenticate), login.SerializeAsString());
+  }
+  // This call is answered after all logins were read.
+  EXPECT_EQ(client_->AwaitStatus(Send(Rpc::kKvGet, Keyed("a"))), "7");
+  for (const size_t expected : {8, 8, 8, 7}) {
+    AwaitCalls(expected);
+    InLoop([this] { calls_[0]->Done({}); });
+  }
 }
 
 TEST_F(StreamGuardTest, APlaintextCallerIsReportedAndMayNotChangeRights) {

@@ -7,14 +7,10 @@
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 
-#include <algorithm>
 #include <cstddef>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/identity/certificate.h"
-#include "client/identity/names.h"
-#include "client/identity/pem.h"
 
 namespace rasputin::server {
 namespace {
@@ -22,9 +18,6 @@ namespace {
 constexpr char kTls13Ciphers[] =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 constexpr char kTls12Ciphers[] = "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20";
-// OpenSSL takes any of these that a client proposes first. With P-384, which some systems prefer,
-// a handshake takes over 3 ms, and one thread could not make 500 a second.
-constexpr char kGroups[] = "X25519:P-256";
 constexpr unsigned char kHttp2[] = {2, 'h', '2'};
 constexpr unsigned char kEitherHttp[] = {2, 'h', '2', 8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
 // This level refuses SHA-1, and RSA below 2,048 bits.
@@ -51,7 +44,7 @@ int AskVerifier(X509_STORE_CTX* check, void*) {
   return error == X509_V_OK ? 1 : 0;
 }
 
-bool Configure(SSL_CTX* context) {
+bool Configure(SSL_CTX* context, const char* groups) {
   SSL_CTX_set_security_level(context, kSecurityLevel);
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET |
                                    SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -65,11 +58,11 @@ bool Configure(SSL_CTX* context) {
   return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
          SSL_CTX_set_ciphersuites(context, kTls13Ciphers) == 1 &&
          SSL_CTX_set_cipher_list(context, kTls12Ciphers) == 1 &&
-         SSL_CTX_set1_groups_list(context, kGroups) == 1 &&
+         SSL_CTX_set1_groups_list(context, groups) == 1 &&
          SSL_CTX_set_alpn_protos(context, kHttp2, sizeof(kHttp2)) == 0;  // Here 0 is success.
 }
 
-std::string ExplainChainError(X509_STORE_CTX* check, const char* file) {
+std::string ExplainChainError(X509_STORE_CTX* check, absl::string_view file) {
   const int error = X509_STORE_CTX_get_error(check);
   const X509* culprit = X509_STORE_CTX_get_current_cert(check);
   const char* whose = X509_STORE_CTX_get_error_depth(check) > 0 ? "has an authority that " : "";
@@ -81,8 +74,7 @@ std::string ExplainChainError(X509_STORE_CTX* check, const char* file) {
     return absl::StrCat(whose, "is not valid before ",
                         client::DateText(client::ValidFromSeconds(culprit)), "; check the clocks");
   }
-  return absl::StrCat("is not accepted under this node's ", file, " (",
-                      X509_verify_cert_error_string(error),
+  return absl::StrCat("is not accepted under ", file, " (", X509_verify_cert_error_string(error),
                       "); add its authority there, or replace the certificate");
 }
 
@@ -94,91 +86,24 @@ std::string TakeOpenSslError() {
   return reason != nullptr ? reason : "OpenSSL names no cause";
 }
 
-absl::StatusOr<std::shared_ptr<const Credentials>> Credentials::Make(
-    const client::CertificateFolder& folder) {
-  auto made = std::make_shared<Credentials>();
-  made->identity_ = folder.identity.value();
-  ERR_clear_error();
-  made->context_.reset(SSL_CTX_new(TLS_method()), SSL_CTX_free);
-  if (made->context_ == nullptr || !Configure(made->context())) {
-    return absl::InternalError(absl::StrCat("TLS cannot be set up (", TakeOpenSslError(),
-                                            "); check the system's openssl.cnf"));
+Credentials::Authorities::Authorities(const Certificates& certificates)
+    : store(X509_STORE_new(), X509_STORE_free) {
+  CHECK(store != nullptr);
+  for (const client::CertificatePtr& certificate : certificates) {
+    CHECK_EQ(X509_STORE_add_cert(store.get(), certificate.get()), 1);
+    key_ids.insert(client::KeyIdOf(certificate.get()));
   }
-  absl::Status status = ReadAuthorities(folder.authorities_pem, &made->cluster_);
-  if (status.ok() && !folder.client_authorities_pem.empty()) {
-    status = ReadAuthorities(folder.client_authorities_pem, &made->clients_);
-    made->expiries_[client::kClientAuthoritiesFile] = made->clients_.first_expires_at_seconds;
-  }
-  if (status.ok()) status = made->UseCertificate(folder);
-  if (!status.ok()) return status;
-  return std::shared_ptr<const Credentials>(std::move(made));
 }
 
-absl::Status Credentials::ReadAuthorities(const std::string& pem, Authorities* into) {
-  const auto certificates = client::ParseCertificates(pem);
-  if (!certificates.ok()) return certificates.status();
-  into->store.reset(X509_STORE_new(), X509_STORE_free);
-  CHECK(into->store != nullptr);
-  for (const client::CertificatePtr& certificate : *certificates) {
-    CHECK_EQ(X509_STORE_add_cert(into->store.get(), certificate.get()), 1);
-    into->key_ids.insert(client::KeyIdOf(certificate.get()));
-    into->first_expires_at_seconds =
-        std::min(into->first_expires_at_seconds, client::ExpiresAtSeconds(certificate.get()));
-  }
-  return absl::OkStatus();
-}
-
-absl::Status Credentials::UseCertificate(const client::CertificateFolder& folder) {
-  const auto chain = client::ParseCertificates(folder.chain_pem);
-  if (!chain.ok()) return chain.status();
-  const absl::StatusOr<client::KeyPtr> key = client::ParseKey(folder.key_pem);
-  if (!key.ok()) return key.status();
-  X509* const own = chain->front().get();
-  bool taken = SSL_CTX_use_cert_and_key(context(), own, key->get(), nullptr, 1) == 1;
-  for (size_t i = 1; taken && i < chain->size(); ++i) {
-    taken = SSL_CTX_add1_chain_cert(context(), (*chain)[i].get()) == 1;
-  }
-  if (!taken) {
-    return absl::InvalidArgumentError(absl::StrCat("tls.crt and tls.key do not serve for TLS (",
-                                                   TakeOpenSslError(),
-                                                   "); make new ones with `rasputin certs node`"));
-  }
-  // What fails here would fail at every other node that has the same authorities.
-  STACK_OF(X509)* others = nullptr;
-  SSL_CTX_get0_chain_certs(context(), &others);
-  int error = 0;
-  const absl::StatusOr<Holder> holder = Verify(own, others, /*of_server=*/true, &error);
-  if (!holder.ok()) return holder.status();
-  expiries_[client::kCertificateFile] = identity_.expires_at_seconds;
-  expiries_[client::kAuthoritiesFile] = holder->signers_expire_at_seconds;
-  return absl::OkStatus();
-}
-
-bool Credentials::NeedsClientAuthority(const client::Identity& identity) const {
-  return clients_.store != nullptr && !identity.is_node() && identity.user != client::kRootUser;
-}
-
-absl::StatusOr<Holder> Credentials::Verify(X509* certificate, STACK_OF(X509) * others,
-                                           bool of_server, int* error) const {
-  *error = X509_V_ERR_CERT_REJECTED;
-  absl::StatusOr<client::Identity> identity = client::IdentityOf(certificate);
-  if (!identity.ok()) return absl::UnauthenticatedError(identity.status().message());
-  Holder holder{*std::move(identity), {}, INT64_MAX};
-  const auto refuse = [&holder](const std::string& why) {
-    return absl::UnauthenticatedError(
-        absl::StrCat("the certificate of ", client::IdentityUri(holder.identity), " ", why));
-  };
-  if (holder.identity.cluster != identity_.cluster) {
-    return refuse(absl::StrCat("is of another cluster than ", identity_.cluster,
-                               "; check the address and --certs-dir"));
-  }
-  const bool of_client = NeedsClientAuthority(holder.identity);
+absl::StatusOr<Credentials::Certificates> Credentials::Authorities::Verify(X509* certificate,
+                                                                           STACK_OF(X509) * others,
+                                                                           bool of_server,
+                                                                           absl::string_view file,
+                                                                           int* error) const {
   const std::unique_ptr<X509_STORE_CTX, void (*)(X509_STORE_CTX*)> check(X509_STORE_CTX_new(),
                                                                          X509_STORE_CTX_free);
   CHECK(check != nullptr);
-  CHECK_EQ(X509_STORE_CTX_init(check.get(), (of_client ? clients_ : cluster_).store.get(),
-                               certificate, others),
-           1);
+  CHECK_EQ(X509_STORE_CTX_init(check.get(), store.get(), certificate, others), 1);
   CHECK_EQ(X509_STORE_CTX_set_default(check.get(), of_server ? "ssl_server" : "ssl_client"), 1);
   // The file may hold an intermediate authority without its root.
   X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_PARTIAL_CHAIN);
@@ -186,32 +111,32 @@ absl::StatusOr<Holder> Credentials::Verify(X509* certificate, STACK_OF(X509) * o
   X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check.get()), kSecurityLevel);
   if (X509_verify_cert(check.get()) != 1) {
     if (const int cause = X509_STORE_CTX_get_error(check.get()); cause != X509_V_OK) *error = cause;
-    return refuse(ExplainChainError(
-        check.get(), of_client ? client::kClientAuthoritiesFile : client::kAuthoritiesFile));
+    return absl::UnauthenticatedError(ExplainChainError(check.get(), file));
   }
-  STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(check.get());
-  for (int i = 1; i < sk_X509_num(chain); ++i) {
-    const X509* signer = sk_X509_value(chain, i);
-    holder.signers.push_back(client::KeyIdOf(signer));
-    holder.signers_expire_at_seconds =
-        std::min(holder.signers_expire_at_seconds, client::ExpiresAtSeconds(signer));
+  STACK_OF(X509)* verified = X509_STORE_CTX_get0_chain(check.get());
+  Certificates chain;
+  for (int i = 0; i < sk_X509_num(verified); ++i) {
+    CHECK_EQ(X509_up_ref(sk_X509_value(verified, i)), 1);
+    chain.emplace_back(sk_X509_value(verified, i));
   }
-  if (!VouchesFor(holder)) {
-    return refuse(
-        "comes from an authority of client-ca.crt, which can make neither nodes nor root; have an "
-        "authority of ca.crt sign it");
-  }
-  return holder;
+  return chain;
 }
 
-bool Credentials::VouchesFor(const Holder& holder) const {
-  const Authorities& trusted = NeedsClientAuthority(holder.identity) ? clients_ : cluster_;
-  for (const std::string& signer : holder.signers) {
-    if (trusted.key_ids.count(signer) > 0) return true;
-    // The clients' authority makes no node, even if an authority of ca.crt has signed it.
-    if (clients_.key_ids.count(signer) > 0) return false;
+absl::Status Credentials::MakeContext(const char* groups) {
+  ERR_clear_error();
+  context_.reset(SSL_CTX_new(TLS_method()), SSL_CTX_free);
+  if (context_ != nullptr && Configure(context(), groups)) return absl::OkStatus();
+  return absl::InternalError(absl::StrCat("TLS cannot be set up (", TakeOpenSslError(),
+                                          "); check the system's openssl.cnf"));
+}
+
+bool Credentials::UseCertificate(const Certificates& chain, EVP_PKEY* key) {
+  key_id_ = client::KeyIdOf(chain.front().get());
+  bool taken = SSL_CTX_use_cert_and_key(context(), chain.front().get(), key, nullptr, 1) == 1;
+  for (size_t i = 1; taken && i < chain.size(); ++i) {
+    taken = SSL_CTX_add1_chain_cert(context(), chain[i].get()) == 1;
   }
-  return false;
+  return taken;
 }
 
 }  // namespace rasputin::server

@@ -1,8 +1,7 @@
-// One state of a node's certificate folder, in the form that OpenSSL needs. It decides which
-// authority may vouch for whom.
+// One state of the certificate files of a port, in the form that OpenSSL needs.
 //
-// The authorities of ca.crt vouch for everybody. If there is a client-ca.crt, it takes their place
-// for all users but root. The object is immutable and thread-safe.
+// This class has the settings of TLS and checks chains. NodeCredentials and KeyspaceCredentials
+// decide which authority may vouch for whom. An object is immutable and thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TLS_CREDENTIALS_H_
 #define RASPUTIN_SERVER_NET_TLS_CREDENTIALS_H_
@@ -10,66 +9,79 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/identity/certificate_folder.h"
+#include "absl/strings/string_view.h"
 #include "client/identity/identity.h"
+#include "client/identity/pem.h"
 
 struct ssl_ctx_st;
 struct stack_st_X509;
-struct x509_st;
 struct x509_store_st;
 
 namespace rasputin::server {
 
 // The holder of a verified certificate.
 struct Holder {
-  client::Identity identity;
-  std::vector<std::string> signers;       // The key ids of the authorities in the chain.
-  int64_t signers_expire_at_seconds = 0;  // When the first of them expires.
+  // Exactly one of these two is set: the first by the cluster's authorities, and the second by
+  // those of a keyspace.
+  std::optional<client::Identity> identity;
+  std::optional<std::string> common_name;
+  std::vector<std::string> signers;  // The key ids of the authorities in the chain.
+  std::vector<std::string> serials;  // A keyspace's list of revocations may name these.
 };
 
 class Credentials {
  public:
-  // `folder` must have been read for FolderUse::kNode.
-  static absl::StatusOr<std::shared_ptr<const Credentials>> Make(
-      const client::CertificateFolder& folder);
+  virtual ~Credentials() = default;
 
-  // The context shows this node's certificate. Its users must verify the other side's.
+  // The context shows the port's certificate. Its users must verify the other side's.
   ssl_ctx_st* context() const { return context_.get(); }
-  const client::Identity& identity() const { return identity_; }
-  // Returns when each file expires, by its name, in seconds since 1970-01-01 UTC. Of ca.crt, only
-  // the authorities that this node's certificate needs count.
+  // Returns the key id of the port's certificate.
+  const std::string& key_id() const { return key_id_; }
+  // Returns when each file expires, in seconds since 1970-01-01 UTC. The key is the name of a
+  // node's file, or the path of a keyspace's.
   const std::map<std::string, int64_t>& expiries() const { return expiries_; }
 
-  // Checks the chain, dates, purpose and cluster of a certificate. `others` came with it. After a
-  // failure, `error` is OpenSSL's X509_V_ERR number, which selects the alert.
-  absl::StatusOr<Holder> Verify(x509_st* certificate, stack_st_X509* others, bool of_server,
-                                int* error) const;
-  // Returns whether these files trust the signers of a holder that any files have verified. Dates
-  // do not count.
-  bool VouchesFor(const Holder& holder) const;
+  // Returns whether any certificate could be verified.
+  virtual bool has_authorities() const = 0;
+  // Checks a certificate with its chain, dates and purpose. `others` came with it. After a failure,
+  // `error` is OpenSSL's X509_V_ERR number, which selects the alert.
+  virtual absl::StatusOr<Holder> Verify(x509_st* certificate, stack_st_X509* others, bool of_server,
+                                        int* error) const = 0;
+  // Returns whether these files trust a holder that any files have verified. Dates do not count.
+  virtual bool VouchesFor(const Holder& holder) const = 0;
 
- private:
+ protected:
+  using Certificates = std::vector<client::CertificatePtr>;
   struct Authorities {
+    Authorities() = default;
+    explicit Authorities(const Certificates& certificates);
+
+    // Returns the chain from `certificate` to an authority. An error continues a sentence about the
+    // certificate, and calls the authorities `file`.
+    absl::StatusOr<Certificates> Verify(x509_st* certificate, stack_st_X509* others, bool of_server,
+                                        absl::string_view file, int* error) const;
+
     std::shared_ptr<x509_store_st> store;
     std::set<std::string> key_ids;
-    int64_t first_expires_at_seconds = INT64_MAX;
   };
 
-  static absl::Status ReadAuthorities(const std::string& pem, Authorities* into);
-  absl::Status UseCertificate(const client::CertificateFolder& folder);
-  bool NeedsClientAuthority(const client::Identity& identity) const;
+  // Makes the context. `groups` names the curves for the key exchange, as OpenSSL lists them.
+  absl::Status MakeContext(const char* groups);
+  // Returns false if OpenSSL refuses them; see TakeOpenSslError.
+  bool UseCertificate(const Certificates& chain, evp_pkey_st* key);
 
-  std::shared_ptr<ssl_ctx_st> context_;
-  client::Identity identity_;
-  Authorities cluster_;
-  Authorities clients_;  // It is empty without a client-ca.crt.
   std::map<std::string, int64_t> expiries_;
+
+ private:
+  std::shared_ptr<ssl_ctx_st> context_;
+  std::string key_id_;
 };
 
 // Returns the cause of OpenSSL's last failure on this thread, and empties its queue of errors.

@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <ctime>
 #include <memory>
 #include <utility>
 
@@ -17,20 +16,19 @@
 #include "client/identity/identity.h"
 #include "client/identity/key_advice.h"
 #include "server/net/tls/credentials.h"
+#include "server/net/tls/node_credentials.h"
 
 namespace rasputin::server {
 namespace {
 
-constexpr int64_t kWarningIntervalSeconds = int64_t{24} * 3600;
-
-// Returns the time until the first of these files expires. `trust` has at least one of them.
-int64_t SecondsLeft(const Trust& trust, bool of_authorities) {
+// Returns when the first of these files expires. `trust` has at least one of them.
+int64_t FirstExpiryOf(const Trust& trust, bool of_authorities) {
   const std::shared_ptr<const Credentials> credentials = trust.credentials();
   int64_t first = INT64_MAX;
   for (const auto& [file, expires_at] : credentials->expiries()) {
     if ((file != client::kCertificateFile) == of_authorities) first = std::min(first, expires_at);
   }
-  return first - time(nullptr);
+  return first;
 }
 
 }  // namespace
@@ -47,32 +45,11 @@ absl::Status FolderWatch::Load(int64_t now_seconds) {
   const absl::Status status = Read(now_seconds).status();
   if (!status.ok())
     return absl::Status(status.code(), absl::StrCat("--certs-dir: ", status.message()));
-  AddMetrics();
+  reloads_ = AddCertificateMetrics(
+      {[this] { return refused_.load(); },
+       [this](bool of_authorities) { return FirstExpiryOf(*trust_, of_authorities); }},
+      /*labels=*/"", registry_);
   return absl::OkStatus();
-}
-
-void FolderWatch::AddMetrics() {
-  reloads_ = registry_->AddCounter("rasputin_tls_reloads_total",
-                                   "Times that the node took new files from --certs-dir.");
-  registry_->AddGauge(
-      "rasputin_tls_folder_refused",
-      "1 if the files in --certs-dir do not work, so that the node would not start again.",
-      [this] { return refused_ ? 1.0 : 0.0; });
-  for (const bool of_authorities : {false, true}) {
-    registry_->AddGauge(
-        "rasputin_tls_expiry_seconds",
-        "Time until the node's certificate, or an authority that it needs, expires.",
-        [this, of_authorities] {
-          return static_cast<double>(SecondsLeft(*trust_, of_authorities));
-        },
-        of_authorities ? "file=\"ca.crt\"" : "file=\"tls.crt\"");
-  }
-  registry_->AddGauge(
-      "rasputin_tls_expires_soon",
-      "1 if the node's certificate or an authority expires within 30 days.", [this] {
-        const int64_t left = std::min(SecondsLeft(*trust_, false), SecondsLeft(*trust_, true));
-        return left <= client::kExpiryWarningSeconds ? 1.0 : 0.0;
-      });
 }
 
 bool FolderWatch::Reload(int64_t now_seconds) {
@@ -84,7 +61,7 @@ bool FolderWatch::Reload(int64_t now_seconds) {
       absl::StrReplaceAll(read.status().message(), {{client::DateText(now_seconds), ""}});
   if (changed) {
     reloads_->Increment();
-    warns_at_seconds_.clear();
+    reminders_.Reset();
     LOG(INFO) << "The node uses the new certificates in " << path_ << "; its own is valid until "
               << client::DateText(in_use_.identity->expires_at_seconds)
               << ". event=certificates-reloaded";
@@ -118,7 +95,7 @@ absl::StatusOr<bool> FolderWatch::Read(int64_t now_seconds) {
         path_, "/tls.crt is for the cluster ", identity.cluster, ", but this node belongs to ",
         in_use_.identity->cluster, "; give it a certificate of its own cluster"));
   }
-  absl::StatusOr<std::shared_ptr<const Credentials>> credentials = Credentials::Make(*folder);
+  absl::StatusOr<std::shared_ptr<const Credentials>> credentials = NodeCredentials::Make(*folder);
   if (!credentials.ok()) return credentials.status();
   trust_->Set(*std::move(credentials));
   in_use_ = *std::move(folder);
@@ -130,11 +107,8 @@ absl::StatusOr<bool> FolderWatch::Read(int64_t now_seconds) {
 void FolderWatch::WarnOfExpiry(int64_t now_seconds) {
   const std::shared_ptr<const Credentials> credentials = trust_->credentials();
   for (const auto& [file, expires_at] : credentials->expiries()) {
-    int64_t& warns_at = warns_at_seconds_[file];
-    if (now_seconds < std::max(warns_at, expires_at - client::kExpiryWarningSeconds)) continue;
+    if (!reminders_.IsDue(file, expires_at, now_seconds)) continue;
     const bool expired = now_seconds >= expires_at;
-    warns_at = now_seconds + kWarningIntervalSeconds;
-    if (!expired) warns_at = std::min(warns_at, expires_at);
     const bool own = file == client::kCertificateFile;
     LOG(WARNING) << (own ? "The certificate in " : "An authority in ") << path_ << "/" << file
                  << (expired ? " expired on " : " expires on ") << client::DateText(expires_at)

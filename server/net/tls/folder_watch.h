@@ -8,13 +8,13 @@
 
 #include <atomic>
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/identity/certificate_folder.h"
+#include "server/net/tls/certificate_alerts.h"
 #include "server/net/tls/trust.h"
 #include "server/telemetry/metrics/metrics.h"
 
@@ -36,7 +36,6 @@ class FolderWatch {
  private:
   // Returns false if the folder holds the files that are in use.
   absl::StatusOr<bool> Read(int64_t now_seconds);
-  void AddMetrics();
   void WarnOfExpiry(int64_t now_seconds);
 
   const std::string path_;
@@ -49,7 +48,7 @@ class FolderWatch {
   std::mutex mutex_;  // Guards the rest.
   client::CertificateFolder in_use_;
   std::string logged_fault_;
-  std::map<std::string, int64_t> warns_at_seconds_;  // The key is the name of a file.
+  ExpiryReminders reminders_;
 };
 
 }  // namespace rasputin::server

@@ -78,7 +78,9 @@ void Handshake::LookAtFirstRecord(bool hung_up) {
   const ssize_t count = recv(socket_.fd(), header, sizeof(header), MSG_PEEK);
   if (count > 0 && header[0] != kHandshakeRecord) {
     return End(absl::UnimplementedError(
-        "it speaks plaintext; give it --certs-dir, or start this node with --tls=optional"));
+        options_.proof == Session::Proof::kOfKeyspace
+            ? "it speaks plaintext; let it connect with https://"
+            : "it speaks plaintext; give it --certs-dir, or start this node with --tls=optional"));
   }
   if (hung_up) {
     return End(count > 0 ? absl::UnavailableError("it was closed before its handshake began")
@@ -109,6 +111,9 @@ void Handshake::Continue() {
   if (!complete.ok()) return End(complete.status());
   if (!*complete) return;
   std::optional<client::Identity> identity = session_->identity();
+  if (std::optional<std::string> name = session_->common_name()) {
+    socket_.SetCommonName(*std::move(name));
+  }
   socket_.Encrypt(std::move(session_), std::move(identity));
   End(absl::OkStatus());
 }

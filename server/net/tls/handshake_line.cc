@@ -2,47 +2,14 @@
 
 #include "server/net/tls/handshake_line.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 
 namespace rasputin::server {
-namespace {
-
-std::string NetworkOf(const std::string& address) {
-  char bytes[sizeof(in6_addr)];
-  const std::string without_zone = address.substr(0, address.find('%'));
-  return inet_pton(AF_INET6, without_zone.c_str(), bytes) == 1 ? std::string(bytes, 8) : address;
-}
-
-}  // namespace
-
-void HandshakeLine::Add(uint64_t id, const std::string& address) {
-  const auto [network, is_new] = networks_.try_emplace(NetworkOf(address));
-  if (is_new) network->second = round_.insert(round_.end(), Network{network->first, {}});
-  network->second->ids.insert(id);
-  waiting_.emplace(id, network->second);
-}
-
-void HandshakeLine::Remove(uint64_t id) {
-  const auto found = waiting_.find(id);
-  if (found == waiting_.end()) return;
-  const Round::iterator network = found->second;
-  waiting_.erase(found);
-  network->ids.erase(id);
-  if (!network->ids.empty()) return;
-  networks_.erase(network->name);
-  round_.erase(network);
-}
 
 std::optional<uint64_t> HandshakeLine::Take(consensus::Instant now) {
   if (now < due()) return std::nullopt;
   next_at_ = std::max(next_at_, now - kBurst + interval_) + interval_;
-  took_newest_ = !took_newest_;
-  const uint64_t id = took_newest_ ? waiting_.rbegin()->first : *round_.front().ids.begin();
-  if (!took_newest_) round_.splice(round_.end(), round_, round_.begin());
-  Remove(id);
-  return id;
+  return order_.Take();
 }
 
 }  // namespace rasputin::server

@@ -34,17 +34,24 @@ constexpr int kHandshakesPerSecond = 500;
 constexpr size_t kRunningMax = 576;
 constexpr consensus::Duration kStuckTimeMax = std::chrono::seconds(3);
 
+// With this policy the thread keeps its share of the processor, but interrupts nobody when it
+// wakes. Where it is not allowed, the default serves too.
+void InterruptNobody() {
+  const sched_param none{};
+  sched_setscheduler(0, SCHED_BATCH, &none);
+}
+
 }  // namespace
+
+struct Handshaker::Rules {
+  Session::Proof proof = Session::Proof::kNode;
+  bool takes_plaintext = false;
+  Farewell::Notice plaintext_notice = Farewell::Notice::kAnswer;
+  absl::Status plaintext_status;
+};
 
 class Handshaker::Door final : public Watcher {
  public:
-  struct Rules {
-    Session::Proof proof = Session::Proof::kNode;
-    bool takes_plaintext = false;
-    Farewell::Notice plaintext_notice = Farewell::Notice::kAnswer;
-    absl::Status plaintext_status;
-  };
-
   Door(const std::string& name, Rules rules, const Trust* trust, MetricsRegistry* registry,
        std::function<void(Socket)> hand_over)
       : Watcher(/*urgent=*/rules.proof == Session::Proof::kNode),
@@ -72,7 +79,8 @@ class Handshaker::Door final : public Watcher {
       running_.erase(std::remove(running_.begin(), running_.end(), id), running_.end());
       OnDone(std::move(done), status);
     };
-    queue()->Add(std::make_unique<Handshake>(std::move(socket), trust_, std::move(options),
+    const Trust* trust = trust_ != nullptr ? trust_ : socket.remote().door->trust;
+    queue()->Add(std::make_unique<Handshake>(std::move(socket), trust, std::move(options),
                                              std::move(hooks)));
   }
 
@@ -124,31 +132,42 @@ class Handshaker::Door final : public Watcher {
 };
 
 Handshaker::Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry)
-    : trust_(trust), options_(options), outgoing_log_(registry, "outgoing", "no TLS with") {
-  // With this policy the thread keeps its share of the processor, but interrupts nobody when it
-  // wakes. Where it is not allowed, the default serves too.
-  thread_.Run([] {
-    const sched_param none{};
-    sched_setscheduler(0, SCHED_BATCH, &none);
-  });
-  const auto add = [&](Port port, const std::string& name, const Door::Rules& rules) {
-    auto door = std::make_unique<Door>(name, rules, trust, registry, [this, port](Socket socket) {
-      HandOver(port, std::move(socket));
-    });
-    doors_[port] = door.get();
-    thread_.Run(
-        [this, added = std::move(door)]() mutable { thread_.queue()->Add(std::move(added)); });
-  };
+    : trust_(trust),
+      options_(options),
+      outgoing_log_(std::in_place, registry, "outgoing", "no TLS with") {
+  thread_.Run(InterruptNobody);
   const bool strict = options.client_certificate_required;
-  add(Port::kClients, "clients",
-      {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing, options.takes_plaintext,
-       strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
-       absl::UnauthenticatedError("this port takes only TLS; give the client the cluster's "
-                                  "certificates (--certs-dir or RASPUTIN_CERTS_DIR)")});
-  add(Port::kPeers, "peers",
+  AddDoor(Port::kClients, "clients",
+          {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing,
+           options.takes_plaintext, strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
+           absl::UnauthenticatedError("this port takes only TLS; give the client the cluster's "
+                                      "certificates (--certs-dir or RASPUTIN_CERTS_DIR)")},
+          registry);
+  AddDoor(
+      Port::kPeers, "peers",
       {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
        absl::UnavailableError("this port takes only TLS; start the calling node with --certs-dir, "
-                              "or the called one with --tls=optional")});
+                              "or the called one with --tls=optional")},
+      registry);
+}
+
+Handshaker::Handshaker(MetricsRegistry* registry) : trust_(nullptr), options_() {
+  thread_.Run(InterruptNobody);
+  AddDoor(Port::kClients, "keyspaces",
+          {Session::Proof::kOfKeyspace, /*takes_plaintext=*/false, Farewell::Notice::kAnswer,
+           absl::UnauthenticatedError("this port takes only TLS; connect with https://, and give "
+                                      "the client the keyspace's certificates")},
+          registry);
+}
+
+void Handshaker::AddDoor(Port port, const std::string& name, const Rules& rules,
+                         MetricsRegistry* registry) {
+  auto door = std::make_unique<Door>(name, rules, trust_, registry, [this, port](Socket socket) {
+    HandOver(port, std::move(socket));
+  });
+  doors_[port] = door.get();
+  thread_.Run(
+      [this, added = std::move(door)]() mutable { thread_.queue()->Add(std::move(added)); });
 }
 
 void Handshaker::SetReceiver(Port port, Receiver receiver) {
@@ -174,10 +193,10 @@ void Handshaker::Connect(Socket socket, const std::string& address, Done done) {
   hooks.done = [this, address, done = std::move(done)](uint64_t, Socket result,
                                                        const absl::Status& status) {
     if (!status.ok()) {
-      outgoing_log_.NoteFailure(address, status);
+      outgoing_log_->NoteFailure(address, status);
       return done(status);
     }
-    outgoing_log_.NoteSuccess();
+    outgoing_log_->NoteSuccess();
     done(std::move(result));
   };
   auto handshake =

@@ -1,4 +1,4 @@
-// Runs all TLS handshakes of a node on one thread, so that they delay neither leases nor calls.
+// Runs TLS handshakes on one thread, so that they delay neither leases nor calls.
 //
 // Each port has its own budget of handshakes, and those between nodes run first. The class is
 // thread-safe. It calls all callbacks on its thread, where they must not block.
@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -38,6 +39,8 @@ class Handshaker {
 
   // The trust and the registry must outlive this object.
   Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry);
+  // Makes one that only accepts clients of keyspaces. The door of each socket has its trust.
+  explicit Handshaker(MetricsRegistry* registry);
 
   const Trust& trust() const { return *trust_; }
   bool takes_plaintext() const { return options_.takes_plaintext; }
@@ -57,12 +60,14 @@ class Handshaker {
 
  private:
   class Door;
+  struct Rules;
 
+  void AddDoor(Port port, const std::string& name, const Rules& rules, MetricsRegistry* registry);
   void HandOver(Port port, Socket socket);
 
   const Trust* const trust_;
   const Options options_;
-  HandshakeLog outgoing_log_;
+  std::optional<HandshakeLog> outgoing_log_;
   std::map<Port, Door*> doors_;  // The thread's queue owns them.
   std::mutex mutex_;             // Guards the receivers, and is held while they are called.
   std::map<Port, Receiver> receivers_;

@@ -41,16 +41,16 @@ constexpr size_t kCostPerRead = 32;
 constexpr int kControlMessagesMax = 32;
 constexpr consensus::Duration kControlPeriod = std::chrono::seconds(10);
 
-absl::Status TakeFailure() {
+absl::Status TakeFailure(Session::Proof proof) {
   const int reason = ERR_GET_REASON(ERR_peek_error());
   const std::string text = TakeOpenSslError();
   switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:
       return absl::UnimplementedError("the other side does not speak TLS; give it --certs-dir");
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return absl::UnauthenticatedError(
-          "the other side has no certificate, and this port demands one; give it one from "
-          "`rasputin certs`");
+      return absl::UnauthenticatedError(absl::StrCat(
+          "the other side has no certificate, and this port demands one; give it one from ",
+          proof == Session::Proof::kOfKeyspace ? "the keyspace's authority" : "`rasputin certs`"));
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
@@ -116,16 +116,17 @@ Session::Session(int fd, const Trust* trust, Options options)
       trust_(trust),
       options_(std::move(options)),
       ssl_(SSL_new(trust->credentials()->context())),
-      generation_(trust->generation()),
-      refused_revision_(trust->refused().revision()) {
+      refused_revision_(options_.proof == Proof::kNode ? trust->refused().revision() : 0) {
   CHECK(ssl_ != nullptr) << TakeOpenSslError();
   BIO* bio = Callbacks::NewBio(this);
   SSL_set_bio(ssl_, bio, bio);
   CHECK_EQ(SSL_set_app_data(ssl_, static_cast<CertificateVerifier*>(this)), 1);
   SSL_set_msg_callback(ssl_, Callbacks::Message);
   SSL_set_msg_callback_arg(ssl_, this);
-  const int demand = options_.proof == Proof::kNothing ? 0 : SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  SSL_set_verify(ssl_, SSL_VERIFY_PEER | demand, nullptr);
+  const bool asks = trust->credentials()->has_authorities();
+  demands_certificate_ = asks && options_.proof != Proof::kNothing;
+  const int demand = demands_certificate_ ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+  SSL_set_verify(ssl_, asks ? SSL_VERIFY_PEER | demand : SSL_VERIFY_NONE, nullptr);
   if (!options_.called_host.has_value()) {
     SSL_set_accept_state(ssl_);
     return;
@@ -142,7 +143,7 @@ int Session::Verify(X509* certificate, STACK_OF(X509) * others) {
   absl::StatusOr<Holder> holder =
       trust_->credentials()->Verify(certificate, others, options_.called_host.has_value(), &error);
   failure_.Update(holder.status());
-  if (failure_.ok() && options_.proof == Proof::kNode) failure_ = CheckNode(holder->identity);
+  if (failure_.ok() && options_.proof == Proof::kNode) failure_ = CheckNode(*holder->identity);
   if (!failure_.ok()) return error;
   holder_ = *std::move(holder);
   return X509_V_OK;
@@ -177,7 +178,7 @@ absl::StatusOr<bool> Session::Handshake() {
   const bool sent = SendRest();  // After a failure, this is the alert.
   if (!failure_.ok()) return failure_;
   if (result != 1 || !sent) return false;
-  if (options_.proof != Proof::kNothing && !holder_.has_value()) {
+  if (demands_certificate_ && !holder_.has_value()) {
     return absl::UnauthenticatedError("the other side showed no certificate");
   }
   established_ = true;
@@ -187,6 +188,11 @@ absl::StatusOr<bool> Session::Handshake() {
 std::optional<client::Identity> Session::identity() const {
   if (!established_ || !holder_.has_value()) return std::nullopt;
   return holder_->identity;
+}
+
+std::optional<std::string> Session::common_name() const {
+  if (!established_ || !holder_.has_value()) return std::nullopt;
+  return holder_->common_name;
 }
 
 bool Session::HasAgreedOnHttp2() const {
@@ -230,27 +236,30 @@ void Session::NoteFailure(int result) {
   if (error == SSL_ERROR_WANT_READ) return;
   failure_.Update(error == SSL_ERROR_ZERO_RETURN
                       ? absl::UnavailableError("the other side closed the connection")
-                      : TakeFailure());
+                      : TakeFailure(options_.proof));
 }
 
 bool Session::IsDistrusted() {
-  if (!holder_.has_value()) return false;
+  if (!holder_.has_value() && options_.proof != Proof::kOfKeyspace) return false;
   // The client port checks each call for refused keys instead, and so can tell the caller why.
   if (options_.proof == Proof::kNode) {
     const uint64_t revision = trust_->refused().revision();
     if (std::exchange(refused_revision_, revision) != revision)
-      failure_.Update(CheckNode(holder_->identity));
+      failure_.Update(CheckNode(*holder_->identity));
   }
   const uint64_t generation = trust_->generation();
   if (std::exchange(generation_, generation) != generation) {
-    trusted_until_ = trust_->credentials()->VouchesFor(*holder_)
-                         ? Instant::max()
-                         : std::min(trusted_until_, Now() + options_.distrust_grace);
+    const std::shared_ptr<const Credentials> credentials = trust_->credentials();
+    const bool trusted =
+        holder_.has_value() ? credentials->VouchesFor(*holder_) : !credentials->has_authorities();
+    trusted_until_ =
+        trusted ? Instant::max() : std::min(trusted_until_, Now() + options_.distrust_grace);
   }
   if (trusted_until_ == Instant::max()) return absl::IsUnauthenticated(failure_);
   if (Now() >= trusted_until_) {
     failure_.Update(absl::UnauthenticatedError(
-        "the authority of the other side's certificate was removed; give it a new certificate"));
+        "the other side's certificate is revoked or missing, or its authority was removed; give it "
+        "a new certificate"));
   }
   return true;
 }
@@ -315,7 +324,8 @@ size_t Session::Encrypt(const absl::Cord& bytes, std::string* records) {
   ERR_clear_error();
   if (key_bytes_ >= options_.key_bytes_max && SSL_version(ssl_) >= TLS1_3_VERSION) {
     key_bytes_ = 0;
-    if (SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED) != 1) failure_.Update(TakeFailure());
+    if (SSL_key_update(ssl_, SSL_KEY_UPDATE_NOT_REQUESTED) != 1)
+      failure_.Update(TakeFailure(options_.proof));
   }
   output_ = records;
   const size_t total = std::min(bytes.size(), kSentBytesMax);
@@ -336,7 +346,8 @@ size_t Session::Encrypt(const absl::Cord& bytes, std::string* records) {
       chunk.remove_prefix(count);
       taken += count;
     }
-    if (SSL_write(ssl_, plaintext, static_cast<int>(size)) <= 0) failure_.Update(TakeFailure());
+    if (SSL_write(ssl_, plaintext, static_cast<int>(size)) <= 0)
+      failure_.Update(TakeFailure(options_.proof));
   }
   output_ = &unsent_;
   key_bytes_ += total;

@@ -32,8 +32,9 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   // A session goes on for so long after it has noticed that the other side's authority is gone.
   static constexpr consensus::Duration kDistrustGrace = std::chrono::seconds(15);
 
-  // Says what the other side must prove.
-  enum class Proof : uint8_t { kNothing, kAnyCertificate, kNode };
+  // Says what the other side must prove. With kOfKeyspace, it must show a certificate if the trust
+  // has authorities, and is otherwise asked for none.
+  enum class Proof : uint8_t { kNothing, kAnyCertificate, kNode, kOfKeyspace };
   struct Options {
     Proof proof = Proof::kNode;
     // It is set on the side that connects. The other side's certificate must name this host.
@@ -54,8 +55,9 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   // certificate was accepted. UNAUTHENTICATED means that either side refused a certificate,
   // UNIMPLEMENTED that the other side speaks no TLS, and UNAVAILABLE that it has gone.
   absl::StatusOr<bool> Handshake();
-  // Returns whom the complete handshake has proved, if anybody.
+  // These return whom the complete handshake has proved, if anybody; see Holder.
   std::optional<client::Identity> identity() const;
+  std::optional<std::string> common_name() const;
 
   absl::StatusOr<size_t> Read(char* into, size_t size, bool* may_have_more) override;
   absl::Status Write(absl::Cord* bytes) override;
@@ -88,12 +90,13 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   const Options options_;
   ssl_st* const ssl_;
   absl::Status failure_;  // The first one. It is final.
+  bool demands_certificate_ = false;
   bool established_ = false;
   size_t handshake_cost_ = 0;
 
   std::optional<Holder> holder_;
   // The holder was last checked at these numbers of the trust.
-  uint64_t generation_;
+  uint64_t generation_ = 0;
   uint64_t refused_revision_;
   consensus::Instant trusted_until_ = consensus::Instant::max();
 

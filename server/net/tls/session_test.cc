@@ -14,6 +14,7 @@
 #include "client/identity/testing/test_authority.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/net/tls/keyspace_credentials.h"
 #include "server/net/tls/testing/test_trust.h"
 
 namespace rasputin::server {
@@ -73,6 +74,13 @@ class SessionTest : public ::testing::Test {
     return heard;
   }
 
+  // Makes the port a keyspace's, which trusts the authorities in `pem` if there are any.
+  void UseKeyspace(const std::string& pem) {
+    KeyspaceFiles files{{"server.crt", files_.chain_pem}, {"server.key", files_.key_pem}, {}, {}};
+    if (!pem.empty()) files.authorities = {"ca.crt", pem};
+    trust_.Set(KeyspaceCredentials::Make(files, TestAuthority::NowSeconds()).value());
+  }
+
   const TestAuthority authority_;
   const std::string node_ = authority_.NodeFolder();
   client::CertificateFolder files_ = FilesOf(authority_.NodeFolder());
@@ -124,11 +132,37 @@ TEST_F(SessionTest, TheClientsAuthorityMakesNeitherNodesNorRoot) {
     EXPECT_EQ(Meet(signer->NodeFolder(), Proof::kNothing).ok(), signer != &clients);
     EXPECT_EQ(Meet(signer->NodeFolder(), Proof::kNode).ok(), signer != &clients);
   }
-  const Holder through_clients{*files_.identity,
-                               {client::KeyIdOf(clients.authority().certificate()),
-                                client::KeyIdOf(authority_.authority().certificate())},
-                               0};
+  Holder through_clients;
+  through_clients.identity = files_.identity;
+  through_clients.signers = {client::KeyIdOf(clients.authority().certificate()),
+                             client::KeyIdOf(authority_.authority().certificate())};
   EXPECT_FALSE(trust_.credentials()->VouchesFor(through_clients));
+}
+
+TEST_F(SessionTest, AKeyspaceKnowsOnlyItsOwnAuthorityWhoseHoldersAreNoUsers) {
+  const TestAuthority own;
+  UseKeyspace(own.authority().certificate_pem());
+  for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
+    EXPECT_THAT(Meet("", Proof::kOfKeyspace, version).ToString(), HasSubstr("has no certificate"));
+    for (const std::string& folder :
+         {authority_.UserFolder("root"), node_, own.UserFolder("web", TestAuthority::Expired())}) {
+      EXPECT_TRUE(absl::IsUnauthenticated(Meet(folder, Proof::kOfKeyspace, version))) << folder;
+    }
+    ASSERT_EQ(Meet(own.UserFolder("root"), Proof::kOfKeyspace, version), absl::OkStatus());
+    EXPECT_THAT(session_->common_name().value(), ::testing::StartsWith("Rasputin "));
+    EXPECT_FALSE(session_->identity().has_value());
+  }
+}
+
+TEST_F(SessionTest, AKeyspaceWithoutAnAuthorityBelievesNoCertificateAndEndsWhenItGetsOne) {
+  options_.distrust_grace = consensus::Duration::zero();
+  UseKeyspace("");
+  ASSERT_EQ(Meet(authority_.UserFolder("root"), Proof::kOfKeyspace), absl::OkStatus());
+  EXPECT_FALSE(session_->common_name().has_value());
+  EXPECT_FALSE(session_->identity().has_value());
+  EXPECT_FALSE(session_->IsDistrusted());
+  UseKeyspace(files_.authorities_pem);
+  EXPECT_THAT(Hear(), HasSubstr("missing"));
 }
 
 TEST_F(SessionTest, PrefersCheapAlgorithmsAndNeitherResumesNorRenegotiates) {

@@ -1,4 +1,4 @@
-// Holds what a node trusts at present: its credentials, and the keys that the cluster refuses.
+// Holds what a port trusts at present: its credentials, and the keys that the cluster refuses.
 //
 // Both have a number that changes with them, so a connection notices a change without a lock. The
 // class is thread-safe.
@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class Trust {
  public:
-  // Any thread calls these.
+  // Any thread calls these, but only for the certificates of nodes.
   struct RefusedKeys {
     std::function<uint64_t()> revision;  // It must not take a lock.
     std::function<bool(const std::string& key_id)> contains;

@@ -27,6 +27,11 @@ constexpr size_t kCreditPerSentFrame = 16;
 // The server must answer pings and settings, so they cost more than the 1 of other frames.
 constexpr size_t kAnsweredFrameCost = 4;
 constexpr size_t kBytesPerCredit = 256;
+constexpr size_t kSettingBytes = 6;
+constexpr size_t kStreamsPerCredit = 64;
+// A client may end more streams at once than the credit can hold, each with a last frame and a
+// reset.
+constexpr size_t kCreditPerLeftCall = 2;
 
 // Headers beyond kMetadataBytesMax fail their call. Beyond this they end the connection.
 constexpr size_t kHeaderBytesMax = 128 << 10;
@@ -96,6 +101,7 @@ std::optional<ConnectionLimit> Conduct::BeginFrame() {
     block_bytes = length + (type == NGHTTP2_CONTINUATION ? block_bytes_ : 0);
   } else if (type == NGHTTP2_PING || type == NGHTTP2_SETTINGS) {
     cost *= kAnsweredFrameCost;
+    if (type == NGHTTP2_SETTINGS) cost += length / kSettingBytes * (streams_ / kStreamsPerCredit);
   }
   if (block_bytes > kHeaderBytesMax) return ConnectionLimit::kHeaders;
   if (cost > credit_) return ConnectionLimit::kFrames;
@@ -142,6 +148,11 @@ void Conduct::OnAbandoned(Instant began, Instant now) {
   if (now - began >= kRapidResetTime) return;
   Waste(now);
   if (resets_.Add(now, kExcessResetsMax)) Breach(ConnectionLimit::kResets);
+}
+
+void Conduct::OnLeft() {
+  Earn(kCreditPerLeftCall);
+  OnAnswered();
 }
 
 void Conduct::OnPing(Instant now) {

@@ -45,11 +45,16 @@ class Conduct {
   void OnAnswered();
   // A call has ended without an answer, by whichever side's reset or by its deadline.
   void OnAbandoned(consensus::Instant began, consensus::Instant now);
+  // The client has ended a call that has no other end, after it got an answer.
+  void OnLeft();
   void OnPing(consensus::Instant now);
   // The server has sent a frame of HEADERS or DATA.
   void OnSent(size_t bytes);
   // The headers of a call have so far been decoded to `bytes`.
   void OnHeaderBytes(size_t bytes);
+
+  // Tells how many streams are open. nghttp2 visits them all for each new setting.
+  void set_streams(size_t count) { streams_ = count; }
 
   bool stranger() const { return stranger_; }
   // Returns whether an admitted client wastes so many calls that others should be served first.
@@ -85,6 +90,7 @@ class Conduct {
   std::array<uint8_t, 9> header_{};
   size_t header_size_ = 0;
   size_t block_bytes_ = 0;  // The last HEADERS frame and its continuations have this size.
+  size_t streams_ = 0;
   size_t credit_;
   consensus::Instant credited_at_;
 

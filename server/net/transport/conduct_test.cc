@@ -55,6 +55,17 @@ TEST(Conduct, AFloodOfAnyTypeOfFrameEndsWhereverItsBytesAreCut) {
   }
 }
 
+TEST(Conduct, ASettingCostsMoreWithManyStreamsAndLeavingThemCostsNothing) {
+  Client leaving(/*admitted=*/true);
+  for (int i = 0; i < 100'000; ++i) {
+    ASSERT_TRUE(leaving.Send(Frame(NGHTTP2_DATA, 0) + Frame(NGHTTP2_RST_STREAM, 4), 100));
+    leaving.conduct.OnLeft();
+  }
+  Client setting(/*admitted=*/true);
+  setting.conduct.set_streams(6400);
+  EXPECT_EQ(setting.Repeat(Frame(NGHTTP2_SETTINGS, 6)), 9);
+}
+
 TEST(Conduct, TimeAndAnswersPayForTheFramesOfAnOrdinaryClient) {
   Client client(/*admitted=*/true);
   for (int i = 0; i < 5000; ++i) {

@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "server/net/transport/door_budget.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -34,6 +35,11 @@ constexpr Duration kReassureInterval = std::chrono::seconds(3);
 constexpr uint32_t kClientWindowBytes = 4 << 20;
 constexpr uint32_t kNodeWindowBytes = 16 << 20;
 constexpr int32_t kConnectionWindowBytes = 64 << 20;
+// These bound what a client at a door sends of requests that have no room yet. The narrow window
+// holds a free request with its prefix, and is still open for the end of the stream.
+constexpr uint32_t kWideWindowBytes = NGHTTP2_INITIAL_WINDOW_SIZE;
+constexpr uint32_t kNarrowWindowBytes = kFreeRequestBytes + 64;
+constexpr int32_t kDoorWindowBytes = 1 << 20;
 // Less is not worth reporting to nghttp2.
 constexpr size_t kReopenedBytesMin = 4 << 10;
 
@@ -55,6 +61,13 @@ constexpr int kNodeReadsMax = 16;
 constexpr size_t kYieldingSliceBytes = 1 << 10;
 constexpr int kWritesMax = 4;
 constexpr size_t kGatheredBytes = 512 << 10;
+// A door may have thousands of slow clients. Each of them keeps so much waiting here, and so much
+// in the kernel.
+constexpr size_t kDoorGatheredBytes = 128 << 10;
+constexpr size_t kCopiedGatheredBytes = 32 << 10;
+constexpr int kDoorKernelBytes = 256 << 10;
+// A door has no limit for streams, so it reads no further while so many frames are queued.
+constexpr size_t kDoorQueuedFramesMax = 4096;
 // Only a sender that provokes frames and never reads them exceeds its streams' needs by this much.
 constexpr size_t kSpareQueuedFrames = 16384;
 
@@ -113,10 +126,12 @@ struct Connection::Callbacks {
     stream->data_bytes += size;
     if (stream->refused) return 0;
     stream->reader.Append(View(bytes, size), &ThreadBlock());
-    stream->withheld_bytes += size;
+    if (!self->at_door_) stream->withheld_bytes += size;
     self->Recount(stream);
     self->ReopenWindow(stream);
-    if (stream->reader.HasMessage() || stream->reader.AtEnd()) self->OnInput(stream);
+    if (self->at_door_ || stream->reader.HasMessage() || stream->reader.AtEnd()) {
+      self->OnInput(stream);
+    }
     return 0;
   }
 
@@ -155,6 +170,7 @@ struct Connection::Callbacks {
     StreamState* stream = self->FindStream(id);
     if (stream == nullptr) return 0;
     self->stream_bytes_ -= std::exchange(stream->counted_bytes, 0);
+    self->unsent_bytes_ -= std::exchange(stream->counted_unsent_bytes, 0);
     self->OnStreamClosed(stream, error);
     return 0;
   }
@@ -193,13 +209,15 @@ struct Connection::Callbacks {
     self->output_.Append(View(header, kFrameHeaderBytes));
     stream->writer.MoveTo(size, &self->output_);
     stream->turn_bytes += size;
+    stream->sent_bytes += size;
+    self->sent_bytes_ += size;
     self->Recount(stream);
     self->output_watched_ |= stream->watched;
     if (stream->writer.bytes() == 0) {
       stream->watched = false;
       self->OnWritten(stream);
     }
-    return self->output_.size() < kGatheredBytes ? 0 : NGHTTP2_ERR_PAUSE;
+    return self->output_.size() < self->gathered_bytes_max_ ? 0 : NGHTTP2_ERR_PAUSE;
   }
 
   static nghttp2_session* NewSession(Connection* self) {
@@ -243,20 +261,25 @@ Connection::Connection(Socket socket, const Options& options)
     : Watcher(/*urgent=*/options.between_nodes),
       socket_(std::move(socket)),
       options_(options),
+      at_door_(socket_.remote().door != nullptr),
+      gathered_bytes_max_(at_door_ ? kDoorGatheredBytes : kGatheredBytes),
       session_(Callbacks::NewSession(this)),
       heard_at_(Now()),
       reassured_at_(heard_at_),
       gives_up_at_(heard_at_ + (options.between_nodes ? kNodeGreetingTime : kClientGreetingTime)) {
+  const uint32_t usual_window = options.between_nodes ? kNodeWindowBytes : kClientWindowBytes;
   const nghttp2_settings_entry settings[] = {
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options.streams_max},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-       options.between_nodes ? kNodeWindowBytes : kClientWindowBytes},
+      // Some clients assume 100 streams unless a number is named.
+      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, at_door_ ? INT32_MAX : options.streams_max},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, at_door_ ? kWideWindowBytes : usual_window},
       {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, kReceivedFrameBytesMax},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kMetadataBytesMax},
       options.is_server ? nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}
                         : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
   CHECK_EQ(nghttp2_submit_settings(session_, 0, settings, std::size(settings)), 0);
-  CHECK_EQ(nghttp2_session_set_local_window_size(session_, 0, 0, kConnectionWindowBytes), 0);
+  const int32_t window = at_door_ ? kDoorWindowBytes : kConnectionWindowBytes;
+  CHECK_EQ(nghttp2_session_set_local_window_size(session_, 0, 0, window), 0);
+  if (at_door_) socket_.LimitUnsentBytes(kDoorKernelBytes);
   if (options.between_nodes) socket_.LimitUnacknowledgedTime(kPingTimeout);
 }
 
@@ -312,9 +335,12 @@ void Connection::NoteOutput(StreamState* stream) {
 }
 
 void Connection::Recount(StreamState* stream) {
-  const size_t bytes = stream->reader.bytes() + stream->writer.bytes();
-  stream_bytes_ = stream_bytes_ - stream->counted_bytes + bytes;
-  stream->counted_bytes = bytes;
+  const size_t input = stream->reader.bytes();
+  const size_t unsent = stream->unsent_bytes();
+  const size_t bytes =
+      input - std::min(input, stream->covered_bytes) + (stream->counts_output ? unsent : 0);
+  stream_bytes_ += bytes - std::exchange(stream->counted_bytes, bytes);
+  unsent_bytes_ += unsent - std::exchange(stream->counted_unsent_bytes, unsent);
 }
 
 void Connection::ReopenWindow(StreamState* stream) {
@@ -324,7 +350,39 @@ void Connection::ReopenWindow(StreamState* stream) {
 }
 
 void Connection::GrantWindow(StreamState* stream) {
+  if (at_door_) return OpenWindow(stream, 0);
   nghttp2_session_consume_stream(session_, stream->id, std::exchange(stream->withheld_bytes, 0));
+}
+
+// New settings change the windows of all streams, so this reckons as if they were narrow already.
+void Connection::OpenWindow(StreamState* stream, size_t missing_bytes) {
+  const int64_t initial =
+      nghttp2_session_get_local_settings(session_, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE);
+  const int64_t open =
+      kNarrowWindowBytes - initial +
+      nghttp2_session_get_stream_effective_local_window_size(session_, stream->id) -
+      nghttp2_session_get_stream_effective_recv_data_length(session_, stream->id);
+  const auto wanted = static_cast<int64_t>(std::min<size_t>(missing_bytes, kClientWindowBytes) +
+                                           kNarrowWindowBytes);
+  if (open >= wanted / 2) return;
+  nghttp2_submit_window_update(session_, 0, stream->id, static_cast<int32_t>(wanted - open));
+  ScheduleFlush();
+}
+
+void Connection::SetNarrowWindows(bool narrow) {
+  const nghttp2_settings_entry window{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                      narrow ? kNarrowWindowBytes : kWideWindowBytes};
+  nghttp2_submit_settings(session_, 0, &window, 1);
+  ScheduleFlush();
+}
+
+void Connection::GatherLittle() {
+  if (at_door_) gathered_bytes_max_ = kCopiedGatheredBytes;
+}
+
+bool Connection::IsSwamped() const {
+  return at_door_ && !ended() && !hung_up_ &&
+         nghttp2_session_get_outbound_queue_size(session_) > kDoorQueuedFramesMax;
 }
 
 void Connection::Close(const std::string& reason) {
@@ -371,6 +429,8 @@ void Connection::Read() {
     if (hung_up_) Close("the other side closed the connection");
     return;
   }
+  swamped_ = IsSwamped();
+  if (swamped_) return;
   ReadBlock& block = ThreadBlock();
   if (!unparsed_.empty()) {
     if (block.shared) block = ReadBlock();
@@ -425,7 +485,7 @@ bool Connection::Parse(absl::Span<char> bytes) {
 }
 
 bool Connection::Gather() {
-  while (output_.size() < kGatheredBytes) {
+  while (output_.size() < gathered_bytes_max_) {
     const uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);
     if (size == 0 && BeginNextLap()) continue;
@@ -460,7 +520,7 @@ void Connection::OnFlush() {
   bool released = false;
   for (int writes = 0; writes < kWritesMax && more && writable_; ++writes) {
     if (!Gather()) return Close("no memory is left for HTTP/2 frames");
-    more = output_.size() >= kGatheredBytes;
+    more = output_.size() >= gathered_bytes_max_;
     const absl::Status status = socket_.Write(&output_);
     if (!status.ok()) return Close(std::string(status.message()));
     writable_ = output_.empty();
@@ -469,9 +529,10 @@ void Connection::OnFlush() {
   }
   if (released) queue()->Deliver([] {});
   if (socket_.may_have_more() && !std::exchange(readable_, true)) Schedule();
+  if (swamped_ && !IsSwamped()) Schedule();
   if (!writable_) {
     const size_t queued_max = size_t{4} * options_.streams_max + kSpareQueuedFrames;
-    if (nghttp2_session_get_outbound_queue_size(session_) > queued_max) {
+    if (!at_door_ && nghttp2_session_get_outbound_queue_size(session_) > queued_max) {
       OnBreach(ConnectionLimit::kUnread);
       Close("the other side sends but does not read");
     }

@@ -2,7 +2,8 @@
 // and nghttp2, and messages between nghttp2 and the streams.
 //
 // Output is gathered and written when the queue flushes. A stream's window reopens only when its
-// messages have been taken, so a sender is slowed down without holding up other streams.
+// messages have been taken, so a sender is slowed down without holding up other streams. At the
+// port of a keyspace, a *door*, windows are small and open only by OpenWindow.
 //
 // Streams send in laps, in which each has one turn. The incremental priorities of nghttp2 would put
 // every new stream before one that has sent a frame, so many short calls would starve a long one.
@@ -46,15 +47,21 @@ struct StreamState {
   size_t block_bytes = 0;     // The size of its last block of headers, as it was sent.
   uint64_t data_bytes = 0;    // All that has arrived in DATA frames.
   size_t withheld_bytes = 0;  // They have arrived, but the window has not been reopened for them.
-  size_t counted_bytes = 0;   // The stream's part of buffered_bytes().
-  size_t turn_bytes = 0;      // What it has sent since it last waited for a lap.
-  bool deferred = false;      // nghttp2 waits to be told of more output.
-  bool refused = false;       // Its data is dropped, and its window is never reopened.
-  bool input_ended = false;   // The other side has ended its half of the stream.
-  bool bad_trailers = false;  // A request's trailers break the rules of HTTP/2.
-  bool translated = false;    // It is not gRPC, so its response ends without trailers.
-  bool watched = false;       // See WatchRelease.
+  uint64_t sent_bytes = 0;    // All that has left in DATA frames.
+  size_t untranslated_bytes = 0;    // They wait to be encoded for the writer.
+  size_t covered_bytes = 0;         // So much of its input has room elsewhere, and does not count.
+  size_t counted_bytes = 0;         // The stream's part of buffered_bytes().
+  size_t counted_unsent_bytes = 0;  // Its part of Connection::unsent_bytes().
+  size_t turn_bytes = 0;            // What it has sent since it last waited for a lap.
+  bool deferred = false;            // nghttp2 waits to be told of more output.
+  bool refused = false;             // Its data is dropped, and its window is never reopened.
+  bool input_ended = false;         // The other side has ended its half of the stream.
+  bool bad_trailers = false;        // A request's trailers break the rules of HTTP/2.
+  bool translated = false;          // It is not gRPC, so its response ends without trailers.
+  bool counts_output = true;        // Otherwise the maker of its messages bounds their memory.
+  bool watched = false;             // See WatchRelease.
 
+  size_t unsent_bytes() const { return writer.bytes() + untranslated_bytes; }
   // The event loop counts a large answer until its bytes are released
   // (server/front/admission/answer_gauge.h), and notices that only in a turn. So an empty delivery
   // follows when such a message is written.
@@ -68,7 +75,7 @@ class Connection : public Watcher {
     // A connection between nodes is urgent, has larger windows, and ends when the other side has
     // been silent for 15 s although it was pinged.
     bool between_nodes = false;
-    uint32_t streams_max = 0;  // How many streams the other side may open at a time.
+    uint32_t streams_max = 0;  // The other side may open so many at a time, except at a door.
   };
 
   Connection(Socket socket, const Options& options);
@@ -78,10 +85,9 @@ class Connection : public Watcher {
   void Close(const std::string& reason);
   bool ended() const { return state_ != State::kOpen; }
   bool IsDistrusted() const { return socket_.IsDistrusted(); }
-  // Returns the size of the messages that have not been taken or written yet.
-  size_t buffered_bytes() const {
-    return ended() ? 0 : stream_bytes_ + output_.size() + unparsed_.size();
-  }
+  // Returns the size of the messages that have not been taken or written yet. At a door, it leaves
+  // out all that has a bound of its own.
+  size_t buffered_bytes() const { return ended() ? 0 : at_door_ ? stream_bytes_ : held_bytes(); }
 
  protected:
   // nghttp2 copies the name and value of a Header, but not those of a LiteralHeader.
@@ -92,6 +98,11 @@ class Connection : public Watcher {
 
   nghttp2_session* session() const { return session_; }
   bool between_nodes() const { return options_.between_nodes; }
+  bool at_door() const { return at_door_; }
+  size_t held_bytes() const { return stream_bytes_ + output_.size() + unparsed_.size(); }
+  // These two are sums over the streams. The second includes those that have closed.
+  size_t unsent_bytes() const { return unsent_bytes_; }
+  uint64_t sent_bytes() const { return sent_bytes_; }
   int fd() const { return socket_.fd(); }
   const Socket& socket() const { return socket_; }
   // Returns whether the other side has sent its first frame.
@@ -107,8 +118,16 @@ class Connection : public Watcher {
   bool UnpackMessage(StreamState* stream, Encoding encoding);
   // Lets the sender go on although a message has not been taken.
   void GrantWindow(StreamState* stream);
+  // Lets the sender at a door send about `missing_bytes`, and the beginning of what follows.
+  void OpenWindow(StreamState* stream, size_t missing_bytes);
+  // Sets the window with which the streams at a door begin.
+  void SetNarrowWindows(bool narrow);
+  // Says that the output is copied on its way, so that a door should gather little of it.
+  void GatherLittle();
   // Must follow each change of a stream's writer.
   void NoteOutput(StreamState* stream);
+  // Does so while the stream is sending, and after other changes of what it holds.
+  void Recount(StreamState* stream);
   // Ends the connection, but keeps the socket for a moment. Closing it with unread input would
   // destroy the output that is still on its way.
   void Linger(const std::string& reason);
@@ -159,19 +178,24 @@ class Connection : public Watcher {
   bool PutOffToNextLap(StreamState* stream);
   // Is called when nghttp2 has nothing to send. Returns true if streams may go on.
   bool BeginNextLap();
-  void Recount(StreamState* stream);
+  // Returns whether input must wait in the socket, because earlier input has caused many frames.
+  bool IsSwamped() const;
   void ReopenWindow(StreamState* stream);
   void KeepAlive(consensus::Instant now);
   void ReassureSender();
 
   Socket socket_;
   const Options options_;
+  const bool at_door_;
+  size_t gathered_bytes_max_;
   SessionMemory session_memory_;
   nghttp2_session* session_ = nullptr;  // It is null while the connection lingers.
   State state_ = State::kOpen;
   absl::Cord output_;
   std::string unparsed_;  // The connection has yielded before it came to these bytes.
   size_t stream_bytes_ = 0;
+  size_t unsent_bytes_ = 0;
+  uint64_t sent_bytes_ = 0;
   std::vector<int32_t> next_lap_;  // The ids of the streams that wait for it.
   int32_t lap_last_id_ = 0;        // While any stream waits, those after this one wait too.
   bool output_watched_ = false;
@@ -181,6 +205,7 @@ class Connection : public Watcher {
   bool hung_up_ = false;
   bool greeted_ = false;
   bool reads_ = true;
+  bool swamped_ = false;  // The last read was put off for that reason.
   consensus::Duration linger_time_ = std::chrono::seconds(1);
   consensus::Instant heard_at_;
   consensus::Instant reassured_at_;

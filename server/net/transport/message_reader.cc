@@ -85,6 +85,16 @@ void MessageReader::Append(absl::string_view bytes, ReadBlock* block) {
   }
 }
 
+size_t MessageReader::MeasureNext(size_t known_bytes_min,
+                                  std::optional<uint64_t> body_bytes) const {
+  if (HasMessage()) return messages_[next_].bytes.size();
+  if (ended_) return 0;
+  if (decoder_ == nullptr) return prefix_size_ == prefix_.size() ? length_ : 0;
+  if (decoder_->bytes() <= known_bytes_min) return 0;
+  return std::min<uint64_t>(body_bytes.value_or(UINT64_MAX),
+                            BodyDecoder::kTextBytesPerByte * message_bytes_max_);
+}
+
 void MessageReader::BeginBody() {
   length_ = 0;
   for (size_t i = 1; i < prefix_.size(); ++i) length_ = (length_ << 8) | prefix_[i];

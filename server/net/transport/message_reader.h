@@ -40,8 +40,9 @@ class MessageReader {
   static absl::Status TooLarge(size_t bytes, size_t bytes_max, bool words_of_go = false);
   static bool IsTooLarge(const absl::Status& status);
 
-  // Lowers the limit. No byte may have been appended yet.
+  // These lower and raise the limit. No byte may have been appended yet.
   void Limit(size_t bytes) { message_bytes_max_ = std::min(message_bytes_max_, bytes); }
+  void Allow(size_t bytes) { message_bytes_max_ = std::max(message_bytes_max_, bytes); }
   // Words the refusal of a large message as a server in Go does.
   void UseWordsOfGo() { words_of_go_ = true; }
   // Reads a body that is not gRPC. No byte may have been appended yet.
@@ -58,6 +59,9 @@ class MessageReader {
   bool HasSecondMessage() const {
     return HasMessage() && (next_ + 1 < messages_.size() || prefix_size_ > 0);
   }
+  // Returns the size of the next message, or 0 if nothing tells it yet. For a text that is arriving
+  // and has more than `known_bytes_min`, that is an upper bound, at most `body_bytes`.
+  size_t MeasureNext(size_t known_bytes_min, std::optional<uint64_t> body_bytes) const;
   // Does a short step of decompressing the next message, which spares Take that work. Returns true
   // if more steps remain.
   bool Unpack(Encoding encoding);

@@ -14,6 +14,11 @@ constexpr size_t kPrefixBytes = 5;
 // A message up to this size shares one allocation with its prefix.
 constexpr size_t kCopiedBytesMax = 1024;
 
+void PutPrefix(size_t message_bytes, char* out) {
+  *out++ = 0;  // The message is not compressed.
+  for (const int shift : {24, 16, 8, 0}) *out++ = static_cast<char>(message_bytes >> shift);
+}
+
 }  // namespace
 
 void MessageWriter::Add(absl::Cord message) {
@@ -24,6 +29,13 @@ void MessageWriter::Add(absl::Cord message) {
 void MessageWriter::AddJoinable(absl::Cord page) {
   if (joined_.size() + page.size() > kJoinedBytesMax) FrameJoined();
   joined_.Append(std::move(page));
+}
+
+void MessageWriter::BeginMessage(size_t bytes) {
+  FrameJoined();
+  char prefix[kPrefixBytes];
+  PutPrefix(bytes, prefix);
+  framed_.Append(absl::string_view(prefix, kPrefixBytes));
 }
 
 size_t MessageWriter::Prepare() {
@@ -43,10 +55,8 @@ void MessageWriter::FrameJoined() {
 
 void MessageWriter::Frame(absl::Cord message) {
   char buffer[kPrefixBytes + kCopiedBytesMax];
-  size_t size = 0;
-  buffer[size++] = 0;  // The message is not compressed.
-  for (const int shift : {24, 16, 8, 0})
-    buffer[size++] = static_cast<char>(message.size() >> shift);
+  PutPrefix(message.size(), buffer);
+  size_t size = kPrefixBytes;
   if (message.size() > kCopiedBytesMax) {
     framed_.Append(absl::string_view(buffer, size));
     return framed_.Append(std::move(message));

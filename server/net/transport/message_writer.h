@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <string>
+#include <utility>
 
 #include "absl/strings/cord.h"
 
@@ -19,8 +20,11 @@ class MessageWriter {
   void Add(absl::Cord message);
   // Adds a page, which may share a message with its neighbours up to kJoinedBytesMax.
   void AddJoinable(absl::Cord page);
+  // These two add a message in parts, whose sizes must add up to `bytes`.
+  void BeginMessage(size_t bytes);
+  void AddPart(absl::Cord part) { framed_.Append(std::move(part)); }
   // Adds bytes for a client that does not speak gRPC.
-  void AddText(const std::string& text) { framed_.Append(text); }
+  void AddText(std::string text) { framed_.Append(std::move(text)); }
   // Returns how many bytes can be sent now. Pages stay joinable while other bytes are before them.
   size_t Prepare();
   // Moves the first `count` prepared bytes to the end of `output`.

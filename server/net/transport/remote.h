@@ -16,12 +16,17 @@
 
 namespace rasputin::server {
 
+class KeyspaceMeter;
+class Trust;
+
 // What the connections share that came in at the port of one keyspace of etcd. Any thread may read
 // it.
 struct KeyspaceDoor {
   uint64_t keyspace = 0;  // This is the id of the collection.
   std::string name;
   int port = 0;
+  const Trust* trust = nullptr;          // It is null unless the port has its own TLS (--etcd-tls).
+  std::shared_ptr<KeyspaceMeter> meter;  // It may be null.
   std::atomic<size_t> message_bytes_max{0};
   std::atomic<bool> closed{false};
 };
@@ -32,6 +37,8 @@ struct Remote {
   // It is set if the other side has proved that it holds a certificate of this cluster, signed by
   // an authority that the port trusts. The certificate may since have expired or been refused.
   std::optional<client::Identity> identity;
+  // It is set instead if the certificate comes from the door's own authority. It may be empty.
+  std::optional<std::string> common_name;
   std::shared_ptr<const KeyspaceDoor> door;  // It is null at the ports of Rasputin's own API.
 };
 

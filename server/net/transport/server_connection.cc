@@ -1,4 +1,4 @@
-// Implements server_connection.h: first the stream, and then the connection.
+// Implements server_connection.h, apart from the pacing at doors.
 
 #include "server/net/transport/server_connection.h"
 
@@ -6,10 +6,13 @@
 #include <chrono>
 #include <cstring>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "server/net/transport/grpc_headers.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -43,238 +46,28 @@ constexpr Duration kRetiredLingerTime = std::chrono::seconds(30);
 constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
 constexpr Duration kDrainPingWait = std::chrono::milliseconds(200);
 
-// Deadlines are enforced at most this late, so that one pass over the streams serves many.
+// Deadlines are enforced at most this late, so that one wake-up serves many.
 constexpr Duration kDeadlineStep = std::chrono::milliseconds(5);
+constexpr int kStreamTimersPerRound = 1024;
 constexpr Duration kReviewInterval = std::chrono::seconds(1);
 constexpr size_t kUnreadAnswerBytesMax = 4 << 20;
 constexpr size_t kAnswerBytesPerRound = 1 << 20;
 
-// Clients of plain HTTP neither ping nor set deadlines. The body of a single request has so long to
-// arrive, and a connection without a request is closed within so long.
-constexpr Duration kTranslatedBodyTime = std::chrono::seconds(30);
-constexpr Duration kTranslatedIdleTime = std::chrono::minutes(5);
-
-constexpr absl::string_view kClientEncodings = "identity,deflate,gzip";
 constexpr absl::string_view kBuffersFull =
     "the buffers of this port are full; send less at a time, or raise "
     "--client-memory-bytes or --peer-memory-bytes";
 
 }  // namespace
 
-EventQueue* ServerStream::queue() const {
-  return connection_->home_ != nullptr ? connection_->home_ : connection_->queue();
-}
-
-const Remote& ServerStream::remote() const { return connection_->remote(); }
-
-std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connection_->memo_; }
-
-void ServerStream::SetUser(const std::string& user) {
-  if (connection_->visitor_.user != user) connection_->visitor_.user = user;
-}
-
-void ServerStream::MarkAsProbe(size_t message_bytes_max) {
-  probe_ = true;
-  reader.Limit(message_bytes_max);
-}
-
-void ServerStream::Translate(Translation translation) {
-  translated = true;
-  encoder_ = std::move(translation.encoder);
-  headers_.needs_leader |= translation.needs_leader;
-  if (!translation.authorization.empty()) headers_.authorization = translation.authorization;
-  if (!translation.collection.empty()) headers_.collection = std::move(translation.collection);
-  if (translation.decoder != nullptr) {
-    if (translation.decoder->is_packed()) headers_.encoding = Encoding::kZlib;
-    reader.UseDecoder(std::move(translation.decoder));
-  }
-  // OnInput lifts this deadline at the end of the body, before the call begins.
-  if (!translation.endless_body) deadline_ = std::min(deadline_, began_ + kTranslatedBodyTime);
-  connection_->idles_at_ = began_ + kTranslatedIdleTime;
-  connection_->WakeAt(std::min(deadline_, connection_->idles_at_) + kDeadlineStep);
-}
-
-void ServerStream::SendPart(const ResponsePart& part) {
-  if (!part.failure.empty())
-    connection_->owner_->OnTrouble(remote(), headers_.path, part.failure, 1);
-  if (!std::exchange(responding_, true)) {
-    const std::string status = absl::StrCat(part.status);
-    std::vector<nghttp2_nv> fields = {ServerConnection::Header(":status", status)};
-    for (const auto& [name, value] : part.headers) {
-      fields.push_back(ServerConnection::Header(name, value));
-    }
-    const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
-    nghttp2_submit_response(connection_->session(), id, fields.data(), fields.size(), &provider);
-  }
-  if (!headers_.is_head) writer.AddText(part.body);
-  connection_->NoteOutput(this);
-}
-
-bool ServerStream::draining() const { return connection_->draining_; }
-
-std::optional<absl::Cord> ServerStream::Take() {
-  return connection_->TakeMessage(this, headers_.encoding);
-}
-
-std::optional<absl::Cord> ServerStream::TakeOnlyRequest() {
-  if (reader.HasSecondMessage()) {
-    Finish(
-        absl::InternalError("this method takes one request; nothing was executed, so send each "
-                            "request in a call of its own"));
-    return std::nullopt;
-  }
-  if (!reader.HasMessage() || reader.ended()) return TakeFirstRequest();
-  // A client with nghttp2 needs a window even for the empty frame that ends its side.
-  connection_->GrantWindow(this);
-  return std::nullopt;
-}
-
-std::optional<absl::Cord> ServerStream::TakeFirstRequest() {
-  std::optional<absl::Cord> request = Take();
-  if (!request.has_value() && reader.AtEnd()) {
-    Finish(reader.status().ok()
-               ? absl::InvalidArgumentError("the call came without a request message")
-               : reader.status());
-  }
-  return request;
-}
-
-void ServerStream::Resume() {
-  connection_->MakeReady(this);
-  connection_->Schedule();
-}
-
-void ServerStream::ReviewEverySecond() {
-  reviewed_ = true;
-  connection_->ReviewSoon();
-}
-
-void ServerStream::BeginResponse() {
-  // The status of a translated response depends on its first part.
-  if (translated || std::exchange(responding_, true)) return;
-  static const nghttp2_nv kHeaders[] = {
-      ServerConnection::LiteralHeader(":status", "200"),
-      ServerConnection::LiteralHeader("content-type", "application/grpc"),
-      ServerConnection::LiteralHeader("grpc-accept-encoding", kClientEncodings)};
-  // A client that does not compress learns the encodings once, so that its calls stay cheap.
-  const bool is_first = !std::exchange(connection_->encodings_told_, true);
-  const bool tells_encodings =
-      (is_first || headers_.encoding != Encoding::kIdentity) && !connection_->between_nodes();
-  const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
-  nghttp2_submit_response(connection_->session(), id, kHeaders,
-                          std::size(kHeaders) - (tells_encodings ? 0 : 1), &provider);
-  connection_->ScheduleFlush();
-}
-
-void ServerStream::Send(absl::Cord message) {
-  if (encoder_ != nullptr) return SendPart(encoder_->Encode(message));
-  BeginResponse();
-  writer.Add(std::move(message));
-  connection_->NoteOutput(this);
-}
-
-void ServerStream::SendJoinable(absl::Cord page) {
-  BeginResponse();
-  writer.AddJoinable(std::move(page));
-  connection_->NoteOutput(this);
-}
-
-void ServerStream::Answer(absl::Cord response) {
-  Send(std::move(response));
-  Finish(absl::OkStatus());
-}
-
-void ServerStream::Finish(absl::Status status, std::string details) {
-  if (!std::exchange(finished_, true) && handler_ != nullptr) connection_->conduct_.OnAnswered();
-  status_ = std::move(status);
-  details_ = std::move(details);
-  reader.Discard();
-  if (encoder_ != nullptr) SendPart(std::exchange(encoder_, nullptr)->End(status_));
-  final_bytes_ = writer.bytes();
-  connection_->final_bytes_ += final_bytes_;
-  // Trailers need no window, but nghttp2 asks for the last bytes only while there is one.
-  if (final_bytes_ == 0) SubmitTrailers();
-  connection_->NoteOutput(this);
-}
-
-bool ServerStream::IsMalformed() const {
-  if (headers_.IsMalformed() || bad_trailers) return true;
-  const std::optional<uint64_t>& length = headers_.content_length;
-  return length.has_value() && (input_ended ? data_bytes != *length : data_bytes > *length);
-}
-
-void ServerStream::RefuseHeaders(absl::Status status) {
-  // A browser or curl shows only the body.
-  if (headers_.is_get && !headers_.is_grpc) {
-    responding_ = true;
-    const nghttp2_nv headers[] = {ServerConnection::Header(":status", headers_.HttpStatus()),
-                                  ServerConnection::Header("content-type", "text/plain")};
-    const nghttp2_data_provider provider = ServerConnection::ProviderOf(this);
-    nghttp2_submit_response(connection_->session(), id, headers, std::size(headers), &provider);
-    writer.AddText(absl::StrCat(status.message(), "\n"));
-  }
-  Finish(std::move(status));
-}
-
-void ServerStream::SubmitTrailers() {
-  if (translated || std::exchange(has_trailers_, true)) return;
-  nghttp2_session* session = connection_->session();
-  if (responding_ && status_.ok()) {
-    static const nghttp2_nv kOk = ServerConnection::LiteralHeader("grpc-status", "0");
-    nghttp2_submit_trailer(session, id, &kOk, 1);
-    return;
-  }
-  std::vector<nghttp2_nv> headers;
-  const auto add = [&headers](absl::string_view name, absl::string_view value) {
-    if (!value.empty()) headers.push_back(ServerConnection::Header(name, value));
-  };
-  if (!responding_) {
-    add(":status", headers_.HttpStatus());
-    add("content-type", "application/grpc");
-    add("grpc-accept-encoding", connection_->between_nodes() ? "identity" : kClientEncodings);
-  }
-  const std::string code = absl::StrCat(status_.raw_code());
-  const std::string message = PercentEncode(status_.message());
-  const std::string details = EncodeBinaryHeader(details_);
-  add("grpc-status", code);
-  add("grpc-message", message);
-  add("grpc-status-details-bin", details);
-  if (responding_) {
-    nghttp2_submit_trailer(session, id, headers.data(), headers.size());
-  } else {
-    nghttp2_submit_response(session, id, headers.data(), headers.size(), nullptr);
-  }
-}
-
-void ServerStream::TellGone() {
-  if (!std::exchange(finished_, true) && handler_ != nullptr) handler_->OnGone();
-}
-
-void ServerStream::Abort(absl::Status status, uint32_t error) {
-  const bool was_finished = finished_;
-  TellGone();
-  if (writer.bytes() == 0) {
-    if (!was_finished) Finish(std::move(status));
-    return;
-  }
-  Reset(error);
-}
-
-void ServerStream::Reset(uint32_t error) {
-  reset_ = true;
-  reader.Discard();
-  writer = MessageWriter();
-  nghttp2_submit_rst_stream(connection_->session(), 0, id, error);
-  connection_->NoteOutput(this);
-}
-
 ServerConnection::ServerConnection(Socket socket, const Options& options, size_t message_bytes_max,
-                                   Owner* owner)
+                                   Owner* owner, DoorBudget* door_budget)
     : Connection(std::move(socket), options),
       message_bytes_max_(message_bytes_max),
       streams_max_(options.streams_max),
       owner_(owner),
-      conduct_(message_bytes_max, heard_at()) {
+      door_(at_door() ? door_budget : nullptr),
+      conduct_(std::max(message_bytes_max, at_door() ? remote().door->message_bytes_max.load() : 0),
+               heard_at()) {
   set_yields(true);
 }
 
@@ -287,6 +80,7 @@ void ServerConnection::OnAdded() {
 
 size_t ServerConnection::Screen(absl::Span<char> bytes) {
   if (conduct_.IsWasteful(heard_at())) set_yields(true);
+  conduct_.set_streams(at_door() ? open_calls() : 0);
   const size_t size = conduct_.Screen({bytes.data(), bytes.size()}, heard_at());
   mender_.Mend(bytes.first(size));
   return size;
@@ -295,13 +89,13 @@ size_t ServerConnection::Screen(absl::Span<char> bytes) {
 void ServerConnection::OnRequestBegins(int32_t id) {
   // The last GOAWAY, even if it is still queued, promises that this call is not executed.
   if (!takes_calls_) return;
-  ServerStream& stream = waiting_.emplace_back(this, message_bytes_max_);
+  ServerStream& stream = waiting_.emplace_back(
+      this, at_door() ? remote().door->message_bytes_max.load() : message_bytes_max_);
   stream.id = id;
-  if (const KeyspaceDoor* door = remote().door.get()) {
-    stream.reader.Limit(door->message_bytes_max);
-    stream.reader.UseWordsOfGo();
-  }
+  if (at_door()) stream.reader.UseWordsOfGo();
+  stream.counts_output = !at_door();
   stream.began_ = heard_at();
+  stream.list_ = &waiting_;
   stream.place_ = std::prev(waiting_.end());
   nghttp2_session_set_stream_user_data(session(), id, static_cast<StreamState*>(&stream));
 }
@@ -318,9 +112,8 @@ void ServerConnection::OnInput(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
   if (stream->IsMalformed()) return ResetMalformed(stream);
   if (!std::exchange(stream->has_headers_, true)) Open(stream);
-  if (stream->translated && stream->input_ended) {
-    const std::optional<Duration>& timeout = stream->headers_.timeout;
-    stream->deadline_ = timeout.has_value() ? stream->began_ + *timeout : Instant::max();
+  if (stream->input_ended && std::exchange(stream->limits_body_time_, false)) {
+    stream->SetDeadline(heard_at());
   }
   if (!stream->refused) MakeReady(stream);
 }
@@ -342,7 +135,7 @@ void ServerConnection::Open(ServerStream* stream) {
   RequestHeaders& headers = stream->headers_;
   const bool was_stranger = conduct_.stranger();
   if (was_stranger) home_ = owner_->HomeOf(headers.path);
-  if (headers.timeout.has_value()) stream->deadline_ = heard_at() + *headers.timeout;
+  if (headers.timeout.has_value()) stream->SetDeadline(heard_at());
   const bool is_for_gateway =
       !headers.is_grpc && !between_nodes() && headers.bytes <= kMetadataBytesMax;
   absl::Status status = is_for_gateway ? absl::OkStatus() : headers.Check();
@@ -359,12 +152,17 @@ void ServerConnection::Open(ServerStream* stream) {
     std::string().swap(headers.etcd_token);
     return conduct_.OnRefused(stream->block_bytes, heard_at());
   }
-  if (headers.timeout.has_value()) WakeAt(stream->deadline_ + kDeadlineStep);
-  if (stream->probe_) return conduct_.OnProbe(stream->block_bytes);
-  conduct_.OnAdmitted(stream->block_bytes);
+  stream->probe_ ? conduct_.OnProbe(stream->block_bytes) : Admit(stream->block_bytes);
+}
+
+void ServerConnection::Admit(size_t block_bytes) {
+  const bool was_stranger = conduct_.stranger();
+  conduct_.OnAdmitted(block_bytes);
   ++visitor_.calls;
-  full_reviews_ = 0;
-  if (open_calls() >= streams_max_) ReviewSoon();
+  if (!at_door()) {
+    full_reviews_ = 0;
+    if (open_calls() >= streams_max_) ReviewSoon();
+  }
   if (!was_stranger) return;
   set_yields(false);
   session_memory().StopCounting();
@@ -372,9 +170,15 @@ void ServerConnection::Open(ServerStream* stream) {
   owner_->OnAdmitted(fd());
 }
 
+void ServerConnection::Move(ServerStream* stream, std::list<ServerStream>* list) {
+  list->splice(list->end(), *std::exchange(stream->list_, list), stream->place_);
+}
+
 void ServerConnection::MakeReady(ServerStream* stream) {
-  if (!stream->has_headers_ || std::exchange(stream->ready_, true)) return;
-  ready_.splice(ready_.end(), waiting_, stream->place_);
+  if (!stream->has_headers_ || stream->list_ == &queued_) return;
+  if (stream->list_ != &ready_) Move(stream, &ready_);
+  // Other connections may wait for its room, so nothing holds this stream back.
+  if (stream->covered_bytes > 0) ready_.splice(ready_.begin(), ready_, stream->place_);
 }
 
 void ServerConnection::OnFrame(const nghttp2_frame& frame) {
@@ -399,7 +203,8 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
     OnBreach(ConnectionLimit::kProtocol);
   }
   if (frame.hd.type == NGHTTP2_RST_STREAM &&
-      frame.rst_stream.error_code == NGHTTP2_REFUSED_STREAM) {
+      frame.rst_stream.error_code == NGHTTP2_REFUSED_STREAM &&
+      FindStream(frame.hd.stream_id) == nullptr) {
     conduct_.OnRefused(/*block_bytes=*/0, heard_at());
   }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) return;
@@ -409,32 +214,47 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
   auto* stream = static_cast<ServerStream*>(FindStream(id));
   final_bytes_ -= std::exchange(stream->final_bytes_, 0);
   stream->resets_at_ = Now() + kResetDelay;
-  WakeAt(stream->resets_at_);
+  stream->deadline_ = Instant::max();
+  stream->SetTimer();
 }
 
 bool ServerConnection::OnLastBytes(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
   if (!stream->finished_ || stream->reset_) return false;
+  if (stream->translated && stream->translation_->HasMore()) return false;
   stream->SubmitTrailers();
   return true;
 }
 
 void ServerConnection::OnWritten(StreamState* state) {
   auto* stream = static_cast<ServerStream*>(state);
-  if (!stream->finished_) stream->handler_->OnWritten();
+  if (stream->translated) {
+    stream->WriteTranslation();
+    Recount(stream);
+  }
+  if (!stream->finished_ && stream->unsent_bytes() == 0) stream->handler_->OnWritten();
 }
 
 void ServerConnection::OnStreamClosed(StreamState* state, uint32_t) {
   auto* stream = static_cast<ServerStream*>(state);
-  if (!stream->finished_) conduct_.OnAbandoned(stream->began_, heard_at());
+  if (!stream->finished_) {
+    // A watch has no other end than a reset, however soon its client has what it wanted.
+    const bool has_served = at_door() && stream->endless_ && stream->served_;
+    has_served ? conduct_.OnLeft() : conduct_.OnAbandoned(stream->began_, heard_at());
+  }
   stream->TellGone();
   final_bytes_ -= stream->final_bytes_;
-  (stream->ready_ ? ready_ : waiting_).erase(stream->place_);
+  timers_.Set(stream, Instant::max());
+  stream->list_->erase(stream->place_);
 }
 
 // Only finished streams count, because a long scan could hold new calls back for ever.
 bool ServerConnection::IsHeldBack() const {
   return final_bytes_ > kUnreadAnswerBytesMax && IsCongested();
+}
+
+bool ServerConnection::CanAdvance() const {
+  return !ready_.empty() && (ready_.front().covered_bytes > 0 || !IsHeldBack());
 }
 
 void ServerConnection::Dispatch() {
@@ -444,22 +264,29 @@ void ServerConnection::Dispatch() {
     Unwatch(fd());
     return MoveTo(home);
   }
+  if (heard_at() > parked_at_) Unpark();
   const size_t final_bytes_max = final_bytes_ + kAnswerBytesPerRound;
-  while (!ready_.empty() && !IsHeldBack() && final_bytes_ < final_bytes_max) {
+  while (CanAdvance() && final_bytes_ < final_bytes_max) {
     AdvanceFirst();
     if (Now() >= queue()->round_ends()) break;
   }
+  if (door_ != nullptr && !ready_.empty() && !CanAdvance()) NarrowWindows();
   DecideWhetherToYield();
 }
 
 void ServerConnection::AdvanceFirst() {
   ServerStream* stream = &ready_.front();
+  if (door_ != nullptr && !stream->finished_) {
+    if (!FindRoom(stream)) return Move(stream, &waiting_);
+    if (!FindTurn(stream)) return Move(stream, &queued_);
+  }
   // The stream stays first meanwhile, so that a connection unpacks one message at a time.
   const Encoding encoding = stream->headers_.encoding;
   if (encoding == Encoding::kZlib && UnpackMessage(stream, encoding)) return;
-  stream->ready_ = false;
-  waiting_.splice(waiting_.end(), ready_, stream->place_);
+  Move(stream, &waiting_);
   if (!stream->finished_ && stream->handler_->Advance()) MakeReady(stream);
+  // The handler may have taken a message, behind which the next one is arriving.
+  if (door_ != nullptr && !stream->reader.ended()) FindRoom(stream);
 }
 
 void ServerConnection::DecideWhetherToYield() {
@@ -490,10 +317,11 @@ void ServerConnection::OnBreach(ConnectionLimit limit) {
 void ServerConnection::OnFlush() {
   Connection::OnFlush();
   ReportBufferedBytes();
-  if (!ready_.empty() && !IsHeldBack()) Schedule();
+  if (CanAdvance()) Schedule();
 }
 
 void ServerConnection::ReportBufferedBytes() {
+  if (door_ != nullptr) ReportToDoor();
   if (conduct_.stranger() || stranger_bytes_ > 0) {
     const size_t held = std::exchange(stranger_bytes_, MeasureStranger());
     if (held != stranger_bytes_) owner_->OnStrangerBytes(held, stranger_bytes_);
@@ -505,13 +333,14 @@ void ServerConnection::ReportBufferedBytes() {
 
 size_t ServerConnection::MeasureStranger() {
   if (ended() || !conduct_.stranger()) return 0;
-  const size_t streams = ready_.size() + waiting_.size();
+  const size_t streams = open_calls();
   // Only one stream at a time can be receiving its headers.
   const size_t metadata_bytes = streams > 0 ? kMetadataBytesMax : 0;
   const size_t bytes = sizeof(*this) + (remote().encrypted ? kCipherBytes : 0) +
-                       session_memory().bytes() + socket().held_bytes() + buffered_bytes() +
+                       session_memory().bytes() + socket().held_bytes() + held_bytes() +
                        metadata_bytes + streams * (sizeof(ServerStream) + kRefusalBytes);
-  const bool is_certified = remote().identity.has_value() && !between_nodes();
+  const bool is_certified =
+      (remote().identity.has_value() || remote().common_name.has_value()) && !between_nodes();
   return is_certified ? bytes - std::min(bytes, kIdleConnectionBytes) : bytes;
 }
 
@@ -525,26 +354,37 @@ void ServerConnection::OnTimer(Instant now) {
   if (now >= drains_at_) BeginDraining();
   RetireIfDue(now);
   DrainIfIdle(now);
-  if (now >= reviews_at_) ReviewStreams();
-  Instant next =
-      std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_, idles_at_});
-  for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
-    for (ServerStream& stream : *streams) {
-      if (stream.resets_at_ <= now) {
-        stream.resets_at_ = Instant::max();
-        nghttp2_submit_rst_stream(session(), 0, stream.id, NGHTTP2_NO_ERROR);
-        ScheduleFlush();
-      } else if (stream.resets_at_ != Instant::max()) {
-        next = std::min(next, stream.resets_at_ + kDeadlineStep);
-      } else if (stream.deadline_ <= now) {
-        if (!stream.finished_) conduct_.OnAbandoned(stream.began_, stream.deadline_);
-        stream.Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
-      } else if (stream.deadline_ != Instant::max()) {
-        next = std::min(next, stream.deadline_ + kDeadlineStep);
-      }
+  if (now >= reviews_at_) Review();
+  RunStreamTimers(now);
+  if (ended()) return;
+  WakeAt(std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_, idles_at_}));
+  if (timers_.due() != Instant::max()) WakeAt(std::max(timers_.due() + kDeadlineStep, now));
+}
+
+void ServerConnection::SetTimer(ServerStream* stream, Instant due) {
+  timers_.Set(stream, due);
+  if (due != Instant::max()) WakeAt(due + kDeadlineStep);
+}
+
+void ServerConnection::RunStreamTimers(Instant now) {
+  for (int left = kStreamTimersPerRound; left > 0 && timers_.due() <= now; --left) {
+    auto* stream = static_cast<ServerStream*>(timers_.first());
+    if (stream->resets_at_ <= now) {
+      stream->resets_at_ = Instant::max();
+      nghttp2_submit_rst_stream(session(), 0, stream->id, NGHTTP2_NO_ERROR);
+      ScheduleFlush();
+    } else if (stream->deadline_ <= now) {
+      const bool was_finished = stream->finished_;
+      if (!was_finished) conduct_.OnAbandoned(stream->began_, stream->deadline_);
+      stream->Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
+      // The client may not even read the error.
+      stream->deadline_ = was_finished ? Instant::max() : now + kResetDelay;
+    } else {
+      ReviewStream(stream, now);
+      if (ended()) return;
     }
+    stream->SetTimer();
   }
-  WakeAt(next);
 }
 
 void ServerConnection::DrainIfIdle(Instant now) {
@@ -553,36 +393,53 @@ void ServerConnection::DrainIfIdle(Instant now) {
   if (open_calls() == 0) Drain(now + kTranslatedBodyTime);
 }
 
-void ServerConnection::ReviewSoon() {
+Instant ServerConnection::ReviewSoon() {
   if (reviews_at_ == Instant::max()) WakeAt(reviews_at_ = Now() + kReviewInterval);
+  return reviews_at_;
 }
 
 void ServerConnection::ReviewStreamLimit() {
-  if (open_calls() < streams_max_ || conduct_.stranger()) return;
+  const bool is_full = at_door() ? !queued_.empty() : open_calls() >= streams_max_;
+  if (!is_full || conduct_.stranger()) return;
   ReviewSoon();
   if (++full_reviews_ < 2) return;
   owner_->OnTrouble(
       remote(), "",
       absl::StrCat("a connection from ", remote().address, " has all its ", streams_max_,
-                   " streams open, so further calls wait in the client: use more connections, or "
-                   "raise --connection-streams-max"),
+                   " streams open, so further calls wait", at_door() ? "" : " in the client",
+                   ": use more connections, or raise --connection-streams-max"),
       full_reviews_ == 2 ? 1 : 0);
 }
 
-void ServerConnection::ReviewStreams() {
-  reviews_at_ = Instant::max();
+void ServerConnection::Review() {
+  const Instant due = std::exchange(reviews_at_, Instant::max());
   ReviewStreamLimit();
-  // A handler may move its stream to the other list.
-  std::vector<ServerStream*> due;
-  for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
-    for (ServerStream& stream : *streams) {
-      if (stream.reviewed_ && !stream.finished_) due.push_back(&stream);
+  ReviewWindows();
+  ReviewGroups(due);
+}
+
+void ServerConnection::ReviewGroups(Instant due) {
+  std::erase_if(groups_, [](const auto& entry) { return entry.second.members.empty(); });
+  if (!groups_.empty()) ReviewSoon();
+  for (auto& [credentials, group] : groups_) {
+    const std::optional<uint64_t> number = group.members.front()->handler_->OnGroupReview();
+    if (std::exchange(group.number, number) == number && number.has_value()) continue;
+    for (ServerStream* stream : group.members) {
+      stream->reviewed_once_ = true;
+      stream->reviews_at_ = due;
+      stream->SetTimer();
     }
   }
-  for (ServerStream* stream : due) {
-    stream->ReviewEverySecond();
-    stream->handler_->OnReview();
-  }
+}
+
+void ServerConnection::ReviewStream(ServerStream* stream, Instant now) {
+  stream->reviews_at_ = Instant::max();
+  const bool is_wanted = std::exchange(stream->reviewed_once_, false) || stream->reviewed_;
+  if (is_wanted && !stream->finished_) stream->handler_->OnReview();
+  if (stream->reviewed_ && !stream->finished_) stream->ReviewSoon();
+  if (door_ == nullptr) return;
+  ReviewInput(stream, now);
+  ReviewOutput(stream);
 }
 
 void ServerConnection::SubmitGoaway(uint32_t error, absl::string_view text) {
@@ -634,7 +491,7 @@ void ServerConnection::BeginDraining() {
 void ServerConnection::Shed(size_t bytes) {
   const size_t kept_max = buffered_bytes() - std::min(bytes, buffered_bytes());
   std::vector<ServerStream*> holders;
-  for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
+  for (std::list<ServerStream>* streams : {&ready_, &waiting_, &queued_}) {
     for (ServerStream& stream : *streams) {
       if (stream.counted_bytes > 0) holders.push_back(&stream);
     }
@@ -655,10 +512,19 @@ void ServerConnection::Shed(size_t bytes) {
 }
 
 void ServerConnection::OnEnd(const std::string&) {
-  for (std::list<ServerStream>* streams : {&ready_, &waiting_}) {
-    for (ServerStream& stream : *streams) stream.TellGone();
-    streams->clear();
+  // A handler that goes may resume another stream, which moves that to another list.
+  std::list<ServerStream> gone;
+  while (open_calls() > 0) {
+    ServerStream* stream = &(!ready_.empty()    ? ready_
+                             : !queued_.empty() ? queued_
+                                                : waiting_)
+                                .front();
+    stream->has_headers_ = false;
+    Move(stream, &gone);
+    stream->TellGone();
   }
+  timers_ = TimerHeap();
+  groups_.clear();
   ReportBufferedBytes();
   owner_->OnEnd();
 }

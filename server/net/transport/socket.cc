@@ -123,4 +123,8 @@ void Socket::LimitUnacknowledgedTime(consensus::Duration limit) {
   setsockopt(fd_, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof(limit_ms));
 }
 
+void Socket::LimitUnsentBytes(int bytes) {
+  setsockopt(fd_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
 }  // namespace rasputin::server

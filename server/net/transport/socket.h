@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -51,6 +52,7 @@ class Socket {
   int fd() const { return fd_; }
   const Remote& remote() const { return remote_; }
   void SetDoor(std::shared_ptr<const KeyspaceDoor> door) { remote_.door = std::move(door); }
+  void SetCommonName(std::string name) { remote_.common_name = std::move(name); }
   // Passes all further bytes through `cipher`. The other side has proved `identity`, if it is set.
   void Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity);
   // Returns whether the node has ceased to trust the other side's certificate. Read and Write then
@@ -74,6 +76,8 @@ class Socket {
   void EndWriting();
   // Breaks the connection when written bytes stay unacknowledged for `limit`.
   void LimitUnacknowledgedTime(consensus::Duration limit);
+  // Makes the socket full when about `bytes` wait in the kernel that have not been sent yet.
+  void LimitUnsentBytes(int bytes);
 
  private:
   int fd_ = -1;

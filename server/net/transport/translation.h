@@ -7,6 +7,7 @@
 #define RASPUTIN_SERVER_NET_TRANSPORT_TRANSLATION_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -21,6 +22,9 @@ namespace rasputin::server {
 
 class BodyDecoder {
  public:
+  // No text is longer than this multiple of the largest message, which leaves room for base64.
+  static constexpr size_t kTextBytesPerByte = 2;
+
   virtual ~BodyDecoder() = default;
   // Takes the next bytes of the body, and adds the text of each message that they complete. It is
   // not called again after `last` or an error.
@@ -40,12 +44,22 @@ struct ResponsePart {
   std::vector<std::pair<std::string, std::string>> headers;  // The names are in lower case.
   std::string body;
   std::string failure = {};  // Says why an error stands in place of an answer that the call had.
+  bool breaks_off = false;   // The response cannot go on, so its stream must be reset.
+  uint64_t rest_bytes = 0;   // So much text of the same message is known to follow.
 };
 
 class ResponseEncoder {
  public:
   virtual ~ResponseEncoder() = default;
+  // Returns the text of a message, or its beginning. While HasMore, only Continue may follow.
   virtual ResponsePart Encode(const absl::Cord& message) = 0;
+  virtual bool HasMore() const { return false; }
+  virtual ResponsePart Continue() { return {}; }
+  // Says that the next calls of Encode bring the parts of one message of `bytes`. An encoder needs
+  // this only if the answers of its calls can be large.
+  virtual void Announce(uint64_t /*bytes*/) {}
+  // Returns whether some clients fare better if such parts are joined before they are encoded.
+  virtual bool wants_whole_messages() const { return false; }
   // Returns the last part.
   virtual ResponsePart End(const absl::Status& status) = 0;
 };

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <limits>
 #include <utility>
@@ -23,6 +24,7 @@ KeyspacePorts::KeyspacePorts(const Flags& flags, WorkScheduler* scheduler, Ports
     : first_port_(flags.etcd_port_first),
       last_port_(flags.etcd_port_last),
       own_name_(flags.etcd_keyspace),
+      secured_(flags.etcd_tls),
       scheduler_(scheduler),
       ports_(std::move(ports)),
       settled_(first_port_ == 0),
@@ -45,6 +47,17 @@ std::vector<ClosedKeyspacePort> KeyspacePorts::ListClosed() const {
   return closed_;
 }
 
+std::vector<SecuredKeyspacePort> KeyspacePorts::ListSecured() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::vector<SecuredKeyspacePort> secured;
+  if (!slots_.has_value()) return secured;
+  for (const KeyspaceSlot& slot : *slots_) {
+    if (secured_.count(slot.name) == 0) continue;
+    secured.push_back({slot.keyspace, slot.name, ports_.has_authority(slot.name)});
+  }
+  return secured;
+}
+
 std::string KeyspacePorts::NotReadyText() const {
   return settled_ ? "" : "the node is opening the ports of its keyspaces; wait a few seconds";
 }
@@ -65,6 +78,7 @@ void KeyspacePorts::Reconcile() {
   std::vector<ClosedKeyspacePort> closed = Listen(slots);
   for (const KeyspaceSlot& slot : slots) wants_creation_ &= slot.name != own_name_;
   if (wants_creation_) Create();
+  ReportUnknownNames(slots, &closed);
   lock.lock();
   if (wants_creation_ && !creation_error_.empty())
     closed.push_back({0, own_name_, creation_error_});
@@ -109,6 +123,26 @@ std::vector<ClosedKeyspacePort> KeyspacePorts::Listen(const std::vector<Keyspace
                                   << ". event=keyspace-not-served";
   }
   return closed;
+}
+
+void KeyspacePorts::ReportUnknownNames(const std::vector<KeyspaceSlot>& slots,
+                                       std::vector<ClosedKeyspacePort>* closed) {
+  std::set<std::string> unknown;
+  for (const auto& entry : secured_) {
+    const std::string& name = entry.first;
+    const auto is_named = [&name](const KeyspaceSlot& slot) { return slot.name == name; };
+    if (std::any_of(slots.begin(), slots.end(), is_named)) continue;
+    if (wants_creation_ && name == own_name_) continue;
+    unknown.insert(name);
+    closed->push_back({0, name,
+                       absl::StrCat("--etcd-tls names ", name,
+                                    ", but there is no such keyspace; create it, or correct the "
+                                    "name, because other keyspaces do not get its certificates")});
+    LOG_IF(WARNING, unknown_names_.count(name) == 0)
+        << "Keyspace " << name << " is not served: " << closed->back().why
+        << ". event=keyspace-not-served";
+  }
+  unknown_names_ = std::move(unknown);
 }
 
 void KeyspacePorts::Create() {

@@ -13,6 +13,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ class KeyspacePorts {
     std::function<void(const admin::v1::CreateCollectionRequest& request,
                        const std::function<void(CallResult)>& done)>
         create;
+    // Returns whether a keyspace of --etcd-tls has an authority at present. Any thread calls it.
+    std::function<bool(const std::string& name)> has_authority;
   };
 
   // The scheduler must outlive the object.
@@ -46,7 +49,9 @@ class KeyspacePorts {
   // See FrontOptions::on_keyspaces.
   void OnKeyspaces(std::vector<KeyspaceSlot> slots);
 
+  // A name in --etcd-tls that no keyspace has counts as a closed port too, with the id 0.
   std::vector<ClosedKeyspacePort> ListClosed() const;
+  std::vector<SecuredKeyspacePort> ListSecured() const;
   // Returns a sentence until every port was tried once, so that a ready node listens. That lasts at
   // most ten seconds, because one port must not keep the whole node out of service.
   std::string NotReadyText() const;
@@ -61,20 +66,24 @@ class KeyspacePorts {
   void Reconcile();
   // Returns the keyspaces that have no listener afterwards.
   std::vector<ClosedKeyspacePort> Listen(const std::vector<KeyspaceSlot>& slots);
+  void ReportUnknownNames(const std::vector<KeyspaceSlot>& slots,
+                          std::vector<ClosedKeyspacePort>* closed);
   void Create();
   void OnCreated(const CallResult& result);
 
   const int first_port_;
   const int last_port_;
   const std::string own_name_;
+  const std::map<std::string, KeyspaceTlsPaths> secured_;
   WorkScheduler* const scheduler_;
   const Ports ports_;
   std::atomic<bool> settled_;
   std::atomic<int64_t> ticks_{0};
 
-  std::mutex work_mutex_;                   // Guards the next two, and is taken first.
+  std::mutex work_mutex_;                   // Guards the next three, and is taken first.
   std::map<uint64_t, Listener> listeners_;  // The key is the keyspace.
   bool wants_creation_;
+  std::set<std::string> unknown_names_;  // These were logged.
 
   mutable std::mutex mutex_;  // Guards the rest.
   std::optional<std::vector<KeyspaceSlot>> slots_;

@@ -3,6 +3,7 @@
 #include "server/node/keyspaces/keyspace_ports.h"
 
 #include <map>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,6 +31,7 @@ class KeyspacePortsTest : public ::testing::Test {
       ++creations_;
       done({absl::StatusCode::kUnavailable, "no leader", {}, {}});
     };
+    ports.has_authority = [](const std::string& name) { return name == "b"; };
     return ports;
   }
   void Report(std::vector<KeyspaceSlot> slots) {
@@ -67,6 +69,22 @@ TEST_F(KeyspacePortsTest, APortThatIsTakenOrBeyondTheFlagIsReported) {
   EXPECT_EQ(open_, (Listening{{7, 100}}));
   ASSERT_EQ(ports_.ListClosed().size(), 1u);
   EXPECT_THAT(ports_.ListClosed()[0].why, ::testing::HasSubstr("102"));
+}
+
+TEST_F(KeyspacePortsTest, ANameWithCertificatesIsReportedUntilItsKeyspaceExists) {
+  KeyspacePorts ports(*ParseFlags({"--etcd-ports=100-101", "--etcd-tls=b=folder"}), &scheduler_,
+                      FakePorts());
+  ports.OnKeyspaces({{7, "a", 1, 0}});
+  scheduler_.Advance();
+  ASSERT_EQ(ports.ListClosed().size(), 1u);
+  EXPECT_THAT(ports.ListClosed()[0].why, ::testing::HasSubstr("--etcd-tls names b"));
+  EXPECT_TRUE(ports.ListSecured().empty());
+  ports.OnKeyspaces({{7, "a", 1, 0}, {8, "b", 2, 0}});
+  scheduler_.Advance();
+  EXPECT_TRUE(ports.ListClosed().empty());
+  ASSERT_EQ(ports.ListSecured().size(), 1u);
+  EXPECT_EQ(ports.ListSecured()[0].keyspace, 8u);
+  EXPECT_TRUE(ports.ListSecured()[0].has_authority);
 }
 
 TEST_F(KeyspacePortsTest, ACreationIsRepeatedButDelaysReadinessOnlyBriefly) {

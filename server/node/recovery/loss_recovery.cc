@@ -81,7 +81,8 @@ absl::Status LossRecovery::Plan(const SurvivorReport& own, std::vector<SurvivorR
   lags_ = !HasForgottenAll(own) && std::any_of(files.begin(), files.end(), [this](const auto& one) {
     return HasForgottenAll(one);
   });
-  absl::StatusOr<range::LossPlan> plan = range::PlanLostRanges(files, lost_);
+  const uint32_t version = store_->manifest().cluster_version();
+  absl::StatusOr<range::LossPlan> plan = range::PlanLostRanges(files, lost_, version);
   if (!plan.ok()) return plan.status();
   if (std::any_of(plan->ranges.begin(), plan->ranges.end(),
                   [](const range::NewRange& made) { return made.lacks_leased_keys; })) {
@@ -90,7 +91,7 @@ absl::Status LossRecovery::Plan(const SurvivorReport& own, std::vector<SurvivorR
       if (!thorough.ok()) return thorough.status();
       files[0].set_lists_leased_keys(true);
       *files[0].mutable_leased_keys() = thorough->leased_keys();
-      plan = range::PlanLostRanges(files, lost_);
+      plan = range::PlanLostRanges(files, lost_, version);
       if (!plan.ok()) return plan.status();
     } else if (obstacle.empty()) {
       obstacle = "client leases are lost: inspect all survivors again, without --quick";

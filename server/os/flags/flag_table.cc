@@ -214,6 +214,52 @@ Flag EtcdPorts() {
           }};
 }
 
+bool IsKeyspaceName(absl::string_view text) {
+  const auto plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+  };
+  return !text.empty() && text.size() <= 128 && std::all_of(text.begin(), text.end(), plain);
+}
+
+// Takes KEYSPACE=FOLDER or KEYSPACE:KIND=FILE, and returns false for anything else.
+bool AddKeyspaceTlsPath(absl::string_view item, Flags* flags) {
+  constexpr std::pair<absl::string_view, std::string KeyspaceTlsPaths::*> kKinds[] = {
+      {"", &KeyspaceTlsPaths::folder},
+      {":cert", &KeyspaceTlsPaths::certificate},
+      {":key", &KeyspaceTlsPaths::key},
+      {":ca", &KeyspaceTlsPaths::authorities},
+      {":crl", &KeyspaceTlsPaths::revocations}};
+  const std::pair<absl::string_view, absl::string_view> sides =
+      absl::StrSplit(item, absl::MaxSplits('=', 1));
+  const absl::string_view left = TrimBlanks(sides.first);
+  const absl::string_view name = left.substr(0, left.find(':'));
+  const absl::string_view path = Unquoted(TrimBlanks(sides.second));
+  if (!IsKeyspaceName(name) || path.empty() || !IsUtf8(path)) return false;
+  for (const auto& [kind, field] : kKinds) {
+    if (kind != left.substr(name.size())) continue;
+    flags->etcd_tls[std::string(name)].*field = std::string(path);
+    return true;
+  }
+  return false;
+}
+
+// A repeat adds to the list. If it replaced the list, a port would lose its TLS unnoticed.
+Flag EtcdTls() {
+  return {"etcd-tls", "KEYSPACE=DIR,...",
+          "Gives the port of a keyspace its own TLS. DIR has server.crt and server.key, or tls.crt "
+          "and tls.key. If it has ca.crt, each client needs a certificate from there that ca.crl "
+          "does not revoke. KEYSPACE:cert=FILE names one file instead, as do :key, :ca and :crl.",
+          [](const Flags&) { return std::string(); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            for (const absl::string_view item : absl::StrSplit(text, ',')) {
+              if (AddKeyspaceTlsPath(item, flags)) continue;
+              return "must be like k8s=/etc/kubernetes/pki/etcd, or like "
+                     "k8s:cert=FILE,k8s:key=FILE,k8s:ca=FILE,k8s:crl=FILE";
+            }
+            return "";
+          }};
+}
+
 Flag EtcdKeyspace() {
   return {
       "etcd-keyspace", "NAME",
@@ -221,12 +267,7 @@ Flag EtcdKeyspace() {
       "the default of --etcd-ports.",
       [](const Flags& flags) { return flags.etcd_keyspace; },
       [](const std::string& text, Flags* flags) -> std::string {
-        const auto plain = [](char c) {
-          return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
-        };
-        if (text.empty() || text.size() > 128 || !std::all_of(text.begin(), text.end(), plain)) {
-          return "must be 1 to 128 letters, digits, '-', '_' or '.'";
-        }
+        if (!IsKeyspaceName(text)) return "must be 1 to 128 letters, digits, '-', '_' or '.'";
         flags->etcd_keyspace = text;
         return "";
       }};
@@ -284,6 +325,7 @@ std::vector<Flag> SecurityFlags() {
              "With required, the gRPC ports take only TLS (default with --certs-dir). With "
              "optional they also take plaintext from anybody, for a move to or from TLS. With off "
              "they take only plaintext, and the node does not warn of that."),
+      EtcdTls(),
       Choice("client-auth", &Flags::client_certificate_required,
              {{"any", false}, {"certificate", true}},
              "With any, a client shows a certificate or a token (default). With certificate, "
@@ -364,7 +406,8 @@ std::vector<Flag> SizeFlags() {
              "Size of one table file of the storage engine. Smaller tables are rewritten sooner "
              "and more often."),
       Number("message-bytes-max", "BYTES", &Flags::message_bytes_max, 1 << 20, 256 << 20,
-             "Largest message taken on any port."),
+             "Largest message that a port takes. That of a keyspace follows the keyspace's option "
+             "instead."),
       Number("client-memory-bytes", "BYTES", &Flags::client_memory_bytes, 16 << 20,
              uint64_t{1} << 42, "Memory that client connections may take."),
       Number("peer-memory-bytes", "BYTES", &Flags::peer_memory_bytes, 16 << 20, uint64_t{1} << 42,
@@ -563,7 +606,7 @@ std::vector<Flag> QueueFlags() {
           "A request is refused if it would have to wait longer than this in its range's queue."),
       Number("calls-max", "COUNT", &Flags::calls_max, 1, kRequestsMax,
              "Most client calls that may be under way at this node, over all ranges. More are "
-             "refused."),
+             "refused, but those of etcd's API wait."),
       Number("call-bytes-max", "BYTES", &Flags::call_bytes_max, 1, kBytesMax,
              "Like --calls-max, but limits the total size of the requests."),
   };
@@ -612,8 +655,10 @@ std::vector<Flag> AllFlags() {
       Number("connections-max", "COUNT", &Flags::connections_max, 16, 1 << 20,
              "Most client connections that may be open at once. One address may have half of them. "
              "The node allows fewer if its hard limit of descriptors (ulimit -Hn) is too low."));
-  flags.push_back(Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1,
-                         65536, "Calls in flight on one connection of a client; more wait."));
+  flags.push_back(
+      Number("connection-streams-max", "COUNT", &Flags::connection_streams_max, 1, 65536,
+             "Calls in flight on one connection of a client; more wait. At the port of a "
+             "keyspace, watches, keep-alives and locks do not count."));
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
                          "Threads that serve the connections of clients. With 0, it is half of the "
                          "usable cores, at least 1 and at most 8."));

@@ -25,6 +25,16 @@ enum class TlsMode : uint8_t {
   kRequired,  // TLS only.
 };
 
+// The paths that --etcd-tls gives for one keyspace. Each may be empty. A file that is named here
+// takes the place of the one in the folder.
+struct KeyspaceTlsPaths {
+  std::string folder;
+  std::string certificate;
+  std::string key;
+  std::string authorities;
+  std::string revocations;
+};
+
 // What rasputind was asked to do. The defaults are those of the flags.
 struct Flags {
   // Addresses.
@@ -55,6 +65,7 @@ struct Flags {
   std::string certs_dir;
   TlsMode tls = TlsMode::kUnset;  // After parsing, `certs_dir` makes kRequired the default.
   bool client_certificate_required = false;
+  std::map<std::string, KeyspaceTlsPaths> etcd_tls;  // The key is the name of a keyspace.
   uint64_t rights_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.
   // Protocol.
   uint64_t lease_duration_ms = 2000;

@@ -47,6 +47,29 @@ absl::Status CompleteSecurity(Flags* flags) {
   return absl::OkStatus();
 }
 
+// A misspelt name must not leave a port in plaintext. With several ports, only the running node can
+// tell that a name is wrong.
+absl::Status CheckEtcdTls(const Flags& flags) {
+  if (flags.etcd_tls.empty()) return absl::OkStatus();
+  if (flags.etcd_port_first == 0) {
+    return absl::InvalidArgumentError(
+        "--etcd-tls concerns the ports of keyspaces, and this node has none: add --etcd-keyspace "
+        "or --etcd-ports");
+  }
+  if (flags.etcd_port_first == flags.etcd_port_last && !flags.etcd_keyspace.empty() &&
+      flags.etcd_tls.count(flags.etcd_keyspace) == 0) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--etcd-tls names ", flags.etcd_tls.begin()->first, ", but this node's only keyspace is ",
+        flags.etcd_keyspace, ": correct the name, or widen --etcd-ports"));
+  }
+  for (const auto& [name, paths] : flags.etcd_tls) {
+    if (!paths.folder.empty() || (!paths.certificate.empty() && !paths.key.empty())) continue;
+    return absl::InvalidArgumentError(absl::StrCat("--etcd-tls needs ", name, "=DIR, or both ",
+                                                   name, ":cert=FILE and ", name, ":key=FILE"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CompleteEtcd(Flags* flags) {
   if (!flags->etcd_keyspace.empty() && flags->etcd_port_first == 0) {
     flags->etcd_port_first = flags->etcd_port_last = kUsualEtcdPort;
@@ -57,7 +80,7 @@ absl::Status CompleteEtcd(Flags* flags) {
         absl::StrCat("--etcd-ports includes ", port,
                      ", which is --peer-port, --cli-port or --http-port: change one of them"));
   }
-  return absl::OkStatus();
+  return CheckEtcdTls(*flags);
 }
 
 // Many nodes of tests run side by side, and none needs a way out of a full disk.

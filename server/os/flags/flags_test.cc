@@ -266,6 +266,21 @@ TEST(Flags, DefaultsFollowTheMemoryAndGivenValuesStay) {
   EXPECT_THAT(DescribeFlags(), HasSubstr("memory divided by 32, from 4 to 64 MiB."));
 }
 
+TEST(Flags, TheCertificatesOfKeyspacesAddUpAndMustBeComplete) {
+  const Flags flags = *ParseFlags({"--etcd-ports=100-101", "--etcd-tls=a.b=/x=y, a.b:ca=/z",
+                                   "--etcd-tls=c:cert=one,c:key=two,c:crl=three"});
+  EXPECT_EQ(flags.etcd_tls.at("a.b").folder, "/x=y");
+  EXPECT_EQ(flags.etcd_tls.at("a.b").authorities, "/z");
+  EXPECT_EQ(flags.etcd_tls.at("c").key, "two");
+  EXPECT_EQ(flags.etcd_tls.at("c").revocations, "three");
+  for (const std::string wrong : {"", "/folder", "a=", "=x", "a:cacert=x", "a=x,"}) {
+    EXPECT_THAT(ErrorOf({"--etcd-keyspace=a", "--etcd-tls=" + wrong}), HasSubstr("must be like"));
+  }
+  EXPECT_THAT(ErrorOf({"--etcd-tls=a=x"}), HasSubstr("add --etcd-keyspace"));
+  EXPECT_THAT(ErrorOf({"--etcd-keyspace=k8s", "--etcd-tls=k8=x"}), HasSubstr("correct the name"));
+  EXPECT_THAT(ErrorOf({"--etcd-keyspace=a", "--etcd-tls=a:cert=x"}), HasSubstr("a:key=FILE"));
+}
+
 // Kubernetes before 1.35 gives a pod an empty zone.
 TEST(Flags, ALabelWithAnEmptyValueIsLeftOut) {
   const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b"});

@@ -52,7 +52,7 @@ void CheckKeyspacePorts(const SurveyedStore& store, Problems* problems) {
   const std::string& reason = reasons.at(*ids.begin());
   ids.erase(0);
   const std::string whose =
-      ids.empty() ? "the keyspace that it is to create" : NameIds("collection", ids);
+      ids.empty() ? "a keyspace that its flags name" : NameIds("collection", ids);
   problems->push_back(MakeProblem(
       "etcd-port-closed", store.id(),
       absl::StrCat("Store ", store.id(), " does not listen for clients of etcd for ", whose, ". ",

@@ -116,7 +116,13 @@ void SumUpCollections(const range::Census& census, const std::vector<type::v1::R
 void JudgeCollections(const FrontEnd& front, const range::Census& census,
                       inspection::v1::StoreHealth* health) {
   for (const uint64_t id : front.ListNearQuota()) health->add_near_quota_collection_ids(id);
-  const KeyspaceUses uses = DescribeKeyspaceUses(front.ListKeyspaces(), census);
+  const std::vector<KeyspaceReport> reports = front.ListKeyspaces();
+  for (const KeyspaceReport& report : reports) {
+    if (report.state.authenticates() && census.collections.count(report.keyspace) != 0) {
+      health->add_authenticating_collection_ids(report.keyspace);
+    }
+  }
+  const KeyspaceUses uses = DescribeKeyspaceUses(reports, census);
   if (uses.empty()) return;
   for (const type::v1::Collection& collection : front.router().Collections()) {
     const uint64_t quota = collection.options().quota_bytes();
@@ -268,8 +274,15 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
                                  "mend that client, or raise --connections-max"
                                : DescribeFileShortage(flags_));
   for (const ClosedKeyspacePort& port : ports_.closed_keyspace_ports()) {
-    (*health.mutable_closed_etcd_ports())[port.keyspace] = ToUtf8(port.why);
+    // Several names that the flags give may be no keyspaces, and these all have the id 0.
+    std::string& why = (*health.mutable_closed_etcd_ports())[port.keyspace];
+    absl::StrAppend(&why, why.empty() ? "" : "; ", ToUtf8(port.why));
   }
+  for (const SecuredKeyspacePort& port : ports_.secured_keyspace_ports()) {
+    health.add_tls_keyspace_ids(port.keyspace);
+    if (port.has_authority) health.add_authority_keyspace_ids(port.keyspace);
+  }
+  health.set_admits_anybody(flags_.certs_dir.empty() || flags_.tls == TlsMode::kOptional);
   for (const auto& [flag, value] : FlagsThatMustAgree(flags_)) {
     (*health.mutable_flags())[flag] = value;
   }

@@ -13,6 +13,7 @@
 #include "server/status/inspection/collection_problems.h"
 #include "server/status/inspection/fault_tolerance.h"
 #include "server/status/inspection/integrity_problems.h"
+#include "server/status/inspection/keyspace_problems.h"
 #include "server/status/inspection/log_problems.h"
 #include "server/status/inspection/placement_problems.h"
 #include "server/status/inspection/problem_kinds.h"
@@ -76,6 +77,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindClockProblems(survey, &problems);
   FindClusterProblems(survey, &problems);
   FindCollectionProblems(survey, &problems);
+  FindKeyspaceProblems(survey, &problems);
   FindPlacementProblems(survey, &problems);
   FindSeriesProblems(survey, &problems);
   FindRefusedMetrics(survey, &problems);

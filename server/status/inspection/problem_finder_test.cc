@@ -222,6 +222,32 @@ TEST_F(ProblemFinderTest, NamesTheStoreThatCannotListenForKeyspaces) {
   EXPECT_THAT(Text(), HasSubstr("collections 4 and 9. Port 2379 is in use."));
 }
 
+TEST_F(ProblemFinderTest, WarnsIfAnotherPortLeavesAGuardedKeyspaceOpen) {
+  Store(1)->add_authenticating_collection_ids(4);
+  EXPECT_THAT(Ids(), ElementsAre());
+  HealthAt(&survey_, 3)->set_admits_anybody(true);
+  ASSERT_THAT(Ids(), ElementsAre("etcd-open-elsewhere"));
+  EXPECT_THAT(Text(), HasSubstr("collection 4. But anybody who reaches the --cli-port of store 3"));
+  Store(1)->clear_authenticating_collection_ids();
+  HealthAt(&survey_, 1)->add_tls_keyspace_ids(4);
+  EXPECT_THAT(Ids(), ElementsAre()) << "TLS alone keeps nobody out";
+  HealthAt(&survey_, 1)->add_authority_keyspace_ids(4);
+  EXPECT_THAT(Ids(), ElementsAre("etcd-open-elsewhere"));
+}
+
+TEST_F(ProblemFinderTest, NamesTheStoreThatServesAKeyspaceWithLessTlsThanOthers) {
+  for (const int index : {0, 1}) survey_.stores[index].descriptor.set_etcd_port(2379);
+  HealthAt(&survey_, 1)->add_tls_keyspace_ids(4);
+  HealthAt(&survey_, 1)->add_authority_keyspace_ids(4);
+  ASSERT_THAT(Ids(), ElementsAre("etcd-tls-differs"));
+  EXPECT_THAT(Text(), HasSubstr("Store 2 serves collection 4 without the keyspace's own TLS"));
+  HealthAt(&survey_, 2)->add_tls_keyspace_ids(4);
+  ASSERT_THAT(Ids(), ElementsAre("etcd-tls-differs"));
+  EXPECT_THAT(Text(), HasSubstr("own authority"));
+  HealthAt(&survey_, 2)->add_authority_keyspace_ids(4);
+  EXPECT_THAT(Ids(), ElementsAre());
+}
+
 TEST_F(ProblemFinderTest, AddsUpTheLossesOfAGroupAndNamesItOnlyInTheDetails) {
   for (const uint64_t id : {1, 2}) {
     inspection::v1::LogGroupWarning* group = Store(id)->add_log_groups();

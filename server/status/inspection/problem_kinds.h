@@ -57,6 +57,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"certificate-expires", false},
     {"token-expires", false},
     {"open-to-network", false},
+    {"etcd-open-elsewhere", false},
+    {"etcd-tls-differs", false},
     {"too-few-files", false},
     {"placement-paused", false},
     {"versions-differ", false},

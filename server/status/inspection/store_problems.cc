@@ -108,10 +108,19 @@ void FindPortProblems(uint64_t id, const std::string& name, const Health& health
                       Problems* problems) {
   for (const auto& certificate : health.expiring_certificates()) {
     const auto left = static_cast<int64_t>(certificate.expires_at_seconds() - now_ms / 1000);
+    const std::string text = absl::StrCat(name, " uses a certificate in ", certificate.file(),
+                                          " that ", ExpiryText(left), ".");
+    // Only the files of keyspaces are named by their paths.
+    if (certificate.file().find('/') != std::string::npos) {
+      problems->push_back(
+          MakeProblem("certificate-expires", id, text,
+                      "Renew that file of --etcd-tls with the tool that made it. For kubeadm's "
+                      "server.crt, that "
+                      "is `kubeadm certs renew etcd-server`. The node needs no restart."));
+      continue;
+    }
     problems->push_back(MakeProblem(
-        "certificate-expires", id,
-        absl::StrCat(name, " uses a certificate in ", certificate.file(), " that ",
-                     ExpiryText(left), "."),
+        "certificate-expires", id, text,
         "Put a new one into the node's --certs-dir; it needs no restart. `rasputin certs node HOST "
         "--renew` makes that of a node, and `rasputin certs rotate` a new authority.",
         "rasputin certs node --help"));

@@ -51,7 +51,7 @@ void AddText(const FieldDescriptor& field, absl::string_view text, AccessLine* l
     line->collection = Clean(text);
   } else if (field.name() == "user" || is_name_of("User")) {
     line->target["user"] = quoted;
-  } else if (is_name_of("Role")) {
+  } else if (field.name() == "role" || is_name_of("Role")) {
     line->target["role"] = quoted;
   } else if (field.name() == "key_id") {
     line->target["key_id"] = quoted;

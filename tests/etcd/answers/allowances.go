@@ -15,14 +15,9 @@ import (
 
 // allowedRefusal tells whether Rasputin may refuse the request although etcd does not.
 func allowedRefusal(request proto.Message, theirs, ours answer) (allowance, bool) {
-	switch request := request.(type) {
-	case *pb.TxnRequest:
-		return changedTwice, theirs.is(rpctypes.ErrGRPCFutureRev) &&
-			ours.is(rpctypes.ErrGRPCDuplicateKey) && mayChangeKeyTwice(request)
-	case *pb.RangeRequest:
-		return longKey, len(request.Key) > keyBytesMax && ours.is(rpctypes.ErrGRPCRequestTooLarge)
-	}
-	return "", false
+	txn, _ := request.(*pb.TxnRequest)
+	return changedTwice, theirs.is(rpctypes.ErrGRPCFutureRev) &&
+		ours.is(rpctypes.ErrGRPCDuplicateKey) && mayChangeKeyTwice(txn)
 }
 
 func mayChangeKeyTwice(txn *pb.TxnRequest) bool {

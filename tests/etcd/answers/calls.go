@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
@@ -56,6 +57,9 @@ func methodOf(request proto.Message) string {
 func (s *server) call(request proto.Message) answer {
 	deadline, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	if token := s.tokens[s.user]; token != "" {
+		deadline = metadata.AppendToOutgoingContext(deadline, "token", token)
+	}
 	message, err := s.invoke(deadline, request)
 	if err != nil {
 		return answer{err: err}
@@ -106,8 +110,12 @@ func (s *server) invoke(deadline context.Context, request proto.Message) (respon
 		}
 		_ = stream.Send(request) // Recv returns the reason of a failure.
 		return stream.Recv()
+	case *pb.AlarmRequest:
+		return pb.NewMaintenanceClient(s.connection).Alarm(deadline, request)
+	case firstWatchResponse:
+		return s.watchOnce(deadline, request.WatchCreateRequest)
 	}
-	panic(fmt.Sprintf("no call takes a %T", request))
+	return s.invokeAuth(deadline, request)
 }
 
 // joinedRange makes one answer of the parts, because each server may divide it as it likes.

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	keyBytesMax = 8 << 10
+	longKeyBytes = 8 << 10
 	// A crowd has more keys and bytes than a page of Rasputin and a fragment of a watch.
 	crowdPrefix     = "\xfe/"
 	crowdKeys       = 20 * operationsMax
@@ -36,6 +36,7 @@ type generator struct {
 	*rand.Rand
 	revision, compacted int64
 	crowded             bool
+	permissionEnds      map[string][]byte
 }
 
 func oneOf[T any](g *generator, choices ...T) T { return choices[g.IntN(len(choices))] }
@@ -61,7 +62,7 @@ func (g *generator) key() []byte {
 	case g.oneIn(20):
 		return []byte(oneOf(g, edgeKeys...))
 	case g.oneIn(3000):
-		return bytes.Repeat([]byte("k"), keyBytesMax)
+		return bytes.Repeat([]byte("k"), longKeyBytes)
 	}
 	return []byte(oneOf(g, families...) + oneOf(g, suffixes...))
 }
@@ -270,7 +271,7 @@ func (g *generator) write() proto.Message {
 func (g *generator) read() proto.Message {
 	switch kind := g.IntN(100); {
 	case g.oneIn(2000):
-		return &pb.RangeRequest{Key: make([]byte, keyBytesMax+2)}
+		return &pb.RangeRequest{Key: make([]byte, longKeyBytes+2)}
 	case g.oneIn(2000):
 		r := &pb.RangeRequest{Key: []byte("a")}
 		r.ProtoReflect().SetUnknown(append(protowire.AppendTag(nil, 99, protowire.VarintType), 1))

@@ -65,7 +65,10 @@ func judgeRequests(found *verdict) error {
 func (j *requestJudge) goesOn() bool { return j.sent < *requests && j.signaled.Err() == nil }
 
 func (j *requestJudge) run() {
-	for rounds := 0; j.goesOn() && !j.parted; {
+	for rounds, streams := 0, 0; j.goesOn() && !j.parted; streams++ {
+		if streams%streamsPerGuard == 1 {
+			j.guard()
+		}
 		watches := j.openWatches()
 		for i := 0; i < roundsPerStream && j.goesOn() && !j.parted; i++ {
 			if rounds++; rounds%roundsPerCrowd == roundsPerCrowd/4 {
@@ -153,7 +156,7 @@ func (j *requestJudge) write(request proto.Message, watches *watchJudge) {
 	}
 	if !agree {
 		j.compareStates()
-		j.parted = j.parted || compacts
+		j.parted = j.parted || compacts || j.ours.user != "" // A user may not see all keys.
 	}
 }
 

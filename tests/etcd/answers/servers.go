@@ -33,6 +33,8 @@ type server struct {
 	process    *exec.Cmd
 	exited     chan struct{}
 	connection *grpc.ClientConn
+	user       string // Requests carry his token, if he has one.
+	tokens     map[string]string
 }
 
 type pair struct {
@@ -111,7 +113,7 @@ func (p *pair) start(s *server) error {
 	if err := s.process.Start(); err != nil {
 		return err
 	}
-	s.exited = make(chan struct{})
+	s.exited, s.tokens = make(chan struct{}), map[string]string{"forger": "forged"}
 	go func() {
 		_ = s.process.Wait() // failure tells how it ended.
 		close(s.exited)

@@ -81,6 +81,19 @@ var session = []command{
 	{words: "alarm disarm"},
 	{words: "defrag", own: `took \S+`},
 	{words: "del ~ --from-key -w json"},
+	{words: "user add root:secret"},
+	{words: "user add anna --interactive=false", input: "hers\n"},
+	{words: "role add fruit"},
+	{words: "role grant-permission fruit readwrite fruit/ --prefix"},
+	{words: "user grant-role anna fruit"},
+	{words: "auth enable"},
+	{words: "auth status"},
+	{words: "get fruit/a", fails: true},
+	{words: "--user=anna:wrong get fruit/a", fails: true},
+	{words: "--user=anna:hers put fruit/a apple"},
+	{words: "--user=anna:hers put other apple", fails: true},
+	{words: "--user=anna:hers user get anna --detail"},
+	{words: "--user=root:secret auth disable"},
 }
 
 var (

@@ -20,7 +20,6 @@ const (
 	earlyProgress  allowance = "watches: `progress_notify` reports every 5 s"
 	longerLease    allowance = "leases: they last about 2% longer"
 	leasesByID     allowance = "leases: they are listed by id"
-	longKey        allowance = "limits: a key has at most 8 KiB"
 	ownStatus      allowance = "calls: `Status` has the version 3.7.0, and its own sizes"
 )
 

@@ -49,7 +49,7 @@ def parse_options() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def find_tools(options: argparse.Namespace) -> stores.Tools:
+def find_tools(next_programs: programs.Path) -> stores.Tools:
     folder = ROOT / "tests/etcd"
     packages = ("./etcdctl", "go.etcd.io/etcd/etcdutl/v3")
     if not shutil.which("go") or subprocess.run(["go", "list", "-deps", *packages], cwd=folder,
@@ -58,7 +58,7 @@ def find_tools(options: argparse.Namespace) -> stores.Tools:
     subprocess.run(["go", "build", "-buildvcs=false", "-o", "bin/", *packages], cwd=folder,
                    check=True)
     return stores.Tools(builds.etcd(), folder / "bin/etcdctl", folder / "bin/etcdutl",
-                        control_plane.install(), programs.Programs.of(options.next_programs))
+                        control_plane.install(), programs.Programs.of(next_programs))
 
 
 def run_stack(name: str, options: argparse.Namespace, tools: stores.Tools, folder: pathlib.Path,
@@ -108,7 +108,7 @@ def run_stacks(options: argparse.Namespace, tools: stores.Tools,
 def main() -> int:
     options = parse_options()
     try:
-        tools = find_tools(options)
+        tools = find_tools(options.next_programs)
         network.isolate()
     except (unittest.SkipTest, network.NoRight, builds.Failure) as error:
         print(f"SKIPPED: {error}")

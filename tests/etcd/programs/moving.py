@@ -4,14 +4,20 @@ On etcd's side nothing moves in, and its own snapshot takes the place of the exp
 """
 
 import base64
+import concurrent.futures
+import contextlib
 import json
 import pathlib
 import random
+import signal
 import subprocess
+import threading
+from typing import Iterator
 
 from cases import Cases, same
 from sides import KEYSPACE, Etcd, Json, Rasputin, Side, encode, prefix
-from tests.harness import network
+from tests.harness import network, nodes
+from tests.harness.waiting import until
 
 _SKIPPED = 1_000_000_000
 
@@ -43,7 +49,6 @@ def _content(side: Side) -> Json:
     """Returns all that belongs to each key and each lease."""
     content: Json = {}
     start = b"\0"
-    # Rasputin's answers in JSON have at most 16 MiB, so the keys are read in pages.
     while pairs := side.call("kv/range", key=encode(start), range_end=encode("\0"),
                              limit=100).get("kvs"):
         content.update({f"key {pair['key']}": pair for pair in pairs})
@@ -70,6 +75,77 @@ def _has_jumped(side: Side, revision: int) -> None:
         assert "required revision has been compacted" in str(error), error
     else:
         raise AssertionError("an old revision was served")
+
+
+def _renew_keyspace(side: Rasputin) -> None:
+    side.check("collection", "drop", KEYSPACE, "--yes")
+    side.check("collection", "create", KEYSPACE, "--type", "etcd")
+
+
+@contextlib.contextmanager
+def _written(source: Etcd) -> Iterator[None]:
+    """Meanwhile changes keys and leases at random members, and compacts all history."""
+    stop = threading.Event()
+
+    def write() -> None:
+        choices = random.Random(1)
+        leases = ["0"]
+        while not stop.wait(0.002):
+            key = encode(f"live/{choices.randrange(500)}")
+            kind = choices.choices(["kv/put", "kv/deleterange", "lease/grant", "lease/revoke",
+                                    "kv/compaction"], [70, 15, 7, 5, 3])[0]
+            lease = choices.choice([*leases[-20:], *["0"] * 10])
+            with contextlib.suppress(OSError):
+                request: Json = {
+                    "kv/put": {"key": key, "value": encode(choices.randbytes(300)), "lease": lease},
+                    "kv/deleterange": {"key": key}, "lease/revoke": {"ID": lease},
+                    "lease/grant": {"TTL": choices.randrange(3600, 7200)},
+                }.get(kind) or {"revision": _revision(source)}
+                answer = json.loads(source.post(choices.choice(source.running()), kind, request))
+                if kind == "lease/grant":
+                    leases.append(answer["ID"])
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            stop.set()
+        writer.result()
+
+
+def _follow(side: Rasputin, source: Etcd) -> None:
+    """Imports with --follow through kills on both sides, and through a pause of the import."""
+    output = pathlib.Path(source.folder, "import")
+    command = side.command_line("etcd", "import", KEYSPACE, "--follow", "--quiet-time=1s", "--from",
+                                ",".join(source.addresses()))
+
+    def has_said(text: str) -> bool:
+        assert importer.poll() is None, output.read_text()
+        return text in output.read_text()
+
+    def await_writes() -> None:
+        revision = _revision(source)
+        until(lambda: _revision(source) > revision + 200, "writes")
+
+    with output.open("wb") as file, nodes.spawn(command, stdout=file, stderr=file) as importer:
+        try:
+            with _written(source):
+                until(lambda: has_said("caught up"), output.read_text)
+                for node in source.outages():
+                    side.kill(node)
+                    await_writes()
+                    side.launch(node)
+                # The import loses its watch, and finds its place compacted when it goes on.
+                importer.send_signal(signal.SIGSTOP)
+                for _ in source.outages():
+                    await_writes()
+                importer.send_signal(signal.SIGCONT)
+                until(lambda: has_said("compared again"), output.read_text)
+            importer.send_signal(signal.SIGUSR1)
+            assert importer.wait(120) == 0, output.read_text()
+        finally:
+            importer.kill()
 
 
 def _move_in(cases: Cases, side: Rasputin, etcd: pathlib.Path) -> None:
@@ -99,14 +175,24 @@ def _move_in(cases: Cases, side: Rasputin, etcd: pathlib.Path) -> None:
             source.call("auth/user/add", name="root", password="secret")
             source.call("auth/user/grant", user="root", role="root")
             source.call("auth/enable")
-            side.check("collection", "drop", KEYSPACE, "--yes")
-            side.check("collection", "create", KEYSPACE, "--type", "etcd")
+            _renew_keyspace(side)
             # This certificate names no user of etcd, so the password decides.
             side.check("etcd", "import", KEYSPACE, "--from", url, "--cacert", node / "ca.crt",
                        "--cert", node / "tls.crt", "--key", node / "tls.key",
                        "--user", "root", "--password-file", password)
             side.await_service()
             _holds(side, expected)
+
+
+def _move_in_while_written(cases: Cases, side: Rasputin, etcd: pathlib.Path) -> None:
+    with Etcd(pathlib.Path(side.folder, "written"), etcd) as source, \
+            cases.case("an import with --follow outlasts kills and compactions"):
+        source.serve()
+        _fill(source, "followed")
+        _renew_keyspace(side)
+        _follow(side, source)
+        side.await_service()
+        _holds(side, _content(source))
 
 
 def _move_out(cases: Cases, side: Side, target: Etcd, etcdutl: pathlib.Path) -> None:
@@ -153,6 +239,7 @@ def run(cases: Cases, side: Side, programs: tuple[pathlib.Path, pathlib.Path]) -
     etcd, etcdutl = programs
     if isinstance(side, Rasputin):
         _move_in(cases, side, etcd)
+        _move_in_while_written(cases, side, etcd)
     _fill(side, "out")
     with Etcd(pathlib.Path(side.folder, "target"), etcd) as target:
         _move_out(cases, side, target, etcdutl)

@@ -194,14 +194,5 @@ class BadInput:
                 begin(name)
             self._await_rest()
             self._check_memory()
-
-        # A full port ends its largest streams, so only a smaller list is sure to be served. A node
-        # that gets no processor seems to rest, and refuses while it still builds those lists.
-        def small_list():
-            try:
-                return client.call("KV/Range", limit=2, **prefix(b"large/"))
-            except grpc.RpcError as error:
-                if error.code() != grpc.StatusCode.RESOURCE_EXHAUSTED:
-                    raise
-                return None
-        assert len(until(small_list, "a small list").kvs) == 2
+        # This list may have to wait until the node has ended some of those.
+        assert len(client.call("KV/Range", 60, limit=2, **prefix(b"large/")).kvs) == 2

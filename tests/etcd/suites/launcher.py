@@ -5,15 +5,20 @@ import ctypes
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import ssl
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.parse
 
 _PR_SET_PDEATHSIG = 1
+# These are etcd's flags, and the names of their files in a folder for --etcd-tls.
+_TLS_FILES = {"cert-file": "tls.crt", "key-file": "tls.key", "trusted-ca-file": "ca.crt",
+              "client-crl-file": "ca.crl"}
 
 
 def _port(urls: str) -> int:
@@ -32,20 +37,31 @@ class _Member:
         parser = argparse.ArgumentParser(allow_abbrev=False)
         for name in ("data-dir", "listen-client-urls", "listen-peer-urls", "initial-cluster"):
             parser.add_argument(f"--{name}", required=True)
-        for name in ("quota-backend-bytes", "max-concurrent-streams", "trusted-ca-file"):
+        for name in ("quota-backend-bytes", "max-concurrent-streams", *_TLS_FILES):
             parser.add_argument(f"--{name}")
         parser.add_argument("--auto-tls", action="store_true")
         self._flags = flags = parser.parse_known_args(arguments)[0]
-        if flags.auto_tls:
-            sys.exit("Rasputin makes no certificates at its start")
-        self._certs = flags.trusted_ca_file and os.path.dirname(flags.trusted_ca_file)
+        self._certs = self._gather_certificates()
         self._peers = [_port(one.partition("=")[2]) for one in flags.initial_cluster.split(",")]
         self._store = os.path.join(flags.data_dir, "store")
-        self._founds = (_port(flags.listen_peer_urls) == self._peers[0]
-                        and not os.path.exists(self._store))
+        self._restarts = os.path.exists(self._store)
+        self._founds = _port(flags.listen_peer_urls) == self._peers[0] and not self._restarts
         with socket.create_server(("127.0.0.1", 0)) as cli:
             with socket.create_server(("127.0.0.1", 0)) as status:
                 self._cli_port, self._http_port = cli.getsockname()[1], status.getsockname()[1]
+
+    def _gather_certificates(self) -> str | None:
+        if not (self._flags.cert_file or self._flags.auto_tls):
+            return None
+        folder = tempfile.mkdtemp(prefix="tls-")
+        for flag, name in _TLS_FILES.items():
+            if path := getattr(self._flags, flag.replace("-", "_")):
+                shutil.copyfile(path, os.path.join(folder, name))
+        if self._flags.auto_tls:
+            subprocess.run(["openssl", "req", "-x509", "-nodes", "-subj=/O=etcd", "-newkey=ec",
+                            "-pkeyopt=ec_paramgen_curve:P-256", "-keyout=tls.key", "-out=tls.crt"],
+                           cwd=folder, check=True)
+        return folder
 
     def command(self) -> list[str]:
         flags = self._flags
@@ -60,12 +76,11 @@ class _Member:
         if flags.max_concurrent_streams:
             command.append(f"--connection-streams-max={flags.max_concurrent_streams}")
         if self._certs:
-            command.append(f"--certs-dir={self._certs}/localhost")
+            command.append(f"--etcd-tls=judged={self._certs}")
         return command
 
     def _administer(self, *arguments: str) -> None:
-        certs = [f"--certs-dir={self._certs}/root"] if self._certs else []
-        subprocess.run([_program("client/rasputin"), *arguments, "--timeout=1m", *certs,
+        subprocess.run([_program("client/rasputin"), *arguments, "--timeout=1m",
                         f"--endpoints=localhost:{self._cli_port}"], check=True)
 
     def _serves(self, tls: ssl.SSLContext | None) -> bool:
@@ -73,6 +88,9 @@ class _Member:
         connection = (http.client.HTTPSConnection("localhost", port, context=tls) if tls
                       else http.client.HTTPConnection("localhost", port))
         try:
+            if self._restarts:  # The keyspace may demand credentials.
+                connection.request("GET", "/health")
+                return connection.getresponse().status == 200
             connection.request("POST", "/v3/cluster/member/list", '{"linearizable": true}')
             return len(json.load(connection.getresponse()).get("members", ())) == len(self._peers)
         except (OSError, http.client.HTTPException):
@@ -95,8 +113,9 @@ class _Member:
                              *([f"--quota-bytes={quota}"] if quota else []))
         tls = None
         if self._certs:
-            tls = ssl.create_default_context(cafile=self._flags.trusted_ca_file)
-            tls.load_cert_chain(f"{self._certs}/root/tls.crt", f"{self._certs}/root/tls.key")
+            tls = ssl.create_default_context()
+            tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+            tls.load_cert_chain(f"{self._certs}/tls.crt", f"{self._certs}/tls.key")
         while not self._serves(tls):
             time.sleep(0.02)
 

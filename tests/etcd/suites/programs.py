@@ -50,12 +50,20 @@ def etcd_tests(package: str) -> tuple[pathlib.Path, pathlib.Path]:
     return program, _source(folder, module) / package
 
 
-def etcdctl() -> pathlib.Path:
-    program = builds._cache(f"etcd-tests-{builds.ETCD_VERSION}") / "etcdctl"
+def _tool(name: str, package: str) -> pathlib.Path:
+    program = builds._cache(f"etcd-tests-{builds.ETCD_VERSION}") / name
     if not program.exists():
-        _download(HERE.parent, "list", "-deps", "./etcdctl")
-        _compile(HERE.parent, program, "build", "-buildvcs=false", "./etcdctl")
+        _download(HERE.parent, "list", "-deps", package)
+        _compile(HERE.parent, program, "build", "-buildvcs=false", package)
     return program
+
+
+def etcdctl() -> pathlib.Path:
+    return _tool("etcdctl", "./etcdctl")
+
+
+def etcdutl() -> pathlib.Path:
+    return _tool("etcdutl", "go.etcd.io/etcd/etcdutl/v3")
 
 
 def _use_launcher(package: pathlib.Path) -> None:

@@ -50,6 +50,8 @@ _SUITES = {
                             left_out=cases.COMMON_LEFT_OUT, reasons=cases.COMMON_REASONS),
     "curl": lambda: Suite(builds.ETCD_VERSION, *programs.etcd_tests("e2e"), tests="^TestCurl",
                           left_out=cases.CURL_LEFT_OUT, reasons=cases.CURL_REASONS),
+    "ctl": lambda: Suite(builds.ETCD_VERSION, *programs.etcd_tests("e2e"), tests=cases.CTL_TESTS,
+                         left_out=cases.CTL_LEFT_OUT, reasons=cases.CTL_REASONS),
     "kubernetes": lambda: Suite(programs.KUBERNETES_VERSION, programs.kubernetes_tests(), HERE,
                                 of_etcd=False),
 }
@@ -60,17 +62,8 @@ def _prepare(home: pathlib.Path, server: pathlib.Path) -> pathlib.Path:
     home.mkdir()
     (home / "etcd").symlink_to(server)
     (home / "etcdctl").symlink_to(programs.etcdctl())
+    (home / "etcdutl").symlink_to(programs.etcdutl())
     return home
-
-
-def _make_certificates(folder: pathlib.Path) -> None:
-    """Gives root's certificate the names under which etcd's tests look for that of a client."""
-    subprocess.run([_RASPUTIN_BIN / "client/rasputin", "certs", "create", f"--dir={folder}",
-                    "--nodes=localhost+127.0.0.1"], stdout=subprocess.DEVNULL, check=True)
-    (folder / "ca.crt").symlink_to("root/ca.crt")
-    for name in ("server", "server3"):
-        (folder / f"{name}.crt").symlink_to("root/tls.crt")
-        (folder / f"{name}.key.insecure").symlink_to("root/tls.key")
 
 
 def _run_test(suite: Suite, home: pathlib.Path, test: str) -> tuple[dict[str, Outcome], str]:
@@ -78,8 +71,6 @@ def _run_test(suite: Suite, home: pathlib.Path, test: str) -> tuple[dict[str, Ou
     command = [str(suite.program), "-test.v", f"-test.run=^{test}$", "-test.timeout=10m"]
     if suite.of_etcd:
         command.append(f"-bin-dir={home}")
-        if (home / "certs").exists():
-            command.append(f"-cert-dir={home / 'certs'}")
     with tempfile.TemporaryDirectory(prefix="etcd-suite-") as folder:
         # The minimal set has one plain member, and three with TLS.
         variables = dict(PATH=os.environ["PATH"], TMPDIR=folder, E2E_TEST_MINIMAL="true",
@@ -146,7 +137,6 @@ def main() -> int:
             homes = [_prepare(pathlib.Path(folder, "etcd"), builds.etcd()),
                      _prepare(pathlib.Path(folder, "Rasputin"), HERE / "etcd")]
             (homes[1] / "programs").symlink_to(_RASPUTIN_BIN)
-            _make_certificates(homes[1] / "certs")
             passed = [_judge(name, homes, options) for name in options.only or _SUITES]
     except (programs.NoDownload, Failure) as error:
         print(f"SKIPPED: {error}")

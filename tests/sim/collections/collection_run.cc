@@ -18,6 +18,7 @@
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
 #include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/keyspace_users_workload.h"
 #include "tests/sim/collections/keyspace_workload.h"
 #include "tests/sim/collections/log_workload.h"
 #include "tests/sim/collections/object_workload.h"
@@ -34,7 +35,8 @@ namespace {
 constexpr char kFlipped[] = "a bit was flipped in a bulk file";
 
 std::vector<WorkloadKind> Kinds(bool keyspaces) {
-  if (keyspaces) return {keyspace::KeyspaceWorkload()};
+  // The keyspace with users comes first, because the other one wants new neighbours behind it.
+  if (keyspaces) return {KeyspaceUsersWorkload(), keyspace::KeyspaceWorkload()};
   std::vector<WorkloadKind> kinds;
   kinds.push_back(AsyncWorkload());
   // It comes last, so that its audit also covers what the others delete at their end.
@@ -113,7 +115,7 @@ Setup DrawSetup(const SimulationOptions& options) {
     Random own(random.Next());
     kind.tune(&own, &cluster);
   }
-  if (options.keyspaces) setup.load.burst_interval_mean /= 2;  // The workload is alone.
+  if (options.keyspaces) setup.load.burst_interval_mean /= 2;  // There are only two workloads.
   if (random.Chance(0.5)) cluster.store.bulk_beside_keys_bytes = 512;
   if (options.aim != nullptr) options.aim(&cluster, &setup.load, &plan);
   LeaveOut(options, &setup);

@@ -42,7 +42,7 @@ pb::PutRequest Requests::Put() {
   put.set_ignore_lease(random_.Chance(0.1));
   const std::string padding(random_.Chance(0.05) ? 700 : 0, '.');
   if (!put.ignore_value()) put.set_value(absl::StrCat(++values_, padding));
-  if (!put.ignore_lease() && random_.Chance(0.25)) put.set_lease(Lease());
+  if (!put.ignore_lease() && random_.Between(0, 99) < leased_percent_) put.set_lease(Lease());
   return put;
 }
 

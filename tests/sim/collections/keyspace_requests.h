@@ -15,8 +15,9 @@ namespace rasputin::sim::collections::keyspace {
 
 class Requests {
  public:
-  Requests(Random* random, const Journal* journal, int64_t keys)
-      : random_(*random), journal_(*journal), keys_(keys) {}
+  // `leased_percent` of the puts name a lease.
+  Requests(Random* random, const Journal* journal, int64_t keys, int64_t leased_percent)
+      : random_(*random), journal_(*journal), keys_(keys), leased_percent_(leased_percent) {}
 
   // Each value is unique.
   pb::PutRequest Put();
@@ -38,6 +39,7 @@ class Requests {
   Random& random_;
   const Journal& journal_;
   const int64_t keys_;
+  const int64_t leased_percent_;
   uint64_t values_ = 0;
 };
 

@@ -16,6 +16,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/etcd/keyspace_rows.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "tests/sim/collections/bulk_workload.h"
@@ -41,6 +43,9 @@ constexpr char kExpired[] = "keyspace: a lease with keys ran out";
 constexpr char kDropped[] = "keyspace: a neighbour was dropped";
 constexpr char kDumpedBelow[] = "keyspace: a snapshot was dumped below the compacted revision";
 constexpr char kLoaded[] = "keyspace: a dump was loaded under faults";
+constexpr char kBetweenSlices[] = "keyspace: a client called while a replica was between slices";
+constexpr char kDownBetweenSlices[] =
+    "keyspace: a store was down with a part of a command's slices";
 
 Changes KeysOf(const google::protobuf::RepeatedPtrField<own::Key>& keys) {
   Changes changes;
@@ -101,7 +106,8 @@ class KeyspaceClients final : public Workload {
   explicit KeyspaceClients(Stage* stage)
       : stage_(stage),
         random_(stage->random),
-        requests_(&random_, &journal_, stage->Setting("keyspace.keys", 4, 12)),
+        requests_(&random_, &journal_, stage->Setting("keyspace.keys", 4, 12),
+                  stage->Setting("keyspace.leased", 20, 70)),
         leases_(stage, &journal_, &requests_) {}
 
   void Prepare() override;
@@ -129,6 +135,7 @@ class KeyspaceClients final : public Workload {
   void PlanLoad(const own::DumpResponse& dump);
   void Load();
   void ChangeNeighbour(const Then& done);
+  void LookForSlices();
   int Leader();
   void KillLeader();
   void IsolateLeader();
@@ -183,7 +190,19 @@ void KeyspaceClients::Prepare() {
   leases_.Grant([] {});
 }
 
-void KeyspaceClients::Act(Then done) { actions_[random_.Below(actions_.size())](done); }
+void KeyspaceClients::Act(Then done) {
+  LookForSlices();
+  actions_[random_.Below(actions_.size())](done);
+}
+
+void KeyspaceClients::LookForSlices() {
+  for (int number = 0; number < stage_->cluster.stores(); ++number) {
+    Node& node = stage_->cluster.node(number);
+    const kv::IndexedBatch rows(node.mutable_engine());
+    if (kv::KeyspaceRows({0, stage_->keyspace}, rows).State().unfinished == 0) continue;
+    stage_->Hit(node.alive() ? kBetweenSlices : kDownBetweenSlices);
+  }
+}
 
 // Calls at the node of a watcher put [E-9] to the test.
 int KeyspaceClients::SomeNode() {
@@ -489,6 +508,13 @@ void TuneKeyspaces(Random* random, ClusterOptions* cluster) {
   // With so short a log, a store that was away needs a snapshot.
   if (random->Chance(0.5))
     cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
+  // A few keys are then too many for a turn [E-19].
+  if (random->Chance(0.6)) cluster->store.slice_rows = random->Between(1, 2);
+  // Answers then come in parts, and wait for each other's memory.
+  if (random->Chance(0.6)) {
+    cluster->front.etcd_whole_answer_bytes_max = random->Between(1, 400);
+    cluster->front.etcd_answers_bytes_max = random->Between(100, 8000);
+  }
 }
 
 }  // namespace
@@ -498,8 +524,9 @@ WorkloadKind KeyspaceWorkload() {
                     [](Stage* stage) -> std::unique_ptr<Workload> {
                       return std::make_unique<KeyspaceClients>(stage);
                     }};
-  kind.situations.insert(kind.situations.end(), {kRepeated, kUnanswered, kListCompacted, kSwept,
-                                                 kExpired, kDropped, kDumpedBelow, kLoaded});
+  kind.situations.insert(kind.situations.end(),
+                         {kRepeated, kUnanswered, kListCompacted, kSwept, kExpired, kDropped,
+                          kDumpedBelow, kLoaded, kBetweenSlices, kDownBetweenSlices});
   return kind;
 }
 

@@ -2,6 +2,9 @@
 """Backups, restores, imports and exports of keyspaces, as clients of etcd see them."""
 
 import hashlib
+import json
+import pathlib
+import signal
 import struct
 
 import grpc
@@ -24,11 +27,33 @@ class Keyspace:
         self.address = f"{network.LOOPBACK}:{port}"
         until(lambda: network.listens(port))
         self._channel = test.enterContext(
-            grpc.insecure_channel(self.address, [("grpc.enable_http_proxy", 0)]))
+            grpc.insecure_channel(self.address, [("grpc.enable_http_proxy", 0),
+                                                 ("grpc.max_receive_message_length", -1)]))
+        self._metadata = []
 
     def call(self, service, method, **fields):
         stub, request = ETCD.methods("etcdserverpb." + service, channel=self._channel)[method]
-        return stub(request(**fields), timeout=PATIENCE_SECONDS)
+        return stub(request(**fields), timeout=PATIENCE_SECONDS, metadata=self._metadata)
+
+    def enable_authentication(self):
+        self.call("Auth", "UserAdd", name="root", password="secret")
+        self.call("Auth", "UserGrantRole", user="root", role="root")
+        self.call("Auth", "AuthEnable")
+        self.log_in()
+
+    def log_in(self):
+        token = self.call("Auth", "Authenticate", name="root", password="secret").token
+        self._metadata = [("token", token)]
+
+    def leases(self):
+        return {one.ID: self.call("Lease", "LeaseTimeToLive", ID=one.ID).grantedTTL
+                for one in self.call("Lease", "LeaseLeases").leases}
+
+    def save(self, file):
+        file.write_bytes(b"".join(one.blob for one in self.call("Maintenance", "Snapshot")))
+
+    def content(self):
+        return self.keys(), self.leases()
 
     def put(self, key, value=b"v", **fields):
         return self.call("KV", "Put", key=key, value=value, **fields).header.revision
@@ -108,16 +133,147 @@ class KeyspaceTest(harness.Test):
         second = self.create("second", 2380)
         follower = self.cluster.start("backup", self.backup, "--follow")
         harness.await_mark(follower)
-        self.cluster.call("KeyspaceService/Load", collection="second", begin=True, keys=[
-            dict(key=b"stale", create_revision=2, mod_revision=2, version=1)])
+        self.cluster.call(
+            "KeyspaceService/Load", collection="second", begin=True,
+            leases=[dict(id=8, ttl_ms=9000)],
+            keys=[dict(key=key, create_revision=2, mod_revision=2, version=1, lease=8)
+                  for key in (b"a/1", b"a/1x", b"stale")])
         command = ("etcd", "import", "second", "--from", "http://" + self.first.address)
         self.assertEqual(self.cluster.run(*command)["leases"], 1)
-        self.assertEqual(second.keys(), self.first.keys())
+        self.assertEqual(second.content(), self.first.content())
         self.cluster.fails(4, "has been written", *command)
         follower.terminate()
         self.ends(follower)
         self.cluster.run("restore", self.backup, "--collection=second", "--into=third")
         self.assertEqual(Keyspace(self, 2381).keys(), self.first.keys()[:-1])
+
+    def test_a_restore_keeps_the_leases_and_users_of_its_point_in_time(self):
+        before = self.first.content()
+        follower = self.cluster.start("backup", self.backup, "--follow")
+        mark = harness.await_mark(follower)
+        self.first.call("Lease", "LeaseRevoke", ID=7)
+        for lease in (8, 9):
+            self.first.call("Lease", "LeaseGrant", ID=lease, TTL=100 * lease)
+        self.first.put(b"a/0", lease=8)
+        self.first.enable_authentication()
+        follower.terminate()
+        self.ends(follower)
+        self.assertIn("rasputin-backup 4\n", (self.backup / "MANIFEST").read_text())
+
+        restore = ("restore", self.backup, "--collection=first")
+        self.cluster.run(*restore, "--into=second", "--with-leases", f"--at={mark}")
+        self.assertEqual(Keyspace(self, 2380).content(), before)
+        self.cluster.run(*restore, "--into=third", "--with-leases")
+        third = Keyspace(self, 2381)
+        self.assertRaisesRegex(grpc.RpcError, "user name is empty", third.keys)
+        third.log_in()
+        self.assertEqual(third.content(), self.first.content())
+        self.assertTrue(
+            self.cluster.run("collection", "describe", "third")["keyspace"]["authenticates"])
+        self.cluster.fails(0, "1 keys of the keyspace 'fourth' are left out, because they have a "
+                           "lease; --with-leases", *restore, "--into=fourth",
+                           "--without-keyspace-users")
+        self.assertEqual(Keyspace(self, 2382).content(), (self.first.keys()[1:], {}))
+
+    def test_an_import_brings_users_on_request_and_warns_otherwise(self):
+        self.first.enable_authentication()
+        second, third = self.create("second", 2380), self.create("third", 2381)
+        source = ("--from", self.first.address, "--user=root:secret")
+        self.cluster.fails(0, "WILL NOT ASK FOR ETCD'S PASSWORDS", "etcd", "import", "second",
+                           *source)
+        self.assertEqual(second.content(), self.first.content())
+        self.assertEqual(
+            self.cluster.run("etcd", "import", "third", *source, "--with-users")["users"], 1)
+        self.assertRaisesRegex(grpc.RpcError, "user name is empty", third.keys)
+        third.log_in()
+        self.assertEqual(third.content(), self.first.content())
+
+    def test_a_following_import_serves_only_after_the_order_and_the_last_write(self):
+        second = self.create("second", 2380)
+
+        def follow(*flags):
+            process = self.cluster.start("etcd", "import", "second", "--follow", "--from",
+                                         f"{network.LOOPBACK}:2389,{self.first.address}", *flags)
+            until(lambda: process.poll() is not None or "caught_up" in process.out.read_text())
+            return process
+
+        importer = follow()
+        importer.terminate()
+        self.ends(importer, 4, "refuses its clients")
+        self.assertTrue(self.cluster.run("collection", "describe", "second")["keyspace"]["loading"])
+        self.first.call("KV", "DeleteRange", key=b"a/1", range_end=b"a/2")
+
+        importer = follow("--timeout=2s", "--quiet-time=1m")
+        importer.send_signal(signal.SIGUSR1)
+        until(lambda: self.first.put(b"busy") and importer.poll() is not None)
+        self.ends(importer, 4, "still being written")
+
+        importer = follow("--quiet-time=200ms")
+        self.first.call("Lease", "LeaseRevoke", ID=7)
+        for lease in (8, 9):
+            self.first.call("Lease", "LeaseGrant", ID=lease, TTL=100 * lease)
+        last = self.first.put(b"a/0", lease=8)
+        importer.send_signal(signal.SIGUSR1)
+        self.ends(importer)
+        result = json.loads(importer.out.read_text().splitlines()[-1])
+        self.assertEqual(int(result["source_revision"]), last)
+        self.assertEqual(second.content(), self.first.content())
+
+    def test_a_value_of_12_mib_passes_import_export_backup_and_restore(self):
+        self.cluster.run("collection", "update", "first", "--request-bytes-max=16MiB")
+
+        def takes_it():
+            try:
+                return self.first.put(b"large", b"x" * (12 << 20))
+            except grpc.RpcError:
+                return False
+        until(takes_it)
+        second, third = self.create("second", 2380), self.create("third", 2381)
+        self.cluster.fails(0, "--request-bytes-max 16777216", "etcd", "import", "second", "--from",
+                           self.first.address)
+        self.cluster.run("etcd", "export", "second", self.folder / "large.db")
+        self.cluster.run("etcd", "import", "third", self.folder / "large.db")
+        self.cluster.run("backup", self.backup, "--collection=third")
+        self.assertIn("rasputin-backup 4\n", (self.backup / "MANIFEST").read_text())
+        self.cluster.run("restore", self.backup, "--into=fourth", "--with-leases")
+        for copy in (second, third, Keyspace(self, 2382)):
+            self.assertTrue(copy.content() == self.first.content())
+
+    def test_a_saved_snapshot_is_imported_with_its_leases_and_users(self):
+        for number in range(20):  # That is more than the node sorts in memory.
+            self.first.put(b"large/%d" % (number * 7 % 20), b"x" * (1 << 20))
+        revision = self.first.call("KV", "DeleteRange", key=b"a/3").header.revision
+        self.first.enable_authentication()
+        file = self.folder / "saved.db"
+        with self.assertRaisesRegex(grpc.RpcError, "user name is empty"):
+            Keyspace(self, 2379).save(file)
+        self.first.save(file)
+        self.cluster.run("etcd", "export", "first", self.folder / "exported.db")
+        for name, port, source in (("second", 2380, "saved.db"), ("third", 2381, "exported.db")):
+            copy = self.create(name, port)
+            result = self.cluster.run("etcd", "import", name, self.folder / source)
+            self.assertEqual(int(result["source_revision"]) % SKIPPED, revision)
+            self.assertRaisesRegex(grpc.RpcError, "user name is empty", copy.keys)
+            copy.log_in()
+            self.assertTrue(copy.content() == self.first.content())
+        reached = copy.put(b"later")
+        self.cluster.run("collection", "create", "again", "--type=etcd")
+        result = self.cluster.run("etcd", "import", "again", self.folder / source)
+        self.assertGreater(int(result["revision"]), reached)
+
+    def test_a_file_of_real_etcd_is_imported_unless_it_is_damaged(self):
+        second = self.create("second", 2380)
+        file, command = self.folder / "etcd.db", ("etcd", "import", "second")
+        sound = pathlib.Path("api/etcd_snapshot/testdata/3.4.snapshot").read_bytes()
+        for data, code, cause in (
+                (sound[:-1] + bytes([sound[-1] ^ 1]), 1, "checksum does not match"),
+                (sound[:-32], 4, "--skip-hash-check")):
+            file.write_bytes(data)
+            self.cluster.fails(code, cause, *command, file)
+        self.assertEqual(second.keys(), [])
+        self.cluster.run(*command, file, "--skip-hash-check")
+        second.log_in()
+        self.assertEqual((len(second.keys()), list(second.leases().values())), (104, [3600]))
 
     def test_a_version_whose_revision_is_swept_is_refused(self):
         version = self.cluster.set(b"before")

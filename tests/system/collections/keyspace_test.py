@@ -38,7 +38,7 @@ class KeyspaceTest(cluster.ClusterCase):
                 ("kv get a --collection whole", "use etcdctl"),
                 ("range split m --collection whole", "stays in one range"),
                 ("collection update whole --durability async", "has no async"),
-                ("collection update whole --operations-max 1025", "at most 1024"),
+                ("collection update whole --operations-max 131073", "at most 131072"),
                 ("collection update whole --client-url node:2379", "https://HOST:PORT"),
                 ("collection update default --slot 0", "belongs to the type etcd")):
             self.assertIn(complaint, self.cluster.rasputin(*words.split(), code=REFUSED).decode())

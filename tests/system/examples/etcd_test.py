@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Types the examples of docs/etcd.md into a shell, as they stand, on three nodes with TLS.
 
-Those of etcdctl and etcdutl, and the real kube-apiserver, are left to the judges in tests/etcd.
-Here the test calls with the API server's flags, and a second cluster stands in for the old etcd.
+Those of etcdctl and etcdutl, kubeadm's certificates and the real kube-apiserver are left to the
+judges in tests/etcd. Here the test calls with the API server's flags, and a second cluster stands
+in for the old etcd.
 """
 
 import base64
@@ -29,15 +30,15 @@ KUBE_APISERVER = 'kube-apiserver() { printf "%s\\n" "$@" >apiserver-flags; }'
 
 
 def examples():
-    """Returns all blocks of commands, except those that begin with a program of etcd."""
+    """Returns all blocks of commands, except those that are left to the judges."""
     blocks = re.findall(r"^ *```\w*\n(.*?)^ *```$", PAGE, re.MULTILINE | re.DOTALL)
     return [textwrap.dedent(block) for block in blocks
-            if not re.match(r"[ $]*etcd[cu]tl ", block)]
+            if not re.match(r"[ $]*etcd[cu]tl |rasputind .*/etc/kubernetes/", block)]
 
 
 def flag(name):
     """Returns the first flag of this name that the page gives with a value."""
-    return re.search(f"`({name}=[^`]+)`", PAGE)[1]
+    return re.search(rf"{name}=[^`\s]+", PAGE)[0]
 
 
 class EtcdTest(unittest.TestCase):
@@ -122,7 +123,9 @@ class EtcdTest(unittest.TestCase):
         value = b"This value has moved."
         old("put", value=base64.b64encode(value).decode())
         self.type("rasputin collection drop k8s --yes; rasputin collection create k8s --type etcd")
-        self.type(moving_in)
+        self.type(f"{moving_in.strip()} >following &\n"
+                  "until grep -qs 'caught up' following; do kill -0 $!; sleep 0.1; done\n"
+                  "kill -USR1 $!; wait $!")
         self.assertEqual(kube("range")["kvs"], old("range")["kvs"])
 
         self.type(moving_out)

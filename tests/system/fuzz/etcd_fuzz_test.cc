@@ -180,8 +180,8 @@ TEST(FuzzEtcdReaders, TheBoundsOfATransactionRefuseOnlyWhatTheChecksRefuse) {
     }
     Fill(random, inner->add_compare());
     const std::string bytes = txn.SerializeAsString();
-    server::IsEtcdTxnWithinBounds(Mutated(random, bytes));  // It must survive any bytes.
-    *accepted = server::IsEtcdTxnWithinBounds(bytes);
+    server::CountEtcdTxnElements(Mutated(random, bytes), 128);  // It must survive any bytes.
+    *accepted = server::CountEtcdTxnElements(bytes, 128).has_value();
     server::EtcdTxnTraits traits;
     ASSERT_EQ(*accepted,
               server::CheckEtcdTxn(txn, 128, &traits) != server::EtcdError::kTooManyOperations);

@@ -1,4 +1,4 @@
-// The readers of the gateway, with damaged JSON, snappy and HTTP/1.1.
+// The readers of the gateway, with damaged JSON, snappy and HTTP/1.1, and its printer of JSON.
 
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/message_differencer.h>
@@ -6,6 +6,8 @@
 #include <nghttp2/nghttp2.h>
 #include <snappy.h>
 
+#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,10 +18,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "etcd/election.pb.h"
+#include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
 #include "otlp/otlp.pb.h"
 #include "server/net/gateway/http1_bridge.h"
 #include "server/net/gateway/json_decoder.h"
+#include "server/net/gateway/json_printer.h"
 #include "server/net/gateway/metrics_decoder.h"
 #include "tests/system/fuzz/inputs.h"
 #include "tests/system/fuzz/trial.h"
@@ -63,6 +68,77 @@ TEST(FuzzGateway, JsonIsReadAsItWasWrittenOrRefused) {
     etcdserverpb::TxnRequest read;
     ASSERT_TRUE(read.ParseFromString(std::string(*message)));
     ASSERT_TRUE(google::protobuf::util::MessageDifferencer::Equals(read, request));
+  });
+}
+
+std::unique_ptr<google::protobuf::Message> NewAnswerOfAnyCall(Random* random) {
+  std::vector<const google::protobuf::Descriptor*> types;
+  for (const auto* file : {etcdserverpb::RangeRequest::descriptor()->file(),
+                           v3lockpb::LockRequest::descriptor()->file(),
+                           v3electionpb::CampaignRequest::descriptor()->file()}) {
+    for (int i = 0; i < file->service_count(); ++i) {
+      for (int j = 0; j < file->service(i)->method_count(); ++j) {
+        types.push_back(file->service(i)->method(j)->output_type());
+      }
+    }
+  }
+  types.insert(types.end(), types.size(), etcdserverpb::TxnResponse::descriptor());
+  return std::unique_ptr<google::protobuf::Message>(
+      google::protobuf::MessageFactory::generated_factory()
+          ->GetPrototype(types[(*random)() % types.size()])
+          ->New());
+}
+
+// Returns nullopt unless the printer comes to the end of the message.
+std::optional<std::string> PrintInSteps(Random* random, const google::protobuf::Descriptor* type,
+                                        const absl::Cord& message, bool in_parts) {
+  using Progress = server::JsonPrinter::Progress;
+  server::JsonPrinter printer(type, message.size());
+  std::string json;
+  std::optional<uint64_t> measured;
+  Progress progress = Progress::kNeedsInput;
+  size_t given = 0;
+  do {
+    if (progress == Progress::kNeedsInput) {
+      const absl::Cord part = message.Subcord(given, in_parts ? (*random)() % 40 : message.size());
+      given += part.size();
+      printer.Append(part);
+      if (!in_parts) measured = printer.MeasureRest();
+    }
+    progress = printer.Print(json.size() + (*random)() % 50, &json);
+  } while (progress == Progress::kHasMore ||
+           (progress == Progress::kNeedsInput && given < message.size()));
+  EXPECT_NE(progress, Progress::kNeedsInput);
+  if (progress != Progress::kDone) return std::nullopt;
+  EXPECT_TRUE(in_parts || measured == json.size());
+  return json;
+}
+
+TEST(FuzzGateway, AnAnswerInAnyPartsOrEncodingGetsTheJsonOfProtobufsPrinter) {
+  TryInputs({"an answer as JSON", 1, 5'000}, [](Random* random, uint64_t, bool* accepted) {
+    const std::unique_ptr<google::protobuf::Message> answer = NewAnswerOfAnyCall(random);
+    Fill(random, answer.get());
+    std::string bytes = answer->SerializeAsString();
+    const uint64_t kind = (*random)() % 4;
+    if (kind == 2) {  // A parser merges the two messages.
+      answer->Clear();
+      Fill(random, answer.get());
+      bytes += answer->SerializeAsString();
+    }
+    if (kind == 3) bytes = Mutated(random, std::move(bytes));
+    const std::optional<std::string> json =
+        PrintInSteps(random, answer->GetDescriptor(), Fragmented(random, bytes), kind == 0);
+    *accepted = json.has_value();
+    if (!answer->ParseFromString(bytes)) return;
+    answer->DiscardUnknownFields();
+    google::protobuf::util::JsonPrintOptions options;
+    options.preserve_proto_field_names = true;
+    std::string expected;
+    ASSERT_TRUE(google::protobuf::util::MessageToJsonString(*answer, &expected, options).ok());
+    // Damage can make a group, which only protobuf skips.
+    ASSERT_TRUE(json == expected || (kind == 3 && !json.has_value()))
+        << json.value_or("nothing") << "\n"
+        << expected;
   });
 }
 

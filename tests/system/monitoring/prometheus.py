@@ -31,11 +31,14 @@ PROBLEM_IDS = [rule["labels"]["id"] for rule in read_rules() if "id" in rule["la
 class Prometheus:
     """Runs the sample configuration with other targets, and scrapes and evaluates each second."""
 
-    def __init__(self, folder, targets, wait=None):
-        """`targets` are HTTP ports as HOST:PORT. `wait` replaces the `for` of every alert."""
+    def __init__(self, folder, targets, wait=None, rules=None):
+        """`targets` are HTTP ports as HOST:PORT. `wait` replaces the `for` of every alert.
+
+        `rules` replace those of alerts.yaml.
+        """
         self._folder = pathlib.Path(folder, "prometheus")
         self._folder.mkdir()
-        rules = [rule if wait is None else {**rule, "for": wait} for rule in read_rules()]
+        rules = [rule if wait is None else {**rule, "for": wait} for rule in rules or read_rules()]
         (self._folder / "alerts.yaml").write_text(
             json.dumps({"groups": [{"name": "rasputin", "rules": rules}]}))
         config = yaml.safe_load((MONITORING / "prometheus.yaml").read_text())

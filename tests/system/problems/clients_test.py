@@ -4,9 +4,7 @@
 The test prints what the doctor says, and when. RASPUTIN_BIN names a folder with other programs.
 """
 
-import base64
 import contextlib
-import functools
 import http.client
 import json
 import os
@@ -30,7 +28,6 @@ from tests.system.connections.frames import proto_field
 from tests.system.problems.repeating import repeating
 
 SETS = [{"set": {"key": key}} for key in (b"a", b"z")]
-ALL_KEYS = proto_field(1, b"\0") + proto_field(2, b"\0")
 
 
 def post(port, path, fields):
@@ -112,9 +109,12 @@ class ClientsTest(unittest.TestCase):
 
     def test_limits_of_calls_streams_and_connections_are_named(self):
         self.start("--calls-max=8", "--connection-streams-max=4", "--connections-max=32")
-        caller, watcher = self.caller(), self.etcd_channel()
+        caller, follower = self.caller(), self.caller()
         for _ in range(4):
-            self.open_watch(watcher)
+            stream = follower.start("ChangeService/Subscribe",
+                                    request_of("ChangeService/Subscribe"))
+            self.addCleanup(stream.cancel)
+            next(stream)
 
         def crowd():
             with contextlib.ExitStack() as stack:
@@ -124,33 +124,11 @@ class ClientsTest(unittest.TestCase):
                 while crowded[0].recv(1000):
                     pass
         with repeating(crowd, lambda: caller.call("KvService/Pipeline", operations=10 * SETS),
-                       lambda: caller.call("ChangeService/Subscribe"),
-                       lambda: post(self.etcd_port, "/v3/watch", {"create_request": {}})):
+                       lambda: caller.call("ChangeService/Subscribe")):
             self.see("KvService/Pipeline for collection default .*--calls-max",
                      "ChangeService/Subscribe for collection default .*--calls-max",
-                     "Watch/Watch for collection kube .*too many requests: .*--calls-max",
-                     "1 connection for collection kube .*--connection-streams-max",
+                     "1 connection .*--connection-streams-max",
                      "connections .*--connections-max")
-
-    def test_sizes_that_etcd_would_serve_are_named(self):
-        self.start(f"--client-memory-bytes={40 << 20}")
-        etcd = functools.partial(call_etcd, self.etcd_channel())
-        for key in [b"a%d" % number for number in range(17)] + [b"b%d" % n for n in range(5)]:
-            until(lambda: etcd("Put", proto_field(1, key) + proto_field(2, bytes(1 << 20))))
-        for first in range(0, 51000, 100):
-            until(lambda: etcd("Txn", b"".join(
-                proto_field(2, proto_field(2, proto_field(1, b"c%d" % number)))
-                for number in range(first, first + 100))))
-
-        def list_keys():
-            self.assertFalse(etcd("Range", ALL_KEYS))
-            post(self.etcd_port, "/v3/kv/range", {"key": base64.b64encode(b"a").decode(),
-                                                  "range_end": base64.b64encode(b"b").decode()})
-        with repeating(list_keys, lambda: etcd("DeleteRange", ALL_KEYS)):
-            self.see("KV/Range for collection kube .*--client-memory-bytes",
-                     "/v3/kv/range for collection kube .*JSON carries at most",
-                     "KV/DeleteRange for collection kube .*smaller intervals")
-        self.see_end()
 
     def test_a_full_node_without_a_quorum_names_calls_that_hang_fail_or_are_given_up(self):
         self.start("--calls-max=500", count=3)

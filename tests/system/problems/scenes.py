@@ -360,6 +360,10 @@ def _over_quota(stage: Stage, watch: Watch) -> None:
     watch.see_end("collection-over-quota")
 
 
+def _etcd_ports(node: int) -> str:
+    return f"--etcd-ports={ETCD_PORT + 4 * node}-{ETCD_PORT + 4 * node + 3}"
+
+
 def _call_etcd(slot: int, path: str, **fields: object) -> None:
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -383,6 +387,33 @@ def _etcd_port_closed(stage: Stage, watch: Watch) -> None:
         stage.do("collection create blocked --type etcd --slot 0")
         watch.see("etcd-port-closed", f"Store 3 does not listen .*{ETCD_PORT + 8}", store=3)
     watch.see_end("etcd-port-closed")
+
+
+@scene("etcd-open-elsewhere")
+def _etcd_open_elsewhere(stage: Stage, watch: Watch) -> None:
+    def console_status() -> int:
+        return stage.http(0, "console/data?view=keyspace&collection=guarded",
+                          [("Rasputin-Console", "1")])[0]
+    stage.do("collection create guarded --type etcd --slot 3")
+    _call_etcd(3, "auth/user/add", name="root", password="secret")
+    _call_etcd(3, "auth/user/grant", user="root", role="root")
+    assert console_status() == 200
+    _call_etcd(3, "auth/enable")
+    watch.see("etcd-open-elsewhere", "the --cli-port of stores 1, 2 and 3 can read")
+    assert console_status() == 403
+    stage.do("collection drop guarded --yes")
+    watch.see_end("etcd-open-elsewhere")
+
+
+@scene("etcd-tls-differs")
+def _etcd_tls_differs(stage: Stage, watch: Watch) -> None:
+    stage.do(f"certs create --nodes 127.0.0.1 --dir {stage.folder}/certs")
+    files = f"{stage.folder}/certs/127.0.0.1"
+    flag = f"--etcd-tls=filling:cert={files}/tls.crt,filling:key={files}/tls.key"
+    stage.restart(1, _etcd_ports(1), flag)
+    watch.see("etcd-tls-differs", r"serves collection \d without the keyspace's own TLS", store=3)
+    stage.restart(1, _etcd_ports(1))
+    watch.see_end("etcd-tls-differs")
 
 
 @scene("collection-near-quota")
@@ -585,7 +616,7 @@ def _plain(*flags: str) -> Scene:
 
 def _with_etcd_ports(stage: Stage, watch: Watch) -> None:
     for node in range(stage.count):
-        stage.restart(node, f"--etcd-ports={ETCD_PORT + 4 * node}-{ETCD_PORT + 4 * node + 3}")
+        stage.restart(node, _etcd_ports(node))
     stage.do("cluster init")
     watch.await_health()
 
@@ -633,7 +664,8 @@ PLAYS = {
                 ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
     "clients": Play(26450, _with_tls, ["clients-suffer", "token-expires"]),
     "keyspaces": Play(26600, _with_etcd_ports,
-                      ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted"]),
+                      ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted",
+                       "etcd-open-elsewhere", "etcd-tls-differs"]),
     "logs": Play(26700, _plain("--group-stall-seconds=5"),
                  ["log-group-behind", "log-group-stuck", "metrics-refused"]),
     "series": Play(26850, _plain("--metric-series-max=5"),

@@ -5,7 +5,7 @@ import ipaddress
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 NODE = "spiffe://rasputin/node"
 YEAR_SECONDS = 365 * 86400
@@ -13,6 +13,10 @@ YEAR_SECONDS = 365 * 86400
 
 def user(name):
     return "spiffe://rasputin/user/" + name
+
+
+def rsa_key():
+    return rsa.generate_private_key(65537, 2048)
 
 
 def read_key(path):
@@ -33,8 +37,8 @@ class Certificate:
                            read_key(folder / f"{stem}.key"))
 
     @staticmethod
-    def new_authority(common_name):
-        key = ec.generate_private_key(ec.SECP256R1())
+    def new_authority(common_name, key=None):
+        key = key or ec.generate_private_key(ec.SECP256R1())
         draft = _draft(common_name, key, YEAR_SECONDS, authority=True)
         return Certificate(draft.issuer_name(_name(common_name)).sign(key, hashes.SHA256()), key)
 
@@ -52,11 +56,24 @@ class Certificate:
         return Certificate(draft.sign(self._key, hashes.SHA256()), key,
                            b"" if topmost else self.chain)
 
-    def save(self, folder):
-        (folder / "tls.crt").write_bytes(self.chain)
-        (folder / "tls.key").touch(0o600)
-        (folder / "tls.key").write_bytes(self._key.private_bytes(
-            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
+    def revoke(self, *certificates):
+        """Returns a list of revocations in PEM."""
+        now = datetime.datetime.now(datetime.timezone.utc)
+        draft = (x509.CertificateRevocationListBuilder().issuer_name(self._certificate.subject)
+                 .last_update(now).next_update(now + datetime.timedelta(days=1)))
+        for one in certificates:
+            draft = draft.add_revoked_certificate(
+                x509.RevokedCertificateBuilder().serial_number(one._certificate.serial_number)
+                .revocation_date(now).build())
+        return draft.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+    def save(self, folder, stem="tls", pkcs8=True):
+        """Without `pkcs8`, the key is written as PKCS #1 or SEC 1, as kubeadm does."""
+        formats = serialization.PrivateFormat
+        (folder / f"{stem}.crt").write_bytes(self.chain)
+        (folder / f"{stem}.key").touch(0o600)
+        (folder / f"{stem}.key").write_bytes(self._key.private_bytes(
+            serialization.Encoding.PEM, formats.PKCS8 if pkcs8 else formats.TraditionalOpenSSL,
             serialization.NoEncryption()))
 
 

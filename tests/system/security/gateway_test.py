@@ -135,7 +135,8 @@ class GatewayTest(SecurityCase):
         etcd = self.connect(context)
         self.assertEqual(ask(etcd, "GET", "/health"), (200, b'{"health":"true","reason":""}'))
         self.assertEqual(call(etcd, "kv/put", {"key": A}),
-                         (400, {"code": 3, "message": "etcdserver: user name is empty"}))
+                         (400, {"code": 3, "message": "etcdserver: user name is empty",
+                                "error": "etcdserver: user name is empty"}))
         self.assertEqual(call(etcd, "maintenance/alarm", {})[0], 400)
         self.assertEqual(call(etcd, "kv/put", {"key": A}, Authorization="stale")[0], 401)
         login = call(etcd, "auth/authenticate", {"name": "web", "password": token})[1]["token"]

@@ -1,63 +1,19 @@
 #!/usr/bin/python3
 """Opens the port of a keyspace of etcd, without TLS and with it."""
 
-import queue
 import socket
-import subprocess
-
-import grpc
 
 from tests.harness import network
-from tests.harness.callers import DENIED, PATIENCE_SECONDS, UNKNOWN_CALLER, Answer, read_stream
-from tests.harness.protos import Protos
+from tests.harness.callers import DENIED, UNKNOWN_CALLER, read_stream
 from tests.harness.waiting import until
 from tests.system.security.cluster import SecurityCase, grant, main
-
-
-class Etcd:
-    """One connection of the stock gRPC client. It uses TLS if it has a folder."""
-
-    def __init__(self, protos, endpoint, folder=None, **metadata):
-        options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
-        if folder is None:
-            self.channel = grpc.insecure_channel(endpoint, options)
-        else:
-            files = [folder / name for name in ("ca.crt", "tls.key", "tls.crt")]
-            self.channel = grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(
-                *(file.read_bytes() for file in files if file.exists())), options)
-        self._protos = protos
-        self._options = dict(timeout=PATIENCE_SECONDS, metadata=list(metadata.items()))
-
-    def _method(self, rpc):
-        service, method = rpc.split("/")
-        return self._protos.methods("etcdserverpb." + service, self.channel)[method]
-
-    def call(self, rpc, **fields):
-        stub, request = self._method(rpc)
-        try:
-            return Answer("OK", [stub(request(**fields), **self._options)])
-        except grpc.RpcError as error:
-            return Answer(error.code().name, [], error.details())
-
-    def watch(self, key):
-        """Returns a stream whose watch has been created, and that the client leaves open."""
-        stub, request = self._method("Watch/Watch")
-        requests = queue.SimpleQueue()
-        requests.put(request(create_request=dict(key=key)))
-        stream = stub(iter(requests.get, None), **self._options)
-        stream.add_callback(lambda: requests.put(None))
-        first = next(stream)
-        assert first.created and not first.canceled, first
-        return stream
+from tests.system.security.etcd_caller import Etcd, read_etcd_protos
 
 
 class KeyspacesTest(SecurityCase):
     def begin(self, tls):
         self.cluster = self.new_cluster(1)
-        descriptors = self.cluster.home / "etcd.set"
-        subprocess.run(["protoc", "-Ithird_party", "--include_imports", f"-o{descriptors}",
-                        "third_party/etcd/rpc.proto"], check=True)
-        self.protos = Protos(descriptors)
+        self.protos = read_etcd_protos(self.cluster.home)
         [self.port] = network.free_ports(1)
         self.flags = [f"--etcd-ports={self.port}", "--etcd-keyspace=k8s"]
         self.cluster.found(*self.flags, tls=tls)
@@ -87,7 +43,7 @@ class KeyspacesTest(SecurityCase):
                      "grpc: received message larger than max")
         self.refused(etcd.call("Auth/Authenticate", name="a", password="b"), "FAILED_PRECONDITION",
                      "etcdserver: authentication is not enabled")
-        self.refused(etcd.call("Auth/UserAdd"), "UNIMPLEMENTED", "rasputin user")
+        self.refused(etcd.call("Cluster/MemberRemove"), "UNIMPLEMENTED", "rasputin store")
         self.refused(self.connect(endpoint=self.cluster.endpoint(0)).call("KV/Range", key=b"a"),
                      "UNIMPLEMENTED", "--etcd-ports")
         own = self.cluster.connect(f"{self.cluster.host(0)}:{self.port}")

@@ -53,9 +53,10 @@ NEUTRAL_FIELDS = {
                    "queries accepted_response_types",  # These two are of Prometheus.
     "TrimRequest": "partition before beyond_end",
     "DescribeRequest": "group at page_token at_version",
-    "DumpRequest": "at_version revision resume_key leases",
     "ListChangesRequest": "from_revision until_revision skipped",
-    "LoadRequest": "begin leases keys end_revision",
+    # The front end demands `admin` for the users of a keyspace; see keyspace_access_test.py.
+    "DumpRequest": "at_version revision resume_key leases users",
+    "LoadRequest": "begin leases keys end_revision users clear_users ended_leases loader sequence",
     "DeletePrefixRequest": "resume_key",
     "ListRequest": "limit consistency at delimiter",
     "SetPositionRequest": "request_id partition next_offset claim expected_offset",

@@ -24,11 +24,11 @@ ORDER = {
                     "history|transactions|client_leases changes|range_changes calls etcd "
                     "access|autopilot",
     "server/front/calls": ". log|object|timeseries prometheus",
-    "server/front/etcd": "link keys|watch|leases|cluster locks|transfer",
+    "server/front/etcd": "link keys|watch|leases|cluster|users locks|transfer|snapshots",
     "server/os": "clock disk|processor|flags|background|memory",
     "server/telemetry": "metrics logging|audit|troubles",
     "server/net": "accept|transport tls|gateway rpc services|peer",
-    "server/loop": "direct turn runtime|intake",
+    "server/loop": "direct|passwords turn runtime|intake",
     "server/status": "health|inspection",
     "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair",
     "client": "route|identity|output tls internal streams . compat|recipes|console "

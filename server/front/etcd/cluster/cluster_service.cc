@@ -7,23 +7,23 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/etcd/cluster/imitation.h"
 #include "server/front/etcd/cluster/member_list.h"
 #include "server/front/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
 namespace {
 
-// Clients switch features on by this version.
-constexpr char kImitatedVersion[] = "3.7.0";
-// This stands for the rows that every keyspace has. etcdctl divides by the size.
-constexpr uint64_t kEmptyKeyspaceBytes = 4096;
 // An answer waits so long for details that it can do without.
 constexpr Duration kDetailsWait = std::chrono::seconds(1);
 // Disarming waits so long for the alarm's end, and looks at this interval. etcdctl waits for 5 s.
 constexpr Duration kDisarmWait = std::chrono::seconds(4);
 constexpr Duration kDisarmInterval = std::chrono::milliseconds(100);
+// A former leader looks at this interval whether it has heard of its successor.
+constexpr Duration kSuccessorInterval = std::chrono::milliseconds(10);
 
 }  // namespace
 
@@ -66,7 +66,9 @@ Task<CallResult> ClusterService::MemberList(KeyspaceCall call,
     co_await meta_->ReadStores(std::min(deadline, now().boot + kDetailsWait));
   }
   const Caller* const caller = calls_->CallerOf(call.id);
-  const char* const scheme = caller != nullptr && !caller->user.empty() ? "https" : "http";
+  const bool over_tls = (caller != nullptr && !caller->user.empty()) ||
+                        (call.visitor != nullptr && call.visitor->over_tls);
+  const char* const scheme = over_tls ? "https" : "http";
   co_return Answer(*seen, ListEtcdMembers(seen->range, call.collection.options().keyspace(),
                                           *router_, self_.value(), scheme));
 }
@@ -81,17 +83,22 @@ Task<CallResult> ClusterService::Status(KeyspaceCall call,
   response.set_version(kImitatedVersion);
   response.set_storageversion(kImitatedVersion);
   // Tools defragment when the two sizes differ, which would gain nothing here.
-  response.set_dbsize(static_cast<int64_t>(seen->state.bytes() + kEmptyKeyspaceBytes));
+  response.set_dbsize(static_cast<int64_t>(DatabaseBytesOf(seen->state)));
   response.set_dbsizeinuse(response.dbsize());
   response.set_dbsizequota(static_cast<int64_t>(call.collection.options().quota_bytes()));
   response.set_leader(report.leader_store_id());
-  response.set_raftterm(report.term());
+  // The log's own term may begin again after a recovery, but the keyspace's never falls.
+  keyspaces_->FillHeader(call.keyspace, seen->state.revision(), response.mutable_header());
+  response.set_raftterm(response.header().raft_term());
   response.set_raftindex(report.committed_index());
   response.set_raftappliedindex(report.applied_index());
   response.mutable_downgradeinfo();
   if (response.leader() == 0) response.add_errors(EtcdRefusal(EtcdError::kNoLeader).message);
-  if (IsFull(call.keyspace)) {
-    response.add_errors(absl::StrCat("memberID:", self_.value(), " alarm:NOSPACE"));
+  const auto* const own = range::FindStore(seen->range, self_);
+  response.set_islearner(own != nullptr && range::IsLearner(*own));
+  for (const etcdserverpb::AlarmType type : ListAlarms(*seen)) {
+    response.add_errors(
+        absl::StrCat("memberID:", self_.value(), " alarm:", etcdserverpb::AlarmType_Name(type)));
   }
   co_return Answer(*seen, std::move(response));
 }
@@ -101,14 +108,12 @@ Task<admin::v1::DescribeRangeResponse> ClusterService::DescribeLog(const Seen* s
   admin::v1::DescribeRangeResponse report;
   if (seen->local.has_value()) {
     report.set_leader_store_id(seen->local->leader_store.value());
-    report.set_term(seen->local->term);
     report.set_committed_index(seen->local->committed_index);
     report.set_applied_index(seen->local->applied_index);
     co_return report;
   }
   // A node without a replica has just read from the leader, and shows that one's log.
   report.set_leader_store_id(router_->Leader(seen->range.range_id()));
-  report.set_term(seen->state.term());
   if (report.leader_store_id() == 0) co_return report;
   RangeCall call;
   call.kind = ForwardKind::kDescribeRange;
@@ -121,10 +126,15 @@ Task<admin::v1::DescribeRangeResponse> ClusterService::DescribeLog(const Seen* s
   co_return told.ok() ? *told : report;
 }
 
-// The only alarm follows the quota.
+// Alarms follow the quota and the state of the replica. Nobody sets or clears them.
 Task<CallResult> ClusterService::Alarm(KeyspaceCall call, etcdserverpb::AlarmRequest request) {
   using Request = etcdserverpb::AlarmRequest;
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  if (request.action() != Request::GET) {
+    const auto denial =
+        keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAnyGrant);
+    if (denial.has_value()) co_return EtcdRefusal(*denial);
+  }
   if (request.action() == Request::ACTIVATE && request.alarm() != etcdserverpb::NONE) {
     co_return RefuseCall(absl::StatusCode::kUnimplemented,
                          rasputin::v1::ERROR_REASON_INVALID_ARGUMENT,
@@ -138,9 +148,12 @@ Task<CallResult> ClusterService::Alarm(KeyspaceCall call, etcdserverpb::AlarmReq
   // Checks of health rely on this call to fail without a quorum.
   const RefusalOr<Seen> seen = co_await Look(call.keyspace, /*linearizable=*/true, deadline);
   if (!seen.ok()) co_return seen.refusal;
-  const bool lists = request.action() == Request::GET && (request.alarm() == etcdserverpb::NONE ||
-                                                          request.alarm() == etcdserverpb::NOSPACE);
-  co_return AnswerAlarm(*seen, lists && IsFull(call.keyspace));
+  std::vector<etcdserverpb::AlarmType> types;
+  if (request.action() == Request::GET) types = ListAlarms(*seen);
+  if (request.alarm() != etcdserverpb::NONE) {
+    std::erase_if(types, [&request](auto type) { return type != request.alarm(); });
+  }
+  co_return AnswerAlarm(*seen, types);
 }
 
 // Operators compact, disarm and write at once, but the verdict on the quota lags behind the size.
@@ -152,8 +165,8 @@ Task<CallResult> ClusterService::Disarm(const Collection* keyspace, Instant dead
     if (!seen.ok()) co_return seen.refusal;
     const bool may_end = seen->state.bytes() <= keyspace->options().quota_bytes() ||
                          seen->state.sweep_from() < seen->state.compacted();
-    const bool ended = !IsFull(keyspace->id());
-    if (ended || !may_end || now().boot >= until) co_return AnswerAlarm(*seen, ended);
+    if (!IsFull(keyspace->id())) co_return AnswerAlarm(*seen, {etcdserverpb::NOSPACE});
+    if (!may_end || now().boot >= until) co_return AnswerAlarm(*seen, {});
     co_await Sleep(kDisarmInterval);
   }
 }
@@ -162,12 +175,22 @@ bool ClusterService::IsFull(uint64_t keyspace) const {
   return keyspaces_->items().CheckQuota(keyspace).has_value();
 }
 
-CallResult ClusterService::AnswerAlarm(const Seen& seen, bool names_alarm) const {
+// Only the node of a halted replica reports it. Checks of health fail at every node that lists an
+// alarm, and the others are sound.
+std::vector<etcdserverpb::AlarmType> ClusterService::ListAlarms(const Seen& seen) const {
+  std::vector<etcdserverpb::AlarmType> types;
+  if (IsFull(seen.keyspace)) types.push_back(etcdserverpb::NOSPACE);
+  if (seen.local.has_value() && seen.local->halted) types.push_back(etcdserverpb::CORRUPT);
+  return types;
+}
+
+CallResult ClusterService::AnswerAlarm(const Seen& seen,
+                                       const std::vector<etcdserverpb::AlarmType>& types) const {
   etcdserverpb::AlarmResponse response;
-  if (names_alarm) {
+  for (const etcdserverpb::AlarmType type : types) {
     etcdserverpb::AlarmMember* const alarm = response.add_alarms();
     alarm->set_memberid(self_.value());
-    alarm->set_alarm(etcdserverpb::NOSPACE);
+    alarm->set_alarm(type);
   }
   return Answer(seen, std::move(response));
 }
@@ -176,6 +199,51 @@ CallResult ClusterService::AnswerAlarm(const Seen& seen, bool names_alarm) const
 Task<CallResult> ClusterService::Defragment(KeyspaceCall /*call*/,
                                             etcdserverpb::DefragmentRequest /*request*/) {
   co_return OkResult(etcdserverpb::DefragmentResponse());
+}
+
+// As in etcd, only the leader takes the call, and it answers without a header once it has heard of
+// its successor. The balancer then leaves the keyspace alone for a while; see PlacementView.
+Task<CallResult> ClusterService::MoveLeader(KeyspaceCall call,
+                                            etcdserverpb::MoveLeaderRequest request) {
+  const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  const RefusalOr<Seen> seen = co_await Look(call.keyspace, /*linearizable=*/false, deadline);
+  if (!seen.ok()) co_return seen.refusal;
+  if (!seen->local.has_value() || seen->local->leader_store != self_) {
+    co_return EtcdRefusal(EtcdError::kNotLeader);
+  }
+  const StoreId target(request.targetid());
+  const auto* const member = range::FindStore(seen->range, target);
+  if (member == nullptr || !range::IsVoter(*member)) {
+    co_return EtcdRefusal(EtcdError::kBadLeaderTransferee);
+  }
+  admin::v1::TransferLeaseRequest transfer;
+  transfer.set_range_id(seen->range.range_id());
+  transfer.set_target_store_id(target.value());
+  const CallResult result =
+      co_await inner_calls_->Call(call.id, Rpc::kClusterTransferLease, transfer, deadline);
+  // This refusal says why the target cannot lead, where etcd would let the call time out.
+  if (result.code == absl::StatusCode::kFailedPrecondition)
+    co_return RefusePrecondition(result.message);
+  if (result.code != absl::StatusCode::kOk)
+    co_return EtcdRefusal(EtcdError::kLeaderTransferTimeout);
+  for (const Instant until = std::min(deadline, now().boot + kDetailsWait); now().boot < until;) {
+    const auto own = store_->FindReplica(now(), RangeId(transfer.range_id()));
+    if (!own.has_value() || own->leader_store == target) break;
+    co_await Sleep(kSuccessorInterval);
+  }
+  co_return OkResult(etcdserverpb::MoveLeaderResponse());
+}
+
+// As in etcd, the same leader counts again if there was none in between.
+void ClusterService::OnLeader(RangeId range, StoreId leader) {
+  const range::RangeDescriptor* const known = router_->Find(range.value());
+  if (known == nullptr || known->collection_type() != type::v1::COLLECTION_TYPE_ETCD ||
+      known->dropped()) {
+    return;
+  }
+  if (std::exchange(leaders_[range], leader) != leader && leader.IsSet()) {
+    ++keyspaces_->ReportOf(known->collection_id()).leader_changes;
+  }
 }
 
 }  // namespace rasputin::server

@@ -27,6 +27,10 @@ constexpr size_t kCompactionValueBytesMax = 32;
 constexpr size_t kDecisionFixedBytes = 24;
 constexpr size_t kDeletedNumberBytes = 3;
 
+// The option bounds each list of a transaction. This bounds all of them together, which nesting
+// could multiply.
+int ElementsMax(int operations_max) { return std::max(65'536, 4 * operations_max); }
+
 // A bound may be the longest key followed by a zero byte.
 bool AreBoundsTooLong(const std::string& key, const std::string& range_end) {
   return std::max(key.size(), range_end.size()) > kEtcdKeyBytesMax + 1;
@@ -44,6 +48,7 @@ std::optional<EtcdError> CheckPutForm(const etcdserverpb::PutRequest& put, EtcdT
   if (put.ignore_lease() && put.lease() != 0) return EtcdError::kLeaseProvided;
   if (put.key().size() > kEtcdKeyBytesMax) return EtcdError::kRequestTooLarge;
   traits->writes = traits->puts = true;
+  traits->put_key_bytes = std::max(traits->put_key_bytes, put.key().size());
   traits->needs_quota |= put.key() != kCompactionKey || put.ignore_value() ||
                          put.value().size() > kCompactionValueBytesMax;
   return std::nullopt;
@@ -173,30 +178,30 @@ bool IsOneOperationAtMost(const Branch& branch) {
   return branch.empty() || (branch.size() == 1 && !branch[0].has_request_txn());
 }
 
-bool CountElements(absl::string_view txn, int depth, int* elements) {
+bool CountElements(absl::string_view txn, int depth, int* left) {
   if (depth > kEtcdNestingMax) return false;
   for (api::FlatFields fields(txn); fields.Next();) {
     const bool is_operation = fields.tag() == api::BytesTag(TxnRequest::kSuccessFieldNumber) ||
                               fields.tag() == api::BytesTag(TxnRequest::kFailureFieldNumber);
     if (!is_operation && fields.tag() != api::BytesTag(TxnRequest::kCompareFieldNumber)) continue;
-    if (++*elements > kEtcdElementsMax) return false;
+    if (--*left < 0) return false;
     if (!is_operation) continue;
     for (api::FlatFields operation(fields.bytes());
          operation.Find(RequestOp::kRequestTxnFieldNumber);) {
-      if (!CountElements(operation.bytes(), depth + 1, elements)) return false;
+      if (!CountElements(operation.bytes(), depth + 1, left)) return false;
     }
   }
   return true;
 }
 
 // The walk above stops at an unknown group, which protobuf skips. So this one has the last word.
-bool CountParsedElements(const TxnRequest& txn, int depth, int* elements) {
-  *elements += txn.compare_size() + txn.success_size() + txn.failure_size();
-  if (depth > kEtcdNestingMax || *elements > kEtcdElementsMax) return false;
+bool CountParsedElements(const TxnRequest& txn, int depth, int* left) {
+  *left -= txn.compare_size() + txn.success_size() + txn.failure_size();
+  if (depth > kEtcdNestingMax || *left < 0) return false;
   for (const Branch* branch : {&txn.success(), &txn.failure()}) {
     for (const RequestOp& operation : *branch) {
       if (!operation.has_request_txn()) continue;
-      if (!CountParsedElements(operation.request_txn(), depth + 1, elements)) return false;
+      if (!CountParsedElements(operation.request_txn(), depth + 1, left)) return false;
     }
   }
   return true;
@@ -220,16 +225,17 @@ std::optional<EtcdError> CheckEtcdRangeStream(const RangeRequest& request) {
   return std::nullopt;
 }
 
-bool IsEtcdTxnWithinBounds(absl::string_view encoded) {
-  int elements = 0;
-  return CountElements(encoded, 1, &elements);
+std::optional<int> CountEtcdTxnElements(absl::string_view encoded, int operations_max) {
+  int left = ElementsMax(operations_max);
+  if (!CountElements(encoded, 1, &left)) return std::nullopt;
+  return ElementsMax(operations_max) - left;
 }
 
 std::optional<EtcdError> CheckEtcdTxn(const TxnRequest& request, int operations_max,
                                       EtcdTxnTraits* traits) {
   *traits = {};
-  int elements = 0;
-  if (!CountParsedElements(request, 1, &elements)) return EtcdError::kTooManyOperations;
+  int left = ElementsMax(operations_max);
+  if (!CountParsedElements(request, 1, &left)) return EtcdError::kTooManyOperations;
   if (const auto error = CheckTxnForm(request, operations_max, traits)) return error;
   const bool is_plain =
       IsOneOperationAtMost(request.success()) && IsOneOperationAtMost(request.failure());
@@ -237,9 +243,6 @@ std::optional<EtcdError> CheckEtcdTxn(const TxnRequest& request, int operations_
     return EtcdError::kDuplicateKey;
   }
   traits->decision_bytes = kDecisionFixedBytes + LongestPathBytes(request);
-  if (traits->writes && traits->decision_bytes > kEtcdDecisionsBytesMax) {
-    return EtcdError::kTooManyOperations;
-  }
   return std::nullopt;
 }
 

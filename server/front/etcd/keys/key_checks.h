@@ -12,18 +12,14 @@
 
 #include "absl/strings/string_view.h"
 #include "etcd/rpc.pb.h"
-#include "kv/range_state/session_table.h"
 #include "server/front/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
 
-inline constexpr size_t kEtcdKeyBytesMax = 8 << 10;
+// With its defaults, etcd takes no larger request.
+inline constexpr size_t kEtcdKeyBytesMax = 3 << 19;
 // Protobuf parses 100 levels of messages, and each transaction takes two of them.
 inline constexpr int kEtcdNestingMax = 32;
-// This bounds the comparisons and operations of a request, in all branches and at all depths.
-inline constexpr int kEtcdElementsMax = 16'384;
-// [E-8] The decisions of a command are remembered together with the keyspace's state.
-inline constexpr size_t kEtcdDecisionsBytesMax = kv::kRememberedValueBytesMax - 128;
 
 // What any branch of a transaction may do.
 struct EtcdTxnTraits {
@@ -31,14 +27,16 @@ struct EtcdTxnTraits {
   bool puts = false;
   bool needs_quota = false;   // It has a put that is refused over the quota.
   bool scans = false;         // It compares or deletes an interval.
+  size_t put_key_bytes = 0;   // This is the size of the longest key that it puts.
   size_t decision_bytes = 0;  // Its KeyspaceDecision takes no more than this in a result.
 };
 
 std::optional<EtcdError> CheckEtcdRange(const etcdserverpb::RangeRequest& request);
 std::optional<EtcdError> CheckEtcdRangeStream(const etcdserverpb::RangeRequest& request);
-// Returns false if an encoded TxnRequest exceeds kEtcdNestingMax or kEtcdElementsMax. It takes any
-// bytes, and is to be asked before they are parsed.
-bool IsEtcdTxnWithinBounds(absl::string_view encoded);
+// Counts the comparisons and operations of an encoded TxnRequest, in all branches and at all
+// depths. Returns nullopt if they are too many for `operations_max`, or deeper than
+// kEtcdNestingMax. It takes any bytes, and is to be asked before they are parsed.
+std::optional<int> CountEtcdTxnElements(absl::string_view encoded, int operations_max);
 // Also refuses a transaction that could change a key twice [E-3]. `traits` is set on success.
 std::optional<EtcdError> CheckEtcdTxn(const etcdserverpb::TxnRequest& request, int operations_max,
                                       EtcdTxnTraits* traits);

@@ -73,9 +73,23 @@ TEST(KeyChecks, NestingIsBoundedBeforeParsing) {
   etcdserverpb::TxnRequest txn;
   etcdserverpb::TxnRequest* inner = &txn;
   for (int i = 1; i < kEtcdNestingMax; ++i) inner = inner->add_failure()->mutable_request_txn();
-  EXPECT_TRUE(IsEtcdTxnWithinBounds(txn.SerializeAsString()));
+  EXPECT_EQ(CountEtcdTxnElements(txn.SerializeAsString(), 128), kEtcdNestingMax - 1);
   inner->add_success()->mutable_request_txn();
-  EXPECT_FALSE(IsEtcdTxnWithinBounds(txn.SerializeAsString()));
+  EXPECT_EQ(CountEtcdTxnElements(txn.SerializeAsString(), 128), std::nullopt);
+}
+
+TEST(KeyChecks, EachListMayBeAsLongAsTheOptionSays) {
+  constexpr int kOperations = 25'000;
+  etcdserverpb::TxnRequest txn;
+  for (int i = 0; i < kOperations; ++i) {
+    txn.add_compare()->set_key("a");
+    txn.add_success()->mutable_request_put()->set_key(std::to_string(i));
+    txn.add_failure()->mutable_request_delete_range()->set_key(std::to_string(i));
+  }
+  EtcdTxnTraits traits;
+  EXPECT_EQ(CountEtcdTxnElements(txn.SerializeAsString(), kOperations), 3 * kOperations);
+  EXPECT_EQ(CheckEtcdTxn(txn, kOperations, &traits), std::nullopt);
+  EXPECT_EQ(CountEtcdTxnElements(txn.SerializeAsString(), 128), std::nullopt);
 }
 
 }  // namespace

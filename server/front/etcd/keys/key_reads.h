@@ -1,4 +1,4 @@
-// What the reads of keys at one node share: the choice of a replica, memory, and counts.
+// What the reads of keys at one node share: the choice of a replica, memory, pins and counts.
 //
 // The class is deterministic and not thread-safe.
 
@@ -6,29 +6,39 @@
 #define RASPUTIN_SERVER_FRONT_ETCD_KEYS_KEY_READS_H_
 
 #include <cstdint>
-#include <memory>
 
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/etcd/keys/answer_share.h"
 #include "server/front/etcd/keys/remembered_counts.h"
 #include "server/front/etcd/link/keyspaces.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/routing/revision_pins.h"
+#include "server/front/routing/waiting_line.h"
 
 namespace rasputin::server {
-
-// A read of the current state begins anew so often if a sweep takes its revision away [E-11].
-inline constexpr int kSweptReadRepeatsMax = 4;
 
 // The client's call for which something is read.
 struct KeyCall {
   CallId id = 0;
   uint64_t keyspace = 0;
-  Instant deadline;  // Each step also ends after kEtcdCallDuration.
+  Instant deadline;  // Each step also ends after kEtcdCallDuration without a leader.
+  // The answer is for another service of the node, so it never goes to the client in parts.
+  bool is_inner = false;
+};
+
+// [E-10] These follow from FrontOptions.
+struct AnswerSizes {
+  explicit AnswerSizes(const FrontOptions& options);
+
+  uint64_t line_bytes;     // The capacity of each of the two lines.
+  uint64_t portion_bytes;  // The share of a call that reads. It bounds how many do so at once.
+  uint64_t kept_bytes;     // A survey keeps this much, and measures the rest.
+  uint64_t part_bytes;     // The rest is read and sent in parts of this size.
+  uint64_t small_bytes;    // An answer up to this size needs no share, and never waits.
 };
 
 class KeyReads : public FrontPart {
  public:
-  KeyReads(const FrontContext& context, Keyspaces* keyspaces);
+  KeyReads(const FrontContext& context, Keyspaces* keyspaces, RevisionPins* pins);
 
   // Makes one read for the call. [E-9] A serializable one goes to the local replica, or to the
   // leader if that replica is below what the node has shown. If no leader answers within a second,
@@ -38,13 +48,21 @@ class KeyReads : public FrontPart {
   void Read(const ClockReading& now, const KeyCall& call, storage::v1::KeyspaceRead read,
             bool is_serializable, Keyspaces::Then<storage::v1::KeyspaceAnswer> then);
 
-  AnswerShare NewShare() const { return AnswerShare(free_bytes_); }
-  RememberedCounts& counts() { return counts_; }
+  const AnswerSizes& sizes() const { return sizes_; }
+  // This memory is for surveys, and for the answers that they have kept whole.
+  WaitingLine& surveys() { return survey_line_; }
+  // This is for the parts of larger answers, so that those hold up no others.
+  WaitingLine& parts() { return part_line_; }
+  RevisionPins* pins() const { return pins_; }
+  RememberedCounts* counts() { return &counts_; }
   const Keyspaces& keyspaces() const { return *keyspaces_; }
 
  private:
   Keyspaces* const keyspaces_;
-  const std::shared_ptr<uint64_t> free_bytes_;
+  RevisionPins* const pins_;
+  const AnswerSizes sizes_;
+  WaitingLine survey_line_;
+  WaitingLine part_line_;
   RememberedCounts counts_;
 };
 

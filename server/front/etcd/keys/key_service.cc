@@ -7,111 +7,169 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/cord.h"
-#include "server/front/etcd/keys/txn_responder.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/etcd/keys/listed_answer.h"
 #include "server/front/etcd/link/etcd_errors.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
 
-using DecisionReply = KeyspaceReply<storage::v1::KeyspaceDecision>;
-
 // The limit on requests is one on writes. As in etcd, any other request may be this much larger.
 constexpr uint64_t kReadAllowanceBytes = 512 << 10;
+// A read of the current state begins anew so often if a sweep takes its revision away [E-11].
+constexpr int kSweptReadRepeatsMax = 4;
 
 KeyCall KeyCallOf(const OpenCall& call) { return {call.id, call.keyspace, call.deadline}; }
 
-// These two keep the responder alive for as long as it works.
-Task<CallResult> RespondToReads(std::shared_ptr<TxnResponder> responder) {
-  co_return co_await responder->DecideByRead();
+// A transaction without operations is linearizable here, although it is not in etcd.
+bool HasOnlySerializableRanges(const etcdserverpb::TxnRequest& txn) {
+  const auto is_serializable = [](const etcdserverpb::RequestOp& operation) {
+    return operation.request_range().serializable();
+  };
+  return txn.success_size() + txn.failure_size() > 0 &&
+         std::all_of(txn.success().begin(), txn.success().end(), is_serializable) &&
+         std::all_of(txn.failure().begin(), txn.failure().end(), is_serializable);
 }
 
+// Returns the message within `txn` that the request of the call is to become.
+google::protobuf::Message* PlaceOfRequest(Rpc rpc, etcdserverpb::TxnRequest* txn) {
+  if (rpc == Rpc::kEtcdTxn) return txn;
+  if (rpc == Rpc::kEtcdPut) return txn->add_success()->mutable_request_put();
+  return txn->add_success()->mutable_request_delete_range();
+}
+
+// This keeps the responder alive for as long as it works.
 Task<CallResult> CompleteResponse(std::shared_ptr<TxnResponder> responder) {
   co_return co_await responder->Complete();
 }
 
 }  // namespace
 
-KeyService::KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep)
+KeyService::KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep,
+                       RevisionPins* pins)
     : EtcdService(context, keyspaces),
-      reads_(context, keyspaces),
+      reads_(context, keyspaces, pins),
       combiner_(context, keyspaces),
-      compactor_(context, keyspaces, upkeep) {}
+      compactor_(context, keyspaces, upkeep, pins) {}
 
 void KeyService::Range(const ClockReading& now, OpenCall call, const Collection& keyspace) {
   etcdserverpb::RangeRequest request;
-  if (!ParseRange(&call, keyspace, &request)) return;
-  const auto listing = std::make_shared<RangeListing>(&reads_, KeyCallOf(call), std::move(request));
-  if (!listing->begins_with_keys()) return calls_->Serve(call.id, List(listing));
-  listing->ReadFirstKeys(now, [this, listing](const ClockReading&, KeyspaceReadReply reply) {
-    const KeyCall& own = listing->call();
-    listing->AddKeys(std::move(reply));
-    if (!listing->is_complete()) return calls_->Serve(own.id, List(listing));
-    calls_->Finish(own.id, ResultOf(own, listing->TakeResult()));
-  });
+  if (!ParseRange(call, keyspace, &request)) return;
+  const AnswerSizes& sizes = reads_.sizes();
+  const auto begun = std::make_shared<BegunRange>(
+      BegunRange{KeyCallOf(call), RangeListing(reads_.counts(), call.keyspace, std::move(request)),
+                 reads_.surveys().TryTake(sizes.portion_bytes)});
+  const bool has_share = static_cast<bool>(begun->share);
+  const RangeListing::Room room = {has_share ? sizes.kept_bytes : sizes.small_bytes,
+                                   sizes.portion_bytes, has_share};
+  auto on_page = [this, begun](const ClockReading&, KeyspaceReadReply reply) {
+    RangeListing& listing = begun->listing;
+    listing.Add(std::move(reply));
+    const ListedKeys& list = listing.result();
+    if (!listing.is_done() || listing.error().has_value() || listing.only_measures() ||
+        list.bytes() > reads_.sizes().small_bytes) {
+      return calls_->Serve(begun->call.id, List(begun));
+    }
+    CallResult result;
+    result.body = EtcdHeaderField(*keyspaces_, begun->call.keyspace, list.current_revision);
+    result.body.Append(list.kept);
+    result.body.Append(list.EncodeTail());
+    calls_->Finish(begun->call.id, std::move(result));
+  };
+  reads_.Read(now, begun->call, begun->listing.NextRead(room),
+              begun->listing.IsNextReadSerializable(), std::move(on_page));
 }
 
-Task<CallResult> KeyService::List(std::shared_ptr<RangeListing> listing) {
+RangeListing KeyService::NewListing(uint64_t keyspace, const etcdserverpb::RangeRequest& request,
+                                    size_t /*index*/) {
+  return RangeListing(reads_.counts(), keyspace, request);
+}
+
+Task<CallResult> KeyService::List(std::shared_ptr<BegunRange> begun) {
+  const KeyCall call = begun->call;
+  const bool names_revision = begun->listing.request().revision() > 0;
+  const ListedAnswer::NewListing new_listing =
+      std::bind_front(&KeyService::NewListing, this, call.keyspace, begun->listing.request());
   for (int repeats = 0;; ++repeats) {
-    KeyspaceReply<ListedKeys> reply = co_await listing->List();
-    const bool names_revision = listing->request().revision() > 0;
-    if (!listing->was_swept() || names_revision || repeats == kSweptReadRepeatsMax) {
-      co_return ResultOf(listing->call(), std::move(reply));
+    ListedAnswer answer(&reads_, call, 1, new_listing);
+    if (repeats == 0) answer.Adopt(std::move(begun->listing), std::move(begun->share));
+    std::optional<CallResult> error = co_await answer.Survey();
+    if (!error.has_value()) {
+      const ListedKeys& list = answer.lists()[0];
+      std::vector<std::string> frame;
+      frame.push_back(EtcdHeaderField(*keyspaces_, call.keyspace, list.current_revision));
+      frame.push_back(list.EncodeTail());
+      co_return co_await answer.Send(std::move(frame));
     }
-    listing = std::make_shared<RangeListing>(&reads_, listing->call(), listing->request());
+    const bool was_swept = !names_revision && IsEtcdRefusal(*error, EtcdError::kCompacted);
+    if (!was_swept || repeats == kSweptReadRepeatsMax) co_return *std::move(error);
   }
 }
 
 void KeyService::RangeStream(const ClockReading& /*now*/, OpenCall call,
                              const Collection& keyspace) {
   etcdserverpb::RangeRequest request;
-  if (!ParseRange(&call, keyspace, &request)) return;
+  if (!ParseRange(call, keyspace, &request)) return;
   calls_->Serve(call.id, Stream(KeyCallOf(call), std::move(request)));
 }
 
-// A stream does not begin anew after a sweep, because it has handed keys out already.
 Task<CallResult> KeyService::Stream(KeyCall call, etcdserverpb::RangeRequest request) {
-  RangeListing listing(&reads_, call, std::move(request));
-  KeyspaceReply<ListedKeys> reply = co_await listing.Stream();
-  CallResult result = ResultOf(call, std::move(reply));
-  if (result.code == absl::StatusCode::kOk) {
-    calls_->Page(call.id, AsRangeStreamPage(std::exchange(result.body, {})));
-  }
-  co_return std::move(result);
-}
-
-CallResult KeyService::ResultOf(const KeyCall& call, KeyspaceReply<ListedKeys> reply) const {
-  if (reply.error.has_value()) return *std::move(reply.error);
-  CallResult result;
-  result.body = reply.message.ToResponse(
-      EtcdHeaderField(*keyspaces_, call.keyspace, reply.message.current_revision));
-  return result;
+  ListedAnswer answer(
+      &reads_, call, 1,
+      std::bind_front(&KeyService::NewListing, this, call.keyspace, std::move(request)));
+  co_return co_await answer.Stream();
 }
 
 void KeyService::Put(const ClockReading& now, OpenCall call, const Collection& keyspace) {
-  etcdserverpb::TxnRequest txn;
-  if (!Parse(&call, keyspace, txn.add_success()->mutable_request_put())) return;
-  Execute(now, call, keyspace, std::move(txn));
+  Enqueue(now, std::move(call), keyspace);
 }
 
 void KeyService::DeleteRange(const ClockReading& now, OpenCall call, const Collection& keyspace) {
-  etcdserverpb::TxnRequest txn;
-  if (!Parse(&call, keyspace, txn.add_success()->mutable_request_delete_range())) return;
-  Execute(now, call, keyspace, std::move(txn));
+  Enqueue(now, std::move(call), keyspace);
 }
 
 void KeyService::Txn(const ClockReading& now, OpenCall call, const Collection& keyspace) {
-  etcdserverpb::TxnRequest txn;
-  if (!Parse(&call, keyspace, &txn)) return;
-  Execute(now, call, keyspace, std::move(txn));
+  Enqueue(now, std::move(call), keyspace);
+}
+
+void KeyService::Enqueue(const ClockReading& now, OpenCall call, const Collection& keyspace) {
+  if (!CheckSize(call, keyspace)) return;
+  const CallId id = call.id;
+  std::optional<int> elements = 1;
+  if (call.rpc == Rpc::kEtcdTxn) {
+    const auto operations_max = static_cast<int>(keyspace.options().keyspace().operations_max());
+    elements = CountEtcdTxnElements(call.request.Flatten(), operations_max);
+  }
+  if (!elements.has_value()) return Refuse(id, EtcdError::kTooManyOperations);
+  const RequestLines::Ticket ticket =
+      lines_.TicketFor(call.keyspace, call.request.size(), *elements);
+  Turn turn = {ticket.line->TryTake(ticket.bytes), ticket.is_long,
+               EtcdStepDeadline(now, call.deadline)};
+  if (turn.share) return Execute(now, call, keyspace, std::move(turn));
+  calls_->Spawn(id, AwaitTurn(std::move(call), ticket, turn.deadline));
+}
+
+Task<> KeyService::AwaitTurn(OpenCall call, RequestLines::Ticket ticket, Instant deadline) {
+  Turn turn = {WaitingLine::Share(), ticket.is_long, deadline};
+  turn.share = co_await ticket.line->Take(ticket.bytes, call.id, call.deadline);
+  if (!turn.share) co_return Refuse(call.id, EtcdError::kTimeout);
+  const RefusalOr<Collection> keyspace = co_await keyspaces_->Resolve(call.keyspace, call.deadline);
+  if (!keyspace.ok()) co_return calls_->Finish(call.id, keyspace.refusal);
+  Execute(now(), call, *keyspace, std::move(turn));
 }
 
 void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Collection& keyspace,
-                         etcdserverpb::TxnRequest txn) {
+                         Turn turn) {
+  etcdserverpb::TxnRequest txn;
+  if (!Parse(call, PlaceOfRequest(call.rpc, &txn))) return;
   EtcdTxnTraits traits;
   if (const auto error = Judge(call.id, keyspace, txn, call.request.size(), &traits)) {
     return Refuse(call.id, *error);
@@ -120,15 +178,54 @@ void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Co
                                               : TxnResponder::Form::kLoneOperation;
   const auto responder =
       std::make_shared<TxnResponder>(&reads_, KeyCallOf(call), std::move(txn), form);
+  // The command keeps the share even if the client goes, so leaving makes no room for more.
+  if (traits.writes || turn.is_long) responder->share() = std::move(turn.share);
   if (!traits.writes) return calls_->Serve(call.id, RespondToReads(responder));
-  auto on_decided = [this, responder](const ClockReading&, DecisionReply decision) {
+  auto on_decided = [this, responder, is_long = turn.is_long](const ClockReading&,
+                                                              DecisionReply decision) {
     const CallId id = responder->call().id;
+    if (!is_long) responder->share() = WaitingLine::Share();
     responder->Begin(std::move(decision));
     if (responder->is_complete()) return calls_->Finish(id, responder->TakeResult());
     calls_->Serve(id, CompleteResponse(responder));
   };
-  combiner_.Add(now, call.keyspace, keyspaces_->CallerOf(call.id, keyspace), responder->request(),
-                traits, EtcdStepDeadline(now, call.deadline), std::move(on_decided));
+  const etcdserverpb::TxnRequest& request = responder->request();
+  combiner_.Add(now, call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request), request,
+                traits, turn.deadline, call.deadline, std::move(on_decided));
+}
+
+Task<CallResult> KeyService::RespondToReads(std::shared_ptr<TxnResponder> responder) {
+  const KeyCall& call = responder->call();
+  const bool is_serializable = HasOnlySerializableRanges(responder->request());
+  for (int repeats = 0;; ++repeats) {
+    storage::v1::KeyspaceRead read;
+    read.set_transaction(responder->request().SerializeAsString());
+    KeyspaceReadReply reply = co_await reads_.Read(call, std::move(read), is_serializable);
+    DecisionReply decision = {std::move(reply.error), std::move(*reply.message.mutable_decision())};
+    // Only a command can compare very many keys without holding up the replica's node.
+    const Collection* const keyspace = keyspaces_->Find(call.keyspace);
+    if (reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_TOO_LARGE && keyspace != nullptr) {
+      const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+      decision = co_await DecideByCommand(responder.get(), *keyspace, EtcdTxnTraits(), deadline);
+    }
+    responder->Begin(std::move(decision));
+    if (responder->is_complete()) co_return responder->TakeResult();
+    CallResult result = co_await responder->Complete();
+    const bool was_swept = IsEtcdRefusal(result, EtcdError::kCompacted);
+    if (!was_swept || repeats == kSweptReadRepeatsMax) co_return std::move(result);
+  }
+}
+
+Task<KeyService::DecisionReply> KeyService::DecideByCommand(const TxnResponder* responder,
+                                                            Collection keyspace,
+                                                            EtcdTxnTraits traits,
+                                                            Instant deadline) {
+  const KeyCall& call = responder->call();
+  const etcdserverpb::TxnRequest& request = responder->request();
+  const Promise<DecisionReply> decision(scheduler_);
+  combiner_.Add(now(), call.keyspace, keyspaces_->CallerOf(call.id, keyspace, request), request,
+                traits, deadline, call.deadline, decision);
+  co_return co_await decision.Take();
 }
 
 Task<KeyspaceReply<etcdserverpb::TxnResponse>> KeyService::Transact(
@@ -137,17 +234,16 @@ Task<KeyspaceReply<etcdserverpb::TxnResponse>> KeyService::Transact(
   if (const auto error = Judge(id, keyspace, request, request.ByteSizeLong(), &traits)) {
     co_return {EtcdRefusal(*error), {}};
   }
-  const KeyCall call{id, keyspace.id(), deadline};
-  TxnResponder responder(&reads_, call, std::move(request), TxnResponder::Form::kTransaction);
+  const KeyCall call{id, keyspace.id(), deadline, /*is_inner=*/true};
+  const auto responder = std::make_shared<TxnResponder>(&reads_, call, std::move(request),
+                                                        TxnResponder::Form::kTransaction);
   CallResult result;
   if (traits.writes) {
-    const Promise<DecisionReply> decision(scheduler_);
-    combiner_.Add(now(), keyspace.id(), keyspaces_->CallerOf(id, keyspace), responder.request(),
-                  traits, std::min(deadline, now().boot + kPatientWriteDuration), decision);
-    responder.Begin(co_await decision.Take());
-    result = co_await responder.Complete();
+    const Instant until = std::min(deadline, now().boot + kPatientWriteDuration);
+    responder->Begin(co_await DecideByCommand(responder.get(), std::move(keyspace), traits, until));
+    result = co_await responder->Complete();
   } else {
-    result = co_await responder.DecideByRead();
+    result = co_await RespondToReads(responder);
   }
   if (result.code != absl::StatusCode::kOk) co_return {std::move(result), {}};
   KeyspaceReply<etcdserverpb::TxnResponse> reply;
@@ -157,41 +253,35 @@ Task<KeyspaceReply<etcdserverpb::TxnResponse>> KeyService::Transact(
 
 void KeyService::Compact(const ClockReading& now, OpenCall call, const Collection& keyspace) {
   etcdserverpb::CompactionRequest request;
-  if (!Parse(&call, keyspace, &request)) return;
-  if (!keyspaces_->MayWrite(call.id, keyspace, {})) {
-    return Refuse(call.id, EtcdError::kPermissionDenied);
-  }
+  if (!CheckSize(call, keyspace) || !Parse(call, &request)) return;
   calls_->Serve(call.id, compactor_.Compact(call.keyspace, std::move(request),
                                             EtcdStepDeadline(now, call.deadline)));
 }
 
-bool KeyService::Parse(OpenCall* call, const Collection& keyspace,
-                       google::protobuf::Message* request) {
+bool KeyService::CheckSize(const OpenCall& call, const Collection& keyspace) {
   const uint64_t bytes_max = keyspace.options().keyspace().request_bytes_max();
-  std::optional<CallResult> refusal;
-  if (call->request.size() > bytes_max + kReadAllowanceBytes) {
-    refusal = EtcdRefusal(EtcdError::kRequestTooLarge);
-  } else if (call->rpc == Rpc::kEtcdTxn && !IsEtcdTxnWithinBounds(call->request.Flatten())) {
-    refusal = EtcdRefusal(EtcdError::kTooManyOperations);
-  } else {
-    refusal = ParseEtcdRequest(call->request, request);
-  }
-  if (refusal.has_value()) calls_->Finish(call->id, *refusal);
+  if (call.request.size() <= bytes_max + kReadAllowanceBytes) return true;
+  Refuse(call.id, EtcdError::kRequestTooLarge);
+  return false;
+}
+
+bool KeyService::Parse(const OpenCall& call, google::protobuf::Message* request) {
+  const std::optional<CallResult> refusal = ParseEtcdRequest(call.request, request);
+  if (refusal.has_value()) calls_->Finish(call.id, *refusal);
   return !refusal.has_value();
 }
 
-bool KeyService::ParseRange(OpenCall* call, const Collection& keyspace,
+bool KeyService::ParseRange(const OpenCall& call, const Collection& keyspace,
                             etcdserverpb::RangeRequest* request) {
-  if (!Parse(call, keyspace, request)) return false;
-  std::optional<EtcdError> error = call->rpc == Rpc::kEtcdRangeStream
-                                       ? CheckEtcdRangeStream(*request)
-                                       : CheckEtcdRange(*request);
-  if (!error.has_value() && !HasAllRights(call->id) &&
-      !keyspaces_->MayRead(call->id, keyspace,
+  if (!CheckSize(call, keyspace) || !Parse(call, request)) return false;
+  std::optional<EtcdError> error =
+      call.rpc == Rpc::kEtcdRangeStream ? CheckEtcdRangeStream(*request) : CheckEtcdRange(*request);
+  if (!error.has_value() && !keyspaces_->HasAllRights(call.id) &&
+      !keyspaces_->MayRead(call.id, keyspace,
                            IntervalOfKeys(request->key(), request->range_end()))) {
     error = EtcdError::kPermissionDenied;
   }
-  if (error.has_value()) Refuse(call->id, *error);
+  if (error.has_value()) Refuse(call.id, *error);
   return !error.has_value();
 }
 
@@ -203,14 +293,14 @@ std::optional<EtcdError> KeyService::Judge(CallId id, const Collection& keyspace
     return error;
   }
   if (traits->writes && bytes > limits.request_bytes_max()) return EtcdError::kRequestTooLarge;
-  if (!HasAllRights(id) && !MayExecute(id, keyspace, txn)) return EtcdError::kPermissionDenied;
+  if (traits->put_key_bytes > kEtcdShortKeyBytesMax &&
+      version_->in_force() < range::kKeyspaceUsersClusterVersion) {
+    return EtcdError::kRequestTooLarge;
+  }
+  if (!keyspaces_->HasAllRights(id) && !MayExecute(id, keyspace, txn))
+    return EtcdError::kPermissionDenied;
   if (traits->needs_quota && keyspace.over_quota()) return EtcdError::kNoSpace;
   return std::nullopt;
-}
-
-bool KeyService::HasAllRights(CallId id) const {
-  const Caller* const caller = calls_->CallerOf(id);
-  return caller == nullptr ? calls_->Contains(id) : caller->sight == nullptr;
 }
 
 bool KeyService::MayExecute(CallId id, const Collection& keyspace,

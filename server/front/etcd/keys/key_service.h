@@ -16,9 +16,13 @@
 #include "server/front/etcd/keys/key_reads.h"
 #include "server/front/etcd/keys/keyspace_compactor.h"
 #include "server/front/etcd/keys/range_listing.h"
+#include "server/front/etcd/keys/request_lines.h"
 #include "server/front/etcd/keys/txn_combiner.h"
+#include "server/front/etcd/keys/txn_responder.h"
 #include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/revision_pins.h"
+#include "server/front/routing/waiting_line.h"
 
 namespace rasputin::server {
 
@@ -28,7 +32,7 @@ inline constexpr Duration kPatientWriteDuration = 4 * kEtcdCallDuration;
 class KeyService : public EtcdService {
  public:
   // Gives `upkeep` the job that compacts by age and sweeps [E-11].
-  KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep);
+  KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep, RevisionPins* pins);
 
   // A write or a range of one page takes one step. A task takes over only if more is needed.
   void Range(const ClockReading& now, OpenCall call, const Collection& keyspace);
@@ -45,25 +49,50 @@ class KeyService : public EtcdService {
                                                           Instant deadline);
 
  private:
-  // These two finish the call and return false if they refuse its request.
-  bool Parse(OpenCall* call, const Collection& keyspace, google::protobuf::Message* request);
-  bool ParseRange(OpenCall* call, const Collection& keyspace, etcdserverpb::RangeRequest* request);
+  using DecisionReply = KeyspaceReply<storage::v1::KeyspaceDecision>;
+
+  // A range whose first page is being read.
+  struct BegunRange {
+    KeyCall call;
+    RangeListing listing;
+    WaitingLine::Share share;
+  };
+  // What a put, a deletion or a transaction has from its line.
+  struct Turn {
+    WaitingLine::Share share;
+    bool is_long = false;  // See RequestLines::Ticket.
+    Instant deadline;  // It counts from the arrival, so that all who wait fail without a leader.
+  };
+
+  // These three finish the call and return false if they refuse its request.
+  bool CheckSize(const OpenCall& call, const Collection& keyspace);
+  bool Parse(const OpenCall& call, google::protobuf::Message* request);
+  bool ParseRange(const OpenCall& call, const Collection& keyspace,
+                  etcdserverpb::RangeRequest* request);
   void Refuse(CallId id, EtcdError error) { calls_->Finish(id, EtcdRefusal(error)); }
 
-  Task<CallResult> List(std::shared_ptr<RangeListing> listing);
+  RangeListing NewListing(uint64_t keyspace, const etcdserverpb::RangeRequest& request,
+                          size_t /*index*/);
+  Task<CallResult> List(std::shared_ptr<BegunRange> begun);
   Task<CallResult> Stream(KeyCall call, etcdserverpb::RangeRequest request);
-  CallResult ResultOf(const KeyCall& call, KeyspaceReply<ListedKeys> reply) const;
+
+  // These are the steps of a put, a deletion or a transaction.
+  void Enqueue(const ClockReading& now, OpenCall call, const Collection& keyspace);
+  Task<> AwaitTurn(OpenCall call, RequestLines::Ticket ticket, Instant deadline);
   void Execute(const ClockReading& now, const OpenCall& call, const Collection& keyspace,
-               etcdserverpb::TxnRequest txn);
+               Turn turn);
+  // Serves a transaction without writes. It begins anew if a sweep ends one of its reads.
+  Task<CallResult> RespondToReads(std::shared_ptr<TxnResponder> responder);
+  Task<DecisionReply> DecideByCommand(const TxnResponder* responder, Collection keyspace,
+                                      EtcdTxnTraits traits, Instant deadline);
 
   std::optional<EtcdError> Judge(CallId id, const Collection& keyspace,
                                  const etcdserverpb::TxnRequest& txn, size_t bytes,
                                  EtcdTxnTraits* traits) const;
-  // Saves making intervals for a caller who may do everything.
-  bool HasAllRights(CallId id) const;
   bool MayExecute(CallId id, const Collection& keyspace, const etcdserverpb::TxnRequest& txn) const;
 
   KeyReads reads_;
+  RequestLines lines_{scheduler_};
   TxnCombiner combiner_;
   KeyspaceCompactor compactor_;
 };

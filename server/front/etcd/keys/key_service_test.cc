@@ -51,7 +51,7 @@ class EtcdKeys : public testing::Test {
  protected:
   static FrontOptions Options() {
     FrontOptions options;
-    options.etcd_answers_bytes_max = 3 << 20;
+    options.etcd_answers_bytes_max = 64 << 20;
     return options;
   }
 
@@ -200,16 +200,14 @@ TEST_F(EtcdKeys, LaterPagesHaveExactCounts) {
   EXPECT_EQ(Range("key:'d' range_end:'z' limit:2 revision:7").count(), 3);
 }
 
-TEST_F(EtcdKeys, AStreamCarriesWhatIsTooLargeForOneAnswer) {
+TEST_F(EtcdKeys, AStreamWaitsForItsClient) {
   for (const char* key : {"a", "b", "c", "d"}) Put(key, std::string(1 << 20, 'x'));
   const std::string all = "key:'a' range_end:'z'";
-  EXPECT_EQ(AskRange(all).result->message, "etcdserver: too many requests");
-  EXPECT_EQ(Range(all + " limit:2").kvs_size(), 2);
   FakeCall stream;
   stream.takes_pages = false;
   cluster_.Open(2, Rpc::kEtcdRangeStream, FromText<etcdserverpb::RangeRequest>(all), &stream);
   EXPECT_EQ(stream.encoded_pages.size(), 1u);
-  EXPECT_EQ(Range(all + " limit:2").kvs_size(), 2) << "the waiting stream holds no share";
+  EXPECT_EQ(Range(all).kvs_size(), 4) << "the waiting stream holds up no list";
   Put("e", "");
   stream.takes_pages = true;
   cluster_.TakeWaitingPage(&stream);

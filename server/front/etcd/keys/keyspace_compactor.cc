@@ -3,10 +3,15 @@
 #include "server/front/etcd/keys/keyspace_compactor.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/cord.h"
+#include "api/wire/big_endian.h"
+#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -16,14 +21,14 @@ namespace {
 constexpr Duration kNextPeriod{1};
 // A visit ends after this long, so that the next one sees a change of the leader or the quota.
 constexpr Duration kSweepingPerVisit = std::chrono::seconds(1);
-// A sweep that a hold has stopped is tried again after this long.
+// A sweep that a hold or a pin has stopped is tried again after this long.
 constexpr Duration kSweepRest = std::chrono::seconds(2);
 
 }  // namespace
 
 KeyspaceCompactor::KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces,
-                                     Upkeep* upkeep)
-    : FrontPart(context), keyspaces_(keyspaces) {
+                                     Upkeep* upkeep, const RevisionPins* pins)
+    : FrontPart(context), keyspaces_(keyspaces), pins_(pins) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_ETCD,
                  [this](UpkeepRange range) { return Visit(std::move(range)); });
 }
@@ -42,7 +47,7 @@ Task<CallResult> KeyspaceCompactor::CompactAndSweep(uint64_t keyspace,
   const storage::v1::KeyspaceState& state = reply.message.state();
   if (request.physical()) {
     // The compaction is in force, so the client hears of no error. The upkeep sweeps what is left.
-    Task<bool> sweep = Sweep(keyspace, state.compacted(), now().boot + kSweepDelay);
+    Task<bool> sweep = Sweep(keyspace, state.compacted(), kSweepDelay);
     co_await WithDeadline(scheduler_, deadline, Shield(&tasks_, std::move(sweep)));
   }
   etcdserverpb::CompactionResponse response;
@@ -91,7 +96,7 @@ Task<Duration> KeyspaceCompactor::SweepIfDue(uint64_t keyspace, storage::v1::Key
   }
   const uint64_t below = hurries ? state.compacted() : schedule.ripe;
   if (below <= state.sweep_from() || now().boot < schedule.rests_until) co_return kNextPeriod;
-  const bool more = co_await Sweep(keyspace, below, now().boot + kSweepingPerVisit);
+  const bool more = co_await Sweep(keyspace, below, kSweepingPerVisit);
   if (more) co_return Duration::zero();
   schedules_[keyspace].rests_until = now().boot + kSweepRest;
   co_return kNextPeriod;
@@ -105,9 +110,10 @@ Task<KeyspaceWriteReply> KeyspaceCompactor::SendCompaction(uint64_t keyspace, in
                            absl::Cord(compact.SerializeAsString()), deadline);
 }
 
-Task<bool> KeyspaceCompactor::Sweep(uint64_t keyspace, uint64_t below, Instant until) {
+Task<bool> KeyspaceCompactor::Sweep(uint64_t keyspace, uint64_t below, Duration duration) {
   storage::v1::KeyspaceSweep sweep;
-  sweep.set_below(below);
+  sweep.set_below(co_await FindLowestPin(keyspace, below));
+  const Instant until = now().boot + duration;
   const absl::Cord command(sweep.SerializeAsString());
   do {
     const KeyspaceWriteReply reply = co_await keyspaces_->Write(
@@ -115,6 +121,27 @@ Task<bool> KeyspaceCompactor::Sweep(uint64_t keyspace, uint64_t below, Instant u
     if (reply.error.has_value() || !reply.message.more()) co_return false;
   } while (now().boot < until);
   co_return true;
+}
+
+// The compaction is in force, so no answer can begin below it after a store has been asked.
+Task<uint64_t> KeyspaceCompactor::FindLowestPin(uint64_t keyspace, uint64_t below) {
+  below = std::min(below, pins_->Lowest(keyspace).value_or(below));
+  if (version_->in_force() < range::kKeyspaceUsersClusterVersion) co_return below;
+  std::vector<Promise<RangeAnswer>> answers;
+  for (const type::v1::StoreDescriptor& store : router_->Stores()) {
+    RangeCall question;
+    question.kind = ForwardKind::kPinnedRevision;
+    question.store = StoreId(store.store_id());
+    question.body = api::BigEndian(keyspace, sizeof(keyspace));
+    question.deadline = now().boot + options_->status_wait;
+    if (question.store != self_) answers.push_back(dispatcher_->Post(std::move(question)));
+  }
+  for (const Promise<RangeAnswer>& promised : answers) {
+    const RangeAnswer answer = co_await promised.Take();
+    if (!answer.ok() || answer.response.body.empty()) continue;
+    below = std::min(below, api::ReadBigEndian(std::string(answer.response.body)));
+  }
+  co_return below;
 }
 
 }  // namespace rasputin::server

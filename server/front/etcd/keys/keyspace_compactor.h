@@ -15,16 +15,18 @@
 #include "server/front/calls/upkeep.h"
 #include "server/front/etcd/link/keyspaces.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/routing/revision_pins.h"
 
 namespace rasputin::server {
 
 class KeyspaceCompactor : public FrontPart {
  public:
-  // Lists and watches that are under way have at least this long after a compaction.
+  // Streams and watches that are under way have at least this long after a compaction.
   static constexpr Duration kSweepDelay = std::chrono::seconds(60);
 
   // Gives `upkeep` its job.
-  KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep);
+  KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep,
+                    const RevisionPins* pins);
 
   // A physical compaction is answered after its sweep, or else at the deadline. The work goes on if
   // the caller is cancelled.
@@ -46,11 +48,15 @@ class KeyspaceCompactor : public FrontPart {
   Task<Duration> Visit(UpkeepRange range);
   Task<Duration> SweepIfDue(uint64_t keyspace, storage::v1::KeyspaceState state, bool hurries);
   Task<KeyspaceWriteReply> SendCompaction(uint64_t keyspace, int64_t revision, Instant deadline);
-  // Sends one sweep after the other, until none is needed, one fails or `until` has passed. Returns
-  // whether a further sweep would find work.
-  Task<bool> Sweep(uint64_t keyspace, uint64_t below, Instant until);
+  // Sends one sweep after the other, until none is needed, one fails or `duration` has passed.
+  // Returns whether a further sweep would find work.
+  Task<bool> Sweep(uint64_t keyspace, uint64_t below, Duration duration);
+  // [E-10] Returns the lowest revision that an answer still reads at any store which can be asked,
+  // or else `below`.
+  Task<uint64_t> FindLowestPin(uint64_t keyspace, uint64_t below);
 
   Keyspaces* const keyspaces_;
+  const RevisionPins* const pins_;
   std::map<uint64_t, Schedule> schedules_;  // It has the keyspaces with something to sweep.
 };
 

@@ -1,11 +1,13 @@
-// Reads the keys that a RangeRequest asks for, page by page at one revision [E-10].
+// Makes the reads that a RangeRequest needs, page by page at one revision, and gathers their keys.
 //
-// It counts, filters, sorts and limits as etcd does. It does not check the request or the rights.
-// The class is deterministic and not thread-safe.
+// It counts, filters, sorts and limits as etcd does. At first it makes a *survey*: it keeps the
+// keys for which it is given room, and measures the rest [E-10]. It sends nothing itself, and does
+// not check the request or the rights. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_KEYS_RANGE_LISTING_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_KEYS_RANGE_LISTING_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -14,30 +16,35 @@
 #include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/etcd/keys/answer_share.h"
-#include "server/front/etcd/keys/key_reads.h"
+#include "server/front/etcd/keys/remembered_counts.h"
 #include "server/front/etcd/keys/sorted_keys.h"
 #include "server/front/etcd/link/keyspaces.h"
-#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
-// Returns `message` as an encoded field.
-absl::Cord EnclosedInField(uint32_t field, absl::Cord message);
-// Turns an encoded RangeResponse into a page of RangeStream.
-absl::Cord AsRangeStreamPage(absl::Cord response);
-
+// A list consists of the keys that are kept, and behind them those that are missing.
 struct ListedKeys {
-  // Returns an encoded RangeResponse that begins with the encoded field `header`.
-  absl::Cord ToResponse(absl::string_view header) const;
+  uint64_t bytes() const { return kept.size() + missing_bytes; }
+  // Makes the kept keys missing. They must be the first ones of the list.
+  void ForgetKept();
+  // Returns the fields of a RangeResponse that follow its keys.
+  std::string EncodeTail() const;
 
-  absl::Cord keys;  // Each key is one encoded field.
-  uint64_t count = 0;
+  absl::Cord kept;  // Each key is one encoded field.
+  uint64_t kept_keys = 0;
+  uint64_t missing_keys = 0;
+  uint64_t missing_bytes = 0;
+  uint64_t unfit_bytes = 0;  // The size of the largest key for which a read had no room.
+  std::string last_key;      // The missing keys of an interval begin behind it, unless it is empty.
+  bool is_sorted = false;    // A sorted list is kept whole or not at all.
+
   bool more = false;
+  uint64_t count = 0;
+  uint64_t revision = 0;          // It is 0 until the first answer tells the current one.
   uint64_t current_revision = 0;  // The keyspace had this revision at the first read.
 };
 
-class RangeListing : private FrontContext {
+class RangeListing {
  public:
   // [E-7] A transaction that has been decided sees the keys at `revision`, but those in `changed`
   // at the next one.
@@ -46,81 +53,80 @@ class RangeListing : private FrontContext {
     std::vector<storage::v1::KeyspaceInterval> changed;
     uint32_t field = 0;  // The keys get this number in the response.
   };
+  // The memory that a read may use.
+  struct Room {
+    uint64_t bytes = 0;          // This is for further keys.
+    uint64_t sorting_bytes = 0;  // This is for all the keys that are being sorted.
+    bool measures = false;       // Keys without room are measured. Otherwise they end the page.
+  };
 
-  RangeListing(KeyReads* reads, const KeyCall& call, etcdserverpb::RangeRequest request,
+  RangeListing(RememberedCounts* counts, uint64_t keyspace, etcdserverpb::RangeRequest request,
                std::optional<History> history = std::nullopt);
 
-  // Reads all that is not read yet.
-  Task<KeyspaceReply<ListedKeys>> List();
-  // Does the same, but writes the keys of each step to the call, and waits for its client. The
-  // result has only the keys of the last step.
-  Task<KeyspaceReply<ListedKeys>> Stream();
+  // Either of these may come before the first read. The listing then makes no survey, and its owner
+  // takes the keys after each read. That has room for one key at least, if its size is known.
+  void DeliverAll() { delivers_ = true; }
+  void DeliverMissing(const ListedKeys& surveyed);
 
-  // Most ranges have one page, and are too frequent to pay for a task each. If a listing begins
-  // with its keys, its owner may read the first page and pass it to AddKeys. List is only needed if
-  // the listing is not complete then.
-  bool begins_with_keys() const { return !gap_.has_value(); }
-  void ReadFirstKeys(const ClockReading& now, Keyspaces::Then<storage::v1::KeyspaceAnswer> then);
-  void AddKeys(KeyspaceReadReply reply);
-  bool is_complete() const { return !error_.has_value() && has_all_keys_ && !HasSortedKeys(); }
-  KeyspaceReply<ListedKeys> TakeResult();
+  // The listing must not be done. Pass the reply to Add before any other change.
+  storage::v1::KeyspaceRead NextRead(const Room& room);
+  bool IsNextReadSerializable() const { return request_.serializable() && !under_way_; }
+  void Add(KeyspaceReadReply reply);
+  // Gives back the memory of the keys that are being sorted. A delivery then finds them again.
+  void ForgetSorted();
 
-  const KeyCall& call() const { return call_; }
+  bool is_done() const { return error_.has_value() || (has_all_keys_ && sorting_bytes() == 0); }
+  // Returns whether the survey keeps no further keys.
+  bool only_measures() const { return measures_all_ || result_.missing_keys != 0; }
+  uint64_t sorting_bytes() const { return sorted_.has_value() ? sorted_->memory_bytes() : 0; }
+  // Returns about how much memory History::changed takes, which each read repeats.
+  uint64_t changed_bytes() const { return changed_bytes_; }
+  const std::optional<CallResult>& error() const { return error_; }
   const etcdserverpb::RangeRequest& request() const { return request_; }
-  // Returns whether the listing has failed because its revision is gone.
-  bool was_swept() const { return was_swept_; }
+  // The owner may take or forget the kept keys.
+  ListedKeys& result() { return result_; }
 
  private:
-  using Pairs = google::protobuf::RepeatedPtrField<std::string>;  // Encoded mvccpb.KeyValues.
-
   // Decides how many keys to fetch, whether to sort them, and whether their count is known.
   void Plan();
-  // These are the steps of List. Each of them stops at an error.
-  Task<> CountGap();
-  Task<> ReadKeys();
-  Task<> HandOutSorted();
-  Task<> ReadValues(std::vector<std::string> keys);
-  // Writes the keys that a stream has gathered, and waits until its client has taken them.
-  Task<> Flush();
-
-  storage::v1::KeyspaceRead NewRead() const;
-  storage::v1::KeyspaceRead NewReadOfKeys() const;
-  bool IsNextReadSerializable() const { return request_.serializable() && !under_way_; }
-  Task<KeyspaceReadReply> Read(storage::v1::KeyspaceRead read);
-  // Takes the revision from the first reply. Returns false if the read has failed.
-  bool Accept(const KeyspaceReadReply& reply);
+  void BeginPass();
+  void AskForInterval(storage::v1::KeyspacePageRead* page) const;
+  void AskForSorted(storage::v1::KeyspacePageRead* page);
+  void AddInterval(storage::v1::KeyspaceAnswer* page);
+  void AddSorted(const storage::v1::KeyspaceAnswer& page);
+  // Adds the keys of a page to the result, as kept or as missing ones.
+  void Keep(const storage::v1::KeyspaceAnswer& page);
+  // Lets a survey go without sorting if that is expensive and cannot change the list's size.
+  void MeasureUnsortedIfBetter();
   void RememberCount();
-  bool HasSortedKeys() const { return sorted_.has_value() && !sorted_->empty(); }
-  Pairs TakeSorted();
-  void AddToResult(const Pairs& pairs);
-  // Adjusts the share to what the listing holds, and fails if there is no memory for that.
-  void ResizeShare();
-  void Fail(CallResult error);
 
-  KeyReads* const reads_;
-  const KeyCall call_;
-  const etcdserverpb::RangeRequest request_;
+  RememberedCounts* counts_;  // It is null if no count is to be remembered.
+  const uint64_t keyspace_;
+  etcdserverpb::RangeRequest request_;
   std::vector<storage::v1::KeyspaceInterval> changed_;
+  uint64_t changed_bytes_ = 0;
   uint32_t field_ = etcdserverpb::RangeResponse::kKvsFieldNumber;
-  bool streams_ = false;
-  AnswerShare share_;
+  bool delivers_ = false;
+  bool measures_all_ = false;
+  Room room_;  // It is that of the last read.
 
-  uint64_t revision_ = 0;     // It is 0 until the first answer tells the current one.
   bool under_way_ = false;    // The revision was accepted, so any replica that has it will do.
-  bool knows_count_ = false;  // The count comes from a remembered one.
-  // That count also includes these keys, which lie before the own ones.
+  bool knows_count_ = false;  // The count comes from a remembered one, or from an earlier pass.
+  // A remembered count also includes these keys, which lie before the own ones.
   std::optional<storage::v1::KeyspaceInterval> gap_;
-  storage::v1::KeyspaceInterval unread_;
-  uint64_t wanted_ = 0;  // So many further keys are to be fetched.
   uint64_t matching_ = 0;
+
+  // A pass over the interval fetches so many keys. Only a sorted list may need several passes.
+  uint64_t keys_per_pass_ = 0;
+  storage::v1::KeyspaceInterval unread_;
+  uint64_t wanted_ = 0;  // The pass is to fetch so many further keys.
   bool has_all_keys_ = false;
-  std::string last_key_;  // The last key that a limited listing has fetched.
+  // After its pass, the sorted keys are read again by their names.
   std::optional<SortedKeys> sorted_;
-  bool reads_values_last_ = false;  // The keys are sorted without their values.
+  size_t names_ = 0;  // The last read has named so many. Before a read, it is the limit for that.
 
   ListedKeys result_;
   std::optional<CallResult> error_;
-  bool was_swept_ = false;
 };
 
 }  // namespace rasputin::server

@@ -8,6 +8,7 @@ namespace rasputin::server {
 
 void RememberedCounts::Add(uint64_t keyspace, uint64_t revision,
                            const storage::v1::KeyspaceInterval& keys, uint64_t count) {
+  if (keys.start().size() + keys.end().size() > kBoundsBytesMax) return;
   const auto [entry, is_new] =
       counts_.try_emplace({keyspace, revision, keys.end(), keys.start()}, count);
   if (!is_new) return;

@@ -21,6 +21,8 @@ namespace rasputin::server {
 class RememberedCounts {
  public:
   static constexpr size_t kEntriesMax = 1024;
+  // An interval whose bounds are longer together is not remembered.
+  static constexpr size_t kBoundsBytesMax = 8 << 10;
 
   struct Count {
     std::string start;

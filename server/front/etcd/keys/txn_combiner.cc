@@ -35,22 +35,22 @@ TxnCombiner::TxnCombiner(const FrontContext& context, Keyspaces* keyspaces)
 void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
                       const storage::v1::KeyspaceCaller& caller,
                       const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits,
-                      Instant deadline, Decided decided) {
+                      Instant deadline, Instant patient_until, Decided decided) {
   using storage::v1::KeyspaceWrite;
-  CHECK(traits.writes && traits.decision_bytes <= kEtcdDecisionsBytesMax);
   size_t bytes = 0;
   for (const size_t part : {caller.ByteSizeLong(), request.ByteSizeLong()}) {
     bytes += api::FieldHeadBytes(part) + part;
   }
   // A scan may take all the work that one command is allowed. A late deadline would make the
   // others wait too.
-  const bool is_alone =
-      traits.scans || bytes > kCommandBytesMax || deadline > now.boot + kEtcdCallDuration;
+  const bool is_alone = traits.scans || !traits.writes || bytes > kCommandBytesMax ||
+                        traits.decision_bytes > kDecisionsBytesMax ||
+                        deadline > now.boot + kEtcdCallDuration;
   Joined own;
   Joined& joined = is_alone ? own : open_[{keyspace, traits.puts}];
   if (!joined.waiting.empty() &&
       (joined.waiting.size() == kTransactionsMax || joined.body.size() + bytes > kCommandBytesMax ||
-       joined.decision_bytes + traits.decision_bytes > kEtcdDecisionsBytesMax)) {
+       joined.decision_bytes + traits.decision_bytes > kDecisionsBytesMax)) {
     Send(now, keyspace, std::exchange(joined, {}));
   }
   const size_t begin = joined.body.size();
@@ -59,6 +59,7 @@ void TxnCombiner::Add(const ClockReading& now, uint64_t keyspace,
   AppendMeasured(KeyspaceWrite::Transaction::kRequestFieldNumber, request, &joined.body);
   joined.decision_bytes += traits.decision_bytes;
   joined.deadline = std::max(joined.deadline, deadline);
+  joined.patient_until = std::max(joined.patient_until, patient_until);
   joined.waiting.push_back({joined.body.size() - begin, std::move(decided)});
   if (is_alone) return Send(now, keyspace, std::move(own));
   opened_.NotifyAll();
@@ -75,8 +76,8 @@ Task<> TxnCombiner::SendOpen() {
 void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined) {
   const absl::Cord body(std::move(joined.body));
   auto on_result = [this, keyspace, body, deadline = joined.deadline,
-                    waiting = std::move(joined.waiting)](const ClockReading& when,
-                                                         KeyspaceWriteReply reply) {
+                    patient_until = joined.patient_until, waiting = std::move(joined.waiting)](
+                       const ClockReading& when, KeyspaceWriteReply reply) {
     auto& decisions = *reply.message.mutable_decisions();
     if (reply.error.has_value()) {
       for (const Waiting& one : waiting) one.decided(when, {reply.error, {}});
@@ -88,7 +89,8 @@ void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined
     size_t begin = 0;
     for (const Waiting& one : waiting) {
       if (waiting.size() > 1 && decision->refusal() == storage::v1::KEYSPACE_REFUSAL_TOO_LARGE) {
-        Send(when, keyspace, {std::string(body.Subcord(begin, one.bytes)), 0, deadline, {one}});
+        Send(when, keyspace,
+             {std::string(body.Subcord(begin, one.bytes)), 0, deadline, patient_until, {one}});
       } else {
         one.decided(when, {std::nullopt, std::move(*decision)});
       }
@@ -97,7 +99,7 @@ void TxnCombiner::Send(const ClockReading& now, uint64_t keyspace, Joined joined
     }
   };
   keyspaces_->Write(now, keyspace, kv::Operation::kKeyspaceWrite, body, joined.deadline,
-                    std::move(on_result));
+                    std::move(on_result), joined.patient_until);
 }
 
 }  // namespace rasputin::server

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "etcd/rpc.pb.h"
+#include "kv/range_state/session_table.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/etcd/keys/key_checks.h"
 #include "server/front/etcd/link/keyspaces.h"
@@ -28,15 +29,18 @@ class TxnCombiner : public FrontPart {
   using Decided = Keyspaces::Then<storage::v1::KeyspaceDecision>;
 
   static constexpr size_t kTransactionsMax = 64;
-  // A larger transaction travels alone.
+  // A transaction that exceeds one of these two travels alone.
   static constexpr size_t kCommandBytesMax = 256 << 10;
+  // [E-8] The decisions of a command are remembered together with the keyspace's state.
+  static constexpr size_t kDecisionsBytesMax = kv::kRememberedValueBytesMax - 128;
 
   TxnCombiner(const FrontContext& context, Keyspaces* keyspaces);
 
   // `decided` runs exactly once, and later. It must look at the decision's refusal itself.
+  // RangeCall explains `patient_until`. A transaction that only reads is always sent alone.
   void Add(const ClockReading& now, uint64_t keyspace, const storage::v1::KeyspaceCaller& caller,
            const etcdserverpb::TxnRequest& request, const EtcdTxnTraits& traits, Instant deadline,
-           Decided decided);
+           Instant patient_until, Decided decided);
 
  private:
   struct Waiting {
@@ -47,6 +51,7 @@ class TxnCombiner : public FrontPart {
     std::string body;  // An encoded KeyspaceWrite.
     size_t decision_bytes = 0;
     Instant deadline = Instant::min();
+    Instant patient_until = Instant::min();
     std::vector<Waiting> waiting;
   };
 

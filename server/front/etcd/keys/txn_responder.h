@@ -6,24 +6,22 @@
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_RESPONDER_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_KEYS_TXN_RESPONDER_H_
 
+#include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/inlined_vector.h"
-#include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/etcd/keys/key_reads.h"
 #include "server/front/etcd/keys/range_listing.h"
+#include "server/front/etcd/keys/txn_changes.h"
 #include "server/front/etcd/link/keyspaces.h"
+#include "server/front/routing/waiting_line.h"
 
 namespace rasputin::server {
-
-// Returns the encoded first field of a response, which is its whole header.
-std::string EtcdHeaderField(const Keyspaces& keyspaces, uint64_t keyspace, uint64_t revision);
 
 class TxnResponder {
  public:
@@ -36,56 +34,51 @@ class TxnResponder {
   TxnResponder(KeyReads* reads, const KeyCall& call, etcdserverpb::TxnRequest request, Form form)
       : reads_(reads), call_(call), request_(std::move(request)), form_(form) {}
 
-  // Takes the decision, and answers the operations up to the first one that needs a read.
+  // Takes a decision, which replaces any earlier one.
   void Begin(KeyspaceReply<storage::v1::KeyspaceDecision> reply);
-  // Makes the reads that are still needed, and returns the result.
+  // Makes the reads that are needed, sends a large response in parts, and returns the result.
   Task<CallResult> Complete();
-  // Has a transaction without writes decided by a read, and then does both of the above. It begins
-  // anew if a sweep ends one of its reads.
-  Task<CallResult> DecideByRead();
 
   const KeyCall& call() const { return call_; }
   const etcdserverpb::TxnRequest& request() const { return request_; }
   // After Begin, this returns whether the result may be taken without Complete.
-  bool is_complete() const { return !awaited_.has_value(); }
+  bool is_complete() const { return listing_steps_.empty(); }
   CallResult TakeResult() { return std::move(result_); }
+  // The responder keeps this share for the request's memory, unless its client stops reading.
+  WaitingLine::Share& share() { return share_; }
 
  private:
-  // A transaction on the path whose response is not complete.
-  struct Level {
-    const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>* operations = nullptr;
-    int next = 0;
-    absl::Cord response;
-  };
-  // An operation whose response consists of `head` and of the keys that are still to be read.
-  struct Awaited {
+  // The response to one operation on the path. That of a transaction stands before its own ones.
+  struct Step {
     uint32_t kind = 0;  // The response has this number in ResponseOp.
-    std::string head;
-    std::unique_ptr<RangeListing> listing;
+    size_t parent = 0;  // The first step is the whole transaction, and has none.
+    std::string head;   // These fields come before any keys or responses.
+    const etcdserverpb::RequestOp* listed = nullptr;  // The operation, if it lists keys.
+    uint64_t bytes = 0;                               // Frame sets the size of the response.
   };
 
-  void Enter(const etcdserverpb::TxnRequest& txn, absl::string_view header);
-  // Answers operations, until one is awaited or the result is complete.
-  void Advance();
-  void AnswerPut(const etcdserverpb::PutRequest& put);
-  void AnswerDeletion(const etcdserverpb::DeleteRangeRequest& deletion);
-  // Makes the current operation await some keys, as it sees them.
-  void AwaitKeys(etcdserverpb::RangeRequest range, uint32_t kind, std::string head);
+  // Adds the steps of a transaction whose own step is the last so far.
+  void Enter(const etcdserverpb::TxnRequest& txn);
+  // Fills in the last step.
+  void Answer(const etcdserverpb::RequestOp& operation);
   std::string OperationHeader(bool changed) const;
-  void AddResponse(uint32_t kind, absl::Cord response);
+  // Returns the listing of a step, which sees the keys as its operation has.
+  RangeListing NewListing(size_t index);
+  // Returns the bytes before each list, and those behind the last.
+  std::vector<std::string> Frame(const std::vector<ListedKeys>& lists);
 
   KeyReads* const reads_;
   const KeyCall call_;
   const etcdserverpb::TxnRequest request_;
   const Form form_;
+  WaitingLine::Share share_;
 
   storage::v1::KeyspaceDecision decision_;
   int entered_ = 0;    // So many elements of the decision's path are used.
   int deletions_ = 0;  // So many of its numbers of deleted keys are used.
-  absl::InlinedVector<Level, 1> levels_;
-  // The key and the range end of each earlier operation that has changed something.
-  absl::InlinedVector<std::pair<absl::string_view, absl::string_view>, 1> changed_;
-  std::optional<Awaited> awaited_;
+  absl::InlinedVector<Step, 2> steps_;
+  std::vector<size_t> listing_steps_;  // It has the step of each list.
+  TxnChanges changes_;
   CallResult result_;
 };
 

@@ -55,6 +55,13 @@ Task<> KeepAliveStream::Renew() {
     const KeyspaceLeaseReply reply =
         co_await keyspaces_->ReadLeases(call_.keyspace, std::move(read), deadline);
     if (reply.error.has_value()) co_return Fail(*reply.error);
+    if (!reply.message.leases().empty() &&
+        reply.message.leases(0).refusal() == storage::v1::KEYSPACE_REFUSAL_USERS_CHANGED) {
+      const std::optional<CallResult> error = co_await keyspaces_->visitors().JudgeAgain(call_.id);
+      if (error.has_value()) co_return Fail(*error);
+      continue;
+    }
+    keyspaces_->visitors().NoteActivity(now(), call_.id);
     if (Answer(reply)) co_return;
     if (now().boot + kRunOutPause >= deadline) co_return Fail(EtcdRefusal(EtcdError::kTimeout));
     SendAnswers();

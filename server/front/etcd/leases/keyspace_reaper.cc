@@ -54,9 +54,15 @@ Task<Instant> KeyspaceReaper::Reap(uint64_t keyspace) {
   }
   const absl::Cord command(expire.SerializeAsString());
   while (true) {
-    const KeyspaceWriteReply reply = co_await keyspaces_->Write(
-        keyspace, kv::Operation::kKeyspaceExpire, command, now().boot + kReapRequestTime);
-    if (reply.error.has_value() || !reply.message.more()) co_return next;
+    // The end of a lease with a million keys takes seconds, and must not be proposed again
+    // meanwhile.
+    const KeyspaceWriteReply reply =
+        co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceExpire, command,
+                                   now().boot + kReapRequestTime, Instant::max());
+    if (reply.error.has_value() || reply.message.state().term() != expire.term()) co_return next;
+    if (reply.message.more()) continue;
+    keyspaces_->ReportOf(keyspace).expired_leases += static_cast<uint64_t>(expire.leases_size());
+    co_return next;
   }
 }
 

@@ -1,24 +1,25 @@
 // Serves the service Lease of etcd's API.
 //
 // The leader's replica counts the time [E-13], and keyspace_reaper.h ends the leases that are due.
-// The pages of a list may show different revisions. All lists that are being gathered share one
-// budget of memory [E-10]. The service is deterministic and not thread-safe.
+// The pages of a list may show different revisions. Changes and long lists wait for their turn
+// [E-10]. The service is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LEASES_LEASE_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LEASES_LEASE_SERVICE_H_
 
-#include <cstddef>
 #include <cstdint>
+#include <map>
 
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/etcd/link/etcd_service.h"
+#include "server/front/routing/waiting_line.h"
 
 namespace rasputin::server {
 
 class LeaseService : public EtcdService {
  public:
-  using EtcdService::EtcdService;
+  LeaseService(const FrontContext& context, Keyspaces* keyspaces);
 
   Task<CallResult> LeaseGrant(KeyspaceCall call, etcdserverpb::LeaseGrantRequest request);
   Task<CallResult> LeaseRevoke(KeyspaceCall call, etcdserverpb::LeaseRevokeRequest request);
@@ -27,13 +28,15 @@ class LeaseService : public EtcdService {
   Task<CallResult> LeaseLeases(KeyspaceCall call, etcdserverpb::LeaseLeasesRequest request);
 
  private:
+  Task<WaitingLine::Share> AwaitTurnToChange(const KeyspaceCall& call);
   Task<CallResult> Revoke(uint64_t keyspace, storage::v1::KeyspaceLeaseChange change,
-                          Instant deadline);
-  // Completes the response with the keys of its lease that the caller may read.
+                          Instant deadline, Instant patient_until);
+  // Completes the response with the keys of its lease.
   Task<CallResult> ListAttached(const KeyspaceCall* call,
-                                etcdserverpb::LeaseTimeToLiveResponse response, Instant deadline);
+                                etcdserverpb::LeaseTimeToLiveResponse response);
 
-  size_t listed_bytes_ = 0;  // This is the size of all lists that are being gathered.
+  std::map<uint64_t, WaitingLine> changes_;  // The key is the keyspace.
+  WaitingLine listings_;
 };
 
 }  // namespace rasputin::server

@@ -80,6 +80,44 @@ constexpr Wording kWordings[] = {
      "RangeStream does not support custom sort orders"},
     {EtcdError::kStreamIsFiltered, Code::kUnimplemented,
      "RangeStream does not support revision filters"},
+    {EtcdError::kOldAuthRevision, Code::kInvalidArgument,
+     "etcdserver: revision of auth store is old", reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kRightsChanged, Code::kUnavailable,
+     "etcdserver: the user's rights have changed; open the stream again",
+     reasons::ERROR_REASON_PERMISSION_DENIED},
+    {EtcdError::kUserExists, Code::kFailedPrecondition, "etcdserver: user name already exists",
+     reasons::ERROR_REASON_ALREADY_EXISTS},
+    {EtcdError::kUserNotFound, Code::kFailedPrecondition, "etcdserver: user name not found",
+     reasons::ERROR_REASON_NOT_FOUND},
+    {EtcdError::kRoleEmpty, Code::kInvalidArgument, "etcdserver: role name is empty"},
+    {EtcdError::kRoleExists, Code::kFailedPrecondition, "etcdserver: role name already exists",
+     reasons::ERROR_REASON_ALREADY_EXISTS},
+    {EtcdError::kRoleNotFound, Code::kFailedPrecondition, "etcdserver: role name not found",
+     reasons::ERROR_REASON_NOT_FOUND},
+    {EtcdError::kRoleNotGranted, Code::kFailedPrecondition,
+     "etcdserver: role is not granted to the user", reasons::ERROR_REASON_NOT_FOUND},
+    {EtcdError::kPermissionNotGiven, Code::kInvalidArgument, "etcdserver: permission not given"},
+    {EtcdError::kPermissionNotGranted, Code::kFailedPrecondition,
+     "etcdserver: permission is not granted to the role", reasons::ERROR_REASON_NOT_FOUND},
+    {EtcdError::kNoRootUser, Code::kFailedPrecondition, "etcdserver: root user does not exist",
+     reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kNoRootRole, Code::kFailedPrecondition,
+     "etcdserver: root user does not have root role", reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kInvalidAuthManagement, Code::kInvalidArgument,
+     "etcdserver: invalid auth management"},
+    {EtcdError::kNoPasswordUser, Code::kUnknown,
+     "auth: authentication failed, password was given for no password user",
+     reasons::ERROR_REASON_UNAUTHENTICATED},
+    {EtcdError::kPasswordTooLong, Code::kUnknown, "bcrypt: password length exceeds 72 bytes"},
+    {EtcdError::kNotLeader, Code::kFailedPrecondition, "etcdserver: not leader",
+     reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kBadLeaderTransferee, Code::kFailedPrecondition,
+     "etcdserver: bad leader transferee", reasons::ERROR_REASON_FAILED_PRECONDITION},
+    {EtcdError::kLeaderTransferTimeout, Code::kUnknown,
+     "etcdserver: request timed out, leader transfer took too long",
+     reasons::ERROR_REASON_OUTCOME_UNKNOWN},
+    {EtcdError::kCorrupt, Code::kDataLoss, "etcdserver: corrupt cluster",
+     reasons::ERROR_REASON_DATA_LOSS},
 };
 
 const Wording& WordingOf(EtcdError error) {
@@ -138,13 +176,53 @@ CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal) {
       return EtcdRefusal(EtcdError::kPermissionDenied);
     case storage::v1::KEYSPACE_REFUSAL_TOO_LARGE:
       return EtcdRefusal(EtcdError::kRequestTooLarge,
-                         "the request would change or examine more keys than one revision may: "
-                         "work in smaller intervals, and compact the keyspace");
+                         "the request would change or examine more keys than one revision may "
+                         "before cluster version 9: run `rasputin cluster upgrade`, or work in "
+                         "smaller intervals");
+    case storage::v1::KEYSPACE_REFUSAL_USERS_CHANGED:
+      return EtcdRefusal(EtcdError::kOldAuthRevision);
+    case storage::v1::KEYSPACE_REFUSAL_USER_EXISTS:
+      return EtcdRefusal(EtcdError::kUserExists);
+    case storage::v1::KEYSPACE_REFUSAL_USER_NOT_FOUND:
+      return EtcdRefusal(EtcdError::kUserNotFound);
+    case storage::v1::KEYSPACE_REFUSAL_ROLE_EXISTS:
+      return EtcdRefusal(EtcdError::kRoleExists);
+    case storage::v1::KEYSPACE_REFUSAL_ROLE_NOT_FOUND:
+      return EtcdRefusal(EtcdError::kRoleNotFound);
+    case storage::v1::KEYSPACE_REFUSAL_ROLE_NOT_GRANTED:
+      return EtcdRefusal(EtcdError::kRoleNotGranted);
+    case storage::v1::KEYSPACE_REFUSAL_PERMISSION_NOT_GRANTED:
+      return EtcdRefusal(EtcdError::kPermissionNotGranted);
+    case storage::v1::KEYSPACE_REFUSAL_NO_ROOT_USER:
+      return EtcdRefusal(EtcdError::kNoRootUser);
+    case storage::v1::KEYSPACE_REFUSAL_NO_ROOT_ROLE:
+      return EtcdRefusal(EtcdError::kNoRootRole);
+    case storage::v1::KEYSPACE_REFUSAL_ROOT_IS_NEEDED:
+      return EtcdRefusal(EtcdError::kInvalidAuthManagement);
+    case storage::v1::KEYSPACE_REFUSAL_NO_PASSWORD:
+      return EtcdRefusal(EtcdError::kNoPasswordUser);
+    case storage::v1::KEYSPACE_REFUSAL_USERS_TOO_LARGE:
+      return EtcdRefusal(EtcdError::kRequestTooLarge,
+                         "a name may have 512 bytes, a user or a role 1 MiB, and all of them "
+                         "16 MiB: delete some, or grant prefixes instead of keys");
     default:
       return EtcdRefusal(
           EtcdError::kNoLeader,
           "a restore or an import of the keyspace has not ended, or the replica is behind");
   }
+}
+
+bool IsEtcdRefusal(const CallResult& result, EtcdError error) {
+  const Wording& wording = WordingOf(error);
+  return result.code == wording.code && result.message == wording.text;
+}
+
+std::string EtcdCancelReason(EtcdError error) {
+  const Wording& wording = WordingOf(error);
+  const char* const code = wording.code == Code::kInvalidArgument   ? "InvalidArgument"
+                           : wording.code == Code::kUnauthenticated ? "Unauthenticated"
+                                                                    : "PermissionDenied";
+  return absl::StrCat("rpc error: code = ", code, " desc = ", wording.text);
 }
 
 CallResult EtcdMalformed(absl::string_view why) {

@@ -6,6 +6,7 @@
 #define RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_ERRORS_H_
 
 #include <cstdint>
+#include <string>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
@@ -40,12 +41,34 @@ enum class EtcdError : uint8_t {
   kStopped,
   kStreamIsSorted,
   kStreamIsFiltered,
+  kOldAuthRevision,  // Nothing was executed, because the visitor must be judged again [E-31].
+  kRightsChanged,    // It ends a stream, so that its client logs in again and resumes it.
+  kUserExists,
+  kUserNotFound,
+  kRoleEmpty,
+  kRoleExists,
+  kRoleNotFound,
+  kRoleNotGranted,
+  kPermissionNotGiven,
+  kPermissionNotGranted,
+  kNoRootUser,
+  kNoRootRole,
+  kInvalidAuthManagement,
+  kNoPasswordUser,
+  kPasswordTooLong,
+  kNotLeader,
+  kBadLeaderTransferee,
+  kLeaderTransferTimeout,
+  kCorrupt,
 };
 
 CallResult EtcdRefusal(EtcdError error);
 // `cause` names the limit of the cluster that etcd's text hides, for the detail and for `doctor`.
 CallResult EtcdRefusal(EtcdError error, absl::string_view cause);
 CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal);
+bool IsEtcdRefusal(const CallResult& result, EtcdError error);
+// Returns the text of the error as a watch gives it for its cancellation.
+std::string EtcdCancelReason(EtcdError error);
 // Refuses a request that cannot be parsed. `why` holds no keys or values.
 CallResult EtcdMalformed(absl::string_view why);
 // Translates a refusal of Rasputin's own by its code and its ErrorDetail. A success and an error of

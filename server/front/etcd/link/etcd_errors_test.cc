@@ -20,9 +20,13 @@ CallResult Translated(range::Outcome outcome, const char* message = "") {
 }
 
 TEST(EtcdErrors, EachHasATextAndSurvivesTranslation) {
-  for (int i = 0; i <= static_cast<int>(EtcdError::kStreamIsFiltered); ++i) {
+  for (int i = 0; i <= static_cast<int>(EtcdError::kCorrupt); ++i) {
     const CallResult refusal = EtcdRefusal(static_cast<EtcdError>(i));
     EXPECT_NE(refusal.code, absl::StatusCode::kOk);
+    // etcd passes on two errors of passwords as they are. Only their handlers make them.
+    if (refusal.code == absl::StatusCode::kUnknown &&
+        refusal.message.find("password") != std::string::npos)
+      continue;
     EXPECT_EQ(ToEtcdResult(refusal).message, refusal.message);
   }
 }

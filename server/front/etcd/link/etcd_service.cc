@@ -9,20 +9,66 @@
 #include "server/front/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
+namespace {
+
+// Alarm and the calls about users depend on more than their name, so their handlers judge them.
+std::optional<ClusterRight> AdministrationRightOf(Rpc rpc) {
+  switch (rpc) {
+    case Rpc::kEtcdDefragment:
+      return ClusterRight::kAnyGrant;
+    case Rpc::kEtcdHash:
+    case Rpc::kEtcdHashKV:
+    case Rpc::kEtcdSnapshot:
+      return ClusterRight::kReadAll;
+    case Rpc::kEtcdCompact:
+      return ClusterRight::kWriteAll;
+    case Rpc::kEtcdMoveLeader:
+      return ClusterRight::kOperate;
+    default:
+      return std::nullopt;
+  }
+}
+
+// These rights name no collection, and each handler still judges what it needs. etcdctl asks for
+// the status before it moves the leader.
+bool NeedsNoGrant(const Caller& caller, Rpc rpc) {
+  return caller.is_admin ||
+         (caller.operates && (rpc == Rpc::kEtcdMoveLeader || rpc == Rpc::kEtcdStatus));
+}
+
+}  // namespace
 
 void EtcdService::Admit(const ClockReading& now, OpenCall call, Begin begin) {
   const CallId id = call.id;
   const Collection* const keyspace = keyspaces_->Find(call.keyspace);
   if (keyspace == nullptr) return calls_->Spawn(id, ResolveAndAdmit(std::move(call), begin));
-  const Caller* const caller = calls_->CallerOf(id);
-  if (caller != nullptr && caller->sight != nullptr &&
+  const Caller* const caller = keyspaces_->ClusterUserOf(id);
+  if (caller != nullptr && caller->sight != nullptr && !NeedsNoGrant(*caller, call.rpc) &&
       !caller->sight->ShowsCollection(keyspace->name())) {
     return calls_->Finish(id, EtcdRefusal(EtcdError::kPermissionDenied));
   }
   if (call.needs_leader && LacksLeader(now, call)) {
     return calls_->Finish(id, EtcdRefusal(EtcdError::kNoLeader));
   }
+  if (caller == nullptr) {
+    auto again = [this, begin](const ClockReading& when, OpenCall same) {
+      Admit(when, std::move(same), begin);
+    };
+    if (!keyspaces_->visitors().LetsIn(now, call, again)) return;
+  }
+  if (std::optional<CallResult> refusal = CheckAdministration(call, *keyspace)) {
+    return calls_->Finish(id, *std::move(refusal));
+  }
   begin(this, calls_, now, std::move(call), *keyspace);
+}
+
+std::optional<CallResult> EtcdService::CheckAdministration(const OpenCall& call,
+                                                           const Collection& keyspace) const {
+  const std::optional<ClusterRight> right = AdministrationRightOf(call.rpc);
+  if (!right.has_value()) return std::nullopt;
+  const std::optional<EtcdError> error = keyspaces_->CheckAdministrator(call.id, keyspace, *right);
+  if (!error.has_value()) return std::nullopt;
+  return EtcdRefusal(*error);
 }
 
 Task<> EtcdService::ResolveAndAdmit(OpenCall call, Begin begin) {

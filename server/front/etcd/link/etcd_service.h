@@ -1,11 +1,14 @@
 // The base class of the parts that serve calls which concern a keyspace.
 //
-// It finds the keyspace of a call. At etcd's ports it refuses a caller without any grant on it, and
-// a call with `hasleader` while no leader is known. The handler (etcd_handler.h) judges all further
-// rights. The class is deterministic and not thread-safe.
+// It finds the keyspace of a call. At etcd's ports it refuses a user of the cluster without any
+// grant on it, a visitor who must prove who he is and does not, a call with `hasleader` while no
+// leader is known, and the calls of administrators to anybody else. The handler (etcd_handler.h)
+// judges all further rights. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LINK_ETCD_SERVICE_H_
+
+#include <optional>
 
 #include "rasputin/type/v1/collection.pb.h"
 #include "server/front/calls/call_table.h"
@@ -29,7 +32,7 @@ class EtcdService : public FrontPart {
   EtcdService(const FrontContext& context, Keyspaces* keyspaces)
       : FrontPart(context), keyspaces_(keyspaces) {}
 
-  // Takes a call of etcd's API. If its keyspace is cached, `begin` runs at once.
+  // Takes a call of etcd's API. `begin` may run at once, and once more after each refusal [E-31].
   void Admit(const ClockReading& now, OpenCall call, Begin begin);
   // Takes a call of KeyspaceService, whose rights were judged at Rasputin's own port.
   void AdmitByName(OpenCall call, Begin begin);
@@ -40,6 +43,8 @@ class EtcdService : public FrontPart {
  private:
   Task<> ResolveAndAdmit(OpenCall call, Begin begin);
   Task<> ResolveName(OpenCall call, Begin begin);
+  std::optional<CallResult> CheckAdministration(const OpenCall& call,
+                                                const Collection& keyspace) const;
   bool LacksLeader(const ClockReading& now, const OpenCall& call) const;
 };
 

@@ -2,262 +2,141 @@
 
 #include "server/front/etcd/link/keyspaces.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
-#include <memory>
+#include <iterator>
 #include <string>
-#include <tuple>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "api/base/random/splitmix64.h"
-#include "client/route/full_key.h"
-#include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/directory/meta_client.h"
-#include "server/front/etcd/link/etcd_errors.h"
-#include "server/front/tasks/waits.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
 
-template <typename Message>
-KeyspaceReply<Message> WithRefusal(KeyspaceReply<Message> reply) {
-  if (reply.message.refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) {
-    reply.error = EtcdRefusal(reply.message.refusal());
-  }
-  return reply;
+using storage::v1::KeyspaceInterval;
+
+// As in etcd, an empty interval counts as its first key.
+bool IsGranted(const google::protobuf::RepeatedPtrField<KeyspaceInterval>& granted,
+               const KeyspaceInterval& keys) {
+  const auto above = std::partition_point(
+      granted.begin(), granted.end(), [&](const auto& one) { return one.start() <= keys.start(); });
+  if (above == granted.begin()) return false;
+  const std::string& end = std::prev(above)->end();
+  return end.empty() || (keys.start() < end && !keys.end().empty() && keys.end() <= end);
 }
 
-bool HasUnknownFields(const google::protobuf::Message& message) {
-  const google::protobuf::Reflection& fields = *message.GetReflection();
-  if (!fields.GetUnknownFields(message).empty()) return true;
-  const google::protobuf::Descriptor& type = *message.GetDescriptor();
-  for (int index = 0; index < type.field_count(); ++index) {
-    const google::protobuf::FieldDescriptor* const field = type.field(index);
-    if (field->message_type() == nullptr) continue;
-    if (field->is_repeated()) {
-      for (int i = 0; i < fields.FieldSize(message, field); ++i) {
-        if (HasUnknownFields(fields.GetRepeatedMessage(message, field, i))) return true;
-      }
-    } else if (fields.HasField(message, field) &&
-               HasUnknownFields(fields.GetMessage(message, field))) {
-      return true;
-    }
-  }
-  return false;
+bool PutsWithLease(const etcdserverpb::TxnRequest& txn) {
+  const auto has_lease = [](const etcdserverpb::RequestOp& operation) {
+    return operation.has_request_txn() ? PutsWithLease(operation.request_txn())
+                                       : operation.request_put().lease() != 0;
+  };
+  return std::any_of(txn.success().begin(), txn.success().end(), has_lease) ||
+         std::any_of(txn.failure().begin(), txn.failure().end(), has_lease);
+}
+
+void DescribeVisitor(const VisitorVerdict& verdict, storage::v1::KeyspaceVisitor* visitor) {
+  if (!verdict.name.empty()) visitor->set_name(verdict.name);
+  visitor->set_users_revision(verdict.stamp);
 }
 
 }  // namespace
 
-uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace) {
-  return api::SplitMix64(api::SplitMix64(cluster_id) ^ keyspace) | 1;
-}
-
-storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end) {
-  storage::v1::KeyspaceInterval keys;
-  keys.set_start(key.data(), key.size());
-  if (range_end.empty()) {
-    keys.set_end(keys.start() + '\0');
-  } else if (range_end != absl::string_view("\0", 1)) {
-    keys.set_end(range_end.data(), range_end.size());
-  }
-  return keys;
-}
-
-std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
-                                           google::protobuf::Message* request) {
-  const auto flat = bytes.TryFlat();
-  if (flat.has_value() ? !request->ParseFromArray(flat->data(), static_cast<int>(flat->size()))
-                       : !request->ParseFromString(std::string(bytes))) {
-    return EtcdMalformed(absl::StrCat("the bytes are not a ", request->GetDescriptor()->name()));
-  }
-  if (!HasUnknownFields(*request)) return std::nullopt;
-  // Only a copy gives the memory of the dropped fields back.
-  request->DiscardUnknownFields();
-  const std::unique_ptr<google::protobuf::Message> known(request->New());
-  known->CopyFrom(*request);
-  request->GetReflection()->Swap(request, known.get());
-  return std::nullopt;
-}
-
-Keyspaces::Keyspaces(const FrontContext& context, Items* items)
-    : FrontPart(context),
-      items_(items),
-      seed_(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value())),
-      request_numbers_(seed_, 0),
-      lease_number_(api::SplitMix64(seed_)) {}
-
-const Keyspaces::Collection* Keyspaces::Find(uint64_t keyspace) const {
-  const std::string* const name = router_->CollectionName(keyspace);
-  if (name == nullptr) return nullptr;
-  const Collection* known = items_->Cached(*name, type::v1::COLLECTION_TYPE_ETCD, AddsData::kNo);
-  return known != nullptr && known->id() == keyspace ? known : nullptr;
-}
-
-Task<RefusalOr<Keyspaces::Collection>> Keyspaces::Resolve(uint64_t keyspace, Instant deadline) {
-  if (const Collection* known = Find(keyspace)) co_return *known;
-  storage::v1::MetaQuery query;
-  query.set_collection_id(keyspace);
-  const auto answer = co_await meta_->Query(query, EtcdStepDeadline(now(), deadline));
-  if (const Collection* known = Find(keyspace)) co_return *known;
-  if (!answer.ok()) co_return ToEtcdResult(ToCallResult(answer, *router_));
-  co_return RefuseCall(absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
-                       "the keyspace of this port was dropped or is not ready: see "
-                       "`rasputin collection list`");
+const Caller* Keyspaces::ClusterUserOf(CallId id) const {
+  const Caller* const caller = calls_->CallerOf(id);
+  const bool is_anonymous = caller == nullptr || (caller->user.empty() && caller->sight == nullptr);
+  return is_anonymous ? nullptr : caller;
 }
 
 // A call that has gone has no caller either, and must not pass for an anonymous one.
-bool Keyspaces::MayRead(CallId id, const Collection& collection,
-                        const storage::v1::KeyspaceInterval& keys) const {
+bool Keyspaces::HasAllRights(CallId id) const {
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) return verdict->has_all_rights();
   const Caller* const caller = calls_->CallerOf(id);
-  if (caller == nullptr) return calls_->Contains(id);
-  return caller->sight == nullptr ||
-         caller->sight->MayRead(collection.name(), keys.start(), keys.end());
+  return caller == nullptr ? calls_->Contains(id) : caller->sight == nullptr;
+}
+
+bool Keyspaces::MayRead(CallId id, const Collection& collection,
+                        const KeyspaceInterval& keys) const {
+  if (HasAllRights(id)) return true;
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->rights.readable(), keys);
+  }
+  const Caller* const caller = calls_->CallerOf(id);
+  return caller != nullptr && caller->sight->MayRead(collection.name(), keys.start(), keys.end());
 }
 
 bool Keyspaces::MayWrite(CallId id, const Collection& collection,
-                         const storage::v1::KeyspaceInterval& keys) const {
+                         const KeyspaceInterval& keys) const {
+  if (HasAllRights(id)) return true;
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->rights.writable(), keys);
+  }
   const Caller* const caller = calls_->CallerOf(id);
-  if (caller == nullptr) return calls_->Contains(id);
-  return caller->sight == nullptr ||
-         caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
+  return caller != nullptr && caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
+}
+
+EtcdError Keyspaces::DenialOf(CallId id) const {
+  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  return verdict != nullptr && verdict->refusal.has_value() ? *verdict->refusal
+                                                            : EtcdError::kPermissionDenied;
+}
+
+std::optional<EtcdError> Keyspaces::CheckAdministrator(CallId id, const Collection& collection,
+                                                       ClusterRight right) const {
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    if (verdict->has_all_rights()) return std::nullopt;
+    if (verdict->refusal.has_value()) return verdict->refusal;
+    return verdict->user == nullptr ? EtcdError::kUserNotFound : EtcdError::kPermissionDenied;
+  }
+  const Caller* const user = ClusterUserOf(id);
+  const KeyspaceInterval& all = KeyspaceInterval::default_instance();
+  bool may = calls_->Contains(id);
+  if (right == ClusterRight::kReadAll) may = MayRead(id, collection, all);
+  if (right == ClusterRight::kWriteAll) may = MayWrite(id, collection, all);
+  if (user != nullptr && right == ClusterRight::kOperate) may = user->operates || user->is_admin;
+  if (user != nullptr && right == ClusterRight::kAdmin) may = user->is_admin;
+  if (may) return std::nullopt;
+  return EtcdError::kPermissionDenied;
 }
 
 storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& collection) const {
+  return DescribeCaller(id, collection, nullptr);
+}
+
+storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& collection,
+                                                const etcdserverpb::TxnRequest& txn) const {
+  return DescribeCaller(id, collection, &txn);
+}
+
+storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collection& collection,
+                                                      const etcdserverpb::TxnRequest* txn) const {
   storage::v1::KeyspaceCaller result;
-  if (const Caller* const caller = calls_->CallerOf(id)) result.set_user(caller->user);
-  result.set_any_user(MayWrite(id, collection, storage::v1::KeyspaceInterval::default_instance()));
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    DescribeVisitor(*verdict, result.mutable_visitor());
+    result.set_any_user(verdict->has_all_rights());
+    return result;
+  }
+  result.set_any_user(MayWrite(id, collection, KeyspaceInterval::default_instance()));
+  const Caller* const caller = calls_->CallerOf(id);
+  // A replica of an older program would not see the later fields, and so decide otherwise.
+  const bool is_new = version_->in_force() >= range::kKeyspaceUsersClusterVersion;
+  // A call that has gone may have had an old verdict, so its command must be refused.
+  if (is_new && !calls_->Contains(id)) result.mutable_visitor()->set_users_revision(UINT64_MAX);
+  if (caller == nullptr) return result;
+  result.set_user(caller->user);
+  if (is_new && !result.any_user() && (txn == nullptr || PutsWithLease(*txn))) {
+    for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
+      KeyspaceInterval* const keys = result.add_writable();
+      keys->set_start(std::move(start));
+      keys->set_end(std::move(end));
+    }
+  }
   return result;
 }
 
-template <typename Message>
-KeyspaceReply<Message> Keyspaces::ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer) {
-  KeyspaceReply<Message> reply;
-  ParseAnswer(mutates, answer, &reply.message);
-  if (answer->ok()) {
-    Note(keyspace, reply.message.state());
-  } else {
-    reply.error = ToEtcdResult(ToCallResult(*answer, *router_));
-  }
-  return reply;
-}
-
-Task<KeyspaceWriteReply> Keyspaces::Write(uint64_t keyspace, kv::Operation operation,
-                                          absl::Cord body, Instant deadline) {
-  const Promise<KeyspaceWriteReply> reply(scheduler_);
-  Write(now(), keyspace, operation, std::move(body), deadline, reply);
-  co_return co_await reply.Take();
-}
-
-Task<KeyspaceReadReply> Keyspaces::Read(uint64_t keyspace, storage::v1::KeyspaceRead read,
-                                        Instant deadline) {
-  const Promise<KeyspaceReadReply> reply(scheduler_);
-  Read(now(), keyspace, std::move(read), deadline, reply);
-  co_return co_await reply.Take();
-}
-
-Task<KeyspaceLeaseReply> Keyspaces::ReadLeases(uint64_t keyspace,
-                                               storage::v1::KeyspaceLeaseRead read,
-                                               Instant deadline) {
-  RangeAnswer answer = co_await dispatcher_->Send(NewRead(
-      keyspace, kv::Operation::kKeyspaceLeaseRead, absl::Cord(read.SerializeAsString()), deadline));
-  co_return ReplyOf<storage::v1::KeyspaceLeaseAnswer>(keyspace, /*mutates=*/false, &answer);
-}
-
-void Keyspaces::Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation,
-                      absl::Cord body, Instant deadline, Then<storage::v1::KeyspaceResult> then) {
-  CHECK(kv::IsWrite(operation) && kv::IsOfKeyspaces(operation));
-  const kv::AttemptId numbers = request_numbers_.Begin(1);
-  const kv::RequestId id{numbers.client_id, numbers.first_sequence, 0,
-                         std::max<uint64_t>(store_->ClockVersion(now) >> 16, 1)};
-  auto on_answer = [this, keyspace, numbers, then = std::move(then)](const ClockReading& when,
-                                                                     RangeAnswer answer) {
-    request_numbers_.End(numbers);
-    auto reply = ReplyOf<storage::v1::KeyspaceResult>(keyspace, /*mutates=*/true, &answer);
-    then(when, WithRefusal(std::move(reply)));
-  };
-  dispatcher_->Send(now, ItemWrite(operation, keyspace, "", std::move(body), id, deadline),
-                    std::move(on_answer));
-}
-
-void Keyspaces::Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
-                     Instant deadline, Then<storage::v1::KeyspaceAnswer> then) {
-  const kv::Operation operation =
-      read.has_changes() ? kv::Operation::kKeyspaceChanges : kv::Operation::kKeyspaceRead;
-  RangeCall call = NewRead(keyspace, operation, absl::Cord(read.SerializeAsString()), deadline);
-  call.any_replica = read.any_replica();
-  auto on_answer = [this, keyspace, deadline, read = std::move(read), then = std::move(then)](
-                       const ClockReading& when, RangeAnswer answer) mutable {
-    auto reply = ReplyOf<storage::v1::KeyspaceAnswer>(keyspace, /*mutates=*/false, &answer);
-    if (!read.any_replica() || reply.message.refusal() != storage::v1::KEYSPACE_REFUSAL_BEHIND) {
-      return then(when, WithRefusal(std::move(reply)));
-    }
-    read.set_any_replica(false);
-    read.clear_applied_min();
-    Read(when, keyspace, std::move(read), deadline, std::move(then));
-  };
-  dispatcher_->Send(now, std::move(call), std::move(on_answer));
-}
-
-RangeCall Keyspaces::NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
-                             Instant deadline) {
-  RangeCall call = ItemRead(operation, keyspace, "", std::move(body), deadline);
-  call.wants_descriptor = false;
-  return call;
-}
-
-void Keyspaces::Note(uint64_t keyspace, const storage::v1::KeyspaceState& state) {
-  const auto progress = [](const storage::v1::KeyspaceState& of) {
-    return std::make_tuple(of.revision(), of.compacted(), of.swept());
-  };
-  storage::v1::KeyspaceState& known = ReportOf(keyspace).state;
-  const uint64_t term = std::max(known.term(), state.term());
-  if (progress(state) >= progress(known)) known = state;
-  known.set_term(term);
-}
-
-uint64_t Keyspaces::Shown(uint64_t keyspace) const {
-  const auto found = reports_.find(keyspace);
-  const uint64_t noted = found == reports_.end() ? 0 : found->second.state.revision();
-  return std::max(noted, store_->ShownDirectly(keyspace));
-}
-
-void Keyspaces::FillHeader(uint64_t keyspace, uint64_t revision,
-                           etcdserverpb::ResponseHeader* header) const {
-  const storage::v1::StoreManifest& manifest = store_->manifest();
-  const auto found = reports_.find(keyspace);
-  const uint64_t term = found == reports_.end() ? 0 : found->second.state.term();
-  // Clients take a 0 in any of these for a missing field.
-  header->set_cluster_id(EtcdClusterId(manifest.cluster_id(), keyspace));
-  header->set_member_id(manifest.store_id());
-  header->set_revision(static_cast<int64_t>(revision));
-  header->set_raft_term(std::max<uint64_t>(term, 1));
-}
-
-const range::RangeDescriptor* Keyspaces::RangeOf(uint64_t keyspace) const {
-  const range::RangeDescriptor* range = router_->Locate(client::KeyPrefix(keyspace));
-  return range != nullptr && range->collection_id() == keyspace ? range : nullptr;
-}
-
-KeyspaceReport& Keyspaces::ReportOf(uint64_t keyspace) {
-  KeyspaceReport& report = reports_[keyspace];
-  report.keyspace = keyspace;
-  return report;
-}
-
-std::vector<KeyspaceReport> Keyspaces::ListReports() const {
-  std::vector<KeyspaceReport> reports;
-  for (const auto& [keyspace, report] : reports_) {
-    if (Find(keyspace) != nullptr) reports.push_back(report);
-  }
-  return reports;
-}
-
-int64_t Keyspaces::NewLeaseId(const ClockReading& now) {
-  const uint64_t bits =
-      api::SplitMix64(api::SplitMix64(++lease_number_) ^ store_->ClockVersion(now));
-  return static_cast<int64_t>(std::max<uint64_t>(bits >> 1, 1));
+void Keyspaces::NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const {
+  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  if (verdict == nullptr || read->page().continued()) return;
+  DescribeVisitor(*verdict, read->mutable_visitor());
 }
 
 }  // namespace rasputin::server

@@ -1,129 +1,67 @@
-// What the services of etcd's API share: a keyspace's collection, the way to its range, the rights
-// of a caller, and what this node has shown of it [E-9].
+// What the services of etcd's API share: the way to a keyspace, and the rights of their callers.
 //
-// A keyspace is named by the id of its collection. The class is deterministic and not thread-safe.
+// A user of the cluster is judged by its grants alone, and a visitor by the keyspace's own users.
+// An anonymous caller at Rasputin's own port may do everything, and the caller of a call that has
+// gone may do nothing. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LINK_KEYSPACES_H_
 
-#include <algorithm>
-#include <chrono>
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <optional>
-#include <vector>
 
-#include "absl/strings/cord.h"
-#include "absl/strings/string_view.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
-#include "server/front/ports/keyspace_report.h"
+#include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/etcd/link/keyspace_link.h"
+#include "server/front/etcd/link/visitor_judge.h"
 #include "server/front/ports/ports.h"
-#include "server/front/routing/front_part.h"
-#include "server/front/transactions/attempt_numbers.h"
 
 namespace rasputin::server {
 
-// A unary call of etcd's API is answered within this time, unless it waits for a lock. A call that
-// reads several pages has this time for each of them.
-inline constexpr Duration kEtcdCallDuration = std::chrono::seconds(7);
+// What a user of the cluster needs for a call for which etcd demands the role root.
+enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kAdmin };
 
-// Returns the deadline of a call, or of one of its pages, whose client waits until `deadline`.
-inline Instant EtcdStepDeadline(const ClockReading& now, Instant deadline) {
-  return std::min(deadline, now.boot + kEtcdCallDuration);
-}
-
-// Holds either an answer, or in `error` the result that the client is to get.
-template <typename Message>
-struct KeyspaceReply {
-  std::optional<CallResult> error;
-  Message message;
-};
-using KeyspaceWriteReply = KeyspaceReply<storage::v1::KeyspaceResult>;
-using KeyspaceReadReply = KeyspaceReply<storage::v1::KeyspaceAnswer>;
-using KeyspaceLeaseReply = KeyspaceReply<storage::v1::KeyspaceLeaseAnswer>;
-
-// Returns the cluster id in the headers of a keyspace of this cluster.
-uint64_t EtcdClusterId(uint64_t cluster_id, uint64_t keyspace);
-// Turns etcd's `key` and `range_end` into an interval. It is empty if its end is not empty and does
-// not lie above its start.
-storage::v1::KeyspaceInterval IntervalOfKeys(absl::string_view key, absl::string_view range_end);
-// Parses a request, and returns the refusal if it is malformed. Unknown fields are dropped, because
-// etcd serves newer clients too.
-std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
-                                           google::protobuf::Message* request);
-
-class Keyspaces : public FrontPart {
+class Keyspaces : public KeyspaceLink {
  public:
-  using Collection = type::v1::Collection;
-  template <typename Message>
-  using Then = std::function<void(const ClockReading& now, KeyspaceReply<Message> reply)>;
+  Keyspaces(const FrontContext& context, Items* items)
+      : KeyspaceLink(context, items), visitors_(context, this) {}
 
-  Keyspaces(const FrontContext& context, Items* items);
-
-  // Returns the collection if it is cached, or else null. Do not keep the pointer.
-  const Collection* Find(uint64_t keyspace) const;
-  // Finds the collection in the cache or in the meta range. It is refused if the keyspace is gone.
-  Task<RefusalOr<Collection>> Resolve(uint64_t keyspace, Instant deadline);
-
-  // These judge the caller of an open call. An anonymous one may do everything, and the caller
-  // of a call that has gone may do nothing.
+  // After false from these, end the call with EtcdError::kPermissionDenied. A visitor then gets
+  // etcd's error for his case, unless a newer state of the users lets him in [E-31].
   bool MayRead(CallId id, const Collection& collection,
                const storage::v1::KeyspaceInterval& keys) const;
   bool MayWrite(CallId id, const Collection& collection,
                 const storage::v1::KeyspaceInterval& keys) const;
+  // With true, the two above need not be asked.
+  bool HasAllRights(CallId id) const;
+  // Returns the error for a denial that does not end the call.
+  EtcdError DenialOf(CallId id) const;
+  // Returns the error unless the caller may administer the keyspace. A visitor needs the role root
+  // while authentication is enabled, and a user of the cluster needs `right`.
+  std::optional<EtcdError> CheckAdministrator(CallId id, const Collection& collection,
+                                              ClusterRight right) const;
+
+  // Every command and lease read of a client must carry this. With it the keyspace refuses, as
+  // EtcdError::kOldAuthRevision, what an old state of its users has allowed.
   storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection) const;
+  // This form leaves out what only a put with a lease needs.
+  storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection,
+                                       const etcdserverpb::TxnRequest& txn) const;
+  // Does the same for a read. One that continues an accepted read or write stays as it is.
+  void NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const;
 
-  // The next three note the state in each answer. `error` is worded as by etcd. It is also set for
-  // the `refusal` of a result or an answer, which `message` then still shows.
-  //
-  // Sends a command with a request id of this node, and repeats it until the deadline [E-8].
-  Task<KeyspaceWriteReply> Write(uint64_t keyspace, kv::Operation operation, absl::Cord body,
-                                 Instant deadline);
-  // A read for any replica goes to the local one first, and to the leader if that is behind.
-  Task<KeyspaceReadReply> Read(uint64_t keyspace, storage::v1::KeyspaceRead read, Instant deadline);
-  Task<KeyspaceLeaseReply> ReadLeases(uint64_t keyspace, storage::v1::KeyspaceLeaseRead read,
-                                      Instant deadline);
-  // These forms are for the frequent calls of a single step. `then` runs exactly once, and later.
-  void Write(const ClockReading& now, uint64_t keyspace, kv::Operation operation, absl::Cord body,
-             Instant deadline, Then<storage::v1::KeyspaceResult> then);
-  void Read(const ClockReading& now, uint64_t keyspace, storage::v1::KeyspaceRead read,
-            Instant deadline, Then<storage::v1::KeyspaceAnswer> then);
-  // Returns a call to the keyspace's range, for a caller that chooses the replica itself.
-  static RangeCall NewRead(uint64_t keyspace, kv::Operation operation, absl::Cord body,
-                           Instant deadline);
-
-  // Keeps the state if it is newer than the known one.
-  void Note(uint64_t keyspace, const storage::v1::KeyspaceState& state);
-  // Returns the highest revision that was noted, or 0. No client of this node has seen a higher
-  // one.
-  uint64_t Shown(uint64_t keyspace) const;
-  void FillHeader(uint64_t keyspace, uint64_t revision, etcdserverpb::ResponseHeader* header) const;
-  // Returns the keyspace's range if it is cached, or else null. Do not keep the pointer.
-  const range::RangeDescriptor* RangeOf(uint64_t keyspace) const;
-  // Returns the entry of a keyspace, whose figures about watches the caller may set.
-  KeyspaceReport& ReportOf(uint64_t keyspace);
-  // Lists the keyspaces that were used at this node and still exist, by id.
-  std::vector<KeyspaceReport> ListReports() const;
-  // Returns 63 seeded random bits that are not all 0.
-  int64_t NewLeaseId(const ClockReading& now);
-
-  Items& items() const { return *items_; }
+  // Returns the caller if he is a user of the cluster, or else null.
+  const Caller* ClusterUserOf(CallId id) const;
+  VisitorJudge& visitors() { return visitors_; }
+  const VisitorJudge& visitors() const { return visitors_; }
 
  private:
-  // Decodes an answer, and notes its state.
-  template <typename Message>
-  KeyspaceReply<Message> ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer);
+  storage::v1::KeyspaceCaller DescribeCaller(CallId id, const Collection& collection,
+                                             const etcdserverpb::TxnRequest* txn) const;
 
-  Items* const items_;
-  const uint64_t seed_;
-  // A command needs what a vote needs: a sequence that displaces no outcome that is still awaited.
-  AttemptNumbers request_numbers_;
-  uint64_t lease_number_;
-  std::map<uint64_t, KeyspaceReport> reports_;
+  VisitorJudge visitors_;
 };
 
 }  // namespace rasputin::server

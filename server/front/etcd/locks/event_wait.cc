@@ -12,22 +12,34 @@
 namespace rasputin::server {
 
 EventWait::EventWait(WatchService* watches, const KeyspaceCall& outer,
-                     const etcdserverpb::WatchCreateRequest& watch)
+                     const std::vector<etcdserverpb::WatchCreateRequest>& wanted)
     : FrontContext(*watches), id_(calls_->Add(this)) {
-  etcdserverpb::WatchRequest request;
-  *request.mutable_create_request() = watch;
+  for (const etcdserverpb::WatchCreateRequest& watch : wanted) {
+    etcdserverpb::WatchRequest request;
+    *request.mutable_create_request() = watch;
+    later_requests_.emplace_back(request.SerializeAsString());
+  }
   KeyspaceCall call = outer;
   call.id = id_;
   call.rpc = Rpc::kEtcdWatch;
-  call.request = request.SerializeAsString();
+  call.request = later_requests_.at(0);
+  later_requests_.erase(later_requests_.begin());
+  call.visitor = nullptr;
   call.deadline = Instant::max();
   call.completion = this;
   calls_->Serve(id_, watches->Watch(std::move(call)));
 }
 
 bool EventWait::Page(absl::Cord response) {
+  if (has_reply_) return false;
+  if (announced_bytes_ != 0) {
+    parts_.Append(std::move(response));
+    if (parts_.size() < announced_bytes_) return true;
+    announced_bytes_ = 0;
+    response = std::exchange(parts_, {});
+  }
   Reply reply;
-  CHECK(!has_reply_ && reply.message.ParseFromString(std::string(response)));
+  CHECK(reply.message.ParseFromString(std::string(response)));
   if (reply.message.events().empty() && !reply.message.canceled()) return true;
   if (!reply.message.cancel_reason().empty()) {
     reply.error = EtcdRefusal(EtcdError::kTooManyRequests, reply.message.cancel_reason());

@@ -1,11 +1,16 @@
 // Waits for the first events of some keys, as a client of the watch service within the node.
 //
-// The watch has all rights, so its owner must have read the keys with the caller's. Destroying the
-// object ends the watch. The class is not thread-safe.
+// The watches have all rights, so their owner must judge the caller's. Destroying the object ends
+// them. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_LOCKS_EVENT_WAIT_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_LOCKS_EVENT_WAIT_H_
 
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
 #include "server/front/etcd/link/etcd_service.h"
 #include "server/front/etcd/link/keyspaces.h"
@@ -20,22 +25,29 @@ class EventWait final : private FrontContext, private CallCompletion {
   // A message without events means that the revisions were compacted.
   using Reply = KeyspaceReply<etcdserverpb::WatchResponse>;
 
-  // The watch has the keyspace and the `needs_leader` of the call `outer`.
+  // The watches, of which there must be one at least, have the keyspace and the `needs_leader` of
+  // the call `outer`.
   EventWait(WatchService* watches, const KeyspaceCall& outer,
-            const etcdserverpb::WatchCreateRequest& watch);
+            const std::vector<etcdserverpb::WatchCreateRequest>& wanted);
   EventWait(const EventWait&) = delete;
   EventWait& operator=(const EventWait&) = delete;
   ~EventWait() { calls_->Cancel(id_); }
 
-  Task<Reply> Get() const { return reply_.Get(); }
+  // Await the result at once. It is null if the deadline came first.
+  Promise<Reply>::Peeker Peek(Instant deadline) const { return reply_.Peek(deadline); }
 
  private:
   bool Page(absl::Cord response) override;
+  void AnnounceResponse(uint64_t bytes) override { announced_bytes_ = bytes; }
+  CallInput TakeInput() override { return {std::exchange(later_requests_, {}), true}; }
   void Done(CallResult result) override;
 
   const CallId id_;
   const Promise<Reply> reply_{scheduler_};
   bool has_reply_ = false;
+  std::vector<absl::Cord> later_requests_;
+  uint64_t announced_bytes_ = 0;  // A response of this size is coming in parts.
+  absl::Cord parts_;
 };
 
 }  // namespace rasputin::server

@@ -5,6 +5,7 @@
 
 #include "server/front/etcd/locks/lock_service.h"
 
+#include <chrono>
 #include <deque>
 #include <utility>
 
@@ -18,6 +19,8 @@ namespace {
 
 // A request without a lease gets one of this length, which nobody renews.
 constexpr uint64_t kImplicitLeaseMs = 60'000;
+// A call that waits looks so often whether the users have changed.
+constexpr Duration kWaiterReviewPeriod = std::chrono::seconds(1);
 
 // etcd's own service is a client of its keys, and so passes its errors on without their codes.
 CallResult ContestError(std::string message) {
@@ -31,6 +34,20 @@ CallResult RefuseMissingLeader() { return ContestError("\"leader\" field must be
 const mvccpb::KeyValue* FirstKeyOf(const etcdserverpb::TxnResponse& response, int index) {
   const auto& keys = response.responses().at(index).response_range().kvs();
   return keys.empty() ? nullptr : &keys[0];
+}
+
+// Returns watches for the deletions of these keys after the revision.
+std::vector<etcdserverpb::WatchCreateRequest> WatchDeletions(const std::string& rival,
+                                                             const std::string& own,
+                                                             int64_t revision) {
+  std::vector<etcdserverpb::WatchCreateRequest> watches;
+  for (const std::string& key : {rival, own}) {
+    etcdserverpb::WatchCreateRequest& watch = watches.emplace_back();
+    watch.set_key(key);
+    watch.set_start_revision(revision + 1);
+    watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+  }
+  return watches;
 }
 
 // What Observe knows of an election.
@@ -71,10 +88,7 @@ struct Observation {
 // A call of Lock or Campaign shares this with the write of its key, which may outlive the call.
 // When both have ended, the key is deleted if it still contends.
 struct LockService::Contender {
-  Contender(LockService* owner, const KeyspaceCall& served)
-      : service(owner),
-        call(served),
-        caller(owner->keyspaces_->CallerOf(call.id, call.collection)) {}
+  Contender(LockService* owner, const KeyspaceCall& served) : service(owner), call(served) {}
   Contender(const Contender&) = delete;
   Contender& operator=(const Contender&) = delete;
   ~Contender() {
@@ -83,7 +97,6 @@ struct LockService::Contender {
 
   LockService* const service;
   const KeyspaceCall call;
-  const storage::v1::KeyspaceCaller caller;
   v3electionpb::LeaderKey own;  // Its `rev` is the revision that created the key.
   int64_t written = 0;          // The call has last written the key at this revision.
   bool contends = false;        // The key must go unless the call succeeds.
@@ -132,6 +145,11 @@ Task<CallResult> LockService::Conclude(Instant deadline, Task<CallResult> work) 
   if (!result.has_value()) {
     co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
                          rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN, "context deadline exceeded");
+  }
+  // Clients log in again after these two, which must therefore keep their codes.
+  if (IsEtcdRefusal(*result, EtcdError::kOldAuthRevision) ||
+      IsEtcdRefusal(*result, EtcdError::kUserEmpty)) {
+    co_return *std::move(result);
   }
   if (result->code == absl::StatusCode::kNotFound ||
       result->code == absl::StatusCode::kInvalidArgument) {
@@ -230,11 +248,9 @@ Task<RefusalOr<etcdserverpb::ResponseHeader>> LockService::AwaitTurn(Contender* 
     }
     if (const mvccpb::KeyValue* const rival = FirstKeyOf(read.message, 1)) {
       contender->contends = true;
-      etcdserverpb::WatchCreateRequest watch;
-      watch.set_key(rival->key());
-      watch.set_start_revision(read.message.header().revision() + 1);
-      watch.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
-      const EventWait::Reply news = co_await AwaitEvents(call, std::move(watch));
+      auto watches = WatchDeletions(rival->key(), own.key(), read.message.header().revision());
+      const EventWait::Reply news =
+          co_await AwaitEvents(call, own.name(), own.key(), std::move(watches));
       if (news.error.has_value()) co_return *news.error;
       continue;
     }
@@ -250,9 +266,7 @@ Task<RefusalOr<etcdserverpb::ResponseHeader>> LockService::AwaitTurn(Contender* 
 // this fails, the key ends with its lease.
 void LockService::DeleteAbandoned(const Contender& contender) {
   storage::v1::KeyspaceWrite write;
-  storage::v1::KeyspaceWrite::Transaction& transaction = *write.add_transactions();
-  *transaction.mutable_caller() = contender.caller;
-  transaction.set_request(
+  write.add_transactions()->set_request(
       DeleteIfWrittenAt(contender.own.key(), contender.written).SerializeAsString());
   tasks_.Spawn(WritePatiently(contender.call.keyspace, absl::Cord(write.SerializeAsString())));
 }
@@ -310,7 +324,8 @@ Task<CallResult> LockService::FollowLeaders(const KeyspaceCall* call, std::strin
   bool is_current = false;
   while (true) {
     if (is_current) {
-      const EventWait::Reply news = co_await AwaitEvents(call, seen.NewWatch());
+      std::vector<etcdserverpb::WatchCreateRequest> watches = {seen.NewWatch()};
+      const EventWait::Reply news = co_await AwaitEvents(call, seen.name, "", std::move(watches));
       if (news.error.has_value()) co_return *news.error;
       is_current = seen.Follow(news.message);
     } else {
@@ -337,6 +352,7 @@ Task<std::optional<CallResult>> LockService::GrantLease(const KeyspaceCall* call
   }
   storage::v1::KeyspaceLeaseChange grant;
   *grant.mutable_caller() = keyspaces_->CallerOf(call->id, call->collection);
+  grant.mutable_caller()->clear_writable();
   grant.set_id(lease);
   grant.set_ttl_ms(kImplicitLeaseMs);
   const KeyspaceWriteReply reply = co_await keyspaces_->Write(
@@ -349,13 +365,36 @@ Task<std::optional<CallResult>> LockService::GrantLease(const KeyspaceCall* call
 Task<LockService::TxnReply> LockService::Transact(const KeyspaceCall* call,
                                                   etcdserverpb::TxnRequest request,
                                                   Duration patience) {
-  return keys_->Transact(call->id, call->collection, std::move(request), now().boot + patience);
+  const Instant deadline = now().boot + patience;
+  while (true) {
+    TxnReply reply = co_await keys_->Transact(call->id, call->collection, request, deadline);
+    if (!reply.error.has_value() || !IsEtcdRefusal(*reply.error, EtcdError::kOldAuthRevision)) {
+      co_return std::move(reply);
+    }
+    reply.error = co_await keyspaces_->visitors().JudgeAgain(call->id);
+    if (reply.error.has_value()) co_return std::move(reply);
+  }
 }
 
-Task<EventWait::Reply> LockService::AwaitEvents(const KeyspaceCall* call,
-                                                etcdserverpb::WatchCreateRequest watch) {
-  EventWait wait(watches_, *call, watch);
-  co_return co_await wait.Get();
+Task<EventWait::Reply> LockService::AwaitEvents(
+    const KeyspaceCall* call, std::string name, std::string own_key,
+    std::vector<etcdserverpb::WatchCreateRequest> watches) {
+  EventWait wait(watches_, *call, watches);
+  while (true) {
+    EventWait::Reply* const news = co_await wait.Peek(now().boot + kWaiterReviewPeriod);
+    // The feed has noted the state with which the events came.
+    if (keyspaces_->visitors().IsOutdated(call->id)) {
+      std::optional<CallResult> error = co_await keyspaces_->visitors().JudgeAgain(call->id);
+      if (error.has_value()) co_return {std::move(error), {}};
+    }
+    const auto contenders = IntervalOfKeys(ContendersStart(name), ContendersEnd(name));
+    if (!keyspaces_->MayRead(call->id, call->collection, contenders) ||
+        (!own_key.empty() &&
+         !keyspaces_->MayWrite(call->id, call->collection, IntervalOfKeys(own_key, "")))) {
+      co_return {EtcdRefusal(EtcdError::kPermissionDenied), {}};
+    }
+    if (news != nullptr) co_return std::move(*news);
+  }
 }
 
 }  // namespace rasputin::server

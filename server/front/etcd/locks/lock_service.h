@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "etcd/election.pb.h"
 #include "etcd/lock.pb.h"
@@ -71,10 +72,14 @@ class LockService : public EtcdService {
   // Grants the lease for a request that has none, if its caller may write `key`.
   Task<std::optional<CallResult>> GrantLease(const KeyspaceCall* call, int64_t lease,
                                              std::string key);
+  // Judges the caller again if the keyspace's users have changed [E-31].
   Task<TxnReply> Transact(const KeyspaceCall* call, etcdserverpb::TxnRequest request,
                           Duration patience = kEtcdCallDuration);
-  Task<EventWait::Reply> AwaitEvents(const KeyspaceCall* call,
-                                     etcdserverpb::WatchCreateRequest watch);
+  // Fails if the caller loses the right to read the contenders of `name`, or to write `own_key`
+  // unless that is empty.
+  Task<EventWait::Reply> AwaitEvents(const KeyspaceCall* call, std::string name,
+                                     std::string own_key,
+                                     std::vector<etcdserverpb::WatchCreateRequest> watches);
 
   KeyService* const keys_;
   WatchService* const watches_;

@@ -68,6 +68,16 @@ TEST_F(LockServiceTest, PassesTheLockOverAWaiterThatHasGone) {
   EXPECT_EQ(third.Body<v3lockpb::LockResponse>().key(), "n/c");
 }
 
+TEST_F(LockServiceTest, AWaiterFailsAsSoonAsItsLeaseEnds) {
+  Contend(1, Rpc::kEtcdLock, 10, &first);
+  Contend(2, Rpc::kEtcdLock, 11, &second);
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(11);
+  ASSERT_TRUE(cluster.Call(3, Rpc::kEtcdLeaseRevoke, revoke).ok());
+  Pass();
+  EXPECT_EQ(second.result.value().message, "mutex: session is expired");
+}
+
 TEST_F(LockServiceTest, DeletesTheKeyOfACallThatGoesDuringItsWrite) {
   v3lockpb::LockRequest request;
   request.set_name("n");

@@ -2,17 +2,20 @@
 
 #include "server/front/etcd/transfer/transfer_messages.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/utf8.h"
+#include "etcd/auth.pb.h"
 #include "etcd/mvcc.pb.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr int kLoadedItemsMax = 4096;
-constexpr size_t kLoadedKeyBytesMax = 8 << 10;
+constexpr size_t kLoadedKeyBytesMax = 3 << 19;
 // This leaves room for all revisions that can follow.
 constexpr int64_t kLoadedRevisionMax = int64_t{1} << 62;
 // etcd grants no longer time.
@@ -33,15 +36,39 @@ absl::Status CheckLoadedKey(const keyspace::v1::Key& key) {
       "a key needs a version from 0 to 2^62, and 0 < create_revision <= mod_revision <= 2^62");
 }
 
+// etcd's calls list names as text.
+template <typename Record>
+bool IsLoadableAccount(const std::string& bytes) {
+  Record record;
+  return record.ParseFromString(bytes) && !record.name().empty() && api::IsUtf8(record.name());
+}
+
+absl::Status AddUsersStep(const keyspace::v1::LoadRequest& request, const std::string& secret,
+                          std::deque<storage::v1::KeyspaceLoad>* steps) {
+  const keyspace::v1::Users& users = request.users();
+  if (!std::all_of(users.users().begin(), users.users().end(), IsLoadableAccount<authpb::User>) ||
+      !std::all_of(users.roles().begin(), users.roles().end(), IsLoadableAccount<authpb::Role>)) {
+    return absl::InvalidArgumentError(
+        "a user or a role is malformed, or has no name in UTF-8; delete it at the source");
+  }
+  steps->emplace_back().set_step(storage::v1::KeyspaceLoad::STEP_ADD);
+  storage::v1::KeyspaceUsersLoad* const load = steps->back().mutable_users();
+  load->set_clears(request.clear_users());
+  *load->mutable_users() = users.users();
+  *load->mutable_roles() = users.roles();
+  if (users.enabled()) load->set_secret(secret);
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<std::deque<storage::v1::KeyspaceLoad>> LoadStepsOf(
-    const keyspace::v1::LoadRequest& request) {
+    const keyspace::v1::LoadRequest& request, const std::string& secret) {
   using storage::v1::KeyspaceLoad;
   const int items = request.keys_size() + request.leases_size();
-  if (items > kLoadedItemsMax) {
+  if (const int all = items + request.ended_leases_size(); all > kLoadedItemsMax) {
     return absl::InvalidArgumentError(absl::StrCat(
-        "the request has ", items, " keys and leases; send at most ", kLoadedItemsMax, " at once"));
+        "the request has ", all, " keys and leases; send at most ", kLoadedItemsMax, " at once"));
   }
   if (request.end_revision() > uint64_t{kLoadedRevisionMax}) {
     return absl::InvalidArgumentError("end_revision must be at most 2^62");
@@ -63,12 +90,24 @@ absl::StatusOr<std::deque<storage::v1::KeyspaceLoad>> LoadStepsOf(
     if (absl::Status status = CheckLoadedKey(key); !status.ok()) return status;
     steps.back().add_keys(key.SerializeAsString());
   }
+  if (LoadsUsers(request)) {
+    if (absl::Status status = AddUsersStep(request, secret, &steps); !status.ok()) return status;
+  }
+  if (!request.ended_leases().empty()) {
+    steps.emplace_back().set_step(KeyspaceLoad::STEP_ADD);
+    *steps.back().mutable_ended_leases() = request.ended_leases();
+  }
   if (request.end_revision() != 0) {
     steps.emplace_back().set_step(KeyspaceLoad::STEP_END);
     steps.back().set_revision(request.end_revision());
   }
+  for (KeyspaceLoad& step : steps) {
+    step.set_loader(request.loader());
+    step.set_sequence(request.sequence());
+  }
   if (!steps.empty()) return steps;
-  return absl::InvalidArgumentError("set begin, leases, keys or end_revision");
+  return absl::InvalidArgumentError(
+      "set begin, leases, keys, users, clear_users, ended_leases or end_revision");
 }
 
 bool FillDumpedKeys(const storage::v1::KeyspaceAnswer& answer, keyspace::v1::DumpResponse* page) {

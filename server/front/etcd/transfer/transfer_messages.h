@@ -6,6 +6,7 @@
 #define RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_MESSAGES_H_
 
 #include <deque>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
@@ -13,9 +14,15 @@
 
 namespace rasputin::server {
 
-// Returns the commands of a request in their order, or INVALID_ARGUMENT.
+// Returns whether the request loads or removes users, which only an admin may do.
+inline bool LoadsUsers(const keyspace::v1::LoadRequest& request) {
+  return request.has_users() || request.clear_users();
+}
+
+// Returns the commands of a request in their order, or INVALID_ARGUMENT. `secret` is used if the
+// request enables authentication.
 absl::StatusOr<std::deque<storage::v1::KeyspaceLoad>> LoadStepsOf(
-    const keyspace::v1::LoadRequest& request);
+    const keyspace::v1::LoadRequest& request, const std::string& secret = "");
 
 // These return false if the answer is malformed.
 bool FillDumpedKeys(const storage::v1::KeyspaceAnswer& answer, keyspace::v1::DumpResponse* page);

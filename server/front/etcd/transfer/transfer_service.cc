@@ -7,8 +7,12 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/etcd/transfer/transfer_messages.h"
+#include "server/front/etcd/users/user_service.h"
 
 namespace rasputin::server {
 namespace {
@@ -33,6 +37,10 @@ CallResult Reword(const KeyspaceReply<Message>& reply) {
       return RefusePrecondition("the keyspace is being loaded; finish its restore or import first");
     case storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND:
       return RefusePrecondition("the lease of a key is missing; load each lease before its keys");
+    case storage::v1::KEYSPACE_REFUSAL_USERS_TOO_LARGE:
+      return RefusePrecondition(
+          "a name may have 512 bytes, a user or a role 1 MiB, and all of them 16 MiB; delete some "
+          "at the source");
     default:
       return *reply.error;
   }
@@ -63,6 +71,8 @@ Task<CallResult> TransferService::Describe(KeyspaceCall call,
   response.set_old_bytes(state.bytes() - std::min(state.bytes(), state.live_bytes()));
   response.set_leases(state.leases());
   response.set_loading(state.loading());
+  response.set_authenticates(state.authenticates());
+  response.set_users_revision(state.users_revision());
   const KeyspaceReport& report = keyspaces_->ReportOf(call.keyspace);
   response.set_watches(report.watches);
   response.set_watch_lag(report.watch_lag);
@@ -72,6 +82,7 @@ Task<CallResult> TransferService::Describe(KeyspaceCall call,
 // [E-18] A dump goes on below the compacted revision. It also shows what a load has stored.
 Task<CallResult> TransferService::Dump(KeyspaceCall call, keyspace::v1::DumpRequest request) {
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
+  if (request.users()) co_return co_await DumpUsers(&call, request.resume_key(), deadline);
   if (request.leases())
     co_return co_await DumpLeases(call.keyspace, request.resume_key(), deadline);
   uint64_t revision = request.revision();
@@ -111,6 +122,45 @@ Task<CallResult> TransferService::DumpLeases(uint64_t keyspace, std::string star
   co_return OkResult(page);
 }
 
+std::optional<CallResult> TransferService::CheckAdmin(const KeyspaceCall& call) const {
+  if (!keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAdmin).has_value()) {
+    return std::nullopt;
+  }
+  return RefuseCall(absl::StatusCode::kPermissionDenied, v1::ERROR_REASON_PERMISSION_DENIED,
+                    "reading or loading a keyspace's users needs `admin`: act as such a user");
+}
+
+// The roles come first. A key to resume from is 'r' or 'u', and then a name.
+Task<CallResult> TransferService::DumpUsers(const KeyspaceCall* call, std::string start,
+                                            Instant deadline) {
+  using storage::v1::KeyspaceUsersRead;
+  if (std::optional<CallResult> refusal = CheckAdmin(*call)) co_return *std::move(refusal);
+  if (start.empty()) start.push_back('r');
+  if (start[0] != 'r' && start[0] != 'u') {
+    co_return RefuseInvalid(
+        absl::InvalidArgumentError("resume_key must be that of the last page of users"));
+  }
+  const bool of_roles = start[0] == 'r';
+  storage::v1::KeyspaceRead read;
+  read.mutable_users()->set_kind(of_roles ? KeyspaceUsersRead::KIND_ROLES
+                                          : KeyspaceUsersRead::KIND_USERS);
+  read.mutable_users()->set_name(start.substr(1));
+  const KeyspaceReadReply reply = co_await keyspaces_->Read(call->keyspace, read, deadline);
+  if (reply.error.has_value()) co_return Reword(reply);
+  const storage::v1::KeyspaceAnswer& answer = reply.message;
+  keyspace::v1::DumpResponse page;
+  page.set_revision(answer.state().revision());
+  keyspace::v1::Users* const users = page.mutable_users();
+  users->set_enabled(answer.state().authenticates());
+  *(of_roles ? users->mutable_roles() : users->mutable_users()) = answer.records();
+  if (answer.more()) {
+    page.set_resume_key(absl::StrCat(start.substr(0, 1), answer.resume_key()));
+  } else if (of_roles && answer.state().users_revision() != 0) {
+    page.mutable_resume_key()->push_back('u');
+  }
+  co_return OkResult(page);
+}
+
 Task<CallResult> TransferService::ListChanges(KeyspaceCall call,
                                               keyspace::v1::ListChangesRequest request) {
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
@@ -130,8 +180,27 @@ Task<CallResult> TransferService::Load(KeyspaceCall call, keyspace::v1::LoadRequ
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
   const bool adds = std::any_of(request.keys().begin(), request.keys().end(),
                                 [](const auto& key) { return key.version() != 0; });
+  std::string secret;
+  if (LoadsUsers(request)) {
+    if (std::optional<CallResult> refusal = CheckAdmin(call)) co_return *std::move(refusal);
+    if (options_->secret_number == nullptr)
+      co_return RefusePrecondition("this node has no source of secrets");
+    secret = NewKeyspaceSecret(*options_);
+  }
+  const bool has_long_key =
+      std::any_of(request.keys().begin(), request.keys().end(),
+                  [](const auto& key) { return key.key().size() > kEtcdShortKeyBytesMax; });
+  if (has_long_key || LoadsUsers(request) || !request.ended_leases().empty()) {
+    const RangeAnswer allowed =
+        co_await version_->Require(range::kKeyspaceUsersClusterVersion, deadline);
+    if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+  }
+  if (version_->in_force() < range::kKeyspaceUsersClusterVersion) {
+    request.clear_loader();
+    request.clear_sequence();
+  }
   // The steps are a copy, so the request gives its memory back.
-  auto steps = LoadStepsOf(keyspace::v1::LoadRequest(std::move(request)));
+  auto steps = LoadStepsOf(keyspace::v1::LoadRequest(std::move(request)), secret);
   if (!steps.ok()) co_return RefuseInvalid(steps.status());
   if (auto full = keyspaces_->items().CheckQuota(call.keyspace); adds && full.has_value()) {
     co_return *std::move(full);

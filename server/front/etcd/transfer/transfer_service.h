@@ -1,12 +1,13 @@
 // Serves KeyspaceService, which describes, dumps and loads a keyspace at Rasputin's own port.
 //
-// That port has judged the rights already. The service keeps nothing between calls. It is
-// deterministic and not thread-safe.
+// That port has judged all rights but `admin`, which the keyspace's users need. The service keeps
+// nothing between calls. It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_TRANSFER_TRANSFER_SERVICE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "rasputin/keyspace/v1/keyspace.pb.h"
@@ -30,6 +31,9 @@ class TransferService : public EtcdService {
 
  private:
   Task<CallResult> DumpLeases(uint64_t keyspace, std::string start, Instant deadline);
+  Task<CallResult> DumpUsers(const KeyspaceCall* call, std::string start, Instant deadline);
+  // Returns the refusal unless the caller may see and replace the keyspace's users.
+  std::optional<CallResult> CheckAdmin(const KeyspaceCall& call) const;
 
   KeyService* const keys_;
 };

@@ -16,7 +16,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr uint64_t kFollowedBytes = 1 << 20;
-// A larger revision is not kept, so each watch reads its own part of it from rows.
+// A larger revision is not kept whole; see large_revision.h.
 constexpr uint64_t kFollowedRevisionBytesMax = 16 << 20;
 constexpr Duration kFollowRetryPause = std::chrono::milliseconds(50);
 // The leader is read for so long after the own replica was found to lag.
@@ -83,6 +83,7 @@ RangeCall ChangeFollower::NewCall() const {
   storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
   changes.set_from(position_ + 1);
   changes.set_skipped(skipped_);
+  if (is_large_) changes.set_until(position_ + 1);
   changes.set_bytes_wanted(kFollowedBytes);
   changes.set_with_previous(with_previous_);
   changes.set_wait_us(range::kWaitMax / std::chrono::microseconds(1));
@@ -96,9 +97,18 @@ RangeCall ChangeFollower::NewCall() const {
 uint64_t ChangeFollower::Take(const storage::v1::KeyspaceAnswer& answer,
                               std::vector<WatchEvent> events) {
   CHECK_GT(answer.revision(), position_);
-  partial_.insert(partial_.end(), std::make_move_iterator(events.begin()),
-                  std::make_move_iterator(events.end()));
   skipped_ = answer.skipped();
+  if (is_large_) {
+    is_large_ = answer.revision() == position_ + 1;
+    position_ = answer.revision() - 1;
+    sink_->OnLargeRevision(events, /*is_complete=*/!is_large_, with_previous_);
+    return 0;
+  }
+  if (answer.revision() > position_ + 1) partial_bytes_ = 0;
+  for (WatchEvent& event : events) {
+    if (event.revision == answer.revision()) partial_bytes_ += event.MemoryBytes();
+    partial_.push_back(std::move(event));
+  }
   uint64_t woken = 0;
   if (const uint64_t through = answer.revision() - 1; through > position_) {
     const auto end = std::partition_point(partial_.begin(), partial_.end(),
@@ -109,15 +119,19 @@ uint64_t ChangeFollower::Take(const storage::v1::KeyspaceAnswer& answer,
     position_ = through;
     woken = sink_->OnEvents(std::move(whole), through, with_previous_);
   }
-  uint64_t bytes = 0;
-  for (const WatchEvent& event : partial_) bytes += event.MemoryBytes();
-  if (bytes > kFollowedRevisionBytesMax) SkipTo(position_ + 1);
+  is_large_ = partial_bytes_ > std::min(kFollowedRevisionBytesMax, limits().memory_bytes / 8);
+  if (is_large_) {
+    partial_bytes_ = 0;
+    sink_->OnLargeRevision(std::exchange(partial_, {}), /*is_complete=*/false, with_previous_);
+  }
   return woken;
 }
 
 void ChangeFollower::SkipTo(uint64_t position) {
   position_ = position;
   partial_.clear();
+  partial_bytes_ = 0;
+  is_large_ = false;
   skipped_ = 0;
   sink_->OnGap(position);
 }

@@ -25,7 +25,10 @@ class ChangeFollower : private WatchContext {
     // Takes the next whole revisions. Returns the number of watches that they have woken.
     virtual uint64_t OnEvents(std::vector<WatchEvent> events, uint64_t through,
                               bool with_previous) = 0;
-    // Reports that the revisions up to `through` are passed over, as swept or too large.
+    // Takes further events of the next revision, which is too large to be kept whole.
+    virtual void OnLargeRevision(const std::vector<WatchEvent>& events, bool is_complete,
+                                 bool with_previous) = 0;
+    // Reports that the revisions up to `through` are passed over, as swept.
     virtual void OnGap(uint64_t through) = 0;
 
    protected:
@@ -52,8 +55,10 @@ class ChangeFollower : private WatchContext {
   Sink* const sink_;
   uint64_t position_ = 0;
   std::vector<WatchEvent> partial_;  // These are the first events of the next revision.
-  uint64_t skipped_ = 0;             // See storage.v1.KeyspaceChangesRead.
-  bool with_previous_ = false;       // It does not change within a revision.
+  uint64_t partial_bytes_ = 0;
+  bool is_large_ = false;       // The sink has had some of them already.
+  uint64_t skipped_ = 0;        // See storage.v1.KeyspaceChangesRead.
+  bool with_previous_ = false;  // It does not change within a revision.
   Instant at_leader_until_ = Instant::min();
   std::optional<CallResult> failure_;
   TaskGroup tasks_{scheduler_};

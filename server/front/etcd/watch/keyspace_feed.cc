@@ -10,16 +10,16 @@
 namespace rasputin::server {
 namespace {
 
-// A window shrinks to the second size while half of the node's memory for watches is taken, so that
-// the windows of many keyspaces keep no new watch out.
+// A window shrinks to the second size while half of the node's memory for events is taken, so that
+// the windows of many keyspaces leave room for batches.
 constexpr uint64_t kFeedWindowBytes = 32 << 20;
 constexpr uint64_t kFeedWindowBytesMin = 1 << 20;
 constexpr uint64_t kFeedBatchesBytes = 8 << 20;
 
 // Estimates a watch, and an interval with the copies of its bounds.
-constexpr uint64_t kFeedWatchBytes = 512;
+constexpr uint64_t kFeedWatchBytes = 224;
 uint64_t MemoryOfInterest(const storage::v1::KeyspaceInterval& keys) {
-  return 512 + 2 * (keys.start().size() + keys.end().size());
+  return 352 + 2 * (keys.start().size() + keys.end().size());
 }
 
 }  // namespace
@@ -36,12 +36,18 @@ KeyspaceFeed::KeyspaceFeed(const ClockReading& now, const WatchContext& context)
         OnRows(serial, std::move(batch));
       }) {}
 
-KeyspaceFeed::~KeyspaceFeed() {
-  CHECK(watches_.empty());
-  interests_.EraseIf([this](absl::string_view, const Interest& interest) {
-    counters().bytes -= MemoryOfInterest(interest.keys);
-    return true;
-  });
+KeyspaceFeed::~KeyspaceFeed() { CHECK(interests_.empty()); }
+
+void KeyspaceFeed::Enter(Watch* watch, std::vector<Watch*>* list) {
+  watch->index = list->size();
+  list->push_back(watch);
+}
+
+void KeyspaceFeed::Leave(const Watch& watch, std::vector<Watch*>* list) {
+  CHECK((*list)[watch.index] == &watch);
+  list->back()->index = watch.index;
+  (*list)[watch.index] = list->back();
+  list->pop_back();
 }
 
 void KeyspaceFeed::Add(const storage::v1::KeyspaceInterval& keys, Watch* watch) {
@@ -51,29 +57,31 @@ void KeyspaceFeed::Add(const storage::v1::KeyspaceInterval& keys, Watch* watch) 
     interest.serial = next_serial_++;
     interest.keys = keys;
     interest.last_news = position();
-    counters().bytes += MemoryOfInterest(keys);
+    counters().etcd_watch_bytes += MemoryOfInterest(keys);
+    if (large_.has_value()) large_->Touch(&interest, nullptr);  // It has missed the beginning.
   }
   ++interest.watches;
   watch->interest = &interest;
   watch->serial = next_serial_++;
-  watches_.emplace_hint(watches_.end(), watch->serial, watch);
+  Enter(watch, &awake_);
   wanting_previous_ += watch->view.wants_previous();
+  ++watches_;
   ++counters().watches;
-  counters().bytes += kFeedWatchBytes;
+  counters().etcd_watch_bytes += kFeedWatchBytes;
 }
 
 void KeyspaceFeed::Remove(Watch* watch) {
   Interest& interest = *watch->interest;
-  if (watch->state == Watch::State::kParked) {
-    interest.parked.back()->parked_at = watch->parked_at;
-    interest.parked[watch->parked_at] = interest.parked.back();
-    interest.parked.pop_back();
-  }
-  has_unused_interests_ |= --interest.watches == 0;
-  CHECK_EQ(watches_.erase(watch->serial), 1u);
+  Leave(*watch, watch->state == Watch::State::kParked ? &interest.parked : &awake_);
+  if (watch->state == Watch::State::kLoading) loading_.erase(watch->serial);
   wanting_previous_ -= watch->view.wants_previous();
+  --watches_;
   --counters().watches;
-  counters().bytes -= kFeedWatchBytes;
+  counters().etcd_watch_bytes -= kFeedWatchBytes;
+  if (--interest.watches != 0) return;
+  counters().etcd_watch_bytes -= MemoryOfInterest(interest.keys);
+  if (large_.has_value()) large_->Forget(interest);
+  interests_.Erase(interest.keys.start(), interest.keys.end());
 }
 
 std::shared_ptr<const WatchBatch> KeyspaceFeed::Take(Watch* watch, uint64_t until, int64_t* steps) {
@@ -81,23 +89,26 @@ std::shared_ptr<const WatchBatch> KeyspaceFeed::Take(Watch* watch, uint64_t unti
   Interest& interest = *watch->interest;
   std::shared_ptr<const WatchBatch> batch = std::exchange(watch->loaded, nullptr);
   if (batch == nullptr && watch->next <= until) {
-    if (window_.Covers(watch->next, watch->view)) {
+    if (!watch->piece.has_value() && window_.Covers(watch->next, watch->view)) {
       batch = BatchFromWindow(*watch, until, steps);
     } else {
       watch->state = Watch::State::kLoading;
-      rows_.Ask(watch->serial, KeyOfBatch(interest.serial, watch->next, watch->view), interest.keys,
-                watch->view, watch->next, until);
+      loading_.emplace(watch->serial, watch);
+      rows_.Ask(watch->serial, interest.serial, interest.keys, watch->view, watch->next, until,
+                watch->piece);
       return nullptr;
     }
   }
   if (batch != nullptr && !batch->ends_watch()) {
     CHECK_LE(batch->through, until);
     watch->next = batch->through + 1;
+    watch->piece.reset();
+    if (batch->dropped_bytes != 0 || batch->next_piece != 0) watch->piece = batch->next_piece;
   }
   if (watch->next > position()) {
     watch->state = Watch::State::kParked;
-    watch->parked_at = interest.parked.size();
-    interest.parked.push_back(watch);
+    Leave(*watch, &awake_);
+    Enter(watch, &interest.parked);
   }
   return batch;
 }
@@ -128,6 +139,7 @@ uint64_t KeyspaceFeed::Unpark(Interest* interest, uint64_t revision) {
   for (Watch* watch : interest->parked) {
     watch->next = std::max(watch->next, revision);
     watch->state = Watch::State::kReady;
+    Enter(watch, &awake_);
     watch->wake();
   }
   interest->parked.clear();
@@ -149,16 +161,53 @@ uint64_t KeyspaceFeed::OnEvents(std::vector<WatchEvent> events, uint64_t through
   return woken;
 }
 
+void KeyspaceFeed::OnLargeRevision(const std::vector<WatchEvent>& events, bool is_complete,
+                                   bool with_previous) {
+  if (!large_.has_value()) large_.emplace(&counters().bytes);
+  for (const WatchEvent& event : events) {
+    interests_.ForEachAt(event.key, [&](Interest& interest) {
+      large_->Touch(&interest, IsMemoryFull() ? nullptr : &event);
+    });
+  }
+  if (!is_complete) return;
+  window_.SkipTo(position() + 1);
+  for (const auto& [serial, share] : large_->shares()) {
+    if (share.is_whole) HandOut(share, with_previous);
+    share.interval->last_news = position();
+    Unpark(share.interval, position());
+  }
+  large_.reset();
+  ReportAdvance();
+}
+
+void KeyspaceFeed::HandOut(const LargeRevision<Interest>::Share& share, bool with_previous) {
+  std::map<WatchBatchKey, std::shared_ptr<WatchBatch>> batches;
+  for (Watch* watch : share.interval->parked) {
+    if (watch->next > position() || (watch->view.wants_previous() && !with_previous)) continue;
+    std::shared_ptr<WatchBatch>& batch = batches[KeyOfBatch(0, position(), watch->view)];
+    if (batch == nullptr) {
+      batch = std::make_shared<WatchBatch>(&counters().bytes);
+      for (const WatchEvent& event : share.events) batch->Add(event, watch->view);
+      batch->through = position();
+    }
+    watch->loaded = batch;
+  }
+}
+
 void KeyspaceFeed::OnGap(uint64_t through) {
-  for (const auto& [serial, watch] : watches_) Unpark(watch->interest, position() + 1);
+  large_.reset();
+  interests_.EraseIf([this](absl::string_view, Interest& interest) {
+    Unpark(&interest, position() + 1);
+    return false;
+  });
   window_.SkipTo(through);
   ReportAdvance();
 }
 
 void KeyspaceFeed::OnRows(uint64_t serial, std::shared_ptr<const WatchBatch> batch) {
-  const auto found = watches_.find(serial);
-  if (found == watches_.end()) return;
-  Watch& watch = *found->second;
+  const auto entry = loading_.extract(serial);
+  if (entry.empty()) return;
+  Watch& watch = *entry.mapped();
   CHECK(watch.state == Watch::State::kLoading);
   watch.loaded = std::move(batch);
   watch.state = Watch::State::kReady;
@@ -185,22 +234,15 @@ void KeyspaceFeed::Tick() {
   probe_.Refresh();
   TrimWindow();
   ReportAdvance();
-  if (std::exchange(has_unused_interests_, false)) {
-    interests_.EraseIf([this](absl::string_view, const Interest& interest) {
-      if (interest.watches == 0) counters().bytes -= MemoryOfInterest(interest.keys);
-      return interest.watches == 0;
-    });
-  }
   const uint64_t newest = Shown();
-  uint64_t lowest = newest;
-  for (const auto& [serial, watch] : watches_) {
+  uint64_t lowest = watches_ > awake_.size() ? std::min(newest, position()) : newest;
+  for (Watch* watch : awake_) {
     // A batch that still waits for its client can be read again.
     if (IsMemoryFull()) watch->loaded.reset();
-    const bool is_parked = watch->state == Watch::State::kParked;
-    lowest = std::min(lowest, std::max(watch->next - 1, is_parked ? position() : 0));
+    lowest = std::min(lowest, watch->next - 1);
   }
   KeyspaceReport& report = keyspaces_->ReportOf(keyspace_);
-  report.watches = watches_.size();
+  report.watches = watches_;
   report.watch_lag = newest - lowest;
 }
 

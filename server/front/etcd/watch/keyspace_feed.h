@@ -18,6 +18,7 @@
 #include "range/changes/interval_map.h"
 #include "server/front/etcd/watch/change_follower.h"
 #include "server/front/etcd/watch/event_window.h"
+#include "server/front/etcd/watch/large_revision.h"
 #include "server/front/etcd/watch/leader_probe.h"
 #include "server/front/etcd/watch/row_batches.h"
 #include "server/front/etcd/watch/watch_batch.h"
@@ -44,18 +45,27 @@ class KeyspaceFeed final : public WatchContext, private ChangeFollower::Sink {
     State state = State::kReady;
     uint64_t serial = 0;
     Interest* interest = nullptr;
-    size_t parked_at = 0;
+    size_t index =
+        0;  // This is its place among the parked watches of its interval, or in `awake_`.
+    // It is set while the revision `next` is taken in pieces; see KeyOfBatch.
+    std::optional<uint64_t> piece;
     std::shared_ptr<const WatchBatch> loaded;  // It begins at `next`.
   };
 
   KeyspaceFeed(const ClockReading& now, const WatchContext& context);
   ~KeyspaceFeed();
 
+  // Returns whether the node has memory for one more watch.
+  bool HasRoom() const { return counters().etcd_watch_bytes < options_->etcd_watches_bytes_max; }
   // Adds a ready watch, which must stay in place until Remove. The probe must have had an answer.
   void Add(const storage::v1::KeyspaceInterval& keys, Watch* watch);
   void Remove(Watch* watch);
+  static const storage::v1::KeyspaceInterval& KeysOf(const Watch& watch) {
+    return watch.interest->keys;
+  }
   // Moves a ready watch on, but not beyond the revision `until`, and returns the batch that it has
   // passed. Returns null if it has begun to wait instead. The work is taken from `*steps`.
+  // A batch with `dropped_bytes` is followed by the pieces of its revision.
   std::shared_ptr<const WatchBatch> Take(Watch* watch, uint64_t until, int64_t* steps);
   // Calls `wake` once, when the position has moved or the next Tick comes.
   void AwaitAdvance(std::function<void()> wake) { awaiting_advance_.push_back(std::move(wake)); }
@@ -83,13 +93,19 @@ class KeyspaceFeed final : public WatchContext, private ChangeFollower::Sink {
 
   bool WantsPrevious() const override { return wanting_previous_ != 0; }
   uint64_t OnEvents(std::vector<WatchEvent> events, uint64_t through, bool with_previous) override;
+  void OnLargeRevision(const std::vector<WatchEvent>& events, bool is_complete,
+                       bool with_previous) override;
   void OnGap(uint64_t through) override;
   void OnRows(uint64_t serial, std::shared_ptr<const WatchBatch> batch);
 
   std::shared_ptr<const WatchBatch> BatchFromWindow(const Watch& watch, uint64_t until,
                                                     int64_t* steps);
   // Wakes the parked watches, whose keys have not changed below `revision`. Returns their number.
-  static uint64_t Unpark(Interest* interest, uint64_t revision);
+  uint64_t Unpark(Interest* interest, uint64_t revision);
+  // Gives the parked watches of an interval their part of the large revision.
+  void HandOut(const LargeRevision<Interest>::Share& share, bool with_previous);
+  static void Enter(Watch* watch, std::vector<Watch*>* list);
+  static void Leave(const Watch& watch, std::vector<Watch*>* list);
   void TrimWindow();
   void ForgetBatches();
   void ReportAdvance();
@@ -99,10 +115,13 @@ class KeyspaceFeed final : public WatchContext, private ChangeFollower::Sink {
   ChangeFollower follower_;
   RowBatches rows_;
   range::IntervalMap<Interest> interests_;
-  std::map<uint64_t, Watch*> watches_;  // The key is the serial.
+  // No work of a tick grows with the number of parked watches, so the others are listed here.
+  std::vector<Watch*> awake_;
+  std::map<uint64_t, Watch*> loading_;  // The key is the serial.
+  uint64_t watches_ = 0;
   uint64_t next_serial_ = 1;
   uint64_t wanting_previous_ = 0;
-  bool has_unused_interests_ = false;
+  std::optional<LargeRevision<Interest>> large_;  // It is the one behind the position.
   // These were made from the window since it last moved.
   std::map<WatchBatchKey, std::shared_ptr<const WatchBatch>> batches_;
   uint64_t batch_bytes_ = 0;

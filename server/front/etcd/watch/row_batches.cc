@@ -17,9 +17,6 @@ namespace {
 constexpr size_t kRowReadingsMax = 8;
 constexpr uint64_t kRowBatchBytes = 512 << 10;
 constexpr Duration kRowRetryPause = std::chrono::milliseconds(100);
-// These bound the events of one revision, the second one while the node's memory is full.
-constexpr uint64_t kRowRevisionBytesMax = 256 << 20;
-constexpr uint64_t kRowRevisionBytesIfFull = 16 << 20;
 
 bool PassesWithTime(const CallResult& error) {
   return error.code == absl::StatusCode::kUnavailable ||
@@ -33,9 +30,10 @@ bool RowBatches::HasRoom() const {
   return readings_.size() < (IsMemoryFull() ? 1 : kRowReadingsMax);
 }
 
-void RowBatches::Ask(uint64_t watch, const WatchBatchKey& key,
-                     const storage::v1::KeyspaceInterval& keys, const WatchView& view,
-                     uint64_t from, uint64_t until) {
+void RowBatches::Ask(uint64_t watch, uint64_t interval, const storage::v1::KeyspaceInterval& keys,
+                     const WatchView& view, uint64_t from, uint64_t until,
+                     std::optional<uint64_t> piece) {
+  const WatchBatchKey key = KeyOfBatch(interval, from, view, piece);
   if (const auto shared = readings_.find(key); shared != readings_.end()) {
     return shared->second.push_back(watch);
   }
@@ -46,10 +44,11 @@ void RowBatches::Ask(uint64_t watch, const WatchBatchKey& key,
   storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
   *changes.mutable_keys() = keys;
   changes.set_from(from);
-  changes.set_until(until);
+  changes.set_until(piece.has_value() ? from : until);
+  changes.set_skipped(piece.value_or(0));
   changes.set_bytes_wanted(kRowBatchBytes);
   changes.set_with_previous(view.wants_previous());
-  tasks_.Spawn(ReadAndDeliver(key, std::move(read), view));
+  tasks_.Spawn(ReadAndDeliver(key, std::move(read), view, piece.has_value()));
 }
 
 void RowBatches::Run() {
@@ -59,17 +58,19 @@ void RowBatches::Run() {
   }
 }
 
-Task<> RowBatches::ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead read,
-                                  WatchView view) {
+Task<> RowBatches::ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead read, WatchView view,
+                                  bool is_piece) {
   const auto batch = std::make_shared<WatchBatch>(&counters().bytes);
-  const bool is_filled = co_await Fill(std::move(read), view, batch.get());
+  const bool is_filled = co_await Fill(std::move(read), view, is_piece, batch.get());
   if (!is_filled) co_await Sleep(kRowRetryPause);
   const std::vector<uint64_t> watches = std::move(readings_.extract(key).mapped());
   for (const uint64_t watch : watches) deliver_(watch, is_filled ? batch : nullptr);
 }
 
-// Only a revision that does not fit into one answer takes further reads.
-Task<bool> RowBatches::Fill(storage::v1::KeyspaceRead read, WatchView view, WatchBatch* batch) {
+// Only a revision that does not fit into one answer takes further reads, and has a batch to itself.
+// If memory runs short, they only measure it.
+Task<bool> RowBatches::Fill(storage::v1::KeyspaceRead read, WatchView view, bool is_piece,
+                            WatchBatch* batch) {
   storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
   while (true) {
     read.set_applied_min(changes.from());
@@ -89,20 +90,23 @@ Task<bool> RowBatches::Fill(storage::v1::KeyspaceRead read, WatchView view, Watc
                                     reply.error.has_value() ? reply.error->message : "malformed");
       co_return true;
     }
-    for (const WatchEvent& event : *events) batch->Add(event, view);
-    if (answer.skipped() == 0) {
-      batch->through = answer.revision() - 1;
-      CHECK(batch->through + 1 >= changes.from() && batch->through <= changes.until());
+    const bool divides_first = answer.skipped() != 0 && answer.revision() == changes.from();
+    for (const WatchEvent& event : *events) {
+      if (divides_first || event.revision < answer.revision()) batch->Add(event, view);
+    }
+    batch->through = answer.revision() - 1;
+    CHECK(batch->through + 1 >= changes.from() && batch->through <= changes.until());
+    if (is_piece) {
+      batch->next_piece = answer.skipped();
       co_return true;
     }
-    const uint64_t limit = IsMemoryFull() ? kRowRevisionBytesIfFull : kRowRevisionBytesMax;
-    if (batch->events().size() > limit) {
-      batch->refusal = absl::StrCat("the events of revision ", answer.revision(), " exceed ", limit,
-                                    " bytes: watch fewer keys, or leave out prev_kv");
+    const bool is_short = IsMemoryFull() || batch->events().size() > limits().memory_bytes / 2;
+    if (batch->dropped_bytes != 0 || (divides_first && is_short)) batch->Drop();
+    if (!divides_first) {
+      if (batch->dropped_bytes != 0) batch->through = changes.from() - 1;
       co_return true;
     }
-    changes.set_from(answer.revision());
-    changes.set_until(answer.revision());
+    changes.set_until(changes.from());
     changes.set_skipped(answer.skipped());
   }
 }

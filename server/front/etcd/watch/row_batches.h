@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -28,9 +29,10 @@ class RowBatches : private WatchContext {
   RowBatches(const WatchContext& context, Deliver deliver)
       : WatchContext(context), deliver_(std::move(deliver)) {}
 
-  // Asks for a batch of the revisions from `from` to at most `until`. One delivery follows later.
-  void Ask(uint64_t watch, const WatchBatchKey& key, const storage::v1::KeyspaceInterval& keys,
-           const WatchView& view, uint64_t from, uint64_t until);
+  // Asks for a batch of the revisions from `from` to at most `until`, or for a piece of `from` (see
+  // KeyOfBatch). One delivery follows later.
+  void Ask(uint64_t watch, uint64_t interval, const storage::v1::KeyspaceInterval& keys,
+           const WatchView& view, uint64_t from, uint64_t until, std::optional<uint64_t> piece);
   // Lets some of the watches ask again for which there was no room. So nothing is read for a
   // client that has meanwhile stopped taking responses.
   void Run();
@@ -38,9 +40,10 @@ class RowBatches : private WatchContext {
 
  private:
   bool HasRoom() const;
-  Task<> ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead read, WatchView view);
+  Task<> ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead read, WatchView view,
+                        bool is_piece);
   // Returns false after a failure that passes with time.
-  Task<bool> Fill(storage::v1::KeyspaceRead read, WatchView view, WatchBatch* batch);
+  Task<bool> Fill(storage::v1::KeyspaceRead read, WatchView view, bool is_piece, WatchBatch* batch);
 
   const Deliver deliver_;
   // These reads are under way, and the watches wait for them.

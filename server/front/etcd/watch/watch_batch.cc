@@ -45,8 +45,9 @@ std::optional<std::vector<WatchEvent>> DecodeWatchEvents(
   return events;
 }
 
-WatchBatchKey KeyOfBatch(uint64_t interval, uint64_t from, const WatchView& view) {
-  return {interval, from, view.puts, view.deletions, std::max(view.previous_from, from)};
+WatchBatchKey KeyOfBatch(uint64_t interval, uint64_t from, const WatchView& view,
+                         std::optional<uint64_t> piece) {
+  return {interval, from, view.puts, view.deletions, std::max(view.previous_from, from), piece};
 }
 
 void WatchBatch::Add(const WatchEvent& event, const WatchView& view) {
@@ -56,6 +57,13 @@ void WatchBatch::Add(const WatchEvent& event, const WatchView& view) {
   events_.Append(bytes);
   ends_.push_back(events_.size());
   *memory_bytes_ += bytes.size();
+}
+
+void WatchBatch::Drop() {
+  dropped_bytes += events_.size();
+  *memory_bytes_ -= events_.size();
+  events_.Clear();
+  ends_ = {};
 }
 
 std::vector<absl::Cord> WatchBatch::Divide(size_t bytes_max) const {

@@ -44,11 +44,14 @@ struct WatchView {
 };
 
 // Watches with equal keys of this kind get the same batch next.
-using WatchBatchKey = std::tuple<uint64_t, uint64_t, bool, bool, uint64_t>;
-// `interval` is a number that stands for the watched keys.
-WatchBatchKey KeyOfBatch(uint64_t interval, uint64_t from, const WatchView& view);
+using WatchBatchKey = std::tuple<uint64_t, uint64_t, bool, bool, uint64_t, std::optional<uint64_t>>;
+// `interval` is a number that stands for the watched keys. `piece` is set for a piece of the
+// revision `from`, and is the `skipped` of its read.
+WatchBatchKey KeyOfBatch(uint64_t interval, uint64_t from, const WatchView& view,
+                         std::optional<uint64_t> piece = std::nullopt);
 
-// The events that a watch gets of some whole revisions, or the reason why it ends.
+// The events that a watch gets of some whole revisions or of a piece of one, or the reason why it
+// ends.
 class WatchBatch {
  public:
   // The batch counts its size in `*memory_bytes`, which must outlive it.
@@ -60,6 +63,8 @@ class WatchBatch {
   // Appends the event, unless the view hides it.
   void Add(const WatchEvent& event, const WatchView& view);
   const absl::Cord& events() const { return events_; }
+  // Drops the events, and adds their size to `dropped_bytes`.
+  void Drop();
   // Divides the events into parts of at most `bytes_max`. A larger event is a part of its own.
   std::vector<absl::Cord> Divide(size_t bytes_max) const;
   bool ends_watch() const { return compacted != 0 || !refusal.empty(); }
@@ -67,6 +72,9 @@ class WatchBatch {
   uint64_t through = 0;    // This is the last revision that the batch covers.
   uint64_t compacted = 0;  // If this is not 0, the wanted revisions are gone.
   std::string refusal;     // If this is not empty, the events cannot be sent.
+  // If this is not 0, the revision behind `through` has so many bytes, and must be read in pieces.
+  uint64_t dropped_bytes = 0;
+  uint64_t next_piece = 0;  // If this is not 0, the revision behind `through` goes on there.
 
  private:
   uint64_t* const memory_bytes_;

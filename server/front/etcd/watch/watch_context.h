@@ -1,7 +1,7 @@
 // What the parts of the watch service share: the way to a keyspace, and the node's limits.
 //
-// Watches of etcd count against the same limits as those of server/front/changes. Nothing here is
-// thread-safe.
+// Events take the same memory as those of server/front/changes, and watches have their own. Nothing
+// here is thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_CONTEXT_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_WATCH_WATCH_CONTEXT_H_

@@ -17,28 +17,65 @@ constexpr Duration kFeedKeptFor = std::chrono::seconds(5);
 // A step is the examination of one event. One Run sends about 2,000 responses.
 constexpr int64_t kWatchRunSteps = 256 << 10;
 constexpr int64_t kWatchStreamSteps = 32 << 10;
+constexpr int64_t kWatchCloseSteps = 1 << 10;
+constexpr size_t kReviewedStreamsMax = 2048;  // A review pauses after so many.
+// A node sends at most 2,000 notices of progress a second.
+constexpr Duration kWatchNotifyPeriodMin = std::chrono::seconds(5);
+constexpr Duration kWatchNotifyPeriodPerWatch = std::chrono::microseconds(500);
+
+CallResult PastDeadline() {
+  return {absl::StatusCode::kDeadlineExceeded, "context deadline exceeded", {}, {}};
+}
 
 }  // namespace
 
 Task<CallResult> WatchService::Watch(KeyspaceCall call) {
   const CallId id = call.id;
-  const std::shared_ptr<Watched> watched = FindOrStartFeed(call.keyspace);
-  WatchStream stream(now(), std::move(call), &watched->feed, [this, id] { Wake(id); });
-  watched->calls.insert(id);
-  watched->used_at = now().boot;
-  open_[id].stream = &stream;
-  const absl::Cleanup close = [&] {
-    watched->calls.erase(id);
-    open_.erase(id);
-  };
-  stream.Tick(now());  // A client that needs a leader learns at once if there is none.
+  const Instant deadline = call.deadline;
+  WatchStream& stream = *OpenStream(std::move(call));
+  const absl::Cleanup close = [this, id] { Close(id); };
+  stream.Review(now());  // A client that needs a leader learns at once if there is none.
+  Instant notify_at = Instant::max();
   while (!stream.failure().has_value()) {
+    if (now().boot >= deadline) co_return PastDeadline();
+    if (now().boot >= notify_at) stream.Notify();
+    if (now().boot >= notify_at || notify_at == Instant::max()) {
+      notify_at = stream.has_notified_watches() ? now().boot + NotifyPeriod() : Instant::max();
+    }
     Wake(id);
     // Whoever finds that the stream has failed resumes its call too.
-    co_await calls_->AwaitResume(id);
+    co_await calls_->AwaitResume(id, std::min(deadline, notify_at));
     stream.Resume();
   }
   co_return *stream.failure();
+}
+
+WatchStream* WatchService::OpenStream(KeyspaceCall call) {
+  const CallId id = call.id;
+  Open& open = open_[id];
+  Watched& watched = *(open.watched = FindOrStartFeed(call.keyspace));
+  if (watched.collection == nullptr) {
+    watched.collection = std::make_shared<const Collection>(std::move(call.collection));
+  }
+  watched.calls.insert(id);
+  watched.used_at = now().boot;
+  open.stream = std::make_unique<WatchStream>(std::move(call), watched.collection, &watched.feed,
+                                              [this, id] { Wake(id); });
+  return open.stream.get();
+}
+
+void WatchService::Close(CallId id) {
+  Open& open = open_.at(id);
+  open.watched->calls.erase(id);
+  open.is_closed = true;
+  int64_t steps = kWatchCloseSteps;
+  if (!open.stream->Dismantle(&steps)) return Wake(id);
+  open_.erase(id);
+}
+
+Duration WatchService::NotifyPeriod() const {
+  const auto watches = static_cast<int64_t>(counters_->subscriptions.watches);
+  return std::max(kWatchNotifyPeriodMin, kWatchNotifyPeriodPerWatch * watches);
 }
 
 std::shared_ptr<WatchService::Watched> WatchService::FindOrStartFeed(uint64_t keyspace) {
@@ -51,18 +88,34 @@ std::shared_ptr<WatchService::Watched> WatchService::FindOrStartFeed(uint64_t ke
 }
 
 Task<> WatchService::Tend(uint64_t keyspace) {
-  Watched& watched = *watched_.at(keyspace);  // Only this task erases it.
-  do {
+  const std::shared_ptr<Watched> watched = watched_.at(keyspace);  // Only this task erases it.
+  uint64_t users_stamp = keyspaces_->UsersStamp(keyspace);
+  while (true) {
     co_await Sleep(kFeedTickPeriod);
-    for (const CallId id : watched.calls) {
-      WatchStream& stream = *open_.at(id).stream;
-      stream.Tick(now());
-      if (stream.failure().has_value()) calls_->Resume(id);
+    watched->feed.Tick();
+    if (!watched->calls.empty()) watched->used_at = now().boot;
+    if (watched->feed.failure().has_value() || now().boot >= watched->used_at + kFeedKeptFor) break;
+    const uint64_t earlier_stamp = std::exchange(users_stamp, keyspaces_->UsersStamp(keyspace));
+    const bool users_changed = users_stamp != earlier_stamp;
+    if (users_changed || WatchStream::NeedsReview(now(), &watched->feed)) {
+      co_await ReviewStreams(watched.get(), users_changed);
     }
-    watched.feed.Tick();
-    if (!watched.calls.empty()) watched.used_at = now().boot;
-  } while (!watched.feed.failure().has_value() && now().boot < watched.used_at + kFeedKeptFor);
+  }
   watched_.erase(keyspace);
+  co_await ReviewStreams(watched.get(), /*wakes=*/false);
+}
+
+Task<> WatchService::ReviewStreams(Watched* watched, bool wakes) {
+  size_t count = 0;
+  for (auto next = watched->calls.begin(); next != watched->calls.end();) {
+    const CallId id = *next;
+    WatchStream& stream = *open_.at(id).stream;
+    stream.Review(now());
+    if (stream.failure().has_value()) calls_->Resume(id);
+    if (wakes) Wake(id);
+    if (++count % kReviewedStreamsMax == 0) co_await Sleep(std::chrono::milliseconds(1));
+    next = watched->calls.upper_bound(id);
+  }
 }
 
 void WatchService::Wake(CallId id) {
@@ -81,9 +134,15 @@ bool WatchService::Run() {
     found->second.is_queued = false;
     WatchStream& stream = *found->second.stream;
     int64_t left = kWatchStreamSteps;
-    stream.Run(&left);
-    steps -= kWatchStreamSteps - left;
-    if (stream.failure().has_value()) calls_->Resume(id);
+    if (!found->second.is_closed) {
+      stream.Run(&left);
+      if (stream.failure().has_value()) calls_->Resume(id);
+    } else if (stream.Dismantle(&left)) {
+      open_.erase(found);
+    } else {
+      Wake(id);
+    }
+    steps -= kWatchStreamSteps - left + 1;
   }
   // After true the front end would call again at once, and the store would not get its turn.
   return queue_.empty();

@@ -23,8 +23,8 @@ class WatchService : public EtcdService {
  public:
   using EtcdService::EtcdService;
 
-  // The task owns the call's stream, but only Run sends its responses. So an event for very many
-  // watches wakes no task.
+  // The task keeps the call's stream open, but only Run sends its responses. So an event for very
+  // many watches wakes no task.
   Task<CallResult> Watch(KeyspaceCall call);
 
   // Lets the streams take turns, for a bounded time. Returns true if it has done all their work.
@@ -36,16 +36,25 @@ class WatchService : public EtcdService {
     Watched(const ClockReading& now, const WatchContext& context) : feed(now, context) {}
 
     KeyspaceFeed feed;
+    std::shared_ptr<const Collection> collection;
     std::set<CallId> calls;
     Instant used_at;
   };
   struct Open {
-    WatchStream* stream = nullptr;
+    std::shared_ptr<Watched> watched;
+    std::unique_ptr<WatchStream> stream;
     bool is_queued = false;
+    bool is_closed = false;  // The call has ended, and Run removes its many watches bit by bit.
   };
 
+  WatchStream* OpenStream(KeyspaceCall call);
+  // Returns the time from one notice of progress to the next.
+  Duration NotifyPeriod() const;
+  void Close(CallId id);
   std::shared_ptr<Watched> FindOrStartFeed(uint64_t keyspace);
-  // Gives a feed and its streams their ticks, until it has failed or is no longer used.
+  // A stream that is woken judges its caller again.
+  Task<> ReviewStreams(Watched* watched, bool wakes);
+  // Gives a feed its ticks, until it has failed or is no longer used.
   Task<> Tend(uint64_t keyspace);
   void Wake(CallId id);
 

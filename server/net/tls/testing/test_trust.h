@@ -11,7 +11,7 @@
 #include <string>
 
 #include "client/identity/certificate_folder.h"
-#include "server/net/tls/credentials.h"
+#include "server/net/tls/node_credentials.h"
 #include "server/net/tls/trust.h"
 
 namespace rasputin::server {
@@ -28,7 +28,7 @@ class TestTrust : public Trust {
     Use(files);
   }
 
-  void Use(const client::CertificateFolder& files) { Set(Credentials::Make(files).value()); }
+  void Use(const client::CertificateFolder& files) { Set(NodeCredentials::Make(files).value()); }
   void RefuseAllKeys() { refuses_all_ = true; }
 
  private:

@@ -148,6 +148,11 @@ void RawClient::OnFrame(uint8_t type, uint8_t flags, uint32_t id, const std::str
   } else if ((flags & NGHTTP2_FLAG_ACK) == 0) {
     greeted_ = true;
     if (type == NGHTTP2_PING) ++pings;
+    for (size_t at = 0; type == NGHTTP2_SETTINGS && at < payload.size(); at += 6) {
+      if (payload[at + 1] == NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE) {
+        first_window = NumberAt(payload, at + 2);
+      }
+    }
     Frame(type, NGHTTP2_FLAG_ACK, 0, type == NGHTTP2_PING ? payload : "");
   }
 }

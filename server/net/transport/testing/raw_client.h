@@ -62,6 +62,7 @@ class RawClient {
   std::vector<Goaway> goaways;
   size_t data_bytes = 0;
   int pings = 0;
+  uint32_t first_window = NGHTTP2_INITIAL_WINDOW_SIZE;  // The server's setting for new streams.
 
  private:
   std::optional<std::string> Read(size_t size);

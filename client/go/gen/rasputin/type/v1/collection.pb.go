@@ -311,9 +311,9 @@ type KeyspaceOptions struct {
 	// URLs that etcd's MemberList returns, such as that of a load balancer. They replace the URLs of
 	// the nodes.
 	ClientUrls []string `protobuf:"bytes,2,rep,name=client_urls,json=clientUrls,proto3" json:"client_urls,omitempty"`
-	// The size of a request, up to 4 MiB. The default is 1.5 MiB.
+	// The size of a request, up to 32 MiB. The default is 1.5 MiB.
 	RequestBytesMax uint64 `protobuf:"varint,3,opt,name=request_bytes_max,json=requestBytesMax,proto3" json:"request_bytes_max,omitempty"`
-	// The operations of a transaction, up to 1,024. The default is 128.
+	// The operations of a transaction, up to 131,072. The default is 128.
 	OperationsMax uint32 `protobuf:"varint,4,opt,name=operations_max,json=operationsMax,proto3" json:"operations_max,omitempty"`
 }
 

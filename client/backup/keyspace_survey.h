@@ -1,0 +1,57 @@
+// Finds the leases and users that a keyspace had at a restore point, from the records up to it.
+//
+// Memory holds a few dozen bytes for each lease and each key with a lease that exist at one time.
+// The class is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_KEYSPACE_SURVEY_H_
+#define RASPUTIN_CLIENT_BACKUP_KEYSPACE_SURVEY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "client/backup/keyspace_records.h"
+
+namespace rasputin::client::backup {
+
+class KeyspaceSurvey {
+ public:
+  // Takes the next record. Returns false if it is malformed.
+  bool Add(const Record& record);
+
+  // The lease has not ended, or still has keys.
+  bool HasLease(int64_t id) const { return leases_.contains(id); }
+  std::vector<int64_t> LeaseIds() const;
+  // Its `ttl_ms` is 0 if the backup has only keys that name it.
+  keyspace::v1::Lease LeaseOf(int64_t id) const;
+  uint64_t leased_keys() const { return lease_of_key_.size(); }
+
+  // There are none if the keyspace has never had users. Only the last part can have `enabled`.
+  const std::vector<keyspace::v1::Users>& users() const { return users_; }
+  bool authenticates() const { return !users_.empty() && users_.back().enabled(); }
+  // The backup was not allowed to read the users, so `users` has none.
+  bool lacks_users() const { return lacks_users_; }
+
+ private:
+  struct Lease {
+    uint64_t ttl_ms = 0;
+    std::string user;
+    uint64_t keys = 0;
+    bool lives = false;  // Its last record is not its end. That may come before its keys go.
+  };
+
+  void AddKey(const Record& record);
+  bool AddUsers(const Record& record);
+  void DropIfGone(int64_t id);
+
+  absl::flat_hash_map<int64_t, Lease> leases_;
+  absl::flat_hash_map<size_t, int64_t> lease_of_key_;  // A key is known by its hash of 64 bits.
+  std::vector<keyspace::v1::Users> users_;
+  bool lacks_users_ = false;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_KEYSPACE_SURVEY_H_

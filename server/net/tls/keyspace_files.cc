@@ -1,0 +1,54 @@
+// Implements keyspace_files.h.
+
+#include "server/net/tls/keyspace_files.h"
+
+#include <initializer_list>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "client/identity/secret_file.h"
+
+namespace rasputin::server {
+namespace {
+
+using OptionalFile = std::optional<KeyspaceFiles::File>;
+
+// Reads the file at `named`, which must exist. Without that, it reads the first of `names` that the
+// folder has. Even a key may be open to everybody, since Kubernetes mounts secrets so by default.
+absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::string& folder,
+                                           std::initializer_list<const char*> names) {
+  if (named.empty() && folder.empty()) return OptionalFile();
+  for (const char* name : names) {
+    const std::string path =
+        named.empty() ? absl::StrCat(absl::StripSuffix(folder, "/"), "/", name) : named;
+    absl::StatusOr<std::string> bytes = client::ReadPublicFile(path);
+    if (bytes.ok()) return OptionalFile(KeyspaceFiles::File{path, *std::move(bytes)});
+    if (!named.empty() || !absl::IsNotFound(bytes.status())) return bytes.status();
+  }
+  return OptionalFile();
+}
+
+}  // namespace
+
+absl::StatusOr<KeyspaceFiles> ReadKeyspaceFiles(const KeyspaceTlsPaths& paths) {
+  const absl::StatusOr<OptionalFile> found[] = {
+      ReadFirstFile(paths.certificate, paths.folder, {"server.crt", "tls.crt"}),
+      ReadFirstFile(paths.key, paths.folder, {"server.key", "tls.key"}),
+      ReadFirstFile(paths.authorities, paths.folder, {"ca.crt"}),
+      ReadFirstFile(paths.revocations, paths.folder, {"ca.crl"})};
+  for (const absl::StatusOr<OptionalFile>& file : found) {
+    if (!file.ok()) return file.status();
+  }
+  const auto& [certificate, key, authorities, revocations] = found;
+  if (!certificate->has_value() || !key->has_value()) {
+    return absl::NotFoundError(absl::StrCat(
+        "there is no folder ", paths.folder, " with ",
+        certificate->has_value() ? "server.key or tls.key" : "server.crt or tls.crt",
+        "; check the path, or name the files with KEYSPACE:cert=FILE and KEYSPACE:key=FILE"));
+  }
+  return KeyspaceFiles{**certificate, **key, *authorities, *revocations};
+}
+
+}  // namespace rasputin::server

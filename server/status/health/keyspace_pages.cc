@@ -1,0 +1,130 @@
+// See keyspace_pages.h.
+
+#include "server/status/health/keyspace_pages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "server/loop/runtime/loop_access.h"
+#include "server/net/transport/grpc_headers.h"
+#include "server/os/clock/clock.h"
+#include "server/telemetry/metrics/process_metrics.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr char kKeyspacePagesPath[] = "/metrics/etcd";
+constexpr char kKeyspacePagesFolder[] = "/metrics/etcd/";
+
+client::HttpResponse PlainHttpRefusal(int code, std::string sentence) {
+  client::HttpResponse response;
+  response.code = code;
+  response.body = std::move(sentence);
+  return response;
+}
+
+}  // namespace
+
+KeyspacePages::KeyspacePages(StoreRuntime* runtime, bool shows_names, absl::string_view version,
+                             absl::string_view commit)
+    : runtime_(runtime), shows_names_(shows_names) {
+  AddProcessMetrics(version, commit, &process_);
+}
+
+void KeyspacePages::OnKeyspaces(std::vector<KeyspaceSlot> slots) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  slots_ = std::move(slots);
+  // A port that is still open keeps its meter, in case its keyspace is listed again.
+  std::erase_if(entries_, [this](const auto& entry) {
+    const auto is_own = [&entry](const KeyspaceSlot& slot) { return slot.keyspace == entry.first; };
+    return entry.second.meter.use_count() <= 1 &&
+           std::none_of(slots_.begin(), slots_.end(), is_own);
+  });
+}
+
+std::shared_ptr<KeyspaceMeter> KeyspacePages::MeterOf(uint64_t keyspace) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::shared_ptr<KeyspaceMeter>& meter = entries_[keyspace].meter;
+  if (meter == nullptr) {
+    meter = std::make_shared<KeyspaceMeter>(
+        [this, keyspace](const KeyspaceMeter::TakePage& take) { Scrape(keyspace, take); });
+  }
+  return meter;
+}
+
+bool KeyspacePages::Handle(const client::HttpRequest& request, const client::HttpReply& reply) {
+  if (request.path != kKeyspacePagesPath && !absl::StartsWith(request.path, kKeyspacePagesFolder)) {
+    return false;
+  }
+  const uint64_t keyspace = FindKeyspace(request);
+  if (keyspace == 0) {
+    const char* const advice = shows_names_ ? "/metrics/etcd/NAME or /metrics/etcd?slot=N"
+                                            : "/metrics/etcd?slot=N, as a secured node hides names";
+    client::ReplyWith(
+        reply,
+        PlainHttpRefusal(
+            404, absl::StrCat("This node serves no such keyspace. It needs --etcd-ports. Ask for ",
+                              advice, ".\n")));
+    return true;
+  }
+  Scrape(keyspace, [reply](const KeyspaceMeter::Page& page) {
+    if (page == nullptr) {
+      return client::ReplyWith(reply, PlainHttpRefusal(503, "Too many scrapes wait. Ask again.\n"));
+    }
+    client::ReplyWith(reply,
+                      client::HttpResponse{200, "text/plain; version=0.0.4; charset=utf-8", *page});
+  });
+  return true;
+}
+
+uint64_t KeyspacePages::FindKeyspace(const client::HttpRequest& request) {
+  absl::string_view name = request.path;
+  const bool by_name = absl::ConsumePrefix(&name, kKeyspacePagesFolder);
+  const std::string decoded = PercentDecode(name);
+  if (by_name && !shows_names_) return 0;
+  uint64_t number = 0;
+  absl::string_view query = request.query;
+  if (!by_name && !query.empty() &&
+      !(absl::ConsumePrefix(&query, "slot=") && absl::SimpleAtoi(query, &number))) {
+    return 0;
+  }
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (const KeyspaceSlot& slot : slots_) {
+    if (by_name ? slot.name == decoded : slot.slot_number - 1 == number) return slot.keyspace;
+  }
+  return 0;
+}
+
+void KeyspacePages::Scrape(uint64_t keyspace, const KeyspaceMeter::TakePage& take) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  if (!thread_.has_value()) thread_.emplace("scrapes", 1);
+  const bool is_queued = thread_->Add(
+      [this, keyspace, take] { take(std::make_shared<const std::string>(Render(keyspace))); });
+  lock.unlock();
+  if (!is_queued) take(nullptr);
+}
+
+std::string KeyspacePages::Render(uint64_t keyspace) {
+  std::shared_ptr<const KeyspaceSample> sample;
+  if (runtime_->turn_watch().Trouble(Now()).empty()) {
+    runtime_->access()->RunWithin(LoopAccess::kPageWaitMax, [&] {
+      if (!runtime_->loop()->attached()) return;
+      sample = std::make_shared<const KeyspaceSample>(TakeKeyspaceSample(runtime_, keyspace));
+    });
+  }
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    std::shared_ptr<const KeyspaceSample>& last = entries_[keyspace].sample;
+    if (sample != nullptr) last = sample;
+    sample = last;
+  }
+  return absl::StrCat(sample == nullptr ? "" : RenderKeyspaceSample(*sample, runtime_),
+                      MeterOf(keyspace)->Render(), process_.Render());
+}
+
+}  // namespace rasputin::server
