@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstddef>
 
+#include "consensus/core/types.h"
 #include "server/net/transport/room_line.h"
 
 namespace rasputin::server {
@@ -40,6 +41,8 @@ struct DoorBudget {
   // Each connection adds its changes to these two when it has written.
   std::atomic<size_t> streams{0};
   std::atomic<size_t> unsent_bytes{0};
+  // A call was last ended at this time because its client had stopped reading.
+  std::atomic<consensus::Instant> last_eviction{consensus::Instant::min()};
 };
 
 }  // namespace rasputin::server

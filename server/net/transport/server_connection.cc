@@ -439,7 +439,7 @@ void ServerConnection::ReviewStream(ServerStream* stream, Instant now) {
   if (stream->reviewed_ && !stream->finished_) stream->ReviewSoon();
   if (door_ == nullptr) return;
   ReviewInput(stream, now);
-  ReviewOutput(stream);
+  ReviewOutput(stream, now);
 }
 
 void ServerConnection::SubmitGoaway(uint32_t error, absl::string_view text) {

@@ -163,7 +163,7 @@ class ServerConnection final : public Connection {
   void Park(consensus::Instant now);
   void Unpark();
   // Ends a stream whose client has stopped reading, if others need its memory.
-  void ReviewOutput(ServerStream* stream);
+  void ReviewOutput(ServerStream* stream, consensus::Instant now);
   void ReportToDoor();
 
   const size_t message_bytes_max_;

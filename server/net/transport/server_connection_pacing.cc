@@ -37,6 +37,10 @@ constexpr uint32_t kStoppedSenderReviews = 3;
 constexpr uint32_t kUnreadSenderReviews = 30;
 constexpr uint32_t kStoppedReaderReviews = 15;
 constexpr uint32_t kStoppedWatcherReviews = 120;
+// Readers that have stopped get their memory in waves, and each wave would hold up all others. So
+// for a while after an eviction, the next ones have less time.
+constexpr consensus::Duration kHasteAfterEviction = std::chrono::seconds(10);
+constexpr uint32_t kHastyReaderReviews = 2;
 // A sender has stopped if less than this arrives in that time.
 constexpr uint64_t kSenderProgressBytes = 16 << 10;
 // After so long without a byte, the whole client seems to have stopped.
@@ -210,7 +214,7 @@ void ServerConnection::WatchOutput(ServerStream* stream) {
   if (stream->unsent_bytes() > kUnwatchedOutputBytes) stream->ReviewSoon();
 }
 
-void ServerConnection::ReviewOutput(ServerStream* stream) {
+void ServerConnection::ReviewOutput(ServerStream* stream, consensus::Instant now) {
   WatchOutput(stream);
   // While its window is open, a stream waits only for the others of its connection.
   const bool is_open = nghttp2_session_get_stream_remote_window_size(session(), stream->id) > 0;
@@ -220,8 +224,11 @@ void ServerConnection::ReviewOutput(ServerStream* stream) {
     stream->output_reviews_ = 0;
     return;
   }
-  const uint32_t reviews_max = stream->endless_ ? kStoppedWatcherReviews : kStoppedReaderReviews;
+  const bool is_hasty = now < door_->last_eviction.load() + kHasteAfterEviction;
+  const uint32_t of_readers = is_hasty ? kHastyReaderReviews : kStoppedReaderReviews;
+  const uint32_t reviews_max = stream->endless_ ? kStoppedWatcherReviews : of_readers;
   if (++stream->output_reviews_ < reviews_max || !door_->IsCrowded()) return;
+  door_->last_eviction = now;
   owner_->OnTrouble(remote(), stream->headers_.path, kStoppedReading, 1);
   if (is_open) return Close("the client has stopped reading");
   stream->Abort(absl::UnavailableError(kStoppedReading),
