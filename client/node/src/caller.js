@@ -9,6 +9,8 @@ const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
 const { Gate } = require('./gate');
 const { Journal } = require('./journal');
+const { Leaders } = require('./leaders');
+const { kv } = require('./operations');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
 const { Scope, checkSignal, startTimer } = require('./scope');
@@ -22,6 +24,7 @@ const { TurnLines } = require('./turn-lines');
 const DELIVERY_MS = 300_000;
 // Closing waits so long for the producers.
 const GRACE_MS = 5000;
+const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
 
 /**
  * @typedef {object} Plan
@@ -86,6 +89,14 @@ class Caller {
     const addresses = typed.map(parseAddress);
     this.journal = new Journal(addresses.map(({ text }) => text).join(', '), options.logger);
     this.cluster = new Cluster(addresses, files, this.scope, this.journal, interceptors);
+    const { routing } = options;
+    if (routing !== undefined && typeof routing !== 'boolean') {
+      throw invalid('routing must be true or false; leave it out for the default');
+    }
+    this.leaders =
+      routing === false
+        ? undefined
+        : new Leaders(this.cluster, files, this.scope, interceptors, routing ?? false);
   }
 
   /** Lets the producers finish, and ends all work. Without any, that happens at once. */
@@ -134,8 +145,10 @@ class Caller {
    */
   call(method, request, plan) {
     const bytes = encode(method, request);
-    return this.run(plan, ({ link, credentials }, ms, scope) =>
-      link.unary(method, bytes, credentials, ms, scope),
+    return this.run(
+      plan,
+      ({ link, credentials }, ms, scope) => link.unary(method, bytes, credentials, ms, scope),
+      ROUTED.has(method) && !plan.lasting ? request : undefined,
     );
   }
 
@@ -160,9 +173,10 @@ class Caller {
    * @template T
    * @param {Plan} plan
    * @param {Attempt<T>} attempt
+   * @param {Message} [target] The first attempt goes to the leader of this request's key [L-17].
    * @returns {Promise<T>}
    */
-  async run(plan, attempt) {
+  async run(plan, attempt, target) {
     const scope = plan.signal ? plan.scope.child(plan.signal) : plan.scope;
     const repeats = new Repeats(plan.timeoutMs, plan.write);
     repeats.outlastsOverload = plan.outlastsOverload ?? false;
@@ -173,7 +187,8 @@ class Caller {
       if (!free) await this.#gate.wait(repeats, scope);
       for (;;) {
         scope.check();
-        const route = this.cluster.route(plan.lasting, repeats.refusedBy);
+        const leader = target && !repeats.last ? this.leaders?.find(target) : undefined;
+        const route = leader ?? this.cluster.route(plan.lasting, repeats.refusedBy);
         const now = performance.now();
         if (!repeats.begin(route.credentials, now)) throw repeats.error();
         const ms = Math.min(plan.attemptMs, (repeats.deadline - now) * plan.attemptShare);

@@ -1,6 +1,7 @@
 // The endpoints of a client: which one is asked, and when the client moves on [L-1].
 'use strict';
 
+const { joinAddress } = require('./address');
 const { DIAL_PATIENCE_MS } = require('./endpoint');
 const { Failure } = require('./failure');
 const { Name } = require('./name');
@@ -16,8 +17,12 @@ const { startTimer } = require('./scope');
 /** @import { Scope } from './scope' */
 
 /**
- * Says where an attempt goes and as whom. It has no link while there is no connection.
- * @typedef {{endpoint: Endpoint, credentials: Credentials, link: Link | undefined}} Route
+ * Says where an attempt goes and as whom.
+ * @typedef {object} Route
+ * @property {Endpoint} endpoint
+ * @property {Credentials} credentials
+ * @property {Link | undefined} link There is none while there is no connection.
+ * @property {boolean} [direct] The node is a leader, and not one of the client's endpoints.
  */
 
 /** @typedef {Route & {link: Link}} OpenRoute */
@@ -66,6 +71,7 @@ class Cluster {
    * @param {Interceptor[]} interceptors
    */
   constructor(addresses, files, scope, journal, interceptors) {
+    this.addresses = addresses;
     this.#names = addresses.map((address) => new Name(address, scope, interceptors));
     this.#settled = !this.#names.some((name) => name.needsLookups);
     this.#endpoints = this.#names.flatMap((name) => name.endpoints);
@@ -87,6 +93,17 @@ class Cluster {
     }
     const credentials = this.#files.current();
     return { endpoint, credentials, link: endpoint.link(credentials.tls, lasting) };
+  }
+
+  /**
+   * Returns a route for work in the background, if the present node has answered. A node explains
+   * only its first refusal of a connection, and a call of the user must get that one.
+   * @returns {OpenRoute | undefined}
+   */
+  provenRoute() {
+    const credentials = this.#files.current();
+    const link = this.#current.provenLink(credentials.tls);
+    return link && { endpoint: this.#current, credentials, link };
   }
 
   /**
@@ -128,7 +145,7 @@ class Cluster {
    * @param {Route} route
    * @param {Failure} failure
    */
-  note({ endpoint, link }, failure) {
+  note({ endpoint, link, direct }, failure) {
     if (this.#noted.has(failure)) return;
     this.#noted.add(failure);
     const now = performance.now();
@@ -138,21 +155,28 @@ class Cluster {
     }
     if (!failure.verdict.moveOn) return;
     // A balancer may lead the next connection to another node.
-    if (link && now - link.madeAt >= LINK_AGE_MIN_MS) link.retire();
+    if (link && (direct || now - link.madeAt >= LINK_AGE_MIN_MS)) link.retire();
     this.#lookUp();
     endpoint.avoidedUntil = now + AVOID_MS;
-    if (endpoint !== this.#current) return;
+    const current = this.#current;
+    const { text, ip, port } = current.address;
+    const isCurrent = direct
+      ? [text, ip && joinAddress(ip, port)].includes(endpoint.address.text)
+      : endpoint === current;
+    if (!isCurrent) return;
+    current.avoidedUntil = endpoint.avoidedUntil;
     const others = this.#others();
-    this.#current = others.find((other) => other.avoidedUntil <= now) ?? others[0] ?? endpoint;
+    this.#current = others.find((other) => other.avoidedUntil <= now) ?? others[0] ?? current;
   }
 
   /**
    * Notes a failed attempt. Returns the wait before the next one, or `undefined` if there is none.
    * @param {Repeats} repeats
    * @param {Route} route
-   * @param {Failure} failure
+   * @param {Failure} met
    */
-  afterFailure(repeats, route, failure) {
+  afterFailure(repeats, route, met) {
+    const failure = route.direct ? Failure.ofLeader(met) : met;
     this.note(route, failure);
     const renewed = route.credentials !== this.#files.current();
     const wait = repeats.after(failure, route.endpoint, this.#endpoints, renewed);
@@ -194,4 +218,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster };
+module.exports = { AVOID_MS, Cluster };

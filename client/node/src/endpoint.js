@@ -74,6 +74,14 @@ class Endpoint {
   }
 
   /**
+   * Returns a link on which the node has answered, whichever calls it carries.
+   * @param {TlsFiles | undefined} files
+   */
+  provenLink(files) {
+    return this.#links.find((link) => link.answered && link.files === files && link.usable);
+  }
+
+  /**
    * Makes a link. Calls share one try, and also its error for a short while.
    * @param {TlsFiles | undefined} files
    */
@@ -129,4 +137,4 @@ class Endpoint {
   }
 }
 
-module.exports = { DIAL_PATIENCE_MS, Endpoint };
+module.exports = { DIAL_PATIENCE_MS, Endpoint, LASTING_CALLS_MAX };

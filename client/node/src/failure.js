@@ -152,6 +152,20 @@ class Failure {
     return failure;
   }
 
+  /**
+   * Keeps a leader's refusal of the client from counting as that of an endpoint. Leaders get no
+   * reads of an older state, so HISTORY_GONE is the refusal of another cluster [L-18].
+   * @param {Failure} failure
+   */
+  static ofLeader(failure) {
+    const { verdict, details, message } = failure;
+    if (verdict !== VERDICTS.refusedHere && details.reason !== 'HISTORY_GONE') return failure;
+    return new Failure(`the leader has refused the client: ${message}`, {
+      code: 'UNAVAILABLE',
+      reason: 'STORE_UNREACHABLE',
+    });
+  }
+
   static ofSilence() {
     return new Failure('the node has not answered in time', { code: 'DEADLINE_EXCEEDED' });
   }

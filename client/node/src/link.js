@@ -31,10 +31,14 @@ const CHANNEL_OPTIONS = {
 /** @param {Buffer} bytes */
 const alreadyEncoded = (bytes) => bytes;
 
-/** @param {Credentials} credentials */
-function headersOf({ token }) {
+/**
+ * @param {Credentials} credentials
+ * @param {bigint} cluster
+ */
+function headersOf({ token }, cluster) {
   const headers = new grpc.Metadata();
   if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  if (cluster) headers.set('rasputin-cluster', String(cluster));
   return headers;
 }
 
@@ -49,6 +53,10 @@ class Link {
   forLasting = /** @type {boolean | undefined} */ (undefined);
   /** So many calls are open that may last for ever. */
   lasting = 0;
+  /** A single call or a pipeline has got an answer. */
+  answered = false;
+  /** Unless this is 0, each call carries it, and a node of another cluster refuses. */
+  cluster = 0n;
   #open = 0;
   #retired = false;
   #client;
@@ -89,6 +97,15 @@ class Link {
     if (state !== READY) throw new Error('the connection broke while it was made');
   }
 
+  /**
+   * Ties a leader's link to its cluster, and to the present connection [L-18].
+   * @param {bigint} cluster
+   */
+  bind(cluster) {
+    this.cluster = cluster;
+    this.#channel.watchConnectivityState(READY, Infinity, () => this.retire());
+  }
+
   get usable() {
     return !this.#retired && this.#channel.getConnectivityState(false) === READY;
   }
@@ -126,12 +143,13 @@ class Link {
         alreadyEncoded,
         method.decode,
         request,
-        headersOf(credentials),
+        headersOf(credentials, this.cluster),
         deadlineIn(ms),
         (error, response) => {
           forget();
           this.#callEnded();
           if (error) return reject(Failure.ofStatus(error));
+          this.answered = true;
           resolve(/** @type {Message} */ (response));
         },
       );
@@ -152,7 +170,7 @@ class Link {
       alreadyEncoded,
       method.decode,
       request,
-      headersOf(credentials),
+      headersOf(credentials, this.cluster),
       deadlineIn(ms),
     );
     return this.#track(call);
@@ -165,7 +183,12 @@ class Link {
   duplexStream(method, credentials) {
     const { path, encode, decode } = method;
     return this.#track(
-      this.#client.makeBidiStreamRequest(path, encode, decode, headersOf(credentials)),
+      this.#client.makeBidiStreamRequest(
+        path,
+        encode,
+        decode,
+        headersOf(credentials, this.cluster),
+      ),
     );
   }
 

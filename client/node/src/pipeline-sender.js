@@ -2,6 +2,7 @@
 // One timer watches all their deadlines, and none runs while the pipeline is idle.
 'use strict';
 
+const { LASTING_CALLS_MAX } = require('./endpoint');
 const { ignore } = require('./errors');
 const { Failure } = require('./failure');
 const { PipelineStream } = require('./pipeline-stream');
@@ -36,8 +37,13 @@ class PipelineSender {
   /** @type {Set<Admitted>} */
   #ready = new Set();
   #ids = new RequestIds();
-  /** @type {PipelineStream | undefined} */
+  /**
+   * This stream leads to the endpoints. It takes all repeats, and what no leader takes [L-17].
+   * @type {PipelineStream | undefined}
+   */
   #stream;
+  /** @type {Map<OpenRoute, PipelineStream>} */
+  #toLeaders = new Map();
   #sendDue = false;
   #connecting = false;
   #sentAt = 0;
@@ -76,10 +82,16 @@ class PipelineSender {
     if (this.open.size === 0) this.#wakeBy(this.#sentAt + IDLE_MAX_MS);
   }
 
-  /** Ends the stream and the timer. No operation may be open. */
+  /** Ends the streams and the timer. No operation may be open. */
   stop() {
     this.#stopTimer();
-    this.#stream?.retire();
+    this.#retireStreams();
+  }
+
+  #retireStreams() {
+    for (const stream of [this.#stream, ...this.#toLeaders.values()]) stream?.retire();
+    this.#stream = undefined;
+    this.#toLeaders.clear();
   }
 
   /** All that is started in one turn of the event loop goes out together. */
@@ -93,33 +105,38 @@ class PipelineSender {
   }
 
   #sendReady() {
-    const stream = this.#ready.size > 0 && !this.#connecting && this.#currentStream();
-    if (!stream) return;
     const now = performance.now();
-    /** @type {Admitted[]} */
-    let message = [];
-    let bytes = 0;
+    /** @type {Map<PipelineStream, {operations: Admitted[], bytes: number}>} */
+    const messages = new Map();
+    /** @type {PipelineStream | null | undefined} It is null if there is none for now. */
+    let usual = this.#connecting ? null : undefined;
     for (const operation of this.#ready) {
       const needsId = operation.write && !operation.request.requestId;
       if (needsId && !this.#ids.hasRoom()) continue;
+      let stream = this.#leaderStream(operation);
+      if (!stream && usual === undefined) usual = this.#currentStream(operation) ?? null;
+      stream ??= usual ?? undefined;
+      if (!stream) continue;
       if (!operation.repeats.begin(stream.route.credentials, now)) {
         this.#ends.reject(operation, operation.repeats.error());
         continue;
       }
+      let message = messages.get(stream);
       if (
-        message.length === MESSAGE_OPERATIONS_MAX ||
-        bytes + operation.bytes > MESSAGE_BYTES_MAX
+        message === undefined ||
+        message.operations.length === MESSAGE_OPERATIONS_MAX ||
+        message.bytes + operation.bytes > MESSAGE_BYTES_MAX
       ) {
-        this.#send(stream, message, now);
-        message = [];
-        bytes = 0;
+        if (message) this.#send(stream, message.operations, now);
+        message = { operations: [], bytes: 0 };
+        messages.set(stream, message);
       }
       if (needsId) operation.request.requestId = this.#ids.begin();
       this.#ready.delete(operation);
-      message.push(operation);
-      bytes += operation.bytes;
+      message.operations.push(operation);
+      message.bytes += operation.bytes;
     }
-    this.#send(stream, message, now);
+    for (const [stream, { operations }] of messages) this.#send(stream, operations, now);
   }
 
   /**
@@ -128,7 +145,6 @@ class PipelineSender {
    * @param {number} now
    */
   #send(stream, message, now) {
-    if (message.length === 0) return;
     let deadline = now;
     for (const { repeats } of message) deadline = Math.max(deadline, repeats.deadline);
     stream.send(message, NODE_SHARE * Math.min(this.#caller.attemptMs, deadline - now), now);
@@ -136,26 +152,57 @@ class PipelineSender {
     this.#wakeBy(now + this.#caller.attemptMs);
   }
 
-  /** Returns a stream to the client's present node, or begins to connect to it. */
-  #currentStream() {
+  /**
+   * Returns a stream to the leader for a first attempt, if there is a connection with room for one.
+   * @param {Admitted} operation
+   */
+  #leaderStream({ repeats, request }) {
+    const { leaders } = this.#caller;
+    const route = repeats.last ? undefined : leaders?.find(request);
+    if (!leaders || !route) return undefined;
+    const known = this.#toLeaders.get(route);
+    if (known?.open) return known;
+    for (const [other, stream] of this.#toLeaders) {
+      if (stream.open && leaders.serves(other)) continue;
+      stream.retire();
+      this.#toLeaders.delete(other);
+    }
+    if (route.link.lasting >= LASTING_CALLS_MAX) return undefined;
+    try {
+      this.#toLeaders.set(route, this.#openStream(route));
+    } catch {
+      // An interceptor has thrown. If it does so for the endpoints too, the operations end.
+    }
+    return this.#toLeaders.get(route);
+  }
+
+  /** @param {OpenRoute} route */
+  #openStream(route) {
+    return new PipelineStream(route, {
+      succeeded: (operation, response) => {
+        this.#caller.journal.answered(operation.repeats);
+        this.#ends.resolve(operation, response);
+      },
+      failed: (operation, used, failure) => this.#failed(operation, used, failure),
+    });
+  }
+
+  /**
+   * Returns a stream to the client's present node, or begins to connect to it.
+   * @param {Admitted} first is the first operation that needs it.
+   */
+  #currentStream(first) {
     const { cluster } = this.#caller;
     if (this.#stream?.open && cluster.isCurrent(this.#stream.route)) return this.#stream;
     this.#stream?.retire();
     this.#stream = undefined;
-    const [first] = this.#ready;
     const route = cluster.route(true, first.repeats.refusedBy);
     if (route.link === undefined) {
       this.#connect(route, first.repeats.deadline - performance.now());
       return undefined;
     }
     try {
-      this.#stream = new PipelineStream(/** @type {OpenRoute} */ (route), {
-        succeeded: (operation, response) => {
-          this.#caller.journal.answered(operation.repeats);
-          this.#ends.resolve(operation, response);
-        },
-        failed: (operation, used, failure) => this.#failed(operation, used, failure),
-      });
+      this.#stream = this.#openStream(/** @type {OpenRoute} */ (route));
     } catch (error) {
       // An interceptor has thrown, and no caller is on the stack.
       for (const operation of [...this.#ready]) this.#ends.reject(operation, error);
@@ -207,9 +254,9 @@ class PipelineSender {
     this.#wakeAt = Infinity;
     for (const operation of this.open) next = Math.min(next, this.#inspect(operation, now));
     if (this.open.size > 0) this.#wakeBy(next);
-    else if (this.#stream && now < this.#sentAt + IDLE_MAX_MS)
+    else if (now < this.#sentAt + IDLE_MAX_MS && (this.#stream || this.#toLeaders.size > 0))
       this.#wakeBy(this.#sentAt + IDLE_MAX_MS);
-    else this.#stream?.retire();
+    else this.#retireStreams();
   }
 
   /**

@@ -58,6 +58,7 @@ class PipelineStream {
 
   /** @param {Message[]} results */
   #receive(results) {
+    this.route.link.answered = true;
     for (const result of results) {
       const operation = this.#owed.get(toNumber(result.id));
       if (operation === undefined) continue;

@@ -10,7 +10,8 @@ const { root } = require('../src/wire');
 function register(server, name, handler) {
   const [topic, method] = name.split('/');
   const scope = `rasputin.${topic}.v1`;
-  const path = `/${scope}.${topic[0].toUpperCase()}${topic.slice(1)}Service/${method}`;
+  const service = topic === 'admin' ? 'Directory' : topic[0].toUpperCase() + topic.slice(1);
+  const path = `/${scope}.${service}Service/${method}`;
   const input = root.lookupType(`${scope}.${method}Request`);
   const output = root.lookupType(`${scope}.${method}Response`);
   const serve = (call) => {

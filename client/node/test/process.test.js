@@ -54,14 +54,59 @@ test('an idle program ends without close', async (t) => {
   assert.equal(await run({ endpoints }, body), 'null');
 });
 
+/** Returns the handlers of a node that names `leader()` in each lookup. */
+function naming(leader) {
+  return {
+    'kv/Get': answer(),
+    'admin/LookupRange': answer(() => ({
+      clusterId: 7,
+      route: { range: {}, leaderStoreId: 1 },
+      stores: [{ storeId: 1, clientAddress: leader() }],
+    })),
+  };
+}
+
+test('a program that has called a leader ends without close', async (t) => {
+  const leader = await startNode(t, {
+    ...naming(() => leader),
+    'kv/Pipeline': answerEach(() => ({ get: { found: true } })),
+  });
+  const endpoints = await startNode(t, {
+    ...naming(() => leader),
+    'kv/Pipeline': answerEach(() => ({ get: {} })),
+  });
+  const body = `const pipeline = client.pipeline(); while (!(await pipeline.get('k')));
+    ${PRINT_GET}`;
+  assert.equal(await run({ endpoints, routing: true }, body), 'null');
+});
+
+test('a leader that does not answer keeps no program alive', async (t) => {
+  let greeted = false;
+  const mute = createServer((socket) => {
+    greeted = true;
+    socket.on('error', hang).resume();
+  }).listen(0, '127.0.0.1');
+  await once(mute, 'listening');
+  t.after(() => mute.close());
+  const endpoints = await startNode(t, {
+    ...naming(() => `127.0.0.1:${mute.address().port}`),
+    'kv/Get': answer(() => ({ found: greeted })),
+  });
+  const body = `while (!(await client.get('k'))); await new Promise(setImmediate);
+    const holding = process.getActiveResourcesInfo();
+    console.log(holding.filter((kind) => /TCP|Timeout/.test(kind)).length);`;
+  assert.equal(await run({ endpoints, routing: true }, body), '0');
+});
+
 test('a program ends after close, although calls hang', async (t) => {
   const endpoints = await startNode(t, {
     'kv/Get': answer(),
     'kv/Pipeline': hang,
     'change/Subscribe': hang,
+    'admin/LookupRange': hang,
   });
   const body = `client.pipeline().set('k', 'v'); client.subscribe().ready(); ${PRINT_GET}
-    await client.close();`;
+    await client.get('k'); await client.close();`;
   assert.equal(await run({ endpoints, timeoutMs: 600_000 }, body), 'null');
 });
 

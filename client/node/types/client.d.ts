@@ -81,6 +81,11 @@ export interface ClientOptions {
   logger?: Logger | undefined;
   /** These see each attempt. They may add metadata, but must leave the messages as they are. */
   interceptors?: readonly Interceptor[] | undefined;
+  /**
+   * Says whether calls on single keys go straight to the node that leads the key. By default they
+   * do if an endpoint is a node's own address, and not that of a proxy.
+   */
+  routing?: boolean | undefined;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 It stores nothing, and its scans and subscriptions have no end. It never answers for the key "hang".
 The version of a set is its client id, and that of a get is the counter that the key names.
+A lookup knows only a key that is an address, and names that as the leader.
 """
 
 import collections
@@ -92,6 +93,16 @@ def _pipeline(requests: Iterator[Any], context: Any) -> Iterator[Any]:
         yield protocol.PIPELINE.response(results=results)
 
 
+def _look_up(request: Any, context: Any) -> Iterator[dict[str, Any]]:
+    if request.key == b"hang in the lookup":
+        _hang(context)
+    if b":" not in request.key:
+        context.abort(grpc.StatusCode.NOT_FOUND, "the key is no address")
+    _counters[b"checks"] += "rasputin-cluster" in dict(context.invocation_metadata())
+    store = {"store_id": 1, "client_address": request.key.decode()}
+    yield {"cluster_id": 7, "route": {"leader_store_id": 1}, "stores": [store]}
+
+
 def _always(**fields: Any) -> Callable[[Any, Any], list[dict[str, Any]]]:
     return lambda request, context: [fields]
 
@@ -100,6 +111,7 @@ _ANSWERS: dict[protocol.Method, Any] = {
     protocol.GET: _get,
     protocol.SET: _set,
     protocol.SCAN: _scan,
+    protocol.LOOKUP_RANGE: _look_up,
     protocol.SUBSCRIBE: _subscribe,
     protocol.LEASE_GRANT: _always(lease_id=7),
     protocol.LEASE_KEEP_ALIVE: _always(ttl_ms=60000),

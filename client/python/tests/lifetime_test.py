@@ -73,6 +73,26 @@ def test_closing_ends_everything_in_asyncio_without_cancelling_tasks(endpoint, c
     asyncio.run(main())
 
 
+def test_closing_ends_a_lookup_at_once(client, counter):
+    until(lambda: client.get("hang in the lookup") and counter("hanging") == 1)
+    client.close()
+    assert "rasputin-leaders" not in [thread.name for thread in threading.enumerate()]
+    until(lambda: counter("hanging") == 0)
+
+
+def test_closing_ends_the_streams_and_links_to_leaders(client, counter, endpoint):
+    pipeline = client.pipeline()
+
+    def streams():
+        return sum(one.name == "rasputin-pipeline-leader" for one in threading.enumerate())
+
+    until(lambda: pipeline.set(endpoint, "").result() and streams() == 1)
+    assert counter("checks") > 0
+    links = list(client._caller.nodes._direct_links)
+    client.close()
+    assert streams() == 0 and [link.connection.closed for link in links] == [True]
+
+
 def test_another_thread_can_close_a_cursor(client, counter):
     subscription = client.subscribe()
     with concurrent.futures.ThreadPoolExecutor() as pool:

@@ -5,6 +5,7 @@
 #   fake_node.rb [KEY CERTIFICATE]
 #
 # A call on a key that begins with "hang" gets no answer. A get of "count/NAME" reads a counter.
+# A lookup names a leader only for a key that is an address, and that is the leader.
 
 require "rasputin"
 
@@ -33,6 +34,7 @@ module Rasputin
     def serve(rpc)
       package, name = rpc.method.match(%r{\A/(.*)\.\w+/(\w+)\z}).captures
       @counts["token/#{rpc.metadata["authorization"]}"] += 1
+      @counts["direct/#{name}"] += 1 if rpc.metadata["rasputin-cluster"]
       rpc.call.run_batch(SEND_INITIAL_METADATA => {})
       answer(rpc.call, package, name) if package.start_with?("rasputin")
       rpc.call.run_batch(SEND_STATUS_FROM_SERVER => Struct::Status.new(0, "", {}))
@@ -91,6 +93,12 @@ module Rasputin
         @counts["pipelined"] += 1
       end
       yield({ results: request.operations.map { |one| { id: one.id, one.operation => {} } } })
+    end
+
+    def admin_lookuprange(request, call)
+      hang_if_told("hang", call) if request.key == "stuck in the lookup"
+      stores = request.key.include?(":") ? [{ store_id: 1, client_address: request.key }] : []
+      yield({ cluster_id: 7, route: { range: {}, leader_store_id: 1 }, stores: })
     end
 
     def txn_snapshot(request, _call)

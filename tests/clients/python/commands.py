@@ -45,9 +45,11 @@ class Commands:
         runtime = f"grpcio {grpc.__version__}, protobuf {google.protobuf.__version__}"
         return {"runtime": runtime, "fork": self._runner.fork_support}
 
-    async def connect(self, routing=False, observed=False, **options):
+    async def connect(self, routing=False, usual_routing=False, observed=False, **options):
         await self.close()
         self._lines = observers.collect_lines(observed)
+        if not usual_routing:
+            options["routing"] = routing
         self._client = Client(interceptors=self._runner.interceptors if observed else (), **options)
 
     async def logged(self):

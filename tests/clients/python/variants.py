@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import rasputin
-from rasputin import _arguments, _attempts, _backlog, _endpoints, _kv_messages
+from rasputin import _arguments, _attempts, _backlog, _channels, _endpoints, _kv_messages
 from rasputin.blocking import _caller, _changes, _download, _feed, lease, transaction
 
 
@@ -100,8 +100,8 @@ def pipeline_resends_with_new_ids():
     def _(right, backlog, *args, **options):
         right(backlog, *args, **options)
         backlog._numbering = type(backlog._numbering)()
-        backlog._unnumbered.extendleft(reversed(backlog._ready))
-        backlog._ready.clear()
+        backlog.home.unnumbered.extendleft(reversed(backlog.home.ready))
+        backlog.home.ready.clear()
 
 
 @caught_by("a_broken_download_stays_with_its_version")
@@ -167,6 +167,11 @@ def trusts_a_lease_for_too_long():
 @caught_by("a_turn_is_awaited_and_used_once")
 def transaction_does_not_hand_its_turn_on():
     replace(transaction.Transaction, "__init__")(lambda right, *args: right(*args[:3]))
+
+
+@caught_by("a_leader_gets_the_clusters_id_and_its_refusal_leads_to_the_endpoint")
+def tells_no_leader_its_cluster():
+    replace(_channels, "metadata")(lambda right, credentials, _: right(credentials, 0))
 
 
 @caught_by("each_call_and_field_is_reachable_or_excused")

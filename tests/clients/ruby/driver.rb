@@ -39,6 +39,7 @@ class Driver
     @client&.close
     options = command.options(:certs_dir, :token_file, attempt_timeout: :attempt_timeout_ms,
                                                        silence_timeout: :silence_timeout_ms)
+    options[:routing] = command[:routing] || false unless command[:usual_routing]
     @logged = []
     options.update(logger: Collector.new(@logged), interceptors: [Marker.new]) if command[:observed]
     @client = Rasputin::Client.new(command[:endpoints], **options.except(:collection))

@@ -10,20 +10,24 @@ from tests.clients.driver import result_of
 from tests.clients.scene import same, scenario, until
 
 LOOKUP = "Directory/LookupRange"
-UNROUTED = ("python", "node", "ruby")
 UNTOLD = 0  # Nodes up to version 0.3.0 tell no id.
 OURS, THEIRS = 2**63 + 1, 2
 
 
 def name_leader(s, address, clusters, followers=()):
-    """Lets all nodes name the leader at this address. `clusters` has the id of each node."""
+    """Lets all nodes name the leader at this address. `clusters` has the id of each node.
+
+    A follower is an address and the number of that store within its node.
+    """
     def fault(call):
         for response in call.forward():
             response.cluster_id = clusters[call.node]
             response.stores[0].client_address = address
             response.route.leader_store_id = response.stores[0].store_id
-            for number, follower in enumerate(followers, 100):
-                response.stores.add(store_id=number, client_address=follower)
+            for store_id, (follower, number) in enumerate(followers, 100):
+                labels = {"rasputin/node": "node:7770", "rasputin/store-number": str(number)}
+                response.stores.add(store_id=store_id, client_address=follower,
+                                    locality=labels if number > 1 else {})
             yield response
     s.always(LOOKUP, fault)
 
@@ -54,8 +58,7 @@ def use_until_the_next_lookups(s, endpoint):
     def lookups():
         return len(requests_at(s, endpoint, [LOOKUP]))
     wanted = lookups() + 2
-    until(lambda: use_everything(s) or s.language in UNROUTED or lookups() >= wanted, "lookups",
-          pause=0.1)
+    until(lambda: use_everything(s) or lookups() >= wanted, "lookups", pause=0.1)
     use_everything(s)
 
 
@@ -82,13 +85,12 @@ def a_leaders_certificate_does_not_prove_its_cluster(s):
     s.connect([endpoint], **options)
     use_until_the_next_lookups(s, endpoint)
     same(requests_at(s, stranger), [])
-    if s.language not in UNROUTED:
-        name_leader(s, leader.address, clusters)
-        s.connect([endpoint], **options)
-        reach(s, leader)
+    name_leader(s, leader.address, clusters)
+    s.connect([endpoint], **options)
+    reach(s, leader)
 
 
-@scenario(without=UNROUTED)
+@scenario
 def a_leader_gets_the_clusters_id_and_its_refusal_leads_to_the_endpoint(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
@@ -102,7 +104,7 @@ def a_leader_gets_the_clusters_id_and_its_refusal_leads_to_the_endpoint(s):
     same([call.node for call in s.calls("Kv/Delete")], [leader, endpoint, endpoint])
 
 
-@scenario(without=UNROUTED)
+@scenario
 def a_pipeline_leaves_a_leader_that_refuses_the_clusters_id(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
@@ -124,7 +126,7 @@ def a_pipeline_leaves_a_leader_that_refuses_the_clusters_id(s):
     same({call.cluster for call in refused}, {str(OURS)})
 
 
-@scenario(without=UNROUTED)
+@scenario
 def a_leader_is_checked_again_after_a_reconnect(s):
     endpoint, leader, stranger = s.nodes
     address = s.add_relay(leader.address)
@@ -137,7 +139,7 @@ def a_leader_is_checked_again_after_a_reconnect(s):
     same(requests_at(s, stranger), [])
 
 
-@scenario(without=UNROUTED)
+@scenario
 def a_released_leader_is_used_if_it_is_an_endpoint(s):
     s.always(LOOKUP, faults.refuse("NOT_FOUND"))
     s.connect(routing=True)
@@ -147,7 +149,7 @@ def a_released_leader_is_used_if_it_is_an_endpoint(s):
     reach(s, leader)
 
 
-@scenario(without=UNROUTED)
+@scenario
 def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
@@ -156,6 +158,100 @@ def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
     same(requests_at(s, leader) + requests_at(s, leader, [LOOKUP]), [])
     for host, leader in zip(("127.0.0.1", "localhost"), s.nodes[1:]):
         name_leader(s, leader.address, {endpoint: OURS, leader: OURS},
-                    followers=[f"{host}:{endpoint.relay.port}"])
+                    followers=[(f"{host}:{endpoint.relay.port}", 1)])
         s.connect([endpoint], usual_routing=True)
         reach(s, leader)
+
+
+@scenario
+def the_node_of_a_further_store_is_no_proxy(s):
+    endpoint, leader = s.nodes[:2]
+    port, clusters = endpoint.relay.port, dict.fromkeys(s.nodes, OURS)
+    name_leader(s, leader.address, clusters,
+                followers=[(f"127.0.0.1:{port + 2}", number) for number in (1, 2, 4, 99999)])
+    s.connect([endpoint], usual_routing=True)
+    use_until_the_next_lookups(s, endpoint)
+    same(requests_at(s, leader), [])
+    for host, leader in zip(("127.0.0.1", "localhost"), s.nodes[1:]):
+        name_leader(s, leader.address, clusters, followers=[(f"{host}:{port + 2}", 3)])
+        s.connect([endpoint], usual_routing=True)
+        reach(s, leader)
+
+
+def split_at(s, middle, low, high):
+    """Lets all nodes say that the keys below `middle` have one leader, and the others another."""
+    def fault(call):
+        for response in call.forward():
+            is_low, described = call.request.key < middle, response.route.range
+            bound = described.collection_id.to_bytes(8, "big") + middle
+            setattr(described, "end_key" if is_low else "start_key", bound)
+            described.range_id += 100 * is_low
+            response.cluster_id = OURS
+            response.route.leader_store_id = response.stores[0].store_id = 100 + is_low
+            response.stores[0].client_address = (low if is_low else high).address
+            yield response
+    s.always(LOOKUP, fault)
+
+
+def pipelined_keys(s, node):
+    return {one.set.key for call in requests_at(s, node, ["Kv/Pipeline"])
+            for one in call.request.operations}
+
+
+# The pipelines of C and C++ have routes of their own, which each new one must learn first.
+@scenario(without=("c", "cpp"))
+def a_pipeline_has_a_stream_to_each_leader_and_outlasts_a_silent_one(s):
+    endpoint, low, high = s.nodes
+    keys = [s.prefix + b"a", s.prefix + b"b"]
+    split_at(s, keys[1], low, high)
+
+    def write_both():
+        operations = [dict(op="set", key=key, value=b"v") for key in keys * 300]
+        return [result_of(answer) for answer in s.call("pipeline", operations=operations)]
+    s.connect([endpoint], routing=True, attempt_timeout_ms=2000)
+    until(lambda: write_both() and pipelined_keys(s, low) and pipelined_keys(s, high), "streams")
+    same([pipelined_keys(s, low), pipelined_keys(s, high)], [{keys[0]}, {keys[1]}])
+
+    before = len(s.calls("Kv/Pipeline"))
+
+    def ids(node):
+        return {(one.set.request_id.client_id, one.set.request_id.sequence)
+                for call in s.calls("Kv/Pipeline")[before:] if call.node is node
+                for one in call.request.operations}
+    s.always("Kv/Pipeline", faults.at([low], faults.executed(faults.hang)))
+    # A new pipeline may send to the endpoint until its streams to the leaders are open.
+    until(lambda: write_both() and ids(low), "a silent stream")
+    same(ids(low) - ids(endpoint), set())
+    silent_calls = len(requests_at(s, low))
+    write_both()
+    same(len(requests_at(s, low)), silent_calls)
+
+
+# C and C++ send such a read to a follower, or else to the leader.
+@scenario(without=("c", "cpp"))
+def a_leader_gets_no_read_of_an_older_state(s):
+    endpoint, leader = s.nodes[:2]
+    name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
+    s.connect([endpoint], routing=True)
+    reach(s, leader)
+    reads = [dict(at=str(s.put(s.key))), dict(staleness_ms=1000), {}]
+    for options in reads:
+        s.call("get", key=s.key, **options)
+    same([call.node for call in s.calls("Kv/Get")], [endpoint, endpoint, leader])
+    s.call("pipeline", operations=[dict(op="get", key=s.key, **one) for one in reads[:2]])
+    same({call.node for call in s.calls("Kv/Pipeline")}, {endpoint})
+
+
+@scenario(without=("go", "java", "node", "c", "cpp"))
+def a_fork_leaves_the_parent_its_leaders(s):
+    endpoint, leader = s.nodes[:2]
+    name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
+    s.connect([endpoint], routing=True)
+    reach(s, leader)
+    answer, = s.call("fork", commands=[dict(op="set", key=s.key, value=b"v")])
+    if s.call("hello").fork == "full":
+        result_of(answer)
+        assert s.calls("Kv/Set")[-1].node is endpoint
+    else:
+        s.check_refused("FAILED_PRECONDITION", answer)
+    until(lambda: write(s) or s.calls("Kv/Set")[-1].node is leader, "a call at the leader")

@@ -9,6 +9,7 @@ import time
 
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Failure, NoConnection, Repeat
+from rasputin._protocol import Message
 from rasputin.errors import Code, RasputinError, Reason
 
 _FIRST_WAIT = 0.004
@@ -42,6 +43,8 @@ class Attempts:
     outlasts_overload = False
     # A conflict moves the deadline on to this time [L-21].
     queued_deadline = -math.inf
+    # The first attempt goes to the leader of this request's key [L-17].
+    target: Message = None
     _waits = 0
     _overloads = 0
     _refusals = 0

@@ -1,7 +1,7 @@
 """The operations of a pipeline that have no result: their queues, numbers, repeats and timeouts.
 
 This module sends nothing and does not wait, and a Backlog is not thread-safe. An open operation is
-in exactly one place: in a queue, on the stream, or waiting for the time of its repeat.
+in exactly one place: in a queue of its lane, on that lane's stream, or waiting for its repeat.
 """
 
 import collections
@@ -28,6 +28,18 @@ _ENVELOPE_BYTES = 64
 _CHECK_EVERY_SECONDS = 0.004
 
 
+class Lane:
+    """The operations that wait for the stream to one node, and those whose results it owes."""
+
+    def __init__(self, address: Address, identity: bytes = b"") -> None:
+        self.address = address
+        self.identity = identity
+        self.unnumbered: collections.deque[Operation] = collections.deque()
+        self.ready: collections.deque[Operation] = collections.deque()
+        # The oldest comes first. The stream may owe a result whose timeout has passed.
+        self.sent: dict[int, Operation] = {}
+
+
 class Operation(Attempts):
     """A call in a pipeline. A get without options has its key in the place of a request.
 
@@ -36,6 +48,8 @@ class Operation(Attempts):
 
     sequence = 0
     repeat_at = math.inf
+    # It was sent last in this lane.
+    lane: Lane | None = None
 
     def __init__(
         self, rotation: Rotation, timeout: float, kind: str, request: Message | bytes, future: Any
@@ -50,6 +64,10 @@ class Operation(Attempts):
         self.done = False
         self.sent_at = 0.0
 
+    def is_owed(self) -> bool:
+        """Tells whether a stream owes the result."""
+        return self.lane is not None and self.id in self.lane.sent
+
 
 # It tells the client of a failure, and returns whether there are newer credentials.
 Blame = Callable[[Failure], bool]
@@ -63,54 +81,58 @@ class Backlog:
         self._numbering = Numbering()
         self._count = 0
         self._bytes = 0
-        self._unnumbered: collections.deque[Operation] = collections.deque()
-        self._ready: collections.deque[Operation] = collections.deque()
-        # The stream owes these results, oldest first. It may owe one whose timeout has passed.
-        self.sent: dict[int, Operation] = {}
+        # This lane leads to the endpoints. Any other leads to a leader, and has no repeats [L-17].
+        self.home = Lane(Address(""))
+        self.lanes = [self.home]
         # An operation stays here, in the order of the ids, until its future is settled.
         self.open: dict[int, Operation] = {}
         # These have ended, and their futures must be settled outside of any lock.
         self.outcomes: list[tuple[Operation, object]] = []
         self.last_id = 0
         self.next_check = math.inf
-        self.address = Address("")
-        self.identity = b""
         self.connecting = False
 
     def has_room(self) -> bool:
         """Tells whether a further operation may start."""
         return self._count < _OPEN_OPERATIONS_MAX and self._bytes < _OPEN_BYTES_MAX
 
-    def has_work(self) -> bool:
+    def has_work(self, lane: Lane) -> bool:
         """Tells whether there is something to send."""
-        return bool(self._ready or (self._unnumbered and self._numbering.has_room(1)))
+        return bool(lane.ready or (lane.unnumbered and self._numbering.has_room(1)))
 
-    def add(self, operation: Operation) -> bool:
+    def add(self, operation: Operation, lane: Lane) -> bool:
         """Starts an operation. Returns whether it is the first in its queue."""
         operation.id = self.last_id = self.last_id + 1
         self.open[operation.id] = operation
         self._count += 1
         self._bytes += operation.size
-        queue = self._unnumbered if operation.write else self._ready
+        queue = lane.unnumbered if operation.write else lane.ready
         queue.append(operation)
         if operation.deadline < self.next_check:
             self.next_check = operation.deadline
         return len(queue) == 1
 
-    def take_message(self) -> Message:
+    def send_home(self, lane: Lane) -> None:
+        """Gives the endpoints what a leader's lane has not sent."""
+        self.home.ready += lane.ready
+        self.home.unnumbered += lane.unnumbered
+        lane.ready.clear()
+        lane.unnumbered.clear()
+
+    def take_message(self, lane: Lane) -> Message:
         """Returns a PipelineRequest with what is ready. It may have no operations."""
         now, issued_at_ms = time.monotonic(), now_ms()
         message = protocol.PIPELINE.request()
         add = message.operations.add
         count = size = 0
         deadline = now
-        ready = self._ready
-        while count < _MESSAGE_OPERATIONS_MAX and (ready or self.has_work()):
-            queue = ready or self._unnumbered
+        ready = lane.ready
+        while count < _MESSAGE_OPERATIONS_MAX and (ready or self.has_work(lane)):
+            queue = ready or lane.unnumbered
             if count and size + queue[0].size > _MESSAGE_BYTES_MAX:
                 break
             operation = queue.popleft()
-            if not self._may_send(operation, now):
+            if not self._may_send(operation, lane, now):
                 continue
             request, step = operation.request, add()
             step.id = operation.id
@@ -120,8 +142,8 @@ class Backlog:
                 step.get.key = request
             else:
                 getattr(step, operation.kind).CopyFrom(request)
-            operation.sent_at = now
-            self.sent[operation.id] = operation
+            operation.sent_at, operation.lane = now, lane
+            lane.sent[operation.id] = operation
             count += 1
             size += operation.size
             if operation.deadline > deadline:
@@ -130,22 +152,22 @@ class Backlog:
         self.next_check = min(self.next_check, now + self._attempt_timeout)
         return message
 
-    def _may_send(self, operation: Operation, now: float) -> bool:
+    def _may_send(self, operation: Operation, lane: Lane, now: float) -> bool:
         if operation.done:
             return False
         if (
             operation.deadline - now < operation.attempt_min
-            or not operation.may_use(self.identity)
+            or not operation.may_use(lane.identity)
             or operation.future.cancelled()
         ):
             self._end(operation, operation.error())
             return False
         return True
 
-    def take_response(self, response: Message, blame: Blame) -> None:
+    def take_response(self, lane: Lane, response: Message, blame: Blame) -> None:
         """Ends or repeats the operations that a PipelineResponse answers."""
         for result in response.results:
-            operation = self.sent.pop(result.id, None)
+            operation = lane.sent.pop(result.id, None)
             if operation is None or operation.done:
                 continue
             kind, request = operation.kind, operation.request
@@ -156,31 +178,36 @@ class Backlog:
                     self._end(operation, _kv_messages.operation_result(kind, request, result))
                 continue
             failure = _failure.of_operation(result.error)
-            wait = self._wait_after(operation, failure, blame(failure))
+            if lane is not self.home:
+                failure = _failure.of_leader(failure)
+            wait = self._wait_after(operation, lane, failure, blame(failure))
             if wait is not None:
                 self._repeat_after(operation, wait)
 
-    def take_failure(self, failure: Failure, *, renewed: bool, connected: bool) -> None:
+    def take_failure(self, lane: Lane, failure: Failure, *, renewed: bool, connected: bool) -> None:
         """Notes that the stream broke, or that none could be opened."""
         of_writes = failure
         if connected:
             of_writes = _failure.of_pipeline(failure)
-            affected = list(self.sent.values())
-            self.sent.clear()
+            affected = list(lane.sent.values())
+            lane.sent.clear()
         else:
-            affected = [*self._ready, *self._unnumbered]
+            affected = [*lane.ready, *lane.unnumbered]
         again = [
             one
             for one in affected
             if not one.done
-            and self._wait_after(one, of_writes if one.write else failure, renewed) is not None
+            and self._wait_after(one, lane, of_writes if one.write else failure, renewed)
+            is not None
         ]
         if connected:
-            self._ready.extendleft(reversed(again))
+            self.home.ready.extendleft(reversed(again))
 
-    def _wait_after(self, operation: Operation, failure: Failure, renewed: bool) -> float | None:
-        operation.note(failure, self.identity)
-        wait = operation.wait_after(failure, self.address, renewed=renewed)
+    def _wait_after(
+        self, operation: Operation, lane: Lane, failure: Failure, renewed: bool
+    ) -> float | None:
+        operation.note(failure, lane.identity)
+        wait = operation.wait_after(failure, lane.address, renewed=renewed)
         if wait is None:
             self._end(operation, operation.error())
         return wait
@@ -189,36 +216,40 @@ class Backlog:
         operation.repeat_at = time.monotonic() + wait
         self.next_check = min(self.next_check, operation.repeat_at)
 
-    def check_timers(self) -> bool:
-        """Ends and repeats what is due. Returns whether the stream owes a result for too long."""
+    def check_timers(self) -> list[Lane]:
+        """Ends and repeats what is due. Returns the lanes that owe a result for too long."""
         now = time.monotonic()
-        oldest = next(iter(self.sent.values()), None)
-        owed_until = math.inf if oldest is None else oldest.sent_at + self._attempt_timeout
-        due = owed_until
+        owed_until = {
+            lane: next(iter(lane.sent.values())).sent_at + self._attempt_timeout
+            for lane in self.lanes
+            if lane.sent
+        }
+        due = min(owed_until.values(), default=math.inf)
         for operation in self.open.values():
             if operation.done:
                 continue
             if operation.deadline <= now:
-                if operation.id in self.sent:
-                    operation.note(_failure.silence(now - operation.sent_at), self.identity)
+                if (lane := operation.lane) is not None and operation.is_owed():
+                    operation.note(_failure.silence(now - operation.sent_at), lane.identity)
                 elif self.connecting and operation.last is None:
-                    operation.note(NoConnection(f"{self.address} did not answer in time"))
+                    operation.note(NoConnection(f"{self.home.address} did not answer in time"))
                 self._end(operation, operation.error())
                 continue
             if operation.repeat_at <= now:
                 operation.repeat_at = math.inf
-                self._ready.append(operation)
+                self.home.ready.append(operation)
             due = min(due, operation.deadline, operation.repeat_at)
-        self._ready = collections.deque(one for one in self._ready if not one.done)
-        self._unnumbered = collections.deque(one for one in self._unnumbered if not one.done)
+        for lane in self.lanes:
+            lane.ready = collections.deque(one for one in lane.ready if not one.done)
+            lane.unnumbered = collections.deque(one for one in lane.unnumbered if not one.done)
         self.next_check = max(due, now + _CHECK_EVERY_SECONDS)
-        return owed_until <= now
+        return [lane for lane, until in owed_until.items() if until <= now]
 
     def end_all(self, error: Exception | None = None) -> None:
         """Ends all operations, with an error that is not their own or because of a close."""
         for operation in self.open.values():
             if not operation.done:
-                unknown = operation.unknown or (operation.write and operation.id in self.sent)
+                unknown = operation.unknown or (operation.write and operation.is_owed())
                 closed = Closed().error(unknown=unknown)
                 self._end(operation, closed if unknown or error is None else error)
 

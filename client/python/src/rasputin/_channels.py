@@ -21,6 +21,13 @@ _OPTIONS = (
 )
 
 
+def metadata(credentials: Credentials, cluster: int) -> tuple[tuple[str, str], ...] | None:
+    """Returns the headers of each call. A node of another cluster refuses it [L-18]."""
+    if not cluster:
+        return credentials.metadata
+    return (*(credentials.metadata or ()), ("rasputin-cluster", str(cluster)))
+
+
 def open_channel(module: Any, address: Address, credentials: Credentials, **more: Any) -> Any:
     """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
     # Without a scheme, gRPC would take a host named "unix" for one.

@@ -3,6 +3,7 @@
 This module makes no connections. A Rotation is thread-safe.
 """
 
+import concurrent.futures
 import ipaddress
 import math
 import re
@@ -16,7 +17,7 @@ from typing import NamedTuple
 from rasputin.errors import InvalidArgumentError
 
 _DEFAULT_PORT = 8880
-_AVOID_SECONDS = 10.0
+AVOID_SECONDS = 10.0
 _LOOKUP_INTERVAL = 1.0
 # After this time, calls go ahead with the address that gRPC chooses for a name.
 _FIRST_LOOKUP_SECONDS = 0.5
@@ -92,6 +93,18 @@ def _look_up(endpoint: str) -> list[Address]:
     return addresses
 
 
+def begin_lookup(endpoint: str) -> concurrent.futures.Future[list[Address]]:
+    """Finds the addresses of an endpoint. For a name that takes a thread, which ends by itself."""
+    found: concurrent.futures.Future[list[Address]] = concurrent.futures.Future()
+    if _has_name(endpoint):
+        threading.Thread(
+            None, lambda: found.set_result(_look_up(endpoint)), "rasputin-lookup", daemon=True
+        ).start()
+    else:
+        found.set_result([Address(endpoint)])
+    return found
+
+
 class Rotation:
     """The present address, and those that are avoided.
 
@@ -127,7 +140,7 @@ class Rotation:
             if turn != present_turn:
                 return
             now = time.monotonic()
-            self._avoided_until[address] = now + _AVOID_SECONDS
+            self._avoided_until[address] = now + AVOID_SECONDS
             behind = self.addresses.index(address) + 1
             following = [*self.addresses[behind:], *self.addresses[:behind]]
             best = min(following, key=lambda other: max(self._avoided_until[other], now))

@@ -159,6 +159,15 @@ class Interrupted(Failure):
         self.verdict = Verdict(Repeat.YES, unknown=sent, move_on=False)
 
 
+class TurnedAway(Failure):
+    """A leader has refused the client itself, and executed nothing. The endpoints decide [L-18]."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__(Code.UNAVAILABLE, f"the leader has refused the client: {cause}")
+        self.reason = Reason.STORE_UNREACHABLE
+        self.verdict = _ELSEWHERE
+
+
 class Closed(Failure):
     """The call ends, because its client, pipeline or iterator is closed."""
 
@@ -196,10 +205,18 @@ def of_operation(error: _protocol.Message) -> Failure:
     return Failure(error.code, error.message, error.detail if error.HasField("detail") else None)
 
 
+def of_leader(failure: Failure) -> Failure:
+    """Weighs a leader's failure. It gets no old reads, so HISTORY_GONE is another cluster's."""
+    if failure.verdict == _STRANGER or failure.reason is Reason.HISTORY_GONE:
+        return TurnedAway(failure.message)
+    return failure
+
+
 def of_pipeline(failure: Failure) -> Failure:
     """Returns what the end of a pipeline's stream means for its open writes [L-11]."""
     turned_away = failure.verdict == _STRANGER or failure.code is Code.PERMISSION_DENIED
-    if failure.verdict.unknown or turned_away or isinstance(failure, NoConnection | Interrupted):
+    is_exact = isinstance(failure, NoConnection | Interrupted | TurnedAway)
+    if failure.verdict.unknown or turned_away or is_exact:
         return failure
     # The reason concerns the stream, and the node may have executed earlier messages.
     lost = Failure(Code.UNKNOWN, failure.message)

@@ -81,6 +81,7 @@ LEASE_GET = _method("lease", "Lease", "Get")
 LEASE_LIST = _method("lease", "Lease", "List")
 LOCK_ACQUIRE = _method("lock", "Lock", "Acquire")
 
+LOOKUP_RANGE = _method("admin", "Directory", "LookupRange")
 COLLECTION_CREATE = _method("admin", "Collection", "CreateCollection")
 COLLECTION_GET = _method("admin", "Collection", "GetCollection")
 COLLECTION_LIST = _method("admin", "Collection", "ListCollections")

@@ -51,9 +51,14 @@ module Rasputin
     #   ends as info; the default writes the last two to standard error
     # @param interceptors [Array<GRPC::ClientInterceptor>] they surround each attempt, or the
     #   beginning of a lasting stream; they may add metadata, but cannot change messages
+    # @param routing [Boolean, nil] whether calls on single keys go straight to the node that leads
+    #   the key; by default they do if an endpoint is a node's own address, and not that of a proxy
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
-                   token_file: nil, logger: nil, interceptors: [])
+                   token_file: nil, logger: nil, interceptors: [], routing: nil)
+      unless [true, false, nil].include?(routing)
+        Internal::Arguments.wrong_type("routing", "true, false or nil", routing)
+      end
       addresses = Array(endpoints).map { |typed| Internal::Endpoints.parse(typed) }.uniq.freeze
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
       times = { attempt_timeout:, silence_timeout: }.to_h do |name, given|
@@ -61,7 +66,8 @@ module Rasputin
       end
       times[:timeout] = timeout.nil? ? nil : Internal::Arguments.timeout(timeout)
       credentials = Internal::Credentials.new(certs_dir, token_file)
-      @transport = Internal::Transport.new(addresses, credentials, logger:, interceptors:, **times)
+      @transport =
+        Internal::Transport.new(addresses, credentials, logger:, interceptors:, routing:, **times)
       @partitioner = Internal::Partitioner.new(@transport)
     end
 

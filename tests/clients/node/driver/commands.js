@@ -238,7 +238,8 @@ const COMMANDS = {
   async connect(s, c) {
     await s.client?.close();
     s.logged = [];
-    s.client = new Client({ ...c, ...(c.observed && observers(s.logged)) });
+    const routing = c.usualRouting ? undefined : (c.routing ?? false);
+    s.client = new Client({ ...c, routing, ...(c.observed && observers(s.logged)) });
   },
   logged: (s) => s.logged,
   close: (s) => s.client.close(),

@@ -9,13 +9,15 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
 from rasputin import _arguments as arguments
-from rasputin import _forks
+from rasputin import _failure, _forks
+from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import Attempts
 from rasputin._credentials import CredentialFiles
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
+from rasputin.aio._leaders import Leaders
 from rasputin.aio._nodes import Link, Nodes
 from rasputin.aio._scope import Scope
 from rasputin.aio._turn_lines import TurnLines
@@ -27,6 +29,7 @@ _CALL_SECONDS = 10.0
 _DELIVERY_SECONDS = 300.0
 # Closing waits so long for the producers.
 _GRACE_SECONDS = 5.0
+_ROUTED = {one.path for one in (protocol.GET, protocol.SET, protocol.CAS, protocol.DELETE)}
 
 
 def encode(request: Message) -> bytes:
@@ -48,6 +51,7 @@ class Caller:
         attempt_timeout: float,
         silence_timeout: float,
         interceptors: Sequence[object],
+        routing: bool | None,
     ) -> None:
         self.endpoints = endpoints
         self.timeout = timeout or _CALL_SECONDS
@@ -58,20 +62,28 @@ class Caller:
         self.silence_timeout = silence_timeout
         self._files = files
         self._interceptors = interceptors
+        self._routing = routing
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
+        self.leaders = self._new_leaders()
         self.ids = RequestIds()
         self.turn_lines = TurnLines()
         with _forks.lock:
             _forks.clients.add(self)
 
+    def _new_leaders(self) -> Leaders | None:
+        if self._routing is False:
+            return None
+        return Leaders(self.nodes, self.scope, forced=bool(self._routing))
+
     def start_afresh(self) -> None:
         """Replaces all that the child of a fork must not share with its parent [L-4]."""
         closed = self.scope.ended
         self.scope.disown()
-        _forks.heirlooms.append(self.nodes)
+        _forks.heirlooms += self.nodes, self.leaders
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
+        self.leaders = self._new_leaders()
         self.ids = RequestIds()
         self.turn_lines = TurnLines()
         self.producers = set()
@@ -141,9 +153,9 @@ class Caller:
             if left < attempts.attempt_min:
                 raise attempts.error()
             address, turn = self.nodes.rotation.present
-            link = None
+            link = None if attempts.target is None else self._leader_of(attempts)
             try:
-                link = await self.nodes.link(address, attempts if waiting else None)
+                link = link or await self.nodes.link(address, attempts if waiting else None)
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
                 if not link.established:
@@ -155,6 +167,8 @@ class Caller:
                 self.nodes.outages.note_success(repeated=attempts.last is not None)
                 return result
             except Failure as failure:
+                if link is not None and link.direct:
+                    failure, address = _failure.of_leader(failure), link.address
                 attempts.note(failure, link.credentials.identity if link else b"")
                 if scope.ended:
                     break
@@ -168,6 +182,13 @@ class Caller:
             self.nodes.first_attempts.leave(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
+
+    def _leader_of(self, attempts: Attempts) -> Link | None:
+        """Only the first attempt gets a leader."""
+        leaders, request, attempts.target = self.leaders, attempts.target, None
+        if leaders is None or (link := leaders.find_for(request)) is None:
+            return None
+        return link if leaders.serves(link) else None
 
     async def run_waiting(
         self, attempts: Attempts, attempt: Callable[[Link, float], Awaitable[T]], scope: Scope
@@ -218,6 +239,8 @@ class Caller:
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
         attempts.outlasts_overload = outlasts_overload
         attempts.queued_deadline = queued_deadline
+        if path in _ROUTED:
+            attempts.target = request
         return method.response.FromString(await self.run(attempts, attempt, scope, attempt_timeout))
 
     async def write(

@@ -1,10 +1,12 @@
-"""Moves the operations of a pipeline over one stream after another [L-11].
+"""Moves the operations of a pipeline over its streams [L-11] [L-17].
 
-One worker opens streams and reads them, one minds the timers, and gRPC asks for the next message
-whenever it can send one. One lock guards the backlog. Futures are settled without it.
+One worker opens one stream after another to the endpoints and reads them, and one minds the timers.
+A stream to a leader has a worker that ends with it. gRPC asks for the next message whenever it can
+send one. One lock guards the backlog and the legs. Futures are settled without it.
 """
 
 import dataclasses
+import functools
 import math
 import time
 from collections.abc import AsyncIterator
@@ -14,12 +16,13 @@ from rasputin import _failure
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import next_wait
-from rasputin._backlog import Backlog, Operation
+from rasputin._backlog import Backlog, Lane, Operation
 from rasputin._connect_limit import CONNECT_SECONDS_MAX
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
+from rasputin.aio._leaders import Leaders
 from rasputin.aio._nodes import Link
 from rasputin.aio._scope import Scope
 
@@ -30,6 +33,8 @@ class _Leg:
 
     link: Link
     turn: int
+    lane: Lane
+    work: runtime.Condition
     stream: runtime.Stream | None = None
     leaving: bool = False
 
@@ -46,7 +51,9 @@ class Pump:
         self._work = runtime.Condition(self._lock)
         self._timers = runtime.Condition(self._lock)
         self._progress = runtime.Condition(self._lock)
-        self._leg: _Leg | None = None
+        self._legs: dict[Lane, _Leg] = {}
+        # These take further operations.
+        self._to_leaders: dict[Link, _Leg] = {}
         self._clock_wakes = math.inf
         self._breaks = 0
         self._started = False
@@ -69,8 +76,17 @@ class Pump:
                 self._start()
             future = self._new_future()
             rotation = self._caller.nodes.rotation
-            if backlog.add(Operation(rotation, seconds, kind, request, future)):
-                self._work.notify_all()
+            lane, work, leaders = backlog.home, self._work, self._caller.leaders
+            if leaders is not None:
+                link = (
+                    leaders.find("", request)
+                    if type(request) is bytes
+                    else leaders.find_for(request)
+                )
+                if link and (leg := self._to_leaders.get(link) or self._open_leg(leaders, link)):
+                    lane, work = leg.lane, leg.work
+            if backlog.add(Operation(rotation, seconds, kind, request, future), lane):
+                work.notify_all()
             if backlog.next_check < self._clock_wakes:
                 self._timers.notify_all()
         return future
@@ -114,6 +130,30 @@ class Pump:
             self.scope.end()
             raise
 
+    def _open_leg(self, leaders: Leaders, link: Link) -> _Leg | None:
+        """Begins the stream to a leader, and ends those to nodes that were given up."""
+        for other in [leg for leg in self._to_leaders.values() if leg.link.broken]:
+            self._leave(other)
+        lane = Lane(link.address, link.credentials.identity)
+        leg = _Leg(link, 0, lane, runtime.Condition(self._lock))
+        self._backlog.lanes.append(lane)
+        try:
+            self.scope.start(functools.partial(self._run_leader, leaders, leg), "pipeline-leader")
+        except RuntimeError:
+            # The process gets no further thread.
+            self._backlog.lanes.remove(lane)
+            return None
+        self._to_leaders[link] = leg
+        return leg
+
+    def _leave(self, leg: _Leg) -> None:
+        leg.leaving = True
+        leg.work.notify_all()
+        if self._to_leaders.get(leg.link) is leg:
+            del self._to_leaders[leg.link]
+            self._backlog.send_home(leg.lane)
+            self._work.notify_all()
+
     def _wake_all(self) -> None:
         with self._lock:
             for condition in (self._work, self._timers, self._progress):
@@ -124,8 +164,11 @@ class Pump:
         backlog = self._backlog
         with self._lock:
             outcomes, backlog.outcomes = backlog.outcomes, []
-            if backlog.has_work():
+            if backlog.has_work(backlog.home):
                 self._work.notify_all()
+            for leg in self._to_leaders.values():
+                if backlog.has_work(leg.lane):
+                    leg.work.notify_all()
             if backlog.next_check < self._clock_wakes:
                 self._timers.notify_all()
         if not outcomes:
@@ -147,9 +190,11 @@ class Pump:
                         self._clock_must_look,
                         None if wakes == math.inf else wakes - time.monotonic(),
                     )
-                    overdue = backlog.next_check <= time.monotonic() and backlog.check_timers()
-                    stream = self._leg.stream if self._leg else None
-                if overdue and stream is not None:
+                    overdue = (
+                        backlog.check_timers() if backlog.next_check <= time.monotonic() else []
+                    )
+                    streams = [leg.stream for lane, leg in self._legs.items() if lane in overdue]
+                for stream in filter(None, streams):
                     stream.cancel(_failure.silence(self._caller.attempt_timeout))
                 self._publish()
         finally:
@@ -163,9 +208,10 @@ class Pump:
         return self.scope.ended or bool(backlog.outcomes) or backlog.next_check < self._clock_wakes
 
     async def _run_streams(self) -> None:
+        home = self._backlog.home
         while True:
             with self._lock:
-                await self._work.wait_for(lambda: self._backlog.has_work() or self.scope.ended)
+                await self._work.wait_for(lambda: self._backlog.has_work(home) or self.scope.ended)
             if self.scope.ended:
                 return
             try:
@@ -174,7 +220,7 @@ class Pump:
                 advice = 0.0
                 with self._lock:
                     self._backlog.end_all(error)
-                    self._backlog.sent.clear()
+                    home.sent.clear()
             self._publish()
             if advice is not None:
                 self._breaks += 1
@@ -182,52 +228,74 @@ class Pump:
 
     async def _run_stream(self) -> float | None:
         """Returns the node's advice for a wait if the stream failed, and otherwise None."""
-        nodes, backlog = self._caller.nodes, self._backlog
+        nodes, backlog, home = self._caller.nodes, self._backlog, self._backlog.home
         await nodes.await_names(self.scope, math.inf)
         address, turn = nodes.rotation.present
         link = leg = None
         try:
             link = await nodes.link(address)
-            backlog.address, backlog.identity = address, link.credentials.identity
+            home.address, home.identity = address, link.credentials.identity
             if not link.established:
                 backlog.connecting = True
                 await link.establish(self.scope, CONNECT_SECONDS_MAX)
             backlog.connecting = False
-            leg = self._leg = _Leg(link, turn)
+            leg = _Leg(link, turn, home, self._work)
             await self._exchange(leg)
         except Failure as failure:
             if self.scope.ended:
                 return None
             renewed = nodes.blame(link, turn, failure)
             with self._lock:
-                backlog.take_failure(failure, renewed=renewed, connected=leg is not None)
+                backlog.take_failure(home, failure, renewed=renewed, connected=leg is not None)
             return failure.retry_after
         return None
 
-    async def _exchange(self, leg: _Leg) -> None:
+    async def _run_leader(self, leaders: Leaders, leg: _Leg) -> None:
         backlog = self._backlog
+        try:
+            if leaders.serves(leg.link):
+                await self._exchange(leg)
+        except Failure as failure:
+            if not self.scope.ended:
+                failure = _failure.of_leader(failure)
+                renewed = self._caller.nodes.blame(leg.link, leg.turn, failure)
+                with self._lock:
+                    backlog.take_failure(leg.lane, failure, renewed=renewed, connected=True)
+        except Exception as error:
+            with self._lock:
+                backlog.end_all(error)
+        with self._lock:
+            self._leave(leg)
+            backlog.lanes.remove(leg.lane)
+        self._publish()
+
+    async def _exchange(self, leg: _Leg) -> None:
+        backlog, lane = self._backlog, leg.lane
         stream = leg.link.connection.open_duplex(protocol.PIPELINE.path, self._messages(leg))
         leg.stream = stream
         try:
+            with self._lock:
+                self._legs[lane] = leg
             self.scope.at_end(stream.cancel)
             while (encoded := await stream.read()) is not None:
                 response = protocol.PIPELINE.response.FromString(encoded)
                 if not all(result.HasField("error") for result in response.results):
                     self._caller.nodes.outages.note_success(repeated=self._breaks > 0)
-                self._breaks = 0
+                if lane is backlog.home:
+                    self._breaks = 0
                 with self._lock:
-                    backlog.take_response(response, lambda failure: self._blame(leg, failure))
-                    is_over = leg.leaving and not backlog.sent
+                    backlog.take_response(lane, response, lambda failure: self._blame(leg, failure))
+                    is_over = leg.leaving and not lane.sent
                 self._publish()
                 if is_over:
                     return
             with self._lock:
-                if backlog.sent or not leg.leaving:
+                if lane.sent or not leg.leaving:
                     raise _failure.early_end()
         finally:
             with self._lock:
-                self._leg, leg.leaving = None, True
-                self._work.notify_all()
+                self._legs.pop(lane, None)
+                self._leave(leg)
             self.scope.forget(stream.cancel)
             stream.cancel()
 
@@ -236,21 +304,21 @@ class Pump:
         renewed = nodes.blame(leg.link, leg.turn, failure)
         is_left = leg.link.broken or nodes.rotation.present[0] != leg.link.address
         if renewed or (failure.verdict.move_on and is_left):
-            leg.leaving = True
-            self._work.notify_all()
+            self._leave(leg)
         return renewed
 
     async def _messages(self, leg: _Leg) -> AsyncIterator[bytes]:
-        backlog = self._backlog
+        backlog, link = self._backlog, leg.link
         while True:
             with self._lock:
-                await self._work.wait_for(lambda: leg.leaving or backlog.has_work())
-                if leg.leaving or self.scope.ended or self._caller.nodes.is_outdated(leg.link):
-                    leg.leaving = True
-                    if not backlog.sent and leg.stream is not None:
+                await leg.work.wait_for(lambda: leg.leaving or backlog.has_work(leg.lane))
+                is_unfit = self._caller.nodes.is_outdated(link) or (link.direct and link.broken)
+                if leg.leaving or self.scope.ended or is_unfit:
+                    self._leave(leg)
+                    if not leg.lane.sent and leg.stream is not None:
                         leg.stream.cancel()
                     return
-                message = backlog.take_message()
+                message = backlog.take_message(leg.lane)
                 if self._clock_must_look():
                     self._timers.notify_all()
             if message.operations:

@@ -284,7 +284,7 @@ class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
     def __init__(
-        self, address: Address, credentials: Credentials, interceptors: Sequence[Any]
+        self, address: Address, credentials: Credentials, interceptors: Sequence[Any], cluster: int
     ) -> None:
         self._intercepted = bool(interceptors)
         self.closed = False
@@ -292,7 +292,7 @@ class Connection:
         self._channel = _channels.open_channel(
             grpc.aio, address, credentials, interceptors=interceptors
         )
-        self._metadata = credentials.metadata
+        self._metadata = _channels.metadata(credentials, cluster)
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
         _forks.asyncio_was_used = True
@@ -304,6 +304,10 @@ class Connection:
     def is_idle(self) -> bool:
         """Tells whether no call and no stream is under way."""
         return not self._calls
+
+    def is_ready(self) -> bool:
+        """Tells whether the channel has a connection. Asking makes none."""
+        return not self.closed and self._channel.get_state() is grpc.ChannelConnectivity.READY
 
     def _check(self) -> None:
         if self.closed:

@@ -51,6 +51,8 @@ class Client(KeyCalls, TransactionCalls):
             token is used. Renewed files are noticed.
         token_file: The file holds a token. It needs `certs_dir`.
         interceptors: Client interceptors of gRPC. They see each attempt, with messages as bytes.
+        routing: Says whether calls on single keys go straight to the node that leads the key. By
+            default they do if an endpoint is a node's own address, and not that of a proxy.
     """
 
     def __init__(
@@ -63,7 +65,10 @@ class Client(KeyCalls, TransactionCalls):
         certs_dir: Path | None = None,
         token_file: Path | None = None,
         interceptors: Iterable[object] = (),
+        routing: bool | None = None,
     ) -> None:
+        if not isinstance(routing, bool | None):
+            raise TypeError(f"routing must be True, False or None, not {type(routing).__name__}")
         interceptors = tuple(interceptors)
         if not all(isinstance(one, runtime.INTERCEPTOR_KINDS) for one in interceptors):
             raise TypeError(
@@ -76,6 +81,7 @@ class Client(KeyCalls, TransactionCalls):
             arguments.timeout("attempt_timeout", attempt_timeout),
             arguments.timeout("silence_timeout", silence_timeout),
             interceptors,
+            routing,
         )
         self._partition_counts: PartitionCounts = {}
         self._turns = itertools.count()

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from rasputin import _failure, _forks, _protocol
 from rasputin._connect_limit import CONNECT_SECONDS_MAX, ConnectLimit
 from rasputin._credentials import CredentialFiles, Credentials
-from rasputin._endpoints import Address, Rotation
+from rasputin._endpoints import AVOID_SECONDS, Address, Rotation
 from rasputin._failure import Failure, Interrupted, NoConnection
 from rasputin._outages import Outages
 from rasputin.blocking import _runtime as runtime
@@ -35,7 +35,10 @@ _NAME_POLL_SECONDS = 0.001
 
 
 class Link:
-    """A connection to a node with certain credentials."""
+    """A connection to a node with certain credentials.
+
+    A link to a leader is `direct`. It gets a `cluster`, which is 0 if the nodes tell no id.
+    """
 
     def __init__(
         self,
@@ -43,10 +46,14 @@ class Link:
         credentials: Credentials,
         interceptors: Sequence[object],
         limit: ConnectLimit,
+        cluster: int | None = None,
     ) -> None:
         self.address = address
         self.credentials = credentials
-        self.connection = runtime.Connection(address, credentials, interceptors)
+        self.direct = cluster is not None
+        self.cluster = cluster or 0
+        self.avoided_until = -math.inf
+        self.connection = runtime.Connection(address, credentials, interceptors, self.cluster)
         self.made = time.monotonic()
         # These waiting calls have chosen the link, and may not have begun yet.
         self.waiters: set[object] = set()
@@ -59,6 +66,11 @@ class Link:
         self._limit = limit
         self._checker: object = None
         self._trouble: str | None = None
+
+    def avoid(self) -> None:
+        """Gives a leader up. Other nodes may go on naming one that only this client cannot use."""
+        self.avoided_until = time.monotonic() + AVOID_SECONDS
+        self.broken = True
 
     @contextlib.contextmanager
     def stream(
@@ -172,6 +184,7 @@ class Nodes:
         self._links: dict[Address, Link] = {}
         # Calls that wait have links of their own, and so cannot keep the others out.
         self._waiting_links: list[Link] = []
+        self._direct_links: set[Link] = set()
         # These were replaced, and are closed once their calls have ended.
         self._retired: list[Link] = []
         self._closed = False
@@ -188,12 +201,36 @@ class Nodes:
         A call that waits passes a `waiter`, and takes it out of the link's `waiters` afterwards.
         """
         if self._retired:
-            self._close_retired()
+            self.close_retired()
         credentials = self._files.present()
         link = self._links.get(address)
         if waiter is not None or link is None or not self._serves(link, credentials):
             link = self._choose(address, credentials, waiter)
         return link
+
+    def established_link(self) -> Link | None:
+        """Returns the link to the present endpoint if its node has answered, and makes none."""
+        link = self._links.get(self.rotation.present[0])
+        if link is not None and link.established and self._serves(link, self._files.present()):
+            return link
+        return None
+
+    def open_direct(self, address: Address, cluster: int) -> Link:
+        """Returns a new link to a leader. It stays open until `retire_direct` or `close`."""
+        credentials = self._files.present()
+        with self._lock:
+            if self._closed:
+                raise _failure.Closed
+            link = Link(address, credentials, self._interceptors, self._limit, cluster)
+            self._direct_links.add(link)
+        return link
+
+    def retire_direct(self, link: Link) -> None:
+        """Lets a link to a leader take no further calls."""
+        with self._lock:
+            link.broken = True
+            self._direct_links.remove(link)
+            self._retired.append(link)
 
     @staticmethod
     def _serves(link: Link, credentials: Credentials) -> bool:
@@ -231,7 +268,8 @@ class Nodes:
                 else:
                     del self._links[link.address]
 
-    def _close_retired(self) -> None:
+    def close_retired(self) -> None:
+        """Closes the links that were replaced, unless they still have calls."""
         with self._lock:
             idle = [link for link in self._retired if link.connection.is_idle()]
             self._retired = [link for link in self._retired if link not in idle]
@@ -252,7 +290,12 @@ class Nodes:
             self._files.present(read_now=True) is not link.credentials
         ):
             return True
-        if failure.verdict.move_on:
+        if failure.verdict.move_on and link.direct:
+            present, turn = self.rotation.present
+            if not link.broken and present.target == link.address.target:
+                self.rotation.move_on(turn)
+            link.avoid()
+        elif failure.verdict.move_on:
             if failure.detail is None:
                 link.established = False
             if not isinstance(failure, NoConnection):
@@ -269,5 +312,6 @@ class Nodes:
         with self._lock:
             self._closed = True
             links = [*self._links.values(), *self._waiting_links, *self._retired]
+            links += self._direct_links
         for link in links:
             link.connection.close()

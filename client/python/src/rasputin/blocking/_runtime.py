@@ -31,6 +31,7 @@ INTERCEPTOR_KINDS = (
 )
 
 _LEAVE_SECONDS = 2.0
+_READY: int = grpc.ChannelConnectivity.READY.value[0]
 
 
 class _Readable(Protocol):
@@ -180,12 +181,12 @@ class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
     def __init__(
-        self, address: Address, credentials: Credentials, interceptors: Sequence[Any]
+        self, address: Address, credentials: Credentials, interceptors: Sequence[Any], cluster: int
     ) -> None:
         self._interceptors = interceptors
         self.closed = False
         self._address = address
-        self._metadata = credentials.metadata
+        self._metadata = _channels.metadata(credentials, cluster)
         self._methods: dict[str, Any] = {}
         # This has one item for each thread in a call. Appending and popping need no lock.
         self._callers: list[None] = []
@@ -205,6 +206,15 @@ class Connection:
     def is_idle(self) -> bool:
         """Tells whether no call and no stream is under way."""
         return not self._callers and not self._streams
+
+    def is_ready(self) -> bool:
+        """Tells whether the channel has a connection. Asking makes none."""
+        # The public way, `subscribe`, takes a thread for each channel and tells of a change later.
+        try:
+            state: int = self._channel._channel.check_connectivity_state(False)
+        except (AttributeError, ValueError):
+            return False
+        return state == _READY and not self.closed
 
     def call(self, path: str, request: bytes, timeout: float) -> bytes:
         """Makes a call with one request and one response."""

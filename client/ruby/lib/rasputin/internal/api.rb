@@ -53,6 +53,8 @@ module Rasputin
       LOG_RECORD = message("rasputin.log.v1.Record")
 
       KV = service("kv", "Kv", %i[get set cas delete scan batch pipeline])
+      # These calls go to the leader of their key [L-17].
+      ROUTED = KV.values_at(:get, :set, :cas, :delete).freeze
       TXN = service("txn", "Txn", %i[commit snapshot await_turn])
       CHANGE = service("change", "Change", %i[subscribe watch])
       LEASE = service("lease", "Lease", %i[grant keep_alive revoke get list])
@@ -63,6 +65,7 @@ module Rasputin
                                               prolong_upload publish abort_upload])
       TIMESERIES = service("timeseries", "Timeseries",
                            %i[record query scan list_metrics delete_series])
+      DIRECTORY = service("admin", "Directory", %i[lookup_range])
       COLLECTION = service("admin", "Collection",
                            %i[create_collection get_collection list_collections update_collection
                               drop_collection])

@@ -35,7 +35,7 @@ module Rasputin
 
       # Yields the metadata of a call.
       def intercept(kind, rpc, request = nil, seconds = @seconds, &)
-        @interceptors.around(kind, rpc, request, @identity.metadata, seconds, &)
+        @interceptors.around(kind, rpc, request, @connection.metadata(@identity), seconds, &)
       end
 
       private

@@ -33,14 +33,18 @@ module Rasputin
       # Why a connection cannot be used.
       Cause = Struct.new(:text, :handshake)
 
-      attr_reader :address, :tls
+      # Only a connection to a leader has a cluster, which is 0 if the nodes tell no id [L-18].
+      attr_reader :address, :tls, :cluster, :avoided_until
       attr_accessor :users
 
-      def initialize(address, tls, workers, waiting:)
+      def initialize(address, tls, workers, waiting:, cluster: nil)
         @address = address
         @tls = tls
         @workers = workers
         @waiting = waiting
+        @cluster = cluster
+        @header = { "rasputin-cluster" => cluster.to_s }.freeze if cluster&.nonzero?
+        @avoided_until = 0
         @users = 0
         @streams = ObjectSpace::WeakMap.new
         @made = Clock.now
@@ -68,10 +72,25 @@ module Rasputin
         @users + @streams.values.count { |call| !call.cancelled? } < WAITING_CALLS_MAX
       end
 
-      # Notes a failed call. A balancer may lead the next connection to another node.
-      def leave = @left = Clock.now - @made >= AGE_MIN
+      def direct? = !@cluster.nil?
+
+      # Returns the headers of a call. A node of another cluster refuses it.
+      def metadata(identity) = @header ? identity.metadata.merge(@header) : identity.metadata
+
+      # Notes a failed call. A balancer may lead the next connection to another node. Other nodes
+      # may go on naming a leader that only this client cannot use.
+      def leave
+        @avoided_until = Clock.now + Endpoints::AVOID_SECONDS
+        @left = direct? || Clock.now - @made >= AGE_MIN
+      end
+
+      # Takes no further calls, but does not blame the node.
+      def abandon = @left = true
 
       def left? = @left
+
+      # Tells whether a call with these TLS files can be sent now. Asking makes no connection.
+      def ready?(tls) = !@left && @trusted && @tls == tls && @channel.connectivity_state == READY
 
       # Returns nil once the connection is established, or else a Cause.
       def establish(seconds, scope)

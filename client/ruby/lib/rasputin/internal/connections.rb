@@ -12,6 +12,7 @@ module Rasputin
         @endpoints = endpoints
         @lock = Mutex.new
         @open = []
+        @direct = []
         @closed = false
       end
 
@@ -24,10 +25,38 @@ module Rasputin
         give_back(connection) if connection
       end
 
+      # Runs the block while the connection stays open. It returns nil if that was dropped.
+      def lend(connection)
+        lent = false
+        locked { lent = connection.users += 1 if kept?(connection) }
+        yield if lent
+      ensure
+        give_back(connection) if lent
+      end
+
+      # Returns the connection for single calls to an endpoint, if there is one.
+      def existing(address)
+        locked { @open.find { |one| one.address == address && !one.left? && one.takes?(false) } }
+      end
+
+      # Returns a new connection to a leader, which stays until #drop, or nil after #close.
+      def open_direct(address, tls, cluster)
+        locked do
+          next if @closed
+
+          (@direct << Connection.new(address, tls, @workers, waiting: false, cluster:)).last
+        end
+      end
+
+      def drop(connection)
+        connection.abandon
+        locked { connection.close if @direct.delete(connection) && connection.users.zero? }
+      end
+
       def close
         locked do
           @closed = true
-          @open.each { |connection| connection.close if connection.users.zero? }.clear
+          [@open, @direct].each { |list| list.each { |one| one.close if one.users.zero? }.clear }
         end
       end
 
@@ -36,6 +65,8 @@ module Rasputin
       # After an interrupt in the middle, the count of users would be wrong for good, or the garbage
       # collector would destroy a channel again.
       def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
+
+      def kept?(connection) = (connection.direct? ? @direct : @open).include?(connection)
 
       # Streams that are under way outlive the channel that they began on.
       def find(address, tls, waiting)
@@ -53,7 +84,7 @@ module Rasputin
       def give_back(connection)
         locked do
           unused = (connection.users -= 1).zero?
-          connection.close if unused && !@open.include?(connection)
+          connection.close if unused && !kept?(connection)
         end
       end
     end

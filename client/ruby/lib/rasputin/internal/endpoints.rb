@@ -42,6 +42,17 @@ module Rasputin
                          "IPv6 address in brackets, and several endpoints in an Array")
       end
 
+      # Returns them in a random order, or none if the lookup fails. gRPC's own resolver would
+      # confuse hosts that share an alias in /etc/hosts.
+      def self.addresses_of(name)
+        return [Address.new(name)] if NUMERIC.match?(name)
+
+        ips = Addrinfo.getaddrinfo(name.rpartition(":").first, nil, nil, :STREAM).map(&:ip_address)
+        ips.uniq.shuffle(random: SecureRandom).map { |ip| Address.new(name, ip) }
+      rescue SocketError, SystemCallError
+        []
+      end
+
       attr_reader :given, :addresses, :current
 
       def initialize(given)
@@ -78,24 +89,21 @@ module Rasputin
         end
       end
 
+      # A leader that has failed may be the current node under another name.
+      def move_on_from_leader(leader)
+        current = @current
+        move_on(current) if current.target == leader.target
+      end
+
       private
 
       def look_up
         @given.grep_v(NUMERIC).each do |name|
           next if @lookups.key?(name) && !@lookups[name].done?
 
-          @lookups[name] = Task.new("lookup") { place(name, addresses_of(name)) }
+          @lookups[name] = Task.new("lookup") { place(name, Endpoints.addresses_of(name)) }
         end
         @looked_up_at = Clock.now
-      end
-
-      # Returns them in a random order, or none if the lookup fails. gRPC's own resolver would
-      # confuse hosts that share an alias in /etc/hosts.
-      def addresses_of(name)
-        ips = Addrinfo.getaddrinfo(name.rpartition(":").first, nil, nil, :STREAM).map(&:ip_address)
-        ips.uniq.shuffle(random: SecureRandom).map { |ip| Address.new(name, ip) }
-      rescue SocketError, SystemCallError
-        []
       end
 
       # The client stays with its address, unless the name has lost it.

@@ -138,6 +138,14 @@ module Rasputin
                                            verdict: Verdict.new(repeat, unknown, move_on?))
       end
 
+      # Keeps a leader's refusal of the client from counting as that of an endpoint. Leaders get no
+      # reads of an older state, so HISTORY_GONE is the refusal of another cluster [L-18].
+      def at_leader
+        return self unless repeat == :each_endpoint || reason == :history_gone
+
+        Failure.new(:unavailable, :store_unreachable, "the leader refuses the client: #{message}")
+      end
+
       # Returns the error for the user. It is told whether any attempt may have written [L-6].
       def to_error(maybe_written: false)
         return unknown_outcome if maybe_written && reason != :invalid_argument

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# This file decides which operations of a pipeline go into the next message, and numbers its writes.
+# This file decides which operations of a pipeline go into the next message of one stream.
 
 module Rasputin
   module Internal
@@ -9,15 +9,18 @@ module Rasputin
       MESSAGE_OPERATIONS = 256
       MESSAGE_BYTES = 256 << 10
 
-      def initialize
+      def initialize(numbers)
         @fresh = []
         @again = []
-        @client_id = RequestIds.draw
-        @next = 1
-        @unanswered = []
+        @numbers = numbers
       end
 
       def add(operations) = @fresh.concat(operations)
+
+      def <<(operation) = @fresh << operation
+
+      # Removes and returns the operations that were never sent.
+      def drain = @fresh.slice!(0..)
 
       # Takes an operation that was sent before, and is due again at its own time.
       def add_again(operation) = @again << operation
@@ -51,27 +54,17 @@ module Rasputin
         @message << operation
       end
 
-      # A write waits rather than leave the window of the oldest one without a result [L-11].
       def take_fresh(now)
-        @unanswered.shift while @unanswered.first&.done?
-        acked_below = @unanswered.first&.sequence || @next
-        issued_at_ms = Clock.wall_ms
+        @numbers.advance
         waiting = @fresh.index do |operation|
           next unless operation.sendable?(now)
           next !append(operation) if operation.kind == :get
-          next true if @next - acked_below >= RequestIds::WINDOW || !append(operation)
+          next true unless @numbers.room? && append(operation)
 
-          number(operation, acked_below, issued_at_ms)
+          @numbers.number(operation)
           false
         end
         @fresh.shift(waiting || @fresh.size)
-      end
-
-      def number(write, acked_below, issued_at_ms)
-        write.fields[:request_id] =
-          { client_id: @client_id, sequence: @next, acked_below:, issued_at_ms: }
-        @next += 1
-        @unanswered << write
       end
     end
   end

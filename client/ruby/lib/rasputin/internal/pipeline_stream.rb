@@ -8,7 +8,7 @@ module Rasputin
     class PipelineStream
       # A node says with these that it has executed none of the operations without a result.
       UNEXECUTED = %i[unauthenticated permission_denied unimplemented not_initialized].freeze
-      # A stream that owes so many results is busy, for at most so long after its last message.
+      # While a pipeline is owed so many results, a stream is busy for so long after a message.
       BUSY_OPERATIONS = 256
       BUSY_SECONDS = 0.003
 
@@ -52,7 +52,7 @@ module Rasputin
 
       def writable? = !@writing && !@leaving
 
-      def busy_until = @owed.size >= BUSY_OPERATIONS ? @written_at + BUSY_SECONDS : 0
+      def busy_until(owed_by_all) = owed_by_all >= BUSY_OPERATIONS ? @written_at + BUSY_SECONDS : 0
 
       def write(operations, now)
         due = now + @patience
@@ -83,11 +83,15 @@ module Rasputin
 
       def owed = @owed.values
 
+      def owed_count = @owed.size
+
       # Returns the time at which the oldest missing result is overdue, or nil.
       def overdue_at = @owed.first&.last&.due
 
       # Sends no more. Waiting for the results spares their writes an unknown outcome.
       def leave = @leaving = true
+
+      def leaving? = @leaving
 
       def left? = @leaving && @owed.empty?
 

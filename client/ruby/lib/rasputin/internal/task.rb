@@ -20,8 +20,8 @@ module Rasputin
 
       def done? = !@thread.alive?
 
-      def join
-        @thread.join unless @thread == Thread.current
+      def join(seconds = nil)
+        @thread.join(seconds) unless @thread == Thread.current
       end
 
       def value

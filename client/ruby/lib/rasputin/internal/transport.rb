@@ -15,12 +15,13 @@ module Rasputin
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
-                         :producers, :turn_lines)
+                         :producers, :turn_lines, :leaders)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
       def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:, logger:,
-                     interceptors:)
+                     interceptors:, routing:)
+        @routing = routing
         @journal = Journal.new(addresses, logger)
         @interceptors = Interceptors.new(interceptors)
         @addresses = addresses
@@ -57,9 +58,14 @@ module Rasputin
 
       def crowd = state.crowd
 
+      # Returns nil if the client calls only its endpoints.
+      def leaders = state.leaders
+
       # Leaves the node and the connection on which a call has failed.
       def move_on(connection)
         connection.leave
+        return endpoints.move_on_from_leader(connection.address) if connection.direct?
+
         endpoints.move_on(connection.address)
       end
 
@@ -72,7 +78,8 @@ module Rasputin
                **patience)
         request = rpc.encode(fields)
         attempts = Attempts.new(timeout(timeout), endpoints, write:, **patience)
-        run(attempts, scope, attempt_timeout) { |attempt| attempt.unary(rpc, request) }
+        target = fields if Api::ROUTED.include?(rpc)
+        run(attempts, scope, attempt_timeout, target:) { |attempt| attempt.unary(rpc, request) }
       end
 
       # Makes a call with one response and a request id of so many numbers.
@@ -84,8 +91,10 @@ module Rasputin
       end
 
       # Yields an Attempt until the block returns something else than a Failure, and returns that.
-      # Pass waiting for a call that may stay open for long [L-12].
-      def run(attempts, scope = nil, attempt_timeout = @attempt_timeout, waiting: false, &block)
+      # Pass waiting for a call that may stay open for long [L-12]. The first attempt goes to the
+      # leader of the target, which has the fields of a request on one key [L-17].
+      def run(attempts, scope = nil, attempt_timeout = @attempt_timeout, waiting: false,
+              target: nil, &block)
         state = self.state
         scope ||= state.scope
         state.endpoints.settle(attempts.left / 2, scope)
@@ -93,14 +102,22 @@ module Rasputin
           identity = @credentials.current
           raise attempts.error unless attempts.allows?(identity.principal)
 
+          leader = target && !attempts.last && state.leaders&.find(target)
+          if leader && !scope.cancelled? && attempts.time_for_another?
+            seconds = [attempt_timeout, attempts.left].min
+            direct = at_leader(leader, identity, seconds, scope, &block)
+          else
+            direct = nil
+          end
           address = state.endpoints.current
-          outcome = attempt(address, identity, attempts, scope, attempt_timeout, waiting, &block)
+          outcome = direct ||
+                    attempt(address, identity, attempts, scope, attempt_timeout, waiting, &block)
           break unless outcome.is_a?(Failure)
 
           attempts.note(outcome, identity.principal)
           next if renewed?(outcome, identity) && attempts.time_for_another?
 
-          state.endpoints.move_on(address) if outcome.move_on?
+          state.endpoints.move_on(address) if outcome.move_on? && !direct
           wait = attempts.next_wait
           @journal.failed(attempts, outcome, wait)
           scope.pause(wait || raise(attempts.error))
@@ -108,6 +125,15 @@ module Rasputin
         # A pipeline opens without a word from the node.
         @journal.answered(attempts) unless outcome.is_a?(PipelineStream)
         outcome
+      end
+
+      # Yields one Attempt at a leader, and returns the value of the block. It returns nil if the
+      # connection cannot be used.
+      def at_leader(connection, identity, seconds, scope, &)
+        outcome = leaders.attempt(connection, identity, seconds, scope, &)
+        return outcome unless outcome.is_a?(Failure)
+
+        outcome.at_leader.tap { |failure| move_on(connection) if failure.move_on? }
       end
 
       # Tells whether the failure may be due to files that have changed since [L-10].
@@ -126,6 +152,7 @@ module Rasputin
       ensure
         @closed = true
         state.scope.cancel
+        state.leaders&.close
         state.connections.close
         state.workers.close
         # A producer that is cut off must get to warn before the program ends.
@@ -176,9 +203,14 @@ module Rasputin
       def new_state
         workers = Workers.new
         endpoints = Endpoints.new(@addresses)
-        State.new(Process.pid, RequestIds.new, endpoints, Scope.new, workers,
-                  Connections.new(workers, endpoints), Crowd.new(self), ObjectSpace::WeakMap.new,
-                  TurnLines.new)
+        scope = Scope.new
+        connections = Connections.new(workers, endpoints)
+        unless @routing == false
+          leaders = Leaders.new(endpoints, connections, @credentials, @interceptors, scope,
+                                forced: @routing)
+        end
+        State.new(Process.pid, RequestIds.new, endpoints, scope, workers, connections,
+                  Crowd.new(self), ObjectSpace::WeakMap.new, TurnLines.new, leaders)
       end
     end
   end

@@ -8,7 +8,9 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import rasputin.client.internal.AdminProto;
+import rasputin.client.internal.RangeProto;
 
 /**
  * Lookups and connections are made in the background, and calls use only connections that are
@@ -31,7 +33,7 @@ final class Leaders {
   private volatile boolean closed;
   /** This and what follows belong to the one lookup that is under way. */
   private boolean mayRoute;
-  private final Set<String> compared = new HashSet<>();
+  private final Set<Endpoint> compared = new HashSet<>();
   private long comparedSince = System.nanoTime();
 
   Leaders(Cluster cluster, Routing routing) {
@@ -119,15 +121,24 @@ final class Leaders {
     }
   }
 
-  /** Tells whether an endpoint is the own address of one of the stores, and so no proxy. */
+  /** Tells whether an endpoint is the own address of a store or its node, and so no proxy. */
   private boolean namesAnEndpoint(AdminProto.LookupRangeResponse found) {
     if (System.nanoTime() - comparedSince >= COMPARE_AGAIN_NANOS) {
       compared.clear();
       comparedSince = System.nanoTime();
     }
-    return found.getStoresList().stream().map(store -> store.getClientAddress())
-        .filter(compared::add).map(Endpoint::parse)
+    return found.getStoresList().stream().flatMap(Leaders::ownAddresses).filter(compared::add)
         .anyMatch(own -> cluster.rotation.endpoints.stream().anyMatch(own::isSameAddress));
+  }
+
+  /** The stores of a node have consecutive ports, and the first of them is the node's address. */
+  private static Stream<Endpoint> ownAddresses(RangeProto.StoreDescriptor store) {
+    Endpoint own = Endpoint.parse(store.getClientAddress());
+    String number = store.getLocalityOrDefault("rasputin/store-number", "");
+    if (!store.containsLocality("rasputin/node") || !number.matches("[1-9]\\d{0,4}")) {
+      return Stream.of(own);
+    }
+    return Stream.of(own, new Endpoint(own.host(), own.port() - Integer.parseInt(number) + 1));
   }
 
   private boolean isEndpoint(Endpoint address) {

@@ -1,0 +1,182 @@
+"""Finds the leaders of keys, and connects to them [L-17] [L-18].
+
+A worker does that, and exists only meanwhile. Calls use only links that are established, so none
+waits for it. A node forwards what it does not lead, so only a lookup reveals a stale route.
+"""
+
+import contextlib
+import functools
+import math
+import time
+
+from rasputin import _endpoints, _routes
+from rasputin import _protocol as protocol
+from rasputin._endpoints import Address
+from rasputin._failure import Failure
+from rasputin._outages import logger
+from rasputin._protocol import Message
+from rasputin.aio import _runtime as runtime
+from rasputin.aio._nodes import Link, Nodes
+from rasputin.aio._scope import Scope
+
+_LOOKUP_SECONDS = 3.0
+_NAME_POLL_SECONDS = 0.005
+# While lookups bring no news, only one in so many requests may begin one, and only after this time.
+# The number is a prime, so that a program which takes its keys in turn has each of them chosen.
+_USES_PER_LOOKUP = 61
+_SECONDS_PER_LOOKUP = 0.05
+# Names may change their addresses, so a node is compared with the endpoints again after this time.
+_COMPARE_AGAIN_SECONDS = 60.0
+
+
+class Leaders:
+    """The routes of a client in one process, and its links to leaders."""
+
+    def __init__(self, nodes: Nodes, scope: Scope, *, forced: bool) -> None:
+        self._nodes = nodes
+        self._scope = scope
+        self._routes = _routes.Routes()
+        self._lock = runtime.Lock()
+        self._worker: runtime.Worker | None = None
+        # Threads share the count without the lock, because a lost update only delays a lookup.
+        self._uses_left = 0
+        self._calm_until = -math.inf
+        self._calm = False
+        # Only the worker changes what follows.
+        self._links: dict[str, Link] = {}
+        self._avoided_until: dict[str, float] = {}
+        self._may_route = forced
+        self._compared: set[str] = set()
+        self._compared_since = -math.inf
+
+    def find(self, collection: str, key: bytes) -> Link | None:
+        """Returns the link to the leader of a key, if any. `serves` must confirm it before use."""
+        collection = collection or "default"
+        address, due = self._routes.find(collection, key)
+        link = self._links.get(address)
+        if link is not None and link.broken:
+            link = None
+        self._uses_left -= 1
+        if self._uses_left <= 0:
+            self._uses_left = _USES_PER_LOOKUP if self._calm else 0
+            now = time.monotonic()
+            if now >= due and not (self._calm and now < self._calm_until):
+                self._begin_lookup(collection, key, link)
+        return link
+
+    def find_for(self, request: Message) -> Link | None:
+        """Does the same for a request. Any replica can answer a read of an older state."""
+        if type(request) is protocol.GET.request and (request.at or request.staleness_max_ms):
+            return None
+        return self.find(request.collection, request.key)
+
+    def serves(self, link: Link) -> bool:
+        """Tells whether a link still has the connection that was checked. If not, it never will."""
+        if link.broken or self._nodes.is_outdated(link) or not link.connection.is_ready():
+            link.broken = True
+        return not link.broken
+
+    def _begin_lookup(self, collection: str, key: bytes, leader: Link | None) -> None:
+        with self._lock:
+            if self._scope.ended or (self._worker and runtime.is_running(self._worker)):
+                return
+            # The node that gets the key's requests must have found the leader.
+            link = leader if leader and self.serves(leader) else self._nodes.established_link()
+            if link is None:
+                return
+            self._calm, self._calm_until = True, time.monotonic() + _SECONDS_PER_LOOKUP
+            request = protocol.LOOKUP_RANGE.request(collection=collection, key=key)
+            # A process that is ending, or has too many threads, gets no further one.
+            with contextlib.suppress(RuntimeError):
+                self._worker = self._scope.start(
+                    functools.partial(self._look_up, link, request), "leaders"
+                )
+
+    async def _look_up(self, link: Link, request: Message) -> None:
+        try:
+            answer = await self._ask(link, request)
+            if link.direct and link.cluster and answer.cluster_id != link.cluster:
+                link.avoid()
+            else:
+                await self._learn(request, answer)
+        except Exception as error:
+            # It may be that of an interceptor. The routes stay, and a later call asks again.
+            logger.debug("a lookup of a leader at %s has failed: %r", link.address, error)
+
+    async def _ask(self, link: Link, request: Message) -> Message:
+        method = protocol.LOOKUP_RANGE
+        answer = await link.call(
+            self._scope, method.path, request.SerializeToString(), _LOOKUP_SECONDS
+        )
+        return method.response.FromString(answer)
+
+    async def _learn(self, request: Message, answer: Message) -> None:
+        start, end = _routes.interval_of(answer)
+        if request.key < start or (end and request.key >= end):
+            return
+        self._may_route = self._may_route or await self._names_an_endpoint(answer)
+        leader, cluster = _routes.leader_of(answer), answer.cluster_id
+        # Without an id, nothing could prove where another address than an endpoint leads.
+        if not self._may_route or not (cluster or leader in self._nodes.rotation.endpoints):
+            leader = ""
+        await self._drop_links(cluster)
+        news = self._routes.learn(request.collection, start, end, leader, time.monotonic())
+        if leader and leader not in self._links and leader not in self._avoided_until:
+            await self._connect(leader, cluster, request)
+        if news:
+            self._calm, self._uses_left = False, 0
+
+    async def _names_an_endpoint(self, answer: Message) -> bool:
+        """Tells whether an endpoint is the own address of a store or its node, and so no proxy."""
+        rotation, own = self._nodes.rotation, _routes.own_addresses(answer)
+        if not own.isdisjoint(rotation.endpoints):
+            return True
+        if time.monotonic() - self._compared_since >= _COMPARE_AGAIN_SECONDS:
+            self._compared, self._compared_since = set(), time.monotonic()
+        ports = {endpoint.rpartition(":")[2] for endpoint in rotation.endpoints}
+        for address in own - self._compared:
+            self._compared.add(address)
+            if address.rpartition(":")[2] in ports:
+                targets = {one.target for one in await self._addresses_of(address)}
+                if any(one.target in targets for one in rotation.addresses):
+                    return True
+        return False
+
+    async def _addresses_of(self, endpoint: str) -> list[Address]:
+        found, end = _endpoints.begin_lookup(endpoint), time.monotonic() + _LOOKUP_SECONDS
+        while not found.done() and not self._scope.ended and time.monotonic() < end:
+            await self._scope.pause(_NAME_POLL_SECONDS)
+        return found.result() if found.done() else []
+
+    async def _drop_links(self, cluster: int) -> None:
+        """Drops those that have failed, and those of a cluster that the endpoints have left."""
+        for leader, link in list(self._links.items()):
+            if not self.serves(link) or (cluster and link.cluster not in (0, cluster)):
+                del self._links[leader]
+                self._avoided_until[leader] = link.avoided_until
+                self._nodes.retire_direct(link)
+        now = time.monotonic()
+        self._avoided_until = {one: end for one, end in self._avoided_until.items() if now < end}
+        await self._nodes.close_retired()
+
+    async def _connect(self, leader: str, cluster: int, request: Message) -> None:
+        """The leader must tell the same cluster id. An endpoint need not tell any."""
+        try:
+            for address in await self._addresses_of(leader):
+                link = self._nodes.open_direct(address, cluster)
+                try:
+                    told = (await self._ask(link, request)).cluster_id
+                    is_endpoint = leader in self._nodes.rotation.endpoints
+                    if told == cluster if told and cluster else is_endpoint:
+                        link.established = True
+                        self._links[leader] = link
+                        return
+                except Failure as failure:
+                    logger.debug("the leader at %s cannot be used: %s", address, failure.message)
+                finally:
+                    if not link.established:
+                        self._nodes.retire_direct(link)
+        finally:
+            if leader not in self._links:
+                self._avoided_until[leader] = time.monotonic() + _endpoints.AVOID_SECONDS
+                await self._nodes.close_retired()

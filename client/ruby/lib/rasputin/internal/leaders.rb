@@ -1,0 +1,175 @@
+# frozen_string_literal: true
+
+# This file finds the leaders of keys, and connects to them [L-17] [L-18].
+
+module Rasputin
+  module Internal
+    # A thread does that, and exists only meanwhile. Calls use only connections that are
+    # established, so none waits for it. A node forwards what it does not lead, so only a lookup
+    # reveals a stale route. It is thread-safe, and belongs to one process.
+    class Leaders
+      LOOKUP_SECONDS = 3
+      # While lookups bring no news, only one in so many requests may begin one, and only after this
+      # time. The number is a prime, so that a program which takes its keys in turn has each chosen.
+      USES_PER_LOOKUP = 61
+      SECONDS_PER_LOOKUP = 0.05
+      # Names may change their addresses, so a node is compared with the endpoints again then.
+      COMPARE_AGAIN_SECONDS = 60
+
+      # With forced, it calls leaders whatever the endpoints are.
+      def initialize(endpoints, connections, credentials, interceptors, scope, forced:)
+        @endpoints = endpoints
+        @connections = connections
+        @credentials = credentials
+        @interceptors = interceptors
+        @scope = scope
+        @routes = Routes.new
+        @lock = Mutex.new
+        @task = nil
+        # Threads share the count without the lock, because a lost update only delays a lookup.
+        @uses_left = @calm_until = 0
+        @calm = false
+        # Only the task changes what follows.
+        @connected = {}
+        @avoided_until = {}
+        @compared_until = {}
+        @may_route = forced
+      end
+
+      # Returns the connection to the leader of a request's key, or nil. Any replica can answer a
+      # read of an older state.
+      def find(fields)
+        return if fields[:at] || fields[:staleness_max_ms]&.positive?
+
+        collection = fields[:collection]
+        collection = "default" if collection.nil? || collection.empty?
+        route = @routes.find(collection, fields[:key])
+        leader = @connected[route.leader]
+        leader = nil if leader&.left?
+        consider(collection, fields[:key], route, leader) if (@uses_left -= 1) <= 0
+        leader
+      end
+
+      # Yields an Attempt on the connection, if it is the one that was checked. Otherwise it returns
+      # nil, and a leader's connection is given up.
+      def attempt(connection, identity, seconds, scope)
+        @connections.lend(connection) do
+          if connection.ready?(identity.tls)
+            next yield Attempt.new(connection, identity, seconds, scope, @interceptors)
+          end
+
+          connection.abandon if connection.direct?
+          nil
+        end
+      end
+
+      # The scope must have been cancelled. Only the system's lookup of a name can take longer.
+      def close = @task&.join(1)
+
+      private
+
+      def consider(collection, key, route, leader)
+        @uses_left = @calm ? USES_PER_LOOKUP : 0
+        now = Clock.now
+        return if now < route.due || (@calm && now < @calm_until)
+
+        @lock.synchronize do
+          next if @scope.cancelled? || (@task && !@task.done?)
+
+          # The node that gets the key's requests must have found the leader.
+          asked = leader || @connections.existing(@endpoints.current) or next
+          @calm = true
+          @calm_until = now + SECONDS_PER_LOOKUP
+          question = { collection: collection.dup, key: key.b }
+          # The task keeps its errors. The routes then stay, and a later call asks again.
+          @task = Task.new("leaders") { look_up(asked, question) }
+        end
+      rescue ThreadError
+        nil # A process that is ending, or has too many threads, gets no further one.
+      end
+
+      def look_up(asked, question)
+        answer = ask(asked, question)
+        return drop_connections(0) unless answer
+        return asked.leave if asked.cluster&.nonzero? && asked.cluster != answer.cluster_id
+
+        start, stop = Routes.interval_of(answer)
+        return if question[:key] < start || Interval.empty?(question[:key], stop)
+
+        leader = usable_leader(answer)
+        drop_connections(answer.cluster_id)
+        news = @routes.learn(question[:collection], start, stop, leader)
+        wanted = leader && !@connected.key?(leader) && !@avoided_until.key?(leader)
+        connect(leader, answer.cluster_id, question) if wanted
+        return unless news
+
+        @calm = false
+        @uses_left = 0
+      end
+
+      # Returns nil after a failure.
+      def ask(connection, question)
+        rpc = Api::DIRECTORY[:lookup_range]
+        answer = attempt(connection, @credentials.current, LOOKUP_SECONDS, @scope) do |attempt|
+          attempt.unary(rpc, rpc.encode(question))
+        end
+        answer unless answer.is_a?(Failure)
+      end
+
+      # Without an id, nothing could prove where another address than an endpoint leads.
+      def usable_leader(answer)
+        @may_route ||= names_an_endpoint?(Routes.own_addresses(answer))
+        leader = Routes.leader_of(answer)
+        leader if @may_route && (answer.cluster_id.nonzero? || @endpoints.given.include?(leader))
+      end
+
+      # Tells whether an endpoint is the own address of a store or its node, and so no proxy.
+      def names_an_endpoint?(own)
+        return true if own.intersect?(@endpoints.given)
+
+        @compared_until.delete_if { |_, time| Clock.now >= time }
+        ports = @endpoints.given.map { |endpoint| endpoint[/:\d+\z/] }
+        own.any? do |address|
+          next if @compared_until.key?(address) || !address.end_with?(*ports)
+
+          @compared_until[address] = Clock.now + COMPARE_AGAIN_SECONDS
+          targets = Endpoints.addresses_of(address).map(&:target)
+          targets.intersect?(@endpoints.addresses.map(&:target))
+        end
+      end
+
+      # Drops those that have failed, and those of a cluster that the endpoints have left.
+      def drop_connections(cluster)
+        @connected.to_a.each do |leader, connection|
+          foreign = cluster.nonzero? && ![0, cluster].include?(connection.cluster)
+          next if !foreign && attempt(connection, @credentials.current, 0, @scope) { true }
+
+          @connected.delete(leader)
+          @avoided_until[leader] = connection.avoided_until
+          @connections.drop(connection)
+        end
+        @avoided_until.delete_if { |_, time| Clock.now >= time }
+      end
+
+      def connect(leader, cluster, question)
+        Endpoints.addresses_of(leader).each do |address|
+          connection = @connections.open_direct(address, @credentials.current.tls, cluster) or break
+          break @connected[leader] = connection if ours?(connection, question)
+        ensure
+          @connections.drop(connection) if connection && !@connected.key?(leader)
+        end
+      ensure
+        @avoided_until[leader] = Clock.now + Endpoints::AVOID_SECONDS unless @connected.key?(leader)
+      end
+
+      # The leader must tell the same cluster id. An endpoint need not tell any.
+      def ours?(connection, question)
+        @connections.lend(connection) { connection.establish(LOOKUP_SECONDS, @scope) }
+        told = ask(connection, question)&.cluster_id or return false
+        return told == connection.cluster if told.nonzero? && connection.cluster.nonzero?
+
+        @endpoints.given.include?(connection.address.endpoint)
+      end
+    end
+  end
+end
