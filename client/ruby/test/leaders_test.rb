@@ -13,7 +13,8 @@ module Rasputin
       [%w[b g 1], %w[g p 2], ["p", "", "3"], %w[e r 4]].each do |start, stop, leader|
         assert routes.learn("c", start, stop, leader)
       end
-      assert_equal([nil, *%w[1 4 4 4 3 3]], "abehqrz".chars.map { routes.find("c", _1).leader })
+      found = "abehqrz".chars.map { routes.find("c", _1).leader }
+      assert_equal [nil, "1", "4", "4", "4", "3", "3"], found
       assert_nil routes.find("unknown", "e").leader
     end
 
