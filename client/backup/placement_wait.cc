@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_groups.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -31,16 +32,27 @@ std::set<uint64_t> StoresThatFit(const admin::v1::ListStoresResponse& listed,
   return fit;
 }
 
+// A node holds at most one voter of a range.
+size_t CountNodesThatFit(const admin::v1::ListStoresResponse& listed,
+                         const std::set<uint64_t>& fit) {
+  const auto fits = [&fit](const auto* store) { return fit.count(store->store_id()) != 0; };
+  size_t count = 0;
+  for (const auto& node : api::GroupByNode(listed.stores())) {
+    if (std::any_of(node.begin(), node.end(), fits)) ++count;
+  }
+  return count;
+}
+
 // It is enough that a write reaches as many disks as it will with all voters. The cluster aims at
 // an odd number of those.
 bool IsPlaced(const type::v1::RangeDescriptor& range, const std::set<uint64_t>& fit,
-              size_t factor) {
+              size_t voters_wanted) {
   size_t voters = 0;
   for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
     if (fit.count(replica.store_id()) == 0) return false;
     if (replica.role() <= type::v1::REPLICA_ROLE_VOTER) ++voters;
   }
-  return voters / 2 + 1 >= (std::min(factor, fit.size()) + 1) / 2;
+  return voters / 2 + 1 >= (voters_wanted + 1) / 2;
 }
 
 }  // namespace
@@ -55,10 +67,12 @@ absl::Status AwaitPlacement(Admin* admin, const std::string& name,
     const auto stores = admin->ListStores();
     if (!stores.ok()) return stores.status();
     const std::set<uint64_t> fit = StoresThatFit(*stores, options);
+    const size_t voters_wanted =
+        std::min<size_t>(options.replication_factor(), CountNodesThatFit(*stores, fit));
     bool placed = true;
     uint64_t generations = 0;
     for (const admin::v1::RangeRoute& route : *routes) {
-      placed &= IsPlaced(route.range(), fit, options.replication_factor());
+      placed &= IsPlaced(route.range(), fit, voters_wanted);
       generations += route.range().generation();
     }
     if (placed) return absl::OkStatus();

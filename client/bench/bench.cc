@@ -42,16 +42,29 @@ struct System {
   std::vector<ServerProcess> processes;
 };
 
+// Adds a node with the processes that it supervises. Each process counts once.
+void AddNodeProcesses(const ServerProcess& node, std::vector<ServerProcess>* processes) {
+  const auto add = [processes](const std::string& name, int pid) {
+    const auto is_it = [pid](const ServerProcess& known) { return known.pid == pid; };
+    if (std::none_of(processes->begin(), processes->end(), is_it))
+      processes->push_back({name, pid});
+  };
+  add(node.name, node.pid);
+  for (const ServerProcess& child : ListSupervised(node.pid)) {
+    add(absl::StrCat(node.name, "/", child.name), child.pid);
+  }
+}
+
 std::vector<ServerProcess> ProcessesOf(const BenchOptions& options, const System& system) {
   std::vector<ServerProcess> processes;
   const bool is_etcd = system.name == "etcd";
   for (const ServerProcess& process : options.processes) {
-    if (absl::StartsWith(process.name, "etcd") == is_etcd) processes.push_back(process);
+    if (absl::StartsWith(process.name, "etcd") == is_etcd) AddNodeProcesses(process, &processes);
   }
   if (!options.processes.empty()) return processes;
   for (const std::string& address : system.load->addresses()) {
     const std::optional<int> pid = FindListener(address);
-    if (pid.has_value()) processes.push_back({address, *pid});
+    if (pid.has_value()) AddNodeProcesses({address, MainProcessOf(*pid)}, &processes);
   }
   return processes;
 }

@@ -6,12 +6,14 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <ctime>
 #include <fstream>
 #include <set>
 #include <sstream>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -68,6 +70,19 @@ bool HoldsAny(const std::string& fd_folder, const std::set<std::string>& sockets
   return false;
 }
 
+// Returns the name and the parent of a process that a supervisor has started, or else the parent 0.
+std::pair<std::string, int> DescribeSupervised(int pid) {
+  const std::string stat = ReadFile(absl::StrCat("/proc/", pid, "/stat"));
+  const size_t name_begin = stat.find('(');
+  const size_t name_end = stat.rfind(')');
+  if (name_begin == std::string::npos || name_end == std::string::npos) return {"", 0};
+  const std::string name = stat.substr(name_begin + 1, name_end - name_begin - 1);
+  std::string state;
+  int parent = 0;
+  std::istringstream(stat.substr(name_end + 1)) >> state >> parent;
+  return {name, absl::StartsWith(name, "rasputind-") ? parent : 0};
+}
+
 double ToSeconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }
@@ -91,6 +106,25 @@ std::optional<int> FindListener(const std::string& address) {
     }
   }
   return std::nullopt;
+}
+
+int MainProcessOf(int pid) {
+  const int parent = DescribeSupervised(pid).second;
+  // A program's file may have such a name too.
+  return ReadFile(absl::StrCat("/proc/", parent, "/comm")) == "rasputind\n" ? parent : pid;
+}
+
+std::vector<ServerProcess> ListSupervised(int pid) {
+  std::vector<ServerProcess> children;
+  for (const std::string& entry : NamesIn("/proc")) {
+    int child = 0;
+    if (!absl::SimpleAtoi(entry, &child)) continue;
+    const auto [name, parent] = DescribeSupervised(child);
+    if (parent == pid) children.push_back({name, child});
+  }
+  std::sort(children.begin(), children.end(),
+            [](const auto& one, const auto& other) { return one.name < other.name; });
+  return children;
 }
 
 std::optional<unsigned long long> TicksOfStat(const std::string& stat) {

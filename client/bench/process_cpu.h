@@ -21,6 +21,12 @@ struct ServerProcess {
 // not the loopback.
 std::optional<int> FindListener(const std::string& address);
 
+// Returns the supervisor if the process is one of several stores of a node, and else the process.
+int MainProcessOf(int pid);
+// Returns the children of a node's supervisor with their names, in the order of those. Any other
+// process has none.
+std::vector<ServerProcess> ListSupervised(int pid);
+
 // User and system time so far, in seconds. nullopt: no such process.
 std::optional<double> ProcessCpuSeconds(int pid);
 // Returns the same for the living threads of a process. Threads of one name are added up.

@@ -98,11 +98,15 @@ std::vector<std::pair<std::string, std::string>> Settings(const BenchOptions& op
 
 std::string ServersText(const BenchSummary& summary) {
   if (summary.server_us_per_operation.empty()) return "-";
-  return absl::StrFormat(
-      "%.1f (%s)", summary.servers_us_per_operation,
-      absl::StrJoin(summary.server_us_per_operation, "+", [](std::string* out, const auto& one) {
-        absl::StrAppendFormat(out, "%.1f", one.second);
-      }));
+  // The table has one figure for each node, and the JSON one for each process.
+  std::map<std::string, double> by_node;
+  for (const auto& [name, us] : summary.server_us_per_operation) {
+    by_node[name.substr(0, name.find("/rasputind-"))] += us;
+  }
+  return absl::StrFormat("%.1f (%s)", summary.servers_us_per_operation,
+                         absl::StrJoin(by_node, "+", [](std::string* out, const auto& one) {
+                           absl::StrAppendFormat(out, "%.1f", one.second);
+                         }));
 }
 
 double DelayMs(const BenchRow& row, double share) {

@@ -9,6 +9,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_of_store.h"
+#include "api/nodes/store_folders.h"
+#include "client/route/host_port.h"
 
 namespace rasputin::client::kubernetes {
 namespace {
@@ -23,23 +26,44 @@ std::string ObstacleOf(const absl::StatusOr<admin::v1::GetPlanResponse>& plan) {
   return plan->obstacles().empty() ? "" : absl::StrCat("The plan says: ", plan->obstacles(0), ".");
 }
 
+absl::StatusOr<admin::v1::GetStatusResponse> AskStoreInService(const ClientOptions& options) {
+  auto status = Admin(options).GetStatus();
+  if (!status.ok() || status->initialized()) return status;
+  return absl::FailedPreconditionError("the node has not joined yet");
+}
+
 }  // namespace
 
-ClusterLook::ClusterLook(ClientOptions own_node) : own_node_(std::move(own_node)) {
+ClusterLook::ClusterLook(ClientOptions own_node, std::string storage_dir)
+    : own_node_(std::move(own_node)), storage_dir_(std::move(storage_dir)) {
   own_node_.endpoints.resize(1);
   own_node_.deadline = kLookTimeout;
 }
 
+absl::StatusOr<admin::v1::GetStatusResponse> ClusterLook::AskOwnNode() const {
+  auto status = AskStoreInService(own_node_);
+  const std::optional<HostPort> first = SplitHostPort(own_node_.endpoints[0]);
+  if (status.ok() || !first.has_value()) return status;
+  for (const auto& [number, folder] : api::FindStoreFolders(storage_dir_)) {
+    ClientOptions options = own_node_;
+    options.endpoints = {JoinHostPort(first->host, first->port + static_cast<int>(number) - 1)};
+    if (auto further = AskStoreInService(options); further.ok()) return further;
+  }
+  return status;
+}
+
 absl::Status ClusterLook::FindOwnStore() {
-  const auto status = Admin(own_node_).GetStatus();
+  const auto status = AskOwnNode();
   if (!status.ok()) return status.status();
-  if (!status->initialized()) return absl::FailedPreconditionError("the node has not joined yet");
+  for (const admin::v1::StoreStatus& one : status->stores()) {
+    if (one.store().store_id() == status->store_id()) node_name_ = api::NodeOf(one.store());
+  }
   // The ids ascend, so the seeds, which stay, are asked first. The own node comes last.
   all_nodes_ = own_node_;
   all_nodes_.cluster_id = status->cluster_id();
   all_nodes_.endpoints.clear();
   for (const admin::v1::StoreStatus& one : status->stores()) {
-    if (one.store().store_id() == status->store_id()) continue;
+    if (api::NodeOf(one.store()) == node_name_) continue;
     all_nodes_.endpoints.push_back(one.store().client_address());
   }
   all_nodes_.endpoints.push_back(own_node_.endpoints[0]);
@@ -72,9 +96,14 @@ absl::StatusOr<ClusterView> ClusterLook::Look() {
   if (!list.ok()) return absl::UnavailableError(list.status().message());
   ClusterView view;
   view.own_store = own_store_;
+  const bool has_siblings =
+      std::any_of(list->stores().begin(), list->stores().end(),
+                  [](const auto& store) { return api::StoreNumberOf(store) > 1; });
+  if (has_siblings) view.own_node = node_name_;
   for (const admin::v1::StoreStatus& one : list->statuses()) {
     const bool leaves = one.store().state() == type::v1::STORE_STATE_DECOMMISSIONING;
     view.stores.push_back({one.store().store_id(), leaves, one.ranges(), one.reachable()});
+    if (has_siblings) view.stores.back().node = api::NodeOf(one.store());
   }
   view.obstacle = ObstacleOf(others_->GetPlan());
   return view;

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstring>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +21,10 @@ namespace {
 // Pods that are scaled away together have all marked their stores after this time. A store that
 // returns has as long to catch up.
 constexpr std::chrono::seconds kSettlingTime(5);
+
+bool IsOfPod(const StoreView& store, const ClusterView& view) {
+  return store.id == view.own_store || (!view.own_node.empty() && store.node == view.own_node);
+}
 
 class DepartureWait {
  public:
@@ -56,12 +61,19 @@ class DepartureWait {
 
   std::optional<absl::Status> Judge(const ClusterView& view) {
     failures_ = 0;
-    const auto own = std::find_if(view.stores.begin(), view.stores.end(),
-                                  [&view](const auto& one) { return one.id == view.own_store; });
-    const std::string name = absl::StrCat("Store ", view.own_store);
-    if (own == view.stores.end()) {
-      return End(name + " has left the cluster, so this pod stops.", "pod-store-removed");
+    // A store that has not begun to leave is the one to report.
+    const StoreView* own = nullptr;
+    for (const StoreView& store : view.stores) {
+      if (!IsOfPod(store, view)) continue;
+      had_several_ |= store.id != view.own_store;
+      if (own == nullptr || (own->decommissioning && !store.decommissioning)) own = &store;
     }
+    if (own == nullptr) {
+      const std::string who = had_several_ ? "All stores of this pod have"
+                                           : absl::StrCat("Store ", view.own_store, " has");
+      return End(who + " left the cluster, so this pod stops.", "pod-store-removed");
+    }
+    const std::string name = absl::StrCat("Store ", own->id);
     if (fate_ == Fate::kWanted) return TakeTurn(view);
     Report(own->decommissioning
                ? absl::StrCat(name, " still has replicas of ", own->ranges, " ranges.",
@@ -72,10 +84,11 @@ class DepartureWait {
 
   // Kubernetes cannot take a deletion back, so each pod restarts. Two at once could be the majority
   // of a range. A store stays marked until it is back and has caught up, so the marks give an
-  // order.
+  // order. The ids of pods with several stores interleave, so those go by their names.
   std::optional<absl::Status> TakeTurn(const ClusterView& view) {
     for (const StoreView& store : view.stores) {
-      if (!store.decommissioning || store.id <= view.own_store) continue;
+      if (!store.decommissioning || IsOfPod(store, view)) continue;
+      if (std::tie(store.node, store.id) < std::tie(view.own_node, view.own_store)) continue;
       Report(absl::StrCat("This pod is wanted again, and restarts after store ", store.id,
                           " has returned or left."));
       return std::nullopt;
@@ -102,19 +115,23 @@ class DepartureWait {
   const std::chrono::milliseconds patience_;
   Fate fate_ = Fate::kScaledAway;
   bool found_store_ = false;
+  bool had_several_ = false;
   int failures_ = 0;
   std::string last_sentence_;
 };
 
-// Returns a store that is down and still has replicas, or 0. If the own store is down itself, or
-// holds nothing, its stop makes nothing worse.
+// Returns a store of another pod that is down and still has replicas, or 0. If the own stores are
+// down themselves, or hold nothing, their stop makes nothing worse.
 uint64_t FindStoreToAwait(const ClusterView& view) {
   uint64_t down = 0;
   bool is_needed = false;
   for (const StoreView& store : view.stores) {
     if (store.ranges == 0) continue;
-    if (store.id == view.own_store) is_needed = store.reachable;
-    if (!store.reachable) down = store.id;
+    if (IsOfPod(store, view)) {
+      is_needed |= store.reachable;
+    } else if (!store.reachable) {
+      down = store.id;
+    }
   }
   return is_needed ? down : 0;
 }

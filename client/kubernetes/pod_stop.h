@@ -1,5 +1,5 @@
-// Holds back the stop of a pod until its store has left the cluster, if the pod is scaled away.
-// A pod that only restarts is held back while another store is down.
+// Holds back the stop of a pod until its stores have left the cluster, if the pod is scaled away.
+// A pod that only restarts is held back while a store of another pod is down.
 //
 // It changes nothing in the cluster, and needs only the right to inspect. It creates the file
 // LEAVING, and the pod's node does the rest; server/node/membership/departure.h describes that. So
@@ -24,12 +24,14 @@ struct StoreView {
   bool decommissioning = false;
   uint64_t ranges = 0;
   bool reachable = true;
+  std::string node{};  // It is empty in a cluster whose nodes have one store each.
 };
 
 struct ClusterView {
   uint64_t own_store = 0;
   std::vector<StoreView> stores;  // It lacks the own store once that is off the list.
   std::string obstacle;           // It says why nothing moves, if that is known.
+  std::string own_node{};         // All stores of this node are the pod's, unless it is empty.
 };
 
 struct StopPorts {

@@ -130,6 +130,53 @@ TEST_F(PodStopTest, DoesNotWaitLongForANodeWithoutAStoreOrAnAnswer) {
   EXPECT_LT(second_, 30);
 }
 
+// The pod has the stores 4 and 7, and its neighbour 5 and 6.
+ClusterView PodsWithTwoStores() {
+  return {4,
+          {{4, true, 7, true, "p3"},
+           {5, true, 7, true, "p4"},
+           {6, true, 7, true, "p4"},
+           {7, true, 2, true, "p3"}},
+          "",
+          "p3"};
+}
+
+TEST_F(PodStopTest, WaitsForAllStoresOfItsPod) {
+  view_ = PodsWithTwoStores();
+  at_[10] = [this] { view_->stores.erase(view_->stores.begin()); };
+  at_[20] = [this] { view_->stores.pop_back(); };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 20);
+  EXPECT_THAT(sentences_, Contains("Store 7 still has replicas of 2 ranges."));
+  EXPECT_THAT(sentences_.back(), HasSubstr("All stores of this pod have left"));
+}
+
+TEST_F(PodStopTest, ARestartWaitsForEachStoreOfOtherPodsButNotForItsOwn) {
+  fate_ = Fate::kWanted;
+  view_ = PodsWithTwoStores();
+  view_->stores[0].reachable = view_->stores[2].reachable = false;
+  at_[100] = [this] { view_->stores[2].reachable = true; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 104);
+}
+
+TEST_F(PodStopTest, PodsWhoseIdsInterleaveRestartOneAfterAnother) {
+  view_ = PodsWithTwoStores();
+  at_[1] = [this] { fate_ = Fate::kWanted; };
+  at_[30] = [this] { view_->stores[2].decommissioning = false; };
+  at_[50] = [this] { view_->stores[1].decommissioning = false; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 50);
+
+  view_ = PodsWithTwoStores();
+  view_->own_store = 5;
+  view_->own_node = "p4";
+  fate_ = Fate::kScaledAway;
+  second_ = 0;
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 5);
+}
+
 TEST(MarkLeaving, MarksOnlyTheDirectoryOfANode) {
   const std::string folder = ::testing::TempDir();
   EXPECT_THAT(std::string(MarkLeaving(folder).message()), HasSubstr("--storage-dir"));

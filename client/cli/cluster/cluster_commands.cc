@@ -136,11 +136,9 @@ void WriteStatus(const Context& context, const admin::v1::GetStatusResponse& sta
   // Without the meta range nobody knows.
   json["ranges"] = status.meta_available() ? Json(status.ranges()) : Json();
   json["collections"] = status.meta_available() ? Json(status.collections()) : Json();
-  json["stores"] = Json::array();
-  for (const admin::v1::StoreStatus& one : status.stores()) {
-    Json store = StoreStatusJson(one, status.meta_available());
-    store["security"] = SecurityJson(one);
-    json["stores"].push_back(std::move(store));
+  json["stores"] = StoreListJson(status.stores(), status.meta_available());
+  for (int i = 0; i < status.stores_size(); ++i) {
+    json["stores"][static_cast<size_t>(i)]["security"] = SecurityJson(status.stores(i));
   }
   json["upgrade"] = UpgradeJson(status);
   json["warnings"] = warnings;

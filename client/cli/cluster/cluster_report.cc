@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/cli/cluster/node_list.h"
 #include "client/cli/context/load_text.h"
 
 namespace rasputin::client {
@@ -52,6 +53,30 @@ std::string PlaintextText(const StoreSecurity& security) {
   if (callers.empty()) return "nobody has used plaintext lately, so restart it without that flag";
   return absl::StrCat("plaintext is still used by ", absl::StrJoin(callers, ", "),
                       security.more_plaintext_callers() ? " and others" : "");
+}
+
+// Siblings have the same flags and certificates, but each has its own callers.
+StoreSecurity SecurityOfNode(const NodeStores& node) {
+  StoreSecurity all;
+  bool is_first = true;
+  for (const admin::v1::StoreStatus* store : node) {
+    if (!store->has_security()) continue;
+    const StoreSecurity& own = store->security();
+    if (std::exchange(is_first, false)) {
+      all = own;
+      continue;
+    }
+    if (own.more_plaintext_callers()) all.set_more_plaintext_callers(true);
+    for (const auto& caller : own.plaintext_callers()) {
+      const auto is_same = [&caller](const auto& known) {
+        return known.address() == caller.address() && known.peer_port() == caller.peer_port();
+      };
+      if (std::none_of(all.plaintext_callers().begin(), all.plaintext_callers().end(), is_same)) {
+        *all.add_plaintext_callers() = caller;
+      }
+    }
+  }
+  return all;
 }
 
 std::vector<std::string> SecurityWarnings(const StoreSecurity& security, uint64_t now_seconds) {
@@ -201,9 +226,9 @@ std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& sta
 std::vector<std::string> ClusterWarnings(const admin::v1::GetStatusResponse& status,
                                          uint64_t now_seconds) {
   std::vector<std::string> warnings = UpgradeWarnings(status);
-  for (const admin::v1::StoreStatus& store : status.stores()) {
-    for (const std::string& warning : SecurityWarnings(store.security(), now_seconds)) {
-      warnings.push_back(absl::StrCat("store ", store.store().store_id(), ": ", warning));
+  for (const NodeStores& node : ListNodes(status.stores())) {
+    for (const std::string& warning : SecurityWarnings(SecurityOfNode(node), now_seconds)) {
+      warnings.push_back(absl::StrCat(StoresText(StoreIdsOf(node)), ": ", warning));
     }
   }
   return warnings;

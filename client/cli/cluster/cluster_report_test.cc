@@ -1,9 +1,11 @@
-// What is said about holds of an upgrade.
+// What is said about holds of an upgrade, and about plaintext.
 
 #include "client/cli/cluster/cluster_report.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "api/nodes/node_of_store.h"
 
 namespace rasputin::client {
 namespace {
@@ -36,6 +38,20 @@ TEST(HoldResultText, SaysWhoStillKeepsTheVersionAfterARelease) {
   response.mutable_upgrade()->add_holding_store_ids(2);
   EXPECT_THAT(HoldResultText(response, /*release=*/true),
               HasSubstr("ended at store 1; the version is still kept by store 2"));
+}
+
+TEST(ClusterWarnings, ANodeIsNotCalledFreeOfPlaintextWhileOneOfItsStoresTakesSome) {
+  admin::v1::GetStatusResponse status;
+  for (const uint64_t id : {1, 4}) {
+    admin::v1::StoreStatus* store = status.add_stores();
+    store->mutable_store()->set_store_id(id);
+    store->mutable_security()->set_tls(admin::v1::TLS_MODE_OPTIONAL);
+  }
+  status.mutable_stores(0)->mutable_store()->set_peer_address("a:7770");
+  api::SetNode("a:7770", 2, status.mutable_stores(1)->mutable_store());
+  status.mutable_stores(1)->mutable_security()->add_plaintext_callers()->set_address("10.0.0.9");
+  EXPECT_THAT(ClusterWarnings(status, 0),
+              ElementsAre(testing::MatchesRegex("stores 1, 4: .* used by client 10.0.0.9.*")));
 }
 
 }  // namespace

@@ -63,7 +63,7 @@ absl::Status HoldPod(const Context& context, kubernetes::StopPorts ports) {
   const absl::StatusOr<uint64_t> seeds = context.line.Number("seeds", 1, 1000);
   if (!seeds.ok()) return seeds.status();
   pod->seeds = static_cast<int64_t>(*seeds);
-  kubernetes::ClusterLook cluster(context.options);
+  kubernetes::ClusterLook cluster(context.options, context.line.Text("storage-dir"));
   ports.ask_for_fate = [&] { return kubernetes::AskForFate(*server, *pod); };
   ports.mark_leaving = [&] { return kubernetes::MarkLeaving(context.line.Text("storage-dir")); };
   ports.look = [&] { return cluster.Look(); };

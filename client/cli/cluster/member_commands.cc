@@ -193,11 +193,8 @@ int RangeReplicas(const Context& context) {
 int StoreLs(const Context& context) {
   const auto response = Admin(context.options).ListStores();
   if (!response.ok()) return context.Fail(response.status(), false);
-  Json json = Json::array();
-  for (const admin::v1::StoreStatus& status : response->statuses()) {
-    json.push_back(StoreStatusJson(status, /*has_directory=*/true));
-  }
-  context.Write(json, StoreListTable(response->statuses()));
+  context.Write(StoreListJson(response->statuses(), /*has_directory=*/true),
+                StoreListTable(response->statuses()));
   return kDone;
 }
 

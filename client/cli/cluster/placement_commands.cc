@@ -1,6 +1,6 @@
 // Draining, decommissioning and the plan; see placement_commands.h.
 //
-// What is wanted is one call; the waiting behind it only watches, and can be repeated at any time.
+// What is wanted is a call for each store. The waiting only watches, and can be repeated.
 
 #include "client/cli/cluster/placement_commands.h"
 
@@ -8,16 +8,21 @@
 #include <chrono>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "api/nodes/node_of_store.h"
 #include "client/admin.h"
+#include "client/cli/cluster/node_list.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/records.h"
 #include "client/output/output.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
@@ -29,24 +34,30 @@ constexpr auto kLookPeriod = std::chrono::milliseconds(500);
 // Without --timeout: a store with much on it takes long.
 constexpr auto kWaitMax = std::chrono::hours(24);
 
-// How far a store is on its way.
-struct StoreOnItsWay {
-  bool listed = false;
-  bool reachable = false;
+// The store or the node that an operator has named.
+struct StoresMeant {
+  std::string name;
+  std::vector<uint64_t> ids;
+};
+
+// How far those stores are on their way.
+struct StoresOnTheirWay {
+  bool listed = false;    // One of them is.
+  bool reachable = true;  // All that are listed answer.
   uint64_t ranges = 0;
   uint64_t leaders = 0;
 };
 
-absl::StatusOr<StoreOnItsWay> Look(Admin* admin, uint64_t store) {
+absl::StatusOr<StoresOnTheirWay> Look(Admin* admin, const std::vector<uint64_t>& ids) {
   const auto response = admin->ListStores();
   if (!response.ok()) return response.status();
-  StoreOnItsWay now;
+  StoresOnTheirWay now;
   for (const admin::v1::StoreStatus& status : response->statuses()) {
-    if (status.store().store_id() != store) continue;
+    if (std::count(ids.begin(), ids.end(), status.store().store_id()) == 0) continue;
     now.listed = true;
-    now.ranges = status.ranges();
-    now.reachable = status.reachable();
-    now.leaders = status.leaders();
+    now.ranges += status.ranges();
+    now.reachable &= status.reachable();
+    now.leaders += status.leaders();
   }
   return now;
 }
@@ -64,8 +75,9 @@ std::string WhatStandsInTheWay(Admin* admin) {
   return text;
 }
 
-// Watches until the store is as wanted, and shows how far it is.
-absl::Status Await(const Context& context, Admin* admin, uint64_t store, StoreState state) {
+// Watches until the stores are as wanted, and shows how far they are.
+absl::Status Await(const Context& context, Admin* admin, const StoresMeant& meant,
+                   StoreState state) {
   const auto end =
       std::chrono::steady_clock::now() +
       (context.line.Has("timeout")
@@ -74,15 +86,16 @@ absl::Status Await(const Context& context, Admin* admin, uint64_t store, StoreSt
   const bool drains = state == type::v1::STORE_STATE_DRAINING;
   Progress progress(context, drains ? "leaderships handed over" : "replicas moved");
   for (uint64_t total = 0;;) {
-    const absl::StatusOr<StoreOnItsWay> now = Look(admin, store);
+    const absl::StatusOr<StoresOnTheirWay> now = Look(admin, meant.ids);
     if (!now.ok()) return now.status();
     // What a store that does not answer leads is not known: it must not be stopped for that.
     const bool leads_nothing = now->reachable && now->leaders == 0;
     if (!now->listed || (drains && leads_nothing)) return absl::OkStatus();
+    const char* const silence = meant.ids.size() == 1 ? " does not answer" : " has a silent store";
     const std::string text =
-        now->reachable ? absl::StrCat("store ", store, " leads ", Counted(now->leaders, "range"),
+        now->reachable ? absl::StrCat(meant.name, " leads ", Counted(now->leaders, "range"),
                                       " and has replicas of ", now->ranges)
-                       : absl::StrCat("store ", store, " does not answer; it has replicas of ",
+                       : absl::StrCat(meant.name, silence, "; it has replicas of ",
                                       Counted(now->ranges, "range"));
     const uint64_t left = drains ? now->leaders : now->ranges;
     total = std::max(total, left);
@@ -95,28 +108,127 @@ absl::Status Await(const Context& context, Admin* admin, uint64_t store, StoreSt
   }
 }
 
-int Want(const Context& context, StoreState state, const std::string& begun,
-         const std::string& done) {
-  const absl::StatusOr<uint64_t> store = context.line.OperandNumber(0, "STORE");
-  if (!store.ok()) return context.FailUsage(store.status());
-  Admin admin(context.options);
-  const auto response = admin.DrainStore(*store, state);
-  if (!response.ok()) return context.Fail(response.status(), true);
-  for (const std::string& obstacle : response->obstacles()) context.Note(obstacle);
+struct StateWish {
+  StoreState state;
+  const char* begun;
+  const char* done;
+};
+
+// Waits if that is asked for, and writes `json` with the result.
+int ConcludeWish(const Context& context, Admin* admin, const StateWish& wish,
+                 const StoresMeant& meant, const admin::v1::DrainStoreResponse& response,
+                 Json json) {
+  for (const std::string& obstacle : response.obstacles()) context.Note(obstacle);
   // Where nothing is moved, only who says so waits.
-  const bool moves = response->obstacles().empty();
-  const bool waits = state != type::v1::STORE_STATE_ACTIVE &&
+  const bool moves = response.obstacles().empty();
+  const bool waits = wish.state != type::v1::STORE_STATE_ACTIVE &&
                      (context.line.Has("wait") || (context.streams.terminal && moves));
   if (waits) {
-    const absl::Status awaited = Await(context, &admin, *store, state);
+    const absl::Status awaited = Await(context, admin, meant, wish.state);
     if (!awaited.ok()) return context.Fail(awaited, false);
   }
-  Json json;
-  json["store_id"] = *store;
-  json["done"] = waits || state == type::v1::STORE_STATE_ACTIVE;
-  json["obstacles"] = response->obstacles();
-  context.Write(json, absl::StrCat("store ", *store, " ", waits ? done : begun, "\n"));
+  json["done"] = waits || wish.state == type::v1::STORE_STATE_ACTIVE;
+  json["obstacles"] = response.obstacles();
+  context.Write(json, absl::StrCat(meant.name, " ", waits ? wish.done : wish.begun, "\n"));
   return kDone;
+}
+
+std::string StoreIdsText(const std::vector<uint64_t>& ids) {
+  return absl::StrCat(ids.size() == 1 ? "store " : "stores ", absl::StrJoin(ids, ", "));
+}
+
+// The command has succeeded, so it does not fail for lack of the list.
+void NoteSiblings(const Context& context, Admin* admin, const type::v1::StoreDescriptor& store) {
+  const auto listed = admin->ListStores();
+  if (!listed.ok()) return;
+  std::vector<uint64_t> siblings;
+  for (const type::v1::StoreDescriptor& other : listed->stores()) {
+    if (api::AreSiblings(store, other) && api::StoreNumberOf(store) != api::StoreNumberOf(other)) {
+      siblings.push_back(other.store_id());
+    }
+  }
+  if (siblings.empty()) return;
+  context.Note(absl::StrCat(StoreIdsText(siblings), " of the same node ",
+                            siblings.size() == 1 ? "stays as it is" : "stay as they are",
+                            "; for the whole node, name ", api::NodeOf(store)));
+}
+
+int WantOfStore(const Context& context, uint64_t store, const StateWish& wish) {
+  Admin admin(context.options);
+  const auto response = admin.DrainStore(store, wish.state);
+  if (!response.ok()) return context.Fail(response.status(), true);
+  NoteSiblings(context, &admin, response->store());
+  Json json;
+  json["store_id"] = store;
+  return ConcludeWish(context, &admin, wish, {StoreIdsText({store}), {store}}, *response, json);
+}
+
+void RestoreStates(const Context& context, Admin* admin, const NodeStores& changed) {
+  for (const admin::v1::StoreStatus* status : changed) {
+    const type::v1::StoreDescriptor& before = status->store();
+    const auto response = admin->DrainStore(before.store_id(),
+                                            std::max(before.state(), type::v1::STORE_STATE_ACTIVE));
+    if (response.ok()) continue;
+    context.Note(absl::StrCat("store ", before.store_id(), " could not get its former state back (",
+                              response.status().message(), "); see `rasputin store ls`"));
+  }
+}
+
+// The cluster judges each store alone. A sibling that is still active would pass for room, so all
+// are drained before one is decommissioned. An empty store leaves at once and for good, so it comes
+// last. `changed` gets the stores that may have another state now.
+absl::StatusOr<admin::v1::DrainStoreResponse> SetStates(Admin* admin, NodeStores node,
+                                                        StoreState state, NodeStores* changed) {
+  std::stable_sort(node.begin(), node.end(), [](const auto* one, const auto* other) {
+    return one->ranges() > other->ranges();
+  });
+  std::vector<std::pair<const admin::v1::StoreStatus*, StoreState>> steps;
+  for (const admin::v1::StoreStatus* status : node) {
+    if (state == type::v1::STORE_STATE_DECOMMISSIONING && node.size() > 1 &&
+        status->store().state() <= type::v1::STORE_STATE_ACTIVE) {
+      steps.emplace_back(status, type::v1::STORE_STATE_DRAINING);
+    }
+  }
+  for (const admin::v1::StoreStatus* status : node) steps.emplace_back(status, state);
+  absl::StatusOr<admin::v1::DrainStoreResponse> last = admin::v1::DrainStoreResponse();
+  for (const auto& [status, next] : steps) {
+    auto response = admin->DrainStore(status->store().store_id(), next);
+    if (absl::IsNotFound(response.status())) continue;  // It has left meanwhile.
+    if ((response.ok() || OutcomeIsUnknown(response.status())) &&
+        std::count(changed->begin(), changed->end(), status) == 0) {
+      changed->push_back(status);
+    }
+    last = std::move(response);
+    if (!last.ok()) break;
+  }
+  return last;
+}
+
+int WantOfNode(const Context& context, const std::string& name, const StateWish& wish) {
+  Admin admin(context.options);
+  const auto listed = admin.ListStores();
+  if (!listed.ok()) return context.Fail(listed.status(), false);
+  const absl::StatusOr<NodeStores> node = FindNode(listed->statuses(), name);
+  if (!node.ok()) return context.FailUsage(node.status());
+  NodeStores changed;
+  const auto response = SetStates(&admin, *node, wish.state, &changed);
+  if (!response.ok()) {
+    RestoreStates(context, &admin, changed);
+    return context.Fail(response.status(), true);
+  }
+  const std::string& address = api::NodeOf(node->front()->store());
+  const std::vector<uint64_t> ids = StoreIdsOf(*node);
+  Json json;
+  json["node"] = address;
+  json["store_ids"] = ids;
+  const StoresMeant meant = {absl::StrCat("node ", address, " (", StoreIdsText(ids), ")"), ids};
+  return ConcludeWish(context, &admin, wish, meant, *response, json);
+}
+
+int Want(const Context& context, StoreState state, const char* begun, const char* done) {
+  const absl::StatusOr<uint64_t> store = context.line.OperandNumber(0, "STORE");
+  if (store.ok()) return WantOfStore(context, *store, {state, begun, done});
+  return WantOfNode(context, context.line.Operand(0), {state, begun, done});
 }
 
 std::string OutcomeName(type::v1::DecisionOutcome outcome) {

@@ -1,7 +1,7 @@
 // The state of the stores as `cluster status` and `store ls` show it.
 //
-// Both have the same facts. The functions are pure. What is not known is "-" in a table, and null
-// in JSON.
+// Both have the same facts, but the first has a row for each node, and the second for each store.
+// The functions are pure. What is not known is "-" in a table, and null in JSON.
 
 #ifndef RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_
 #define RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_
@@ -9,12 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/cluster/node_list.h"
 #include "client/output/output.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {
-
-using StoreStatusList = google::protobuf::RepeatedPtrField<admin::v1::StoreStatus>;
 
 // Returns the version of each store's program. It names commits only where stores differ in nothing
 // else. A program that does not tell its version is "0.1.0", or ">0.1.0" if it has later features.
@@ -22,7 +21,10 @@ std::vector<std::string> ProgramTexts(const StoreStatusList& stores);
 
 // `has_directory` says that the meta range has answered, so that StoreStatus.ranges is known.
 Json StoreStatusJson(const admin::v1::StoreStatus& status, bool has_directory);
+// Returns an array of the above. Stores with siblings also have `node` and `store_number`.
+Json StoreListJson(const StoreStatusList& stores, bool has_directory);
 
+// Siblings may share a disk, so FREE is that of the node's fullest store, and no sum.
 std::string ClusterStatusTable(const StoreStatusList& stores);
 // This table begins with the columns and words of version 0.1.0, on which scripts rely.
 std::string StoreListTable(const StoreStatusList& stores);

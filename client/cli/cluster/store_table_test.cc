@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/nodes/node_of_store.h"
+
 namespace rasputin::client {
 namespace {
 
@@ -66,6 +68,64 @@ TEST(StoreTables, ShowTheSameFactsAndNoZeroForWhatIsNotKnown) {
   EXPECT_EQ(StoreStatusJson(stores[0], true)["available_bytes"], 1024);
   EXPECT_TRUE(StoreStatusJson(stores[0], false)["ranges"].is_null());
   EXPECT_TRUE(StoreStatusJson(stores[1], true)["used_bytes"].is_null());
+}
+
+// The stores 1 and 3 are those of one node.
+StoreStatusList StoresOfTwoNodes() {
+  StoreStatusList stores = Stores({"0.4.0", "0.4.0", "0.4.0"});
+  for (admin::v1::StoreStatus& one : stores) {
+    const uint64_t id = one.store().store_id();
+    one.mutable_store()->set_client_address("h:888" + std::to_string(id));
+    one.mutable_store()->set_peer_address("h:777" + std::to_string(id));
+    one.set_replicas(id);
+    one.set_ranges(id);
+    one.set_leaders(1);
+    one.mutable_load()->set_used_bytes(1024);
+    one.mutable_load()->set_available_bytes(1024 * (5 - id));
+    one.mutable_load()->set_capacity_bytes(8192);
+  }
+  api::SetNode("h:7771", 2, stores[2].mutable_store());
+  return stores;
+}
+
+TEST(StoreTables, TheStatusHasOneRowForANodeWithItsSumsAndItsWorstState) {
+  StoreStatusList stores = StoresOfTwoNodes();
+  EXPECT_EQ(ClusterStatusTable(stores),
+            "STORE  CLIENTS  PEERS   REACHABLE  REPLICAS  LEADERS  WANTED  VERSION  REQUESTS/S  "
+            "USED     FREE\n"
+            "1,3    h:8881   h:7771  yes        4         2        active  0.4.0    0           "
+            "2.0 KiB  2.0 KiB\n"
+            "2      h:8882   h:7772  yes        2         1        active  0.4.0    0           "
+            "1.0 KiB  3.0 KiB\n");
+  stores[0].set_reachable(false);
+  stores[0].set_leaders(0);
+  stores[2].mutable_store()->set_state(type::v1::STORE_STATE_DRAINING);
+  EXPECT_THAT(ClusterStatusTable(stores),
+              testing::ContainsRegex("1 of 2 down +4 +1 +1 of 2 draining +0.4.0"));
+}
+
+TEST(StoreTables, TheListAndItsJsonNameTheNodeOfEachStore) {
+  const StoreStatusList stores = StoresOfTwoNodes();
+  EXPECT_THAT(StoreListTable(stores), testing::ContainsRegex("\n3 [^=]* h:7771 +2\n"));
+  const Json json = StoreListJson(stores, true);
+  EXPECT_EQ(json[0]["node"], "h:7771");
+  EXPECT_EQ(json[2]["node"], "h:7771");
+  EXPECT_EQ(json[2]["store_number"], 2);
+  EXPECT_EQ(json[1], StoreStatusJson(stores[1], true));
+}
+
+TEST(FindNode, TakesAnyAddressOfANodeAndAHostThatHasNoOtherNode) {
+  StoreStatusList stores = StoresOfTwoNodes();
+  for (const char* name : {"h:7771", "h:8881", "h:7773"}) {
+    EXPECT_THAT(StoreIdsOf(FindNode(stores, name).value()), ElementsAre(1, 3));
+  }
+  EXPECT_EQ(FindNode(stores, "h").status().message(),
+            "'h' fits several nodes; name one of h:7771, h:7772");
+  EXPECT_FALSE(FindNode(stores, "h:1").ok());
+  stores[1].mutable_store()->set_peer_address("[::1]:7770");
+  stores[1].mutable_store()->set_client_address("[::1]:8880");
+  EXPECT_THAT(StoreIdsOf(FindNode(stores, "h").value()), ElementsAre(1, 3));
+  EXPECT_THAT(StoreIdsOf(FindNode(stores, "::1").value()), ElementsAre(2));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/nodes/node_of_store.h"
 #include "client/route/full_key.h"
 
 namespace rasputin::client {
@@ -44,7 +45,10 @@ std::string StoresOf(const RangeDescriptor& range) {
 }
 
 std::string LabelsOf(const StoreDescriptor& store) {
-  const std::map<std::string, std::string> sorted(store.locality().begin(), store.locality().end());
+  std::map<std::string, std::string> sorted;
+  for (const auto& [name, value] : store.locality()) {  // Any order will do.
+    if (!api::IsNodeLabel(name)) sorted[name] = value;
+  }
   return absl::StrJoin(sorted, ",", absl::PairFormatter("="));
 }
 

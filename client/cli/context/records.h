@@ -20,7 +20,7 @@ std::string UserKeyIn(const std::string& full_key, uint64_t collection_id);
 std::string RoleName(type::v1::ReplicaRole role);
 // The ids of the members' stores; those who are no voters are marked: "1,2,4(learner)".
 std::string StoresOf(const type::v1::RangeDescriptor& range);
-// "rack=b,zone=a".
+// The labels that an operator has given: "rack=b,zone=a".
 std::string LabelsOf(const type::v1::StoreDescriptor& store);
 
 Json StoreJson(const type::v1::StoreDescriptor& store);

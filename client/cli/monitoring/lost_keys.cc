@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_of_store.h"
 #include "client/admin.h"
 #include "client/cli/context/records.h"
 #include "client/output/output.h"
@@ -35,16 +36,31 @@ std::set<uint64_t> SilentStoresOf(const admin::v1::ListProblemsResponse& problem
   return is_worth_asking ? silent : std::set<uint64_t>();
 }
 
+// A node that is down is one problem, which names only its first store.
+void AddSilentSiblings(Admin* admin, std::set<uint64_t>* silent) {
+  const auto listed = admin->ListStores();
+  if (!listed.ok()) return;
+  for (const admin::v1::StoreStatus& one : listed->statuses()) {
+    for (const type::v1::StoreDescriptor& other : listed->stores()) {
+      if (!one.reachable() && silent->count(other.store_id()) > 0 &&
+          api::AreSiblings(one.store(), other)) {
+        silent->insert(one.store().store_id());
+      }
+    }
+  }
+}
+
 }  // namespace
 
 std::string DescribeLostKeys(const Context& context, const std::string& endpoint,
                              const admin::v1::ListProblemsResponse& problems, Json* json) {
-  const std::set<uint64_t> silent = SilentStoresOf(problems);
+  std::set<uint64_t> silent = SilentStoresOf(problems);
   if (silent.empty()) return "";
   ClientOptions options = context.options;
   options.endpoints = {endpoint};
   options.ends_at = std::min(options.ends_at, std::chrono::steady_clock::now() + kLostKeysWait);
   Admin admin(options);
+  AddSilentSiblings(&admin, &silent);
   const auto collections = admin.ListCollections();
   const auto routes = admin.ListRanges("");
   if (!collections.ok() || !routes.ok()) {

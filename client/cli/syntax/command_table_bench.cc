@@ -55,7 +55,7 @@ CommandRow BenchCommand() {
        {"compare", "", "", "Drives both clusters in turn and shows them in one table."},
        {"pids", "NAME=PID,...", "",
         "Processes whose CPU is counted, instead of those found by their ports; names of etcd's "
-        "begin with etcd."},
+        "begin with etcd. A node's main process stands for all its stores."},
        {"result", "PATH", "", "Also writes the result as JSON to a file."}}};
 }
 

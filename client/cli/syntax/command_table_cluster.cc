@@ -66,7 +66,8 @@ std::vector<CommandRow> AdminCommands() {
        {}},
       {"cluster status",
        "",
-       "Shows the state, version, load and disk of every store, as a node sees them. It warns of "
+       "Shows the state, version, load and disk of every store, as a node sees them. The stores "
+       "of one node share a row, whose FREE is that of the fullest. It warns of "
        "plaintext, expiring certificates and an unfinished upgrade, and says how many problems "
        "`doctor` finds. Exit code 1 if the cluster is not initialised.",
        {}},
@@ -138,16 +139,19 @@ std::vector<CommandRow> StoreCommands() {
        "STORE",
        "Has the cluster hand the store's leaderships to other stores, and give it neither "
        "leaderships "
-       "nor replicas until `store undrain`. Its replicas stay.",
+       "nor replicas until `store undrain`. Its replicas stay. A host or an address in the "
+       "place of STORE names all stores of that node.",
        {kWait}},
       {"store undrain",
        "STORE",
-       "Lets the store take leaderships and replicas again. It also cancels a decommissioning.",
+       "Lets the store take leaderships and replicas again. It also cancels a decommissioning. "
+       "A host or an address in the place of STORE names all stores of that node.",
        {}},
       {"store decommission",
        "STORE",
        "Has the cluster move everything off the store and take it off the list for good. "
-       "Repeating it is safe.",
+       "Repeating it is safe. A host or an address in the place of STORE names all stores of that "
+       "node.",
        {kWait}},
       {"plan",
        "[CHANGE]",
