@@ -130,7 +130,7 @@ LossReport LossRecovery::ReadLoss() const {
   empty.set_cluster_id(store_->manifest().cluster_id());
   for (const consensus::StoreId store : lost_) empty.add_lost_store_ids(store.value());
   std::stringstream text;
-  text << std::ifstream(absl::StrCat(storage_dir_, "/", kLossFileName)).rdbuf();
+  text << std::ifstream(absl::StrCat(node_dir_, "/", kLossFileName)).rdbuf();
   LossReport found;
   const bool same = google::protobuf::util::JsonStringToMessage(text.str(), &found).ok() &&
                     std::equal(found.lost_store_ids().begin(), found.lost_store_ids().end(),
@@ -154,7 +154,7 @@ absl::Status LossRecovery::WriteLoss() const {
   if (!google::protobuf::util::MessageToJsonString(loss, &text, options).ok()) {
     return absl::InternalError("the lost ranges cannot be written as JSON");
   }
-  const absl::StatusOr<std::unique_ptr<PosixDirectory>> folder = PosixDirectory::At(storage_dir_);
+  const absl::StatusOr<std::unique_ptr<PosixDirectory>> folder = PosixDirectory::At(node_dir_);
   return folder.ok() ? (*folder)->ReplaceFile(kLossFileName, text) : folder.status();
 }
 
@@ -171,10 +171,14 @@ absl::Status LossRecovery::CarryOut(std::ostream* out) {
     if (!status.ok()) return status;
     *out << text << "\n";
   }
+  return absl::OkStatus();
+}
+
+void LossRecovery::AdviseRestore(std::ostream* out) const {
+  if (plan_.ranges.empty()) return;
   *out << "\nOnce the cluster serves, fill the lost keys from a backup, before programs write "
           "them:\n    rasputin restore BACKUP --lost "
-       << storage_dir_ << "/" << kLossFileName << "\n";
-  return absl::OkStatus();
+       << node_dir_ << "/" << kLossFileName << "\n";
 }
 
 }  // namespace rasputin::server

@@ -24,10 +24,14 @@ inline constexpr char kLossFileName[] = "LOST.json";
 
 class LossRecovery {
  public:
-  // `store` is opened on `storage_dir`, and must outlive the object.
-  LossRecovery(std::string storage_dir, std::vector<consensus::StoreId> lost,
+  // `store` is opened on `storage_dir`, and must outlive the object. The stores of a node share
+  // the file LOST.json in `node_dir`.
+  LossRecovery(std::string storage_dir, std::string node_dir, std::vector<consensus::StoreId> lost,
                range::OfflineStore* store)
-      : storage_dir_(std::move(storage_dir)), lost_(std::move(lost)), store_(store) {}
+      : storage_dir_(std::move(storage_dir)),
+        node_dir_(std::move(node_dir)),
+        lost_(std::move(lost)),
+        store_(store) {}
 
   // `own` is the store's present state, and `files` are the operator's reports.
   absl::Status Plan(const storage::v1::SurvivorReport& own,
@@ -42,6 +46,8 @@ class LossRecovery {
   void Show(std::ostream* out) const;
   // The lost stores must be forgotten, and replicas that give way removed. It may be repeated.
   absl::Status CarryOut(std::ostream* out);
+  // Says how to get the lost keys back, if there are any.
+  void AdviseRestore(std::ostream* out) const;
 
  private:
   // Returns the content of LOST.json if it is about the same lost stores, and else an empty list.
@@ -50,6 +56,7 @@ class LossRecovery {
   bool HasForgottenAll(const storage::v1::SurvivorReport& report) const;
 
   const std::string storage_dir_;
+  const std::string node_dir_;
   const std::vector<consensus::StoreId> lost_;
   range::OfflineStore* const store_;
   range::LossPlan plan_;

@@ -7,15 +7,16 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <fstream>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,7 @@
 #include "range/offline/recovery_plan.h"
 #include "server/node/recovery/audit_file.h"
 #include "server/node/recovery/loss_recovery.h"
+#include "server/node/recovery/node_directories.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 #include "server/os/clock/clock.h"
@@ -56,7 +58,8 @@ constexpr char kHelp[] =
     R"(rasputind recover COMMAND --storage-dir=DIR ...
 
 For a cluster that has lost the majority or all replicas of some ranges FOR GOOD. The store's
-rasputind must be stopped.
+rasputind must be stopped. If DIR is the --storage-dir of a node with several stores, each command
+takes them all, and one report covers them. --lost-stores must name every store of a lost node.
 
   inspect        Shows what the store holds; changes nothing in any range.
       --report=FILE        also writes it to FILE, for `lost-majority` at other survivors
@@ -152,28 +155,40 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
   return options;
 }
 
-absl::StatusOr<SurvivorReport> ReadReport(const std::string& path) {
+// A file has one JSON object for each store of its node. Only those end at the start of a line.
+absl::Status ReadReports(const std::string& path, std::vector<SurvivorReport>* reports) {
   std::ifstream file(path);
-  std::stringstream text;
-  text << file.rdbuf();
-  SurvivorReport report;
-  if (!file || !google::protobuf::util::JsonStringToMessage(text.str(), &report).ok() ||
-      report.store_id() == 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--reports: ", path, " is not a report of `rasputind recover inspect`"));
+  const size_t before = reports->size();
+  std::vector<std::string> texts(1);
+  for (std::string line; std::getline(file, line);) {
+    absl::StrAppend(&texts.back(), line, "\n");
+    if (line == "}") texts.emplace_back();
   }
-  return report;
+  bool is_valid = true;
+  for (const std::string& text : texts) {
+    if (absl::StripAsciiWhitespace(text).empty()) continue;
+    SurvivorReport& report = reports->emplace_back();
+    is_valid &=
+        google::protobuf::util::JsonStringToMessage(text, &report).ok() && report.store_id() != 0;
+  }
+  if (is_valid && reports->size() > before) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("--reports: ", path, " is not a report of `rasputind recover inspect`"));
 }
 
-absl::Status WriteReport(const SurvivorReport& report, const std::string& path) {
+absl::Status WriteReports(const std::vector<SurvivorReport>& reports, const std::string& path) {
   google::protobuf::util::JsonPrintOptions options;
   options.add_whitespace = true;
-  std::string text;
-  if (!google::protobuf::util::MessageToJsonString(report, &text, options).ok()) {
-    return absl::InternalError("the report cannot be written as JSON");
+  std::string all;
+  for (const SurvivorReport& report : reports) {
+    std::string text;
+    if (!google::protobuf::util::MessageToJsonString(report, &text, options).ok()) {
+      return absl::InternalError("the report cannot be written as JSON");
+    }
+    absl::StrAppend(&all, absl::StripTrailingAsciiWhitespace(text), "\n");
   }
   std::ofstream file(path, std::ios::trunc);
-  file << text;
+  file << all;
   file.close();
   if (file) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("--report: ", path, " cannot be written"));
@@ -193,12 +208,14 @@ std::string KeyText(const std::string& full_key) {
 
 // A stopped store, opened; what is opened later ends first.
 struct Opened {
+  std::string path;
   std::unique_ptr<StorageDir> directory;
   std::unique_ptr<PosixDirectory> log;
   std::unique_ptr<DiskEngine> disk;
   std::unique_ptr<range::OfflineStore> store;
   StoreReport report;
   storage::v1::StoreBook book;
+  std::unique_ptr<LossRecovery> loss;
 };
 
 absl::StatusOr<Opened> Open(const std::string& path) {
@@ -208,6 +225,7 @@ absl::StatusOr<Opened> Open(const std::string& path) {
         absl::StrCat("--storage-dir ", path, " is not the directory of a store that can be read"));
   }
   Opened opened;
+  opened.path = path;
   absl::StatusOr<std::unique_ptr<StorageDir>> directory = StorageDir::Open(path);
   if (!directory.ok()) return directory.status();
   opened.directory = *std::move(directory);
@@ -229,6 +247,7 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   // A tool never changes the format of a directory, and holds back no entry.
   bulk.may_separate = [] { return false; };
   bulk.unsynced_bytes_max = ~uint64_t{0};
+  bulk.queue_bytes = 0;
   bulk.store_id = StoreOfSegments(opened.directory->log_path());
   absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
   if (!disk.ok()) return disk.status();
@@ -247,11 +266,39 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   return opened;
 }
 
+// A failed disk beside sound ones must not keep the operator from recovering those. The plan fails
+// unless such a store is called lost, or does not matter.
+absl::StatusOr<std::vector<Opened>> OpenNode(const std::string& storage_dir, std::ostream* out) {
+  const std::vector<std::string> paths = ListStoreDirectories(storage_dir);
+  std::vector<Opened> stores;
+  absl::Status first_failure;
+  size_t listed_stores = 1;
+  for (const std::string& path : paths) {
+    absl::StatusOr<Opened> opened = Open(path);
+    if (opened.ok()) {
+      listed_stores = std::max(listed_stores, CountListedStoresOfNode(*opened->directory));
+      stores.push_back(*std::move(opened));
+      continue;
+    }
+    const bool is_gone = access((path + "/log/MANIFEST").c_str(), F_OK) != 0 && errno != EACCES;
+    if (paths.size() == 1 || !(is_gone || Quarantine(path).Damage().has_value())) {
+      return opened.status();
+    }
+    first_failure.Update(opened.status());
+    *out << "LEFT OUT, so call it lost: " << opened.status().message() << "\n";
+  }
+  if (stores.empty()) return first_failure;
+  if (listed_stores > paths.size()) {
+    *out << "LEFT OUT: the node has " << listed_stores << " stores, but the directories of only "
+         << paths.size() << " were found. Mount the other disks, or call their stores lost.\n";
+  }
+  return stores;
+}
+
 // Rows that cannot be read must not keep the operator from reviving ranges. Without its time, the
 // report then does not suffice to make any anew.
-SurvivorReport SurveyStore(const Options& options, const Opened& opened, std::ostream* out) {
-  absl::StatusOr<SurvivorReport> report =
-      opened.store->Survey(/*with_leased_keys=*/!options.report.empty() && !options.quick);
+SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ostream* out) {
+  absl::StatusOr<SurvivorReport> report = opened.store->Survey(with_leased_keys);
   if (!report.ok()) {
     *out << "lost ranges cannot be looked for: " << report.status().message() << "\n";
     SurvivorReport plain;
@@ -265,24 +312,38 @@ SurvivorReport SurveyStore(const Options& options, const Opened& opened, std::os
   return *std::move(report);
 }
 
-absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options, const SurvivorReport& own,
-                                               LossRecovery* loss) {
+// Returns the reports of --reports. If they know of no other node, the present state of this one
+// takes their place, as it does for a single store in LossRecovery::Plan.
+absl::StatusOr<std::vector<SurvivorReport>> GatherReports(const Options& options,
+                                                          const std::vector<SurvivorReport>& own) {
   std::vector<SurvivorReport> files;
-  std::vector<SurvivorReport> reports = {own};
+  bool is_alone = true;
   for (const std::string& path : options.reports) {
-    absl::StatusOr<SurvivorReport> report = ReadReport(path);
-    if (!report.ok()) return report.status();
-    files.push_back(*report);
-    // What the directory says now counts; the same files may be given everywhere.
-    if (report->store_id() == own.store_id()) {
-      if (report->cluster_id() == own.cluster_id()) continue;
+    const size_t before = files.size();
+    if (absl::Status status = ReadReports(path, &files); !status.ok()) return status;
+    for (size_t i = before; i < files.size(); ++i) {
+      const auto same = std::find_if(own.begin(), own.end(), [&](const SurvivorReport& report) {
+        return report.store_id() == files[i].store_id();
+      });
+      is_alone &= same != own.end();
+      if (same == own.end() || same->cluster_id() == files[i].cluster_id()) continue;
       return absl::FailedPreconditionError(
-          absl::StrCat(path, " is of cluster ", report->cluster_id(), ", this store of cluster ",
-                       own.cluster_id(), ": these are not of one cluster"));
+          absl::StrCat(path, " is of cluster ", files[i].cluster_id(), ", this store of cluster ",
+                       same->cluster_id(), ": these are not of one cluster"));
     }
-    reports.push_back(*std::move(report));
   }
-  if (absl::Status status = loss->Plan(own, std::move(files)); !status.ok()) return status;
+  return is_alone ? own : files;
+}
+
+// What the directories say now counts, so the same files may be given everywhere.
+absl::StatusOr<std::vector<RangeVerdict>> JudgeRanges(const Options& options,
+                                                      const std::vector<SurvivorReport>& own,
+                                                      const std::vector<SurvivorReport>& files) {
+  std::vector<SurvivorReport> reports = own;
+  for (const SurvivorReport& file : files) {
+    const auto is_same = [&file](const auto& one) { return one.store_id() == file.store_id(); };
+    if (std::none_of(own.begin(), own.end(), is_same)) reports.push_back(file);
+  }
   return range::PlanRecovery(range::StoreReportsOf(reports), options.lost);
 }
 
@@ -307,6 +368,25 @@ absl::Status CheckLostAreKnown(const Options& options, const Opened& opened) {
         opened.report.store_id(), " knows it: ", absl::StrJoin(known, ",")));
   }
   return absl::OkStatus();
+}
+
+// `own` has the present state of each of `stores`.
+absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options,
+                                               const std::vector<Opened>& stores,
+                                               const std::vector<SurvivorReport>& own) {
+  if (absl::Status known = CheckLostAreKnown(options, stores[0]); !known.ok()) return known;
+  const absl::StatusOr<std::vector<SurvivorReport>> files = GatherReports(options, own);
+  if (!files.ok()) return files.status();
+  for (size_t i = 0; i < stores.size(); ++i) {
+    if (absl::Status status = stores[i].loss->Plan(own[i], *files); !status.ok()) return status;
+  }
+  return JudgeRanges(options, own, *files);
+}
+
+absl::Status CheckLosses(const std::vector<Opened>& stores) {
+  absl::Status status;
+  for (const Opened& opened : stores) status.Update(opened.loss->Check());
+  return status;
 }
 
 void Show(const StoreReport& report, const std::vector<RangeVerdict>& verdicts, std::ostream* out) {
@@ -372,8 +452,8 @@ int Fail(const absl::Status& status, std::ostream* err) {
 }
 
 absl::Status Operate(const Options& options, const std::vector<RangeVerdict>& verdicts,
-                     Opened* opened, LossRecovery* loss, std::ostream* out) {
-  const AuditFile audit(options.storage_dir);
+                     Opened* opened, std::ostream* out) {
+  const AuditFile audit(opened->path);
   const auto note = [&audit](const std::string& text) {
     return audit.Append(ReadClocks().wall_us, text);
   };
@@ -403,21 +483,28 @@ absl::Status Operate(const Options& options, const std::vector<RangeVerdict>& ve
     if (status.ok()) status = note(text);
     if (status.ok()) *out << text << "\n";
   }
-  if (status.ok()) status = loss->CarryOut(out);
+  if (status.ok()) status = opened->loss->CarryOut(out);
   if (status.ok()) status = note(kRecoveryFinished);
   return status;
 }
 
-int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdicts, Opened* opened,
-                 LossRecovery* loss, std::ostream* out, std::ostream* err) {
-  if (const absl::Status status = loss->Check(); !status.ok()) return Fail(status, err);
-  const bool any = std::any_of(verdicts.begin(), verdicts.end(),
-                               [](const RangeVerdict& one) { return !one.keeps_majority; });
-  const AuditFile audit(options.storage_dir);
-  if (!any && !loss->has_work()) {
-    if (options.accepts_loss && (audit.RecoveryUnfinished() || loss->WasDone())) {
+int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdicts,
+                 std::vector<Opened>* stores, std::ostream* out, std::ostream* err) {
+  if (const absl::Status status = CheckLosses(*stores); !status.ok()) return Fail(status, err);
+  bool has_work = std::any_of(verdicts.begin(), verdicts.end(),
+                              [](const RangeVerdict& one) { return !one.keeps_majority; });
+  for (const Opened& opened : *stores) has_work |= opened.loss->has_work();
+  if (!has_work) {
+    bool was_begun = false;
+    for (const Opened& opened : *stores) {
+      const AuditFile audit(opened.path);
+      if (!options.accepts_loss || !(audit.RecoveryUnfinished() || opened.loss->WasDone()))
+        continue;
       const absl::Status status = audit.Append(ReadClocks().wall_us, kRecoveryFinished);
       if (!status.ok()) return Fail(status, err);
+      was_begun = true;
+    }
+    if (was_begun) {
       *out << "the recovery that was begun here is complete\n";
       return kDone;
     }
@@ -438,18 +525,23 @@ int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdic
            "command with --accept-loss-of-acknowledged-writes\n";
     return kDone;
   }
-  const absl::Status done = Operate(options, verdicts, opened, loss, out);
-  if (!done.ok()) {
+  for (Opened& opened : *stores) {
+    if (stores->size() > 1)
+      *out << "store " << opened.report.store_id() << " in " << opened.path << ":\n";
+    const absl::Status done = Operate(options, verdicts, &opened, out);
+    if (done.ok()) continue;
     *err << "rasputind recover: broken off, repeat the command: " << done.message() << "\n";
     return kFailed;
   }
-  *out << "\nDone; noted in " << options.storage_dir << "/" << kAuditFileName
+  const Opened& first = stores->front();
+  first.loss->AdviseRestore(out);
+  *out << "\nDone; noted in " << first.path << "/" << kAuditFileName
        << ". Writes that were only on the stores " << Names(options.lost)
        << " are lost.\nNext: the same command at every other survivor; start the survivors; add "
           "stores and replicas\n(`rasputin range replicas RANGE add STORE` for each range); then "
           "`rasputin store forget` for each of "
        << Names(options.lost) << ".\n";
-  if (!opened->store->BeginsHistories()) *out << kPositionsUnchecked;
+  if (!first.store->BeginsHistories()) *out << kPositionsUnchecked;
   return kDone;
 }
 
@@ -466,27 +558,34 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
   }
   const absl::StatusOr<Options> options = Parse(arguments);
   if (!options.ok()) return Fail(options.status(), err);
-  absl::StatusOr<Opened> opened = Open(options->storage_dir);
-  if (!opened.ok()) return Fail(opened.status(), err);
-  const SurvivorReport own = SurveyStore(*options, *opened, out);
-  LossRecovery loss(options->storage_dir, options->lost, opened->store.get());
+  absl::StatusOr<std::vector<Opened>> stores = OpenNode(options->storage_dir, out);
+  if (!stores.ok()) return Fail(stores.status(), err);
+  // Siblings plan from each other's reports, so these must be as thorough as a file.
+  const bool is_read_by_others =
+      !options->report.empty() || (stores->size() > 1 && !options->lost.empty());
+  std::vector<SurvivorReport> own;
+  for (Opened& opened : *stores) {
+    own.push_back(SurveyStore(opened, is_read_by_others && !options->quick, out));
+    opened.loss = std::make_unique<LossRecovery>(opened.path, stores->front().path, options->lost,
+                                                 opened.store.get());
+  }
   std::vector<RangeVerdict> verdicts;
   if (!options->lost.empty()) {
-    const absl::Status known = CheckLostAreKnown(*options, *opened);
-    if (!known.ok()) return Fail(known, err);
-    absl::StatusOr<std::vector<RangeVerdict>> plan = Plan(*options, own, &loss);
+    absl::StatusOr<std::vector<RangeVerdict>> plan = Plan(*options, *stores, own);
     if (!plan.ok()) return Fail(plan.status(), err);
     verdicts = *std::move(plan);
   }
-  Show(opened->report, verdicts, out);
-  loss.Show(out);
-  ShowLocks(*opened, out);
+  for (const Opened& opened : *stores) Show(opened.report, verdicts, out);
+  stores->front().loss->Show(out);
+  for (const Opened& opened : *stores) ShowLocks(opened, out);
   if (options->command == "lost-majority") {
-    return LostMajority(*options, verdicts, &*opened, &loss, out, err);
+    return LostMajority(*options, verdicts, &*stores, out, err);
   }
-  if (const absl::Status status = loss.Check(); !status.ok()) *out << status.message() << "\n";
+  if (const absl::Status status = CheckLosses(*stores); !status.ok()) {
+    *out << status.message() << "\n";
+  }
   if (options->report.empty()) return kDone;
-  const absl::Status written = WriteReport(own, options->report);
+  const absl::Status written = WriteReports(own, options->report);
   return written.ok() ? kDone : Fail(written, err);
 }
 

@@ -1,4 +1,4 @@
-// `rasputind recover`: looks at the directory of a stopped store, and makes ranges live again that
+// `rasputind recover`: looks at the stores of a stopped node, and makes ranges live again that
 // lost their majority or all replicas for good.
 //
 // Says in plain words what is lost and what to do next. The judgement is

@@ -4,12 +4,14 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "server/node/recovery/audit_file.h"
+#include "server/node/recovery/node_directories.h"
 #include "server/node/recovery/store_verifier.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
@@ -21,7 +23,8 @@ namespace {
 constexpr char kVerifyHelp[] = R"(rasputind verify --storage-dir=DIR [--clear]
 
 Reads the log, the tables, the bulk files and the small files of a store, and checks them. It
-changes no data. Stop the store's rasputind first, and run this as the same user.
+changes no data. Stop the store's rasputind first, and run this as the same user. If DIR is the
+--storage-dir of a node with several stores, it checks them all.
 
   --clear    Removes the file DAMAGED if the checks refute it and no replacement has begun.
 
@@ -42,7 +45,9 @@ absl::Status ClearVerdict(const std::string& path, const std::string& verdict) {
   return noted.ok() ? Quarantine(path).ClearDamage() : noted;
 }
 
-Conclusion VerifyDirectory(const std::string& path, bool clears, std::ostream* out) {
+// Raises `listed_stores` to the number of stores that the node should have.
+Conclusion VerifyDirectory(const std::string& path, bool clears, std::ostream* out,
+                           size_t* listed_stores) {
   // A wrong name must not become a directory.
   if (access((path + "/log/MANIFEST").c_str(), R_OK) != 0) {
     return {Conclusion::kNotAllowed,
@@ -51,6 +56,7 @@ Conclusion VerifyDirectory(const std::string& path, bool clears, std::ostream* o
   }
   const absl::StatusOr<std::unique_ptr<StorageDir>> directory = StorageDir::Open(path);
   if (!directory.ok()) return {Conclusion::kNotAllowed, std::string(directory.status().message())};
+  *listed_stores = std::max(*listed_stores, CountListedStoresOfNode(**directory));
   const StoreVerifier::Findings found = StoreVerifier(path, directory->get(), out).Run();
   const Quarantine quarantine(path);
   const std::optional<std::string> verdict = quarantine.Damage();
@@ -79,7 +85,34 @@ Conclusion VerifyDirectory(const std::string& path, bool clears, std::ostream* o
   if (found.minor > 0) {
     return {Conclusion::kNotSound, "the node can start in spite of this damage: check the disk"};
   }
-  return {Conclusion::kSound, "The store is sound.\n"};
+  return {Conclusion::kSound, ""};
+}
+
+// Damage wins over any other reason why the node cannot be called sound.
+Conclusion VerifyNode(const std::string& storage_dir, bool clears, std::ostream* out) {
+  const std::vector<std::string> paths = ListStoreDirectories(storage_dir);
+  const bool has_several = paths.size() > 1;
+  size_t listed_stores = 1;
+  Conclusion all = {Conclusion::kSound, ""};
+  const auto add = [&all](Conclusion::Code code, const std::string& text) {
+    if (all.code == Conclusion::kSound || code == Conclusion::kNotSound) all.code = code;
+    absl::StrAppend(&all.text, all.text.empty() ? "" : "; ", text);
+  };
+  for (const std::string& path : paths) {
+    if (has_several) *out << "store in " << path << ":" << std::endl;
+    const Conclusion one = VerifyDirectory(path, clears, out, &listed_stores);
+    if (one.code == Conclusion::kSound) continue;
+    add(one.code, has_several ? absl::StrCat(path, ": ", one.text) : one.text);
+  }
+  if (listed_stores > paths.size()) {
+    add(Conclusion::kUnfinished,
+        absl::StrCat("only ", paths.size(), " of the node's ", listed_stores, " stores ",
+                     has_several ? "were" : "was", " found: mount the other disks, and repeat"));
+  }
+  if (all.code != Conclusion::kSound) return all;
+  return {Conclusion::kSound, has_several
+                                  ? absl::StrCat("All ", paths.size(), " stores are sound.\n")
+                                  : "The store is sound.\n"};
 }
 
 Conclusion ParseAndVerify(const std::vector<std::string>& arguments, std::ostream* out) {
@@ -100,7 +133,7 @@ Conclusion ParseAndVerify(const std::vector<std::string>& arguments, std::ostrea
     }
   }
   if (path.empty()) return {Conclusion::kWrongUsage, "--storage-dir=DIR is missing: see --help"};
-  return VerifyDirectory(path, clears, out);
+  return VerifyNode(path, clears, out);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// `rasputind verify`: checks all files of a stopped store, and clears a verdict that does not hold.
+// `rasputind verify`: checks all files of a stopped node, and clears a verdict that does not hold.
 //
 // store_verifier.h does the checks, and server/node/storage/quarantine.h says which verdicts may be
 // cleared [C-33]. It needs no network, and is for the main thread.
