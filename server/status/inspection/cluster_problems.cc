@@ -13,6 +13,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "server/front/directory/upgrade_plan.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -48,11 +49,14 @@ void CompareFlags(const Survey& survey, Problems* problems) {
   }
 }
 
-// The clock in the middle counts as right, because the asking node's may be the wrong one.
+// The clock in the middle counts as right, because the asking node's may be the wrong one. Each
+// node has one clock.
 void CompareClocks(const Survey& survey, Problems* problems) {
   std::vector<int64_t> offsets;
-  for (const SurveyedStore& store : survey.stores) {
-    if (store.answered()) offsets.push_back(store.clock_offset_ms);
+  for (const SurveyedNode& node : ListSurveyedNodes(survey)) {
+    const auto store = std::find_if(node.begin(), node.end(),
+                                    [](const SurveyedStore* one) { return one->answered(); });
+    if (store != node.end()) offsets.push_back((*store)->clock_offset_ms);
   }
   std::sort(offsets.begin(), offsets.end());
   for (const SurveyedStore& store : survey.stores) {

@@ -14,6 +14,7 @@
 #include "range/placement/spread.h"
 #include "range/types/descriptor.h"
 #include "server/status/inspection/outages.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -34,6 +35,9 @@ std::map<uint64_t, ByFault> NumberDomains(const Survey& survey) {
         store.labels.count("host") != 0 ? labelled : table.Number({}, store.address);
     numbers[surveyed.id()] = {surveyed.id(), machine[range::kHostLevel],
                               labelled[range::kZoneLevel]};
+  }
+  for (const SurveyedNode& node : ListSurveyedNodes(survey)) {
+    for (const SurveyedStore* store : node) numbers[store->id()][0] = node[0]->id();
   }
   return numbers;
 }

@@ -53,5 +53,13 @@ TEST(FaultTolerance, NoCollectionSurvivesMoreThanTheMetaRange) {
   EXPECT_EQ(response.tolerance_groups(1).tolerance().nodes(), 1u);
 }
 
+TEST(FaultTolerance, SiblingsAreLostTogether) {
+  Survey survey = SurveyOfHosts("abcda");
+  survey.ranges = {{1, 5, {1, 2, 3, 4, 5}, 1}};
+  EXPECT_THAT(LossesOf(survey), ElementsAre(2, 1, 0));
+  MakeSibling(&survey, 5, 1);
+  EXPECT_THAT(LossesOf(survey), ElementsAre(1, 1, 0));
+}
+
 }  // namespace
 }  // namespace rasputin::server

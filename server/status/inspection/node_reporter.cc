@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_groups.h"
 #include "client/route/router.h"
 #include "kv/engine/bulk_values.h"
 #include "range/placement/demands.h"
@@ -87,6 +88,7 @@ void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore
     for (const type::v1::ReplicaDescriptor& replica : descriptor.replicas()) {
       if (range::IsVoter(replica)) surveyed.voters.push_back(replica.store_id());
     }
+    surveyed.is_joint = range::IsJoint(descriptor);
     if (!descriptor.dropped()) surveyed.collection_id = descriptor.collection_id();
     if (range::IsVacantEnd(descriptor)) surveyed.collection_id = range::kMetaCollectionId;
     const auto known = wanted.find(surveyed.collection_id);
@@ -197,9 +199,10 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
       const client::Router& router = loop->front()->router();
       addresses = ports_.addresses();
       // A single node is meant to have one replica of each range.
-      const bool single = addresses.empty() && lost.empty();
-      const uint32_t unset = single ? 1 : flags_.first_replicas;
       const std::lock_guard<std::mutex> lock(mutex_);
+      const bool are_all_siblings = stores_.size() > 1 && api::GroupByNode(stores_).size() == 1;
+      const bool single = (addresses.empty() || are_all_siblings) && lost.empty();
+      const uint32_t unset = single ? 1 : flags_.first_replicas;
       std::vector<range::PlacementStore> listed;
       for (const auto& store : stores_) listed.push_back(range::ToPlacementStore(store));
       if (with_ranges) SurveyRanges(*loop->front(), listed, unset, &survey);

@@ -10,8 +10,10 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_of_store.h"
 #include "range/types/descriptor.h"
 #include "server/status/inspection/lost_replicas.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -102,7 +104,8 @@ const char* AdviceIfLost(const SurveyedStore& store, const Outages& outages) {
 }
 
 // Leaders stay until their leases run out, so for some seconds only the silence shows this loss.
-std::string DescribeLostMajorities(const Survey& survey, const Outages& outages, uint64_t store) {
+std::string DescribeLostMajorities(const Survey& survey, const Outages& outages,
+                                   const std::set<uint64_t>& stores) {
   std::set<uint64_t> gone;
   for (const uint64_t id : outages.silent_stores) {
     if (WitnessOf(survey, id, /*besides=*/survey.own_store_id) == 0) gone.insert(id);
@@ -111,8 +114,9 @@ std::string DescribeLostMajorities(const Survey& survey, const Outages& outages,
   for (const SurveyedRange& range : survey.ranges) {
     size_t missing = 0;
     for (const uint64_t id : range.voters) missing += gone.count(id);
+    const auto is_meant = [&stores](uint64_t id) { return stores.count(id) > 0; };
     if (2 * missing >= range.voters.size() &&
-        std::find(range.voters.begin(), range.voters.end(), store) != range.voters.end())
+        std::any_of(range.voters.begin(), range.voters.end(), is_meant))
       lost.insert(range.id);
   }
   if (lost.empty()) return "";
@@ -122,10 +126,13 @@ std::string DescribeLostMajorities(const Survey& survey, const Outages& outages,
   return absl::StrCat(without, NameIds("range", lost), " cannot serve, for lack of a majority.");
 }
 
+// `ids` has `store`, and its siblings too if the whole node is silent.
 admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& store,
-                                   const Outages& outages) {
+                                   const std::set<uint64_t>& ids, const Outages& outages) {
   const std::string name =
-      absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address());
+      ids.size() == 1
+          ? absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address())
+          : absl::StrCat("Node ", api::NodeOf(store.descriptor), " with ", NameIds("store", ids));
   if (store.declared_lost) {
     return MakeProblem("store-silent", store.id(),
                        absl::StrCat(name, " was declared lost in a recovery, but is still listed."),
@@ -140,13 +147,15 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
         "store-silent", store.id(),
         absl::StrCat(name, " is not open, although a node answers there. ",
                      why.empty() ? "That node has another store." : AsSentence(why),
-                     DescribeLostMajorities(survey, outages, store.id())),
+                     DescribeLostMajorities(survey, outages, ids)),
         absl::StrCat("Restart no other node. Wait if this one is starting, or replaces the store "
                      "by itself, as a pod of Kubernetes does. Otherwise give it its own disk back.",
                      if_lost),
         "rasputin cluster status");
   }
-  if (const uint64_t witness = WitnessOf(survey, store.id(), /*besides=*/survey.own_store_id)) {
+  for (const uint64_t id : ids) {
+    const uint64_t witness = WitnessOf(survey, id, /*besides=*/survey.own_store_id);
+    if (witness == 0) continue;
     return MakeProblem(
         "store-silent", store.id(),
         absl::StrCat(name, " does not answer store ", survey.own_store_id, ", but store ", witness,
@@ -157,9 +166,49 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
   }
   return MakeProblem("store-silent", store.id(),
                      absl::StrCat(name, " does not answer: ", store.failure, ".",
-                                  DescribeLostMajorities(survey, outages, store.id())),
-                     absl::StrCat("Start its node, or mend the network.", if_lost),
+                                  DescribeLostMajorities(survey, outages, ids)),
+                     absl::StrCat(ids.size() == 1 ? "Start its node" : "Start it",
+                                  ", or mend the network.", if_lost),
                      "rasputin cluster status");
+}
+
+admin::v1::Problem DescribeSilenceBeside(const Survey& survey, const SurveyedStore& store,
+                                         const SurveyedStore& sibling, const Outages& outages) {
+  return MakeProblem(
+      "store-silent", store.id(),
+      absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address(),
+                   " does not answer: ", store.failure, ". Store ", sibling.id(),
+                   " of the same node runs, so the cause may be the silent store's disk.",
+                   DescribeLostMajorities(survey, outages, {store.id()})),
+      absl::StrCat("The node restarts the store by itself. If that does not help, read what its "
+                   "log says of store number ",
+                   api::StoreNumberOf(store.descriptor),
+                   ", and check that disk and the firewall. Restart no other node."),
+      "rasputin store ls");
+}
+
+void DescribeSilentStores(const Survey& survey, const SurveyedNode& node, const Outages& outages,
+                          Problems* problems) {
+  std::set<uint64_t> alike;
+  const SurveyedStore* running = nullptr;
+  for (const SurveyedStore* store : node) {
+    if (store->answered() && running == nullptr) running = store;
+    if (outages.silent_stores.count(store->id()) > 0 && !store->declared_lost &&
+        store->contact == node[0]->contact) {
+      alike.insert(store->id());
+    }
+  }
+  if (alike.size() == node.size()) {
+    return problems->push_back(DescribeSilence(survey, *node[0], alike, outages));
+  }
+  for (const SurveyedStore* store : node) {
+    if (outages.silent_stores.count(store->id()) == 0) continue;
+    const bool has_ended = store->contact == Contact::kSilent && !store->declared_lost &&
+                           WitnessOf(survey, store->id(), /*besides=*/survey.own_store_id) == 0;
+    problems->push_back(running != nullptr && has_ended
+                            ? DescribeSilenceBeside(survey, *store, *running, outages)
+                            : DescribeSilence(survey, *store, {store->id()}, outages));
+  }
 }
 
 // Returns the stores that are down, may come back, and hold a voter of one of the ranges.
@@ -251,9 +300,10 @@ admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
   std::string advice =
       "The cluster copies the missing replicas by itself. The plan shows how far "
       "that is, and what is in the way:";
-  if (wanted_max > survey.stores.size()) {
-    advice = absl::StrCat(wanted_max, " replicas need as many stores, but the cluster has ",
-                          survey.stores.size(),
+  if (const size_t nodes = ListSurveyedNodes(survey).size(); wanted_max > nodes) {
+    advice = absl::StrCat(wanted_max, " replicas need as many ",
+                          nodes == survey.stores.size() ? "stores" : "nodes",
+                          ", but the cluster has ", nodes,
                           ". Add nodes, or lower the number of replicas of the collection, which "
                           "`rasputin range ls` names.");
   } else if (std::string stuck = AdviceForStuckMember(survey, ids);
@@ -330,10 +380,8 @@ Outages Lasting(const Outages& before, const Outages& now) {
 }
 
 void DescribeOutages(const Survey& survey, const Outages& outages, Problems* problems) {
-  for (const SurveyedStore& store : survey.stores) {
-    if (outages.silent_stores.count(store.id()) > 0) {
-      problems->push_back(DescribeSilence(survey, store, outages));
-    }
+  for (const SurveyedNode& node : ListSurveyedNodes(survey)) {
+    DescribeSilentStores(survey, node, outages, problems);
   }
   if (outages.unled_ranges.empty() && outages.short_ranges.empty()) return;
   const Evidence evidence(survey);

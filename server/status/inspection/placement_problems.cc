@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "range/placement/demands.h"
 #include "range/placement/spread.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -23,6 +24,7 @@ constexpr size_t kRequirementsListed = 10;
 struct PlacedStore {
   range::PlacementStore view;
   range::Domains domains{};
+  uint64_t node = 0;  // This is the id of the node's first store.
 };
 using PlacedStores = std::map<uint64_t, PlacedStore>;
 
@@ -38,13 +40,18 @@ std::string DescribeUnmet(const PlacedCollection& collection, const PlacedStores
   const auto& labels = collection.demands.required_labels;
   if (labels.empty()) return "";
   std::set<uint64_t> fit;
+  std::set<uint64_t> nodes;
+  std::set<uint64_t> fit_nodes;
   for (const auto& [id, store] : stores) {
-    if (range::HasRequiredLabels(store.view, collection.demands)) fit.insert(id);
+    nodes.insert(store.node);
+    if (!range::HasRequiredLabels(store.view, collection.demands)) continue;
+    fit.insert(id);
+    fit_nodes.insert(store.node);
   }
   std::set<uint64_t> foreign;
   size_t wanted = 0;
   for (const SurveyedRange* range : collection.ranges) {
-    wanted = std::min<size_t>(range->voters_wanted, stores.size());
+    wanted = std::min<size_t>(range->voters_wanted, nodes.size());
     for (const uint64_t id : range->voters) {
       if (fit.count(id) == 0) foreign.insert(id);
     }
@@ -52,8 +59,11 @@ std::string DescribeUnmet(const PlacedCollection& collection, const PlacedStores
   std::string text;
   if (fit.empty()) {
     text = ", which no store has";
-  } else if (fit.size() < wanted) {
+  } else if (fit_nodes.size() < wanted) {
     text = absl::StrCat(", which only ", NameIds("store", fit), fit.size() == 1 ? " has" : " have");
+    if (fit_nodes.size() < fit.size()) {
+      absl::StrAppend(&text, ", on ", fit_nodes.size(), fit_nodes.size() == 1 ? " node" : " nodes");
+    }
   }
   if (!foreign.empty()) absl::StrAppend(&text, "; it has replicas on ", NameIds("store", foreign));
   if (text.empty()) return "";
@@ -82,14 +92,14 @@ void CheckRequirements(const PlacedCollections& collections, const PlacedStores&
 }
 
 // Returns whether the loss of one domain would end the range's majority, and whether other stores
-// could avoid that. `usable` counts the stores in each domain that could hold the range.
+// could avoid that. `usable` has the nodes in each domain that could hold the range.
 bool IsBadlySpread(const SurveyedRange& range, const PlacedStores& stores, size_t level,
-                   const std::map<uint32_t, size_t>& usable) {
+                   const std::map<uint32_t, std::set<uint64_t>>& usable) {
   // A range with another number of voters is being changed, or is reported as short of replicas.
   if (range.voters.empty() || range.voters.size() != range.voters_wanted) return false;
   const size_t minority = (range.voters.size() - 1) / 2;
   size_t places = 0;
-  for (const auto& [domain, count] : usable) places += std::min(count, minority);
+  for (const auto& [domain, nodes] : usable) places += std::min(nodes.size(), minority);
   if (places < range.voters.size()) return false;
   std::map<uint32_t, size_t> held;
   return std::any_of(range.voters.begin(), range.voters.end(), [&](uint64_t id) {
@@ -98,10 +108,37 @@ bool IsBadlySpread(const SurveyedRange& range, const PlacedStores& stores, size_
   });
 }
 
+// Returns the ranges that it has reported.
+std::set<uint64_t> CheckSiblings(const PlacedCollections& collections, const PlacedStores& stores,
+                                 Problems* problems) {
+  std::set<uint64_t> ids;
+  for (const auto& [collection_id, collection] : collections) {
+    for (const SurveyedRange* range : collection.ranges) {
+      if (range->is_joint) continue;
+      std::set<uint64_t> nodes;
+      for (const uint64_t id : range->voters) {
+        const auto store = stores.find(id);
+        if (store != stores.end() && !nodes.insert(store->second.node).second)
+          ids.insert(range->id);
+      }
+    }
+  }
+  if (ids.empty()) return ids;
+  problems->push_back(MakeProblem(
+      "range-badly-spread", 0,
+      absl::StrCat("The loss of one node can take two voters of ", NameIds("range", ids),
+                   ", which are on stores of the same node."),
+      "The cluster moves or removes one of them by itself, unless the placement is paused or off. "
+      "The plan shows how far that is:",
+      "rasputin plan"));
+  ListRangeIds(ids, &problems->back());
+  return ids;
+}
+
 // A range is reported once, for the smallest domain that it depends on.
 void CheckSpread(const PlacedCollections& collections, const PlacedStores& stores,
                  Problems* problems) {
-  std::set<uint64_t> reported;
+  std::set<uint64_t> reported = CheckSiblings(collections, stores, problems);
   for (size_t level = range::kDomainLevels; level-- > 0;) {
     const char* const label = range::kDomainLabels[level];
     // Without its label, a level only repeats the domains of the one above.
@@ -115,12 +152,12 @@ void CheckSpread(const PlacedCollections& collections, const PlacedStores& store
     if (machines.size() < 2 && std::none_of(stores.begin(), stores.end(), has_label)) continue;
     std::set<uint64_t> ids;
     for (const auto& [collection_id, collection] : collections) {
-      std::map<uint32_t, size_t> usable;
+      std::map<uint32_t, std::set<uint64_t>> usable;
       for (const auto& [id, store] : stores) {
         const bool is_active =
             store.view.answers && store.view.state <= type::v1::STORE_STATE_ACTIVE;
         if (is_active && range::HasRequiredLabels(store.view, collection.demands)) {
-          ++usable[store.domains[level]];
+          usable[store.domains[level]].insert(store.node);
         }
       }
       for (const SurveyedRange* range : collection.ranges) {
@@ -152,6 +189,9 @@ void FindPlacementProblems(const Survey& survey, Problems* problems) {
     store.view = range::ToPlacementStore(surveyed.descriptor);
     store.view.answers = surveyed.answered();
     store.domains = table.Number(store.view.labels, store.view.address);
+  }
+  for (const SurveyedNode& node : ListSurveyedNodes(survey)) {
+    for (const SurveyedStore* store : node) stores[store->id()].node = node[0]->id();
   }
   PlacedCollections collections;
   for (const type::v1::Collection& one : survey.collections) {

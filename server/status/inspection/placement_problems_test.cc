@@ -52,5 +52,29 @@ TEST(PlacementProblems, NamesARequirementAndTheStoresThatBreakIt) {
   EXPECT_EQ(PlacementTexts(survey), "");
 }
 
+TEST(PlacementProblems, TwoVotersOnSiblingsCountUnlessOneReplacesTheOther) {
+  Survey survey = SurveyOfHosts("aab");
+  survey.ranges = {{7, 3, {1, 2, 3}, 2}};
+  MakeSibling(&survey, 2, 1);
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("one node can take two voters of range 7"));
+  survey.ranges[0].is_joint = true;
+  EXPECT_EQ(PlacementTexts(survey), "");
+}
+
+TEST(PlacementProblems, SiblingsAreOnePlaceForARange) {
+  Survey survey = SurveyOfHosts("abcdefd");
+  LabelStores(&survey, "zone", "xxxyzxy");
+  survey.ranges = {{7, 5, {1, 2, 3, 4, 5}, 2}};
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("one zone"));
+  MakeSibling(&survey, 7, 4);
+  EXPECT_EQ(PlacementTexts(survey), "");
+
+  type::v1::Collection& orders = survey.collections.emplace_back();
+  orders.set_id(2);
+  (*orders.mutable_options()->mutable_placement()->mutable_required_labels())["zone"] = "y";
+  survey.ranges = {{7, 2, {4}, 2}};
+  EXPECT_THAT(PlacementTexts(survey), HasSubstr("only stores 4 and 7 have, on 1 node."));
+}
+
 }  // namespace
 }  // namespace rasputin::server

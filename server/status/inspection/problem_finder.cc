@@ -20,6 +20,7 @@
 #include "server/status/inspection/refusal_problems.h"
 #include "server/status/inspection/series_problems.h"
 #include "server/status/inspection/store_problems.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -83,6 +84,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindRefusedMetrics(survey, &problems);
   FindLogProblems(survey, &problems);
   FindClientProblems(survey, &problems);
+  JoinProblemsOfSiblings(survey, &problems);
   std::stable_sort(problems.begin(), problems.end(), [](const auto& one, const auto& other) {
     return IndexOfProblem(one.id()) < IndexOfProblem(other.id());
   });

@@ -275,5 +275,56 @@ TEST_F(ProblemFinderTest, TheMetricFollowsTheLastList) {
   EXPECT_THAT(registry.Render(), HasSubstr("rasputin_problem{id=\"placement-paused\"} 0\n"));
 }
 
+// The stores 4 to 6 are the empty second stores of the three nodes.
+class ProblemsOfNodesTest : public ProblemFinderTest {
+ protected:
+  ProblemsOfNodesTest() {
+    for (uint64_t id = 4; id <= 6; ++id) {
+      survey_.stores.push_back(HealthySurvey().stores[id - 4]);
+      survey_.stores.back().descriptor.set_store_id(id);
+      survey_.stores.back().descriptor.set_peer_address("node" + std::to_string(id - 3) + ":7771");
+      MakeSibling(&survey_, id, id - 3);
+      Store(id)->clear_led_range_ids();
+      Store(id)->clear_other_range_ids();
+    }
+  }
+};
+
+TEST_F(ProblemsOfNodesTest, ANodeThatIsDownIsOneProblemAndOneSilentStoreMayBeADisk) {
+  LoseContact(&survey_, 6);
+  ASSERT_THAT(Ids(), ElementsAre("store-silent"));
+  EXPECT_THAT(Text(), HasSubstr("Store 3 of the same node runs, so the cause may be"));
+  LoseContact(&survey_, 3);
+  Store(1)->add_led_range_ids(3);
+  ASSERT_THAT(Ids(), ElementsAre("store-silent", "range-short-of-replicas"));
+  EXPECT_THAT(Text(), HasSubstr("Node node3:7770 with stores 3 and 6 does not answer"));
+}
+
+TEST_F(ProblemsOfNodesTest, ReplicasNeedNodesAndNotStores) {
+  survey_.ranges[1].voters_wanted = 5;
+  ASSERT_THAT(Ids(), ElementsAre("range-short-of-replicas"));
+  EXPECT_THAT(found_.problems(0).advice(), HasSubstr("as many nodes, but the cluster has 3."));
+}
+
+TEST_F(ProblemsOfNodesTest, ANodeHasOneClockWithOneVote) {
+  survey_.stores.resize(4);
+  survey_.stores[0].clock_offset_ms = survey_.stores[3].clock_offset_ms = 3000;
+  ASSERT_THAT(Ids(), ElementsAre("clock-differs"));
+  EXPECT_EQ(Text(),
+            "The clock of store 1 is 3.0 s ahead of the others. That also holds for store 4 of the "
+            "same node.");
+}
+
+TEST_F(ProblemsOfNodesTest, ADiskThatSiblingsShareIsOneProblem) {
+  for (const uint64_t id : {2, 5}) {
+    Store(id)->set_disk_bytes(uint64_t{100} << 30);
+    Store(id)->set_disk_free_bytes((uint64_t{1} << 30) + id);
+  }
+  ASSERT_THAT(Ids(), ElementsAre("disk-nearly-full"));
+  EXPECT_THAT(Text(), HasSubstr("store 5 of the same node, probably on the same disk."));
+  Store(5)->set_disk_free_bytes(uint64_t{2} << 30);
+  EXPECT_THAT(Ids(), ElementsAre("disk-nearly-full", "disk-nearly-full"));
+}
+
 }  // namespace
 }  // namespace rasputin::server

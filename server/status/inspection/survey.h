@@ -45,6 +45,7 @@ struct SurveyedRange {
   absl::InlinedVector<uint64_t, 3> voters;  // These are ids of stores.
   // A dropped range has 0. The vacant end of the key space counts as part of the meta range.
   uint64_t collection_id = 0;
+  bool is_joint = false;  // `voters` has both those that come and those that go.
 };
 
 struct Survey {

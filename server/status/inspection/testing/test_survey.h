@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/nodes/node_of_store.h"
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/survey.h"
 
@@ -51,6 +52,12 @@ inline Survey SurveyOfHosts(const std::string& hosts) {
     store.contact = SurveyedStore::Contact::kAnswered;
   }
   return survey;
+}
+
+// Makes the store `id` the second one of the node of the store `first`.
+inline void MakeSibling(Survey* survey, uint64_t id, uint64_t first) {
+  api::SetNode(survey->stores[first - 1].descriptor.peer_address(), 2,
+               &survey->stores[id - 1].descriptor);
 }
 
 // Each letter is the value of the label at one store.
