@@ -166,7 +166,9 @@ Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range, b
     *report.mutable_operations() = {review->operations.begin(), review->operations.end()};
   }
   for (auto& decision : decisions) *report.add_decisions() = std::move(decision);
-  return Success(report);
+  Response response = Success(report);
+  if (replica->halted) response.message = kReportOfHalted;
+  return response;
 }
 
 Response StoreResponder::TransferLease(const ClockReading& now, RangeId range, StoreId target) {

@@ -90,7 +90,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
       keyspace_pages_(&runtime_, /*shows_names=*/flags.certs_dir.empty(), api::Version(),
-                      api::Commit()),
+                      api::Commit(), tls_.caller()),
       listeners_(&registry_, runtime_.access()),
       links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.loop(),
              runtime_.lease_thread(), tls_.handshaker(), PeerQueueBytes(flags.memory_bytes)),
@@ -509,6 +509,7 @@ Listeners::Handlers Node::PortHandlers() {
     handlers.peer_calls.push_back(std::move(method));
   }
   handlers.peer_calls.push_back(inspector_.PeerMethod());
+  handlers.peer_calls.push_back(keyspace_pages_.PeerMethod());
   handlers.handshaker = tls_.handshaker();
   handlers.keyspace_tls = tls_.keyspaces();
   handlers.meter_of = [this](uint64_t keyspace) { return keyspace_pages_.MeterOf(keyspace); };

@@ -15,6 +15,7 @@
 #include "client/route/full_key.h"
 #include "range/types/paced.h"
 #include "server/front/routing/dispatcher_internal.h"
+#include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {
 
@@ -169,11 +170,19 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
 
 StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
                                 const range::RangeDescriptor& range) {
-  if (pending->call.only_local) return pending->destination = self_;
+  if (pending->call.only_local) {
+    return pending->destination = pending->call.store.IsSet() ? pending->call.store : self_;
+  }
   pending->destination = StoreId(router_->Leader(range.range_id()));
-  pending->at_follower = pending->call.any_replica && !pending->needs_leader &&
-                         pending->destination != self_ && client::HasMember(range, self_.value());
-  if (pending->at_follower) return pending->destination = self_;
+  StoreId near;
+  if (pending->call.any_replica && !pending->needs_leader) {
+    near = client::HasMember(range, self_.value()) ? self_ : HolderOnNode(*router_, range, self_);
+  }
+  const bool is_sibling = near.IsSet() && near != self_;
+  if (is_sibling) ProbeIfDue(now, near);
+  pending->at_follower =
+      near.IsSet() && near != pending->destination && (!is_sibling || reach_.Answers(near));
+  if (pending->at_follower) return pending->destination = near;
   if (pending->destination.IsSet()) {
     ProbeIfDue(now, pending->destination);
     return reach_.Via(range, pending->destination);

@@ -49,9 +49,9 @@ struct RangeCall : range::RangeRequest {
   bool repeatable = false;        // The call only reads, has a RequestId, or is idempotent.
   bool maybe_executed = false;    // An earlier attempt had an unknown outcome.
   bool wants_descriptor = false;  // Asks for RangeAnswer::descriptor.
-  // The read goes to the local replica first, if there is one, and to the leader if that refuses.
+  // The read goes to this node's replica first, if there is one, and to the leader if that refuses.
   bool any_replica = false;
-  // With `any_replica`, the read gets one attempt at the local store, and goes to no other.
+  // With `any_replica`, the read goes only to the local store, or to `store` if that is set.
   bool only_local = false;
   // kLocked and kClocksDiffer end the call. Otherwise it is sent again until its deadline.
   bool waits_once = false;

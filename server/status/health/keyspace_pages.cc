@@ -3,6 +3,7 @@
 #include "server/status/health/keyspace_pages.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -10,6 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "google/protobuf/wrappers.pb.h"
+#include "server/loop/intake/call_result.h"
 #include "server/loop/runtime/loop_access.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/os/clock/clock.h"
@@ -20,6 +23,10 @@ namespace {
 
 constexpr char kKeyspacePagesPath[] = "/metrics/etcd";
 constexpr char kKeyspacePagesFolder[] = "/metrics/etcd/";
+// Only siblings call this, and they run the same program. It takes the id of a keyspace as a
+// UInt64Value, and returns a text as a BytesValue.
+constexpr char kReplicaMetricsPath[] = "/rasputin.peer.v1.SiblingService/GetKeyspaceMetrics";
+constexpr std::chrono::seconds kReplicaMetricsWait(1);
 
 client::HttpResponse PlainHttpRefusal(int code, std::string sentence) {
   client::HttpResponse response;
@@ -31,8 +38,8 @@ client::HttpResponse PlainHttpRefusal(int code, std::string sentence) {
 }  // namespace
 
 KeyspacePages::KeyspacePages(StoreRuntime* runtime, bool shows_names, absl::string_view version,
-                             absl::string_view commit)
-    : runtime_(runtime), shows_names_(shows_names) {
+                             absl::string_view commit, PeerCaller call_peer)
+    : runtime_(runtime), shows_names_(shows_names), call_peer_(std::move(call_peer)) {
   AddProcessMetrics(version, commit, &process_);
 }
 
@@ -100,16 +107,37 @@ uint64_t KeyspacePages::FindKeyspace(const client::HttpRequest& request) {
   return 0;
 }
 
+InboundCallMethod KeyspacePages::PeerMethod() {
+  const auto handle = [this](const absl::Cord& bytes, const std::function<void(CallResult)>& done) {
+    google::protobuf::UInt64Value request;
+    if (!request.ParseFromString(std::string(bytes))) {
+      return done(ToResult(absl::InvalidArgumentError("the request is no id of a keyspace")));
+    }
+    const bool is_queued = Enqueue([this, keyspace = request.value(), done] {
+      const std::shared_ptr<const KeyspaceSample> sample = TakeSample(keyspace);
+      if (sample == nullptr) return done(ToResult(absl::UnavailableError("the store is busy")));
+      google::protobuf::BytesValue text;
+      text.set_value(RenderKeyspaceReplica(*sample, runtime_));
+      done(ToResult(text));
+    });
+    if (!is_queued) done(ToResult(absl::UnavailableError("too many scrapes wait")));
+  };
+  return {kReplicaMetricsPath, handle};
+}
+
 void KeyspacePages::Scrape(uint64_t keyspace, const KeyspaceMeter::TakePage& take) {
-  std::unique_lock<std::mutex> lock(mutex_);
-  if (!thread_.has_value()) thread_.emplace("scrapes", 1);
-  const bool is_queued = thread_->Add(
+  const bool is_queued = Enqueue(
       [this, keyspace, take] { take(std::make_shared<const std::string>(Render(keyspace))); });
-  lock.unlock();
   if (!is_queued) take(nullptr);
 }
 
-std::string KeyspacePages::Render(uint64_t keyspace) {
+bool KeyspacePages::Enqueue(std::function<void()> work) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!thread_.has_value()) thread_.emplace("scrapes", 1);
+  return thread_->Add(std::move(work));
+}
+
+std::shared_ptr<const KeyspaceSample> KeyspacePages::TakeSample(uint64_t keyspace) {
   std::shared_ptr<const KeyspaceSample> sample;
   if (runtime_->turn_watch().Trouble(Now()).empty()) {
     runtime_->access()->RunWithin(LoopAccess::kPageWaitMax, [&] {
@@ -117,14 +145,27 @@ std::string KeyspacePages::Render(uint64_t keyspace) {
       sample = std::make_shared<const KeyspaceSample>(TakeKeyspaceSample(runtime_, keyspace));
     });
   }
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    std::shared_ptr<const KeyspaceSample>& last = entries_[keyspace].sample;
-    if (sample != nullptr) last = sample;
-    sample = last;
-  }
-  return absl::StrCat(sample == nullptr ? "" : RenderKeyspaceSample(*sample, runtime_),
-                      MeterOf(keyspace)->Render(), process_.Render());
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::shared_ptr<const KeyspaceSample>& last = entries_[keyspace].sample;
+  if (sample != nullptr) last = sample;
+  return last;
+}
+
+std::string KeyspacePages::Render(uint64_t keyspace) {
+  const std::shared_ptr<const KeyspaceSample> sample = TakeSample(keyspace);
+  std::string page;
+  if (sample != nullptr) page = RenderKeyspacePort(*sample) + RenderReplica(keyspace, *sample);
+  return absl::StrCat(page, MeterOf(keyspace)->Render(), process_.Render());
+}
+
+std::string KeyspacePages::RenderReplica(uint64_t keyspace, const KeyspaceSample& sample) const {
+  if (sample.sibling_address.empty()) return RenderKeyspaceReplica(sample, runtime_);
+  google::protobuf::UInt64Value request;
+  request.set_value(keyspace);
+  google::protobuf::BytesValue text;
+  const absl::Status status =
+      call_peer_(sample.sibling_address, kReplicaMetricsPath, request, &text, kReplicaMetricsWait);
+  return status.ok() ? text.value() : RenderSilentReplica(sample);
 }
 
 }  // namespace rasputin::server

@@ -34,7 +34,7 @@ TEST(KeyspacePages, ASecuredNodeFindsAKeyspaceOnlyByItsSlot) {
   TestRuntime node;
   ASSERT_TRUE(node.Start().ok());
   for (const bool shows_names : {false, true}) {
-    KeyspacePages pages(&node.runtime(), shows_names, "1.0", "abc");
+    KeyspacePages pages(&node.runtime(), shows_names, "1.0", "abc", /*call_peer=*/nullptr);
     pages.OnKeyspaces({{7, "k8s", 1, 0}, {8, "events", 3, 0}});
     pages.MeterOf(8)->Begin(Rpc::kEtcdPut);
     EXPECT_THAT(GetKeyspacePage(&pages, "/metrics/etcd", "slot=2").body, HasSubstr("\"Put\""));
@@ -52,7 +52,7 @@ TEST(KeyspacePages, ANodeWithoutAReplicaShowsNoMemberAndDoesNotWaitForABusyLoop)
   TestRuntime node;
   ASSERT_TRUE(node.Start().ok());
   ASSERT_EQ(node.OpenStore(), absl::OkStatus());
-  KeyspacePages pages(&node.runtime(), /*shows_names=*/true, "1.0", "abc");
+  KeyspacePages pages(&node.runtime(), /*shows_names=*/true, "1.0", "abc", /*call_peer=*/nullptr);
   pages.OnKeyspaces({{7, "k8s", 1, 0}});
   // On a slow machine the event loop may be busy at first.
   std::string body;

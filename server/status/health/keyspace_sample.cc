@@ -12,6 +12,7 @@
 #include "kv/range_state/range_scope.h"
 #include "range/types/descriptor.h"
 #include "server/front/etcd/cluster/imitation.h"
+#include "server/front/routing/node_stores.h"
 #include "server/os/clock/clock.h"
 #include "server/telemetry/metrics/metric_text.h"
 
@@ -23,19 +24,28 @@ std::string MemberLabel(absl::string_view name, StoreId store) {
   return absl::StrCat(name, "=\"", absl::Hex(store.value()), "\"");
 }
 
-void ShowEtcdNode(const KeyspaceSample& sample, MetricText* text) {
-  text->Gauge("etcd_server_version", "Always 1. The label is the version of etcd's API.", 1,
-              absl::StrCat("server_version=\"", kImitatedVersion, "\""));
-  text->Gauge("etcd_cluster_version", "Always 1. The label is the version of etcd's API.", 1,
-              absl::StrCat("cluster_version=\"", kImitatedClusterVersion, "\""));
-  const std::string own = MemberLabel("server_id", sample.store);
-  text->Gauge("etcd_server_id", "Always 1. The label is the id of this store.", 1, own);
+void ShowEtcdAlarms(const KeyspaceSample& sample, MetricText* text) {
+  const std::string own = MemberLabel("server_id", sample.member);
   const auto show_alarm = [&](const char* type, bool is_raised) {
     text->Gauge("etcd_debugging_server_alarms", "1 while this node reports the alarm.", is_raised,
                 absl::StrCat("alarm_type=\"", type, "\",", own));
   };
   show_alarm("NOSPACE", sample.over_quota);
   show_alarm("CORRUPT", sample.replica.has_value() && sample.replica->halted);
+}
+
+void ShowEtcdLeader(bool is_known, bool is_here, MetricText* text) {
+  text->Gauge("etcd_server_has_leader", "1 while this replica knows a leader.", is_known);
+  text->Gauge("etcd_server_is_leader", "1 while this replica leads.", is_here);
+}
+
+void ShowEtcdNode(const KeyspaceSample& sample, MetricText* text) {
+  text->Gauge("etcd_server_version", "Always 1. The label is the version of etcd's API.", 1,
+              absl::StrCat("server_version=\"", kImitatedVersion, "\""));
+  text->Gauge("etcd_cluster_version", "Always 1. The label is the version of etcd's API.", 1,
+              absl::StrCat("cluster_version=\"", kImitatedClusterVersion, "\""));
+  text->Gauge("etcd_server_id", "Always 1. The label is the id of this store.", 1,
+              MemberLabel("server_id", sample.member));
   const KeyspaceReport& report = sample.report;
   text->Gauge("etcd_server_proposals_pending", "Commands of this node that have no answer yet.",
               report.pending_commands);
@@ -50,10 +60,8 @@ void ShowEtcdNode(const KeyspaceSample& sample, MetricText* text) {
 // A store that hangs lets its leases run out, and learns of no leader [S-7].
 void ShowEtcdMember(const KeyspaceSample& sample, bool hangs, MetricText* text) {
   const range::ReplicaStatus& replica = *sample.replica;
-  text->Gauge("etcd_server_has_leader", "1 while this replica knows a leader.",
-              !hangs && replica.leader_store.IsSet());
-  text->Gauge("etcd_server_is_leader", "1 while this replica leads.",
-              !hangs && replica.leader_store == sample.store);
+  ShowEtcdLeader(!hangs && replica.leader_store.IsSet(),
+                 !hangs && replica.leader_store == sample.store, text);
   const auto* const own = range::FindStore(replica.descriptor, sample.store);
   text->Gauge("etcd_server_is_learner", "1 while this replica does not vote.",
               own != nullptr && range::IsLearner(*own));
@@ -84,11 +92,11 @@ void ShowEtcdState(const KeyspaceSample& sample, MetricText* text) {
   text->Gauge("keyspace_leases", "Leases at this replica.", state.leases());
 }
 
-void ShowEtcdPeer(StoreId self, const PeerContact& peer, const PeerMeters::Peer& meters,
-                  MetricText* text) {
-  const std::string to = MemberLabel("To", peer.store);
+void ShowEtcdPeer(StoreId self, StoreId other, const PeerContact& peer,
+                  const PeerMeters::Peer& meters, MetricText* text) {
+  const std::string to = MemberLabel("To", other);
   const std::string pair =
-      absl::StrCat(MemberLabel("Local", self), ",", MemberLabel("Remote", peer.store));
+      absl::StrCat(MemberLabel("Local", self), ",", MemberLabel("Remote", other));
   text->Gauge("etcd_network_active_peers", "1 while this store is connected to the other.",
               peer.is_reached, pair);
   text->Counter("etcd_network_peer_sent_failures_total",
@@ -99,7 +107,7 @@ void ShowEtcdPeer(StoreId self, const PeerContact& peer, const PeerMeters::Peer&
   text->Counter("etcd_network_peer_sent_bytes_total", "Bytes sent to the other store.",
                 peer.sent_bytes, to);
   text->Counter("etcd_network_peer_received_bytes_total", "Bytes received from the other store.",
-                peer.received_bytes, MemberLabel("From", peer.store));
+                peer.received_bytes, MemberLabel("From", other));
 }
 
 }  // namespace
@@ -109,6 +117,7 @@ KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
   const client::Router& router = loop->front()->router();
   KeyspaceSample sample;
   sample.store = StoreId(loop->store()->manifest().store_id());
+  sample.member = FirstStoreOfNode(router, sample.store);
   const std::string* const name = router.CollectionName(keyspace);
   if (const auto* collection = name == nullptr ? nullptr : router.FindCollection(*name)) {
     sample.quota_bytes = collection->options().quota_bytes();
@@ -119,6 +128,10 @@ KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
   }
   const range::RangeDescriptor* const range = router.Locate(client::KeyPrefix(keyspace));
   if (range == nullptr || range->collection_id() != keyspace) return sample;
+  if (const StoreId holder = HolderOnNode(router, *range, sample.store);
+      holder.IsSet() && holder != sample.store) {
+    sample.sibling_address = router.FindStore(holder.value())->peer_address();
+  }
   sample.replica = loop->store()->DescribeReplica(ReadClocks(), RangeId(range->range_id()));
   if (!sample.replica.has_value()) return sample;
   const kv::RangeScope scope{range->range_id(), keyspace};
@@ -126,21 +139,35 @@ KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
     sample.state = *std::move(state);
   }
   for (const PeerContact& contact : loop->Contacts()) {
-    if (client::HasMember(sample.replica->descriptor, contact.store.value())) {
-      sample.peers.push_back(contact);
-    }
+    if (HolderOnNode(router, sample.replica->descriptor, contact.store) != contact.store) continue;
+    const StoreId member = FirstStoreOfNode(router, contact.store);
+    if (member != sample.member) sample.peers[member] = contact;
   }
   return sample;
 }
 
-std::string RenderKeyspaceSample(const KeyspaceSample& sample, StoreRuntime* runtime) {
+std::string RenderKeyspacePort(const KeyspaceSample& sample) {
   MetricText text;
   ShowEtcdNode(sample, &text);
+  return text.Join();
+}
+
+std::string RenderSilentReplica(const KeyspaceSample& sample) {
+  MetricText text;
+  ShowEtcdAlarms(sample, &text);
+  ShowEtcdLeader(/*is_known=*/false, /*is_here=*/false, &text);
+  return text.Join();
+}
+
+std::string RenderKeyspaceReplica(const KeyspaceSample& sample, StoreRuntime* runtime) {
+  MetricText text;
+  ShowEtcdAlarms(sample, &text);
   if (!sample.replica.has_value()) return text.Join();
   ShowEtcdMember(sample, /*hangs=*/!runtime->turn_watch().Trouble(Now()).empty(), &text);
   if (sample.state.has_value()) ShowEtcdState(sample, &text);
-  for (const PeerContact& peer : sample.peers) {
-    ShowEtcdPeer(sample.store, peer, runtime->lease_thread()->meters()->Of(peer.store), &text);
+  for (const auto& [member, peer] : sample.peers) {
+    ShowEtcdPeer(sample.member, member, peer, runtime->lease_thread()->meters()->Of(peer.store),
+                 &text);
   }
   text.Histogram("etcd_disk_wal_fsync_duration_seconds",
                  "Time to write and sync the log of this store.",

@@ -13,6 +13,7 @@
 #include "server/front/etcd/cluster/imitation.h"
 #include "server/front/etcd/cluster/member_list.h"
 #include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {
 namespace {
@@ -43,9 +44,9 @@ Task<RefusalOr<ClusterService::Seen>> ClusterService::Look(uint64_t keyspace, bo
   if (reply.error.has_value() && !reply.message.has_state()) co_return *reply.error;
   const range::RangeDescriptor* const range = keyspaces_->RangeOf(keyspace);
   if (range == nullptr) co_return EtcdRefusal(EtcdError::kNoLeader);
-  Seen seen{keyspace, reply.message.state(), *range,
-            store_->FindReplica(now(), RangeId(range->range_id()))};
-  if (seen.local.has_value() && seen.local->descriptor.generation() > range->generation()) {
+  Seen seen{keyspace, reply.message.state(), *range, std::nullopt};
+  seen.local = co_await FindNodeReplica(RangeId(seen.range.range_id()), deadline);
+  if (seen.local.has_value() && seen.local->descriptor.generation() > seen.range.generation()) {
     seen.range = seen.local->descriptor;
   }
   co_return std::move(seen);
@@ -57,7 +58,8 @@ Task<CallResult> ClusterService::MemberList(KeyspaceCall call,
   const RefusalOr<Seen> seen = co_await Look(call.keyspace, request.linearizable(), deadline);
   if (!seen.ok()) co_return seen.refusal;
   const auto has_port = [this](const type::v1::ReplicaDescriptor& replica) {
-    const type::v1::StoreDescriptor* const store = router_->FindStore(replica.store_id());
+    const StoreId member = FirstStoreOfNode(*router_, StoreId(replica.store_id()));
+    const type::v1::StoreDescriptor* const store = router_->FindStore(member.value());
     return store != nullptr && store->etcd_port() != 0;
   };
   const auto& replicas = seen->range.replicas();
@@ -86,7 +88,7 @@ Task<CallResult> ClusterService::Status(KeyspaceCall call,
   response.set_dbsize(static_cast<int64_t>(DatabaseBytesOf(seen->state)));
   response.set_dbsizeinuse(response.dbsize());
   response.set_dbsizequota(static_cast<int64_t>(call.collection.options().quota_bytes()));
-  response.set_leader(report.leader_store_id());
+  response.set_leader(FirstStoreOfNode(*router_, StoreId(report.leader_store_id())).value());
   // The log's own term may begin again after a recovery, but the keyspace's never falls.
   keyspaces_->FillHeader(call.keyspace, seen->state.revision(), response.mutable_header());
   response.set_raftterm(response.header().raft_term());
@@ -94,7 +96,7 @@ Task<CallResult> ClusterService::Status(KeyspaceCall call,
   response.set_raftappliedindex(report.applied_index());
   response.mutable_downgradeinfo();
   if (response.leader() == 0) response.add_errors(EtcdRefusal(EtcdError::kNoLeader).message);
-  const auto* const own = range::FindStore(seen->range, self_);
+  const auto* const own = range::FindStore(seen->range, HolderOnNode(*router_, seen->range, self_));
   response.set_islearner(own != nullptr && range::IsLearner(*own));
   for (const etcdserverpb::AlarmType type : ListAlarms(*seen)) {
     response.add_errors(
@@ -208,12 +210,13 @@ Task<CallResult> ClusterService::MoveLeader(KeyspaceCall call,
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
   const RefusalOr<Seen> seen = co_await Look(call.keyspace, /*linearizable=*/false, deadline);
   if (!seen.ok()) co_return seen.refusal;
-  if (!seen->local.has_value() || seen->local->leader_store != self_) {
+  if (!seen->local.has_value() || FirstStoreOfNode(*router_, seen->local->leader_store) != self_) {
     co_return EtcdRefusal(EtcdError::kNotLeader);
   }
-  const StoreId target(request.targetid());
+  const StoreId named(request.targetid());
+  const StoreId target = HolderOnNode(*router_, seen->range, named);
   const auto* const member = range::FindStore(seen->range, target);
-  if (member == nullptr || !range::IsVoter(*member)) {
+  if (member == nullptr || !range::IsVoter(*member) || FirstStoreOfNode(*router_, named) != named) {
     co_return EtcdRefusal(EtcdError::kBadLeaderTransferee);
   }
   admin::v1::TransferLeaseRequest transfer;
@@ -227,7 +230,7 @@ Task<CallResult> ClusterService::MoveLeader(KeyspaceCall call,
   if (result.code != absl::StatusCode::kOk)
     co_return EtcdRefusal(EtcdError::kLeaderTransferTimeout);
   for (const Instant until = std::min(deadline, now().boot + kDetailsWait); now().boot < until;) {
-    const auto own = store_->FindReplica(now(), RangeId(transfer.range_id()));
+    const auto own = co_await FindNodeReplica(RangeId(transfer.range_id()), until);
     if (!own.has_value() || own->leader_store == target) break;
     co_await Sleep(kSuccessorInterval);
   }

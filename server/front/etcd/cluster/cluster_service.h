@@ -16,14 +16,14 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/inner_calls.h"
-#include "server/front/etcd/link/etcd_service.h"
+#include "server/front/etcd/cluster/member_service.h"
 
 namespace rasputin::server {
 
-class ClusterService : public EtcdService {
+class ClusterService : public MemberService {
  public:
   ClusterService(const FrontContext& context, Keyspaces* keyspaces, InnerCalls* inner_calls)
-      : EtcdService(context, keyspaces), inner_calls_(inner_calls) {}
+      : MemberService(context, keyspaces), inner_calls_(inner_calls) {}
 
   Task<CallResult> MemberList(KeyspaceCall call, etcdserverpb::MemberListRequest request);
   Task<CallResult> Status(KeyspaceCall call, etcdserverpb::StatusRequest request);
@@ -39,7 +39,7 @@ class ClusterService : public EtcdService {
     uint64_t keyspace = 0;
     storage::v1::KeyspaceState state;
     range::RangeDescriptor range;
-    std::optional<ReplicaSummary> local;
+    std::optional<NodeReplica> local;
   };
 
   // Reads the state and finds the range.

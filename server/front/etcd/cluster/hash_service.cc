@@ -13,6 +13,7 @@
 #include "api/checksum/crc32c.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/routing/node_stores.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -149,9 +150,12 @@ Task<RefusalOr<storage::v1::KeyspaceAnswer>> HashService::ReadOwn(const Pass* pa
   call.only_local = true;
   Backoff backoff(scheduler_, kHashPauseMin, kHashPauseMax);
   while (true) {
+    const range::RangeDescriptor* const range = keyspaces_->RangeOf(pass->keyspace);
+    if (range != nullptr) call.store = HolderOnNode(*router_, *range, self_);
     auto answer = co_await dispatcher_->Ask<storage::v1::KeyspaceAnswer>(call);
     // The attempt has found the range, so this check is as fresh as the answer.
-    if (Failure failure = CheckOwnReplica(pass->keyspace)) co_return *std::move(failure);
+    Failure failure = co_await CheckOwnReplica(pass);
+    if (failure.has_value()) co_return *std::move(failure);
     if (answer.ok()) {
       keyspaces_->Note(pass->keyspace, answer->state());
       if (answer->state().loading()) answer->set_refusal(storage::v1::KEYSPACE_REFUSAL_LOADING);
@@ -166,17 +170,18 @@ Task<RefusalOr<storage::v1::KeyspaceAnswer>> HashService::ReadOwn(const Pass* pa
   }
 }
 
-HashService::Failure HashService::CheckOwnReplica(uint64_t keyspace) const {
-  const range::RangeDescriptor* const range = keyspaces_->RangeOf(keyspace);
-  if (range == nullptr) return EtcdRefusal(EtcdError::kNoLeader);
-  const std::optional<ReplicaSummary> own = store_->FindReplica(now(), RangeId(range->range_id()));
+Task<HashService::Failure> HashService::CheckOwnReplica(const Pass* pass) {
+  const range::RangeDescriptor* const range = keyspaces_->RangeOf(pass->keyspace);
+  if (range == nullptr) co_return EtcdRefusal(EtcdError::kNoLeader);
+  const RangeId id(range->range_id());
+  const std::optional<NodeReplica> own = co_await FindNodeReplica(id, pass->deadline);
   if (!own.has_value()) {
-    return RefusePrecondition(
+    co_return RefusePrecondition(
         "this node has no replica of the keyspace to hash; ask the members that `etcdctl member "
         "list` shows, for example with --cluster");
   }
-  if (own->halted) return EtcdRefusal(EtcdError::kCorrupt);
-  return std::nullopt;
+  if (own->halted) co_return EtcdRefusal(EtcdError::kCorrupt);
+  co_return std::nullopt;
 }
 
 }  // namespace rasputin::server

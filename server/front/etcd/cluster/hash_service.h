@@ -13,14 +13,14 @@
 
 #include "etcd/rpc.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/etcd/link/etcd_service.h"
+#include "server/front/etcd/cluster/member_service.h"
 #include "server/front/tasks/semaphore.h"
 
 namespace rasputin::server {
 
-class HashService : public EtcdService {
+class HashService : public MemberService {
  public:
-  using EtcdService::EtcdService;
+  using MemberService::MemberService;
 
   // It also covers the leases, which have no revisions. As in etcd, replicas agree only at rest.
   Task<CallResult> Hash(KeyspaceCall call, etcdserverpb::HashRequest request);
@@ -46,8 +46,8 @@ class HashService : public EtcdService {
   Task<Failure> AddLeases(Pass* pass);
   Task<RefusalOr<storage::v1::KeyspaceAnswer>> ReadOwn(const Pass* pass,
                                                        storage::v1::KeyspaceRead read);
-  // Returns the refusal unless this store has a replica that serves.
-  Failure CheckOwnReplica(uint64_t keyspace) const;
+  // Returns the refusal unless this node has a replica that serves.
+  Task<Failure> CheckOwnReplica(const Pass* pass);
 
   Semaphore passes_{scheduler_, 1};
 };

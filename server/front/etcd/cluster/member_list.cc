@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {
 namespace {
@@ -38,7 +39,8 @@ etcdserverpb::MemberListResponse ListEtcdMembers(const type::v1::RangeDescriptor
   std::map<uint64_t, etcdserverpb::Member> members;
   for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
     if (replica.role() == type::v1::REPLICA_ROLE_LEARNER) continue;
-    members[replica.store_id()] = DescribeMember(replica.store_id(), options, router, scheme);
+    const uint64_t id = FirstStoreOfNode(router, consensus::StoreId(replica.store_id())).value();
+    members[id] = DescribeMember(id, options, router, scheme);
   }
   if (std::all_of(members.begin(), members.end(),
                   [](const auto& one) { return one.second.clienturls().empty(); })) {

@@ -1,7 +1,8 @@
 // Describes the voters of a keyspace's range as the members of a cluster of etcd.
 //
-// A member has the id of its store. Clients replace their endpoints by the members' URLs, so only
-// nodes that serve keyspaces have any. The function is pure.
+// A member has the id of its node's first store, which serves the keyspaces. Clients replace their
+// endpoints by the members' URLs, so only nodes that serve keyspaces have any. The function is
+// pure.
 
 #ifndef RASPUTIN_SERVER_FRONT_ETCD_CLUSTER_MEMBER_LIST_H_
 #define RASPUTIN_SERVER_FRONT_ETCD_CLUSTER_MEMBER_LIST_H_
