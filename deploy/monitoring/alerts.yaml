@@ -1,6 +1,7 @@
 # Alerts for Prometheus. docs/operate/monitoring.md explains them. tests/system/monitoring tests each.
 #
-# A job is one cluster, and its name must contain "rasputin".
+# A job is one cluster, and its name must contain "rasputin". A node with several stores has each
+# series once for each store_number, and still gives one alert.
 groups:
   # The nodes have waited for ten seconds. Their own gauge is one scrape ahead of the problem.
   - name: rasputin-clients
@@ -459,9 +460,26 @@ groups:
             way from Prometheus to the node's HTTP port.
           runbook: docs/operate/monitoring.md#scraping
 
+      # The node itself answers, so the wait need not cover a reboot.
+      - alert: RasputinStoreDown
+        expr: rasputin_store_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Store number {{ $labels.store_number }} of {{ $labels.instance }} of {{ $labels.job }}
+            is down.
+          description: >-
+            The node runs, and restarts the store in vain. Read the node's log, and check the disk
+            of that store.
+          runbook: docs/operate/troubleshooting.md#store-silent
+
       # Each short life of such a node starts the wait of the other alerts anew.
       - alert: RasputinNodeKeepsRestarting
-        expr: changes(process_start_time_seconds{job=~".*rasputin.*"}[30m]) >= 5
+        expr: |
+          max without (store_number) (
+            changes(process_start_time_seconds{job=~".*rasputin.*"}[30m])
+          ) >= 5
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -472,7 +490,7 @@ groups:
           runbook: docs/operate/troubleshooting.md#a-node-does-not-start
 
       - alert: RasputinTlsFolderRefused
-        expr: rasputin_tls_folder_refused > 0
+        expr: max without (store_number) (rasputin_tls_folder_refused) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -484,7 +502,7 @@ groups:
           runbook: docs/operate/security.md#renewal
 
       - alert: RasputinAccessLogFailing
-        expr: rasputin_access_log_failing > 0
+        expr: max without (store_number) (rasputin_access_log_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -520,9 +538,11 @@ groups:
       # rule compares with the last value before the outage.
       - alert: RasputinEarlyWritesLost
         expr: |
-          increase(rasputin_async_lost_total[1h]) > 0
-          or rasputin_async_lost_total >
-            last_over_time(rasputin_async_lost_total[7d] offset 1h)
+          max without (store_number) (
+            increase(rasputin_async_lost_total[1h]) > 0
+            or rasputin_async_lost_total >
+              last_over_time(rasputin_async_lost_total[7d] offset 1h)
+          )
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -534,9 +554,11 @@ groups:
 
       - alert: RasputinEarlyWritesUnknown
         expr: |
-          increase(rasputin_async_unknown_total[1h]) > 0
-          or rasputin_async_unknown_total >
-            last_over_time(rasputin_async_unknown_total[7d] offset 1h)
+          max without (store_number) (
+            increase(rasputin_async_unknown_total[1h]) > 0
+            or rasputin_async_unknown_total >
+              last_over_time(rasputin_async_unknown_total[7d] offset 1h)
+          )
         labels: {severity: warning}
         annotations:
           summary: >-

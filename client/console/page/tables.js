@@ -10,6 +10,9 @@ const ROWS_MAX = 100;
 const LINES_SHOWN = 8;
 // Shorter waits are part of ordinary work.
 const HELD_UP_MS = 1000;
+// See api/nodes/node_of_store.h.
+const NODE = 'rasputin/node';
+const NUMBER = 'rasputin/store-number';
 
 const WAITERS = {
   WAITER_TRANSACTION: ['transaction'],
@@ -43,13 +46,20 @@ function disk(one) {
           small(`${size(one.disk_free_bytes)} free of ${size(one.disk_bytes)}`)];
 }
 
+// A further store names its node in a label, and the first one is that node's peer address.
+function placeOf(store, cluster) {
+  const {[NODE]: node = store.peer_address, [NUMBER]: place = '1', ...given} = store.locality ?? {};
+  const hasSiblings = cluster.stores.some((one) => one.store.locality?.[NODE] === node);
+  return [small(hasSiblings && `number ${place} of node ${node}`), small(labels(given))];
+}
+
 export function storesTable(cluster) {
   const headings = ['Store', 'State', 'Version', '#Up for', '#Replicas', '#Leads', '#Reads/s',
                     '#Writes/s', '#Cores', 'Disk'];
   const rows = cluster.stores.map((one) => {
     const {store, load} = one;
     const known = [store.store_id,
-      [`Store ${store.store_id}`, small(store.client_address), small(labels(store.locality))],
+      [`Store ${store.store_id}`, small(store.client_address), ...placeOf(store, cluster)],
       [pill(...storeState(one)), small(one.not_ready.trim())]];
     if (!one.reachable) return [...known, quiet('Nothing is known while it does not answer.')];
     if (!one.program) return [...known, quiet('Its program is too old to describe itself.')];

@@ -127,10 +127,12 @@ class PolicyTest(unittest.TestCase):
             "client": int(self.flags()["cli-port"]),
             "http": int(self.flags()["http-port"]),
         })
-        for name in ("Service/rasputin", "Service/rasputin-peer"):
-            for port in self.objects[name]["spec"]["ports"]:
-                self.assertEqual(port["targetPort"], port["name"])
-                self.assertEqual(port["port"], self.container_ports()[port["name"]])
+        first, *further = self.objects["Service/rasputin-peer"]["spec"]["ports"]
+        for port in [first, *self.objects["Service/rasputin"]["spec"]["ports"]]:
+            self.assertEqual(port["targetPort"], port["name"])
+            self.assertEqual(port["port"], self.container_ports()[port["name"]])
+        self.assertEqual([(port["port"], port["targetPort"]) for port in further],
+                         [(first["port"] + step,) * 2 for step in range(1, 16)])
 
     def test_every_flag_is_one_of_rasputind(self):
         with open("server/os/flags/flag_table.cc", encoding="utf-8") as opened:

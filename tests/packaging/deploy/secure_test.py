@@ -60,9 +60,11 @@ class ManifestsTest(unittest.TestCase):
         node, client = NODE["metadata"]["labels"], {"rasputin-client": "true"}
         self.assertEqual(OBJECTS["NetworkPolicy/rasputin"]["spec"]["podSelector"],
                          {"matchLabels": node})
+        peers, clients = set(range(7770, 7786)), set(range(8880, 8896))  # These are of 16 stores.
         for pod, namespace, ports in (
-                (node, None, {7770, 8880}), (BACKUP["metadata"]["labels"], None, {8880}),
-                (client, None, {2379, 8880}), (client, client, {2379, 8880}), ({}, None, set()),
+                (node, None, peers | clients), (BACKUP["metadata"]["labels"], None, clients),
+                (client, None, {2379} | clients), (client, client, {2379} | clients),
+                ({}, None, set()),
                 (client, {}, set()), ({}, client, set()), (node, client, set()),
                 ({}, {"rasputin-metrics": "true"}, {9090})):
             self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
@@ -126,9 +128,18 @@ class ManifestsTest(unittest.TestCase):
                          set(OBJECTS) - {INIT} | {"Job/own", "Namespace/shop"})
 
     def test_the_manuals_patch_leaves_the_job_out(self):
-        patches = yaml.safe_load(re.search(r"(?s)```\n(patches:.*?)```", MANUAL)[1])
+        patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*delete[^`]*)```", MANUAL)[1])
         objects = manifests.render_secure(**patches, transformers=["same_image"])
         self.assertEqual(set(map(manifests.name_of, objects)), set(OBJECTS) - {INIT})
+
+    def test_the_manuals_patch_for_several_stores_changes_only_a_flag_and_the_resources(self):
+        patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*--stores[^`]*)```", MANUAL)[1])
+        objects = {manifests.name_of(one): one for one in manifests.render_secure(**patches)}
+        (server,) = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]["containers"]
+        server["args"].remove("--stores=4")
+        self.assertEqual(server["resources"]["limits"], {"memory": "8Gi"})
+        server["resources"] = NODE["spec"]["containers"][0]["resources"]
+        self.assertEqual(objects, OBJECTS)
 
     def test_one_overlay_holds_two_clusters(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

@@ -134,6 +134,19 @@ def node_cases():
                {20: []})
     yield Case("a node keeps restarting", {of("process_start_time_seconds"): "0+60x5 300x40"},
                {4: [], 5: [alert("NodeKeepsRestarting", instance="a")], 32: []})
+    yield Case("one of two stores is down",
+               {of("store_up", store_number=1): "1x12",
+                of("store_up", store_number=2): "1 1 0x6 1"},
+               during(alert("StoreDown", instance="a", store_number="2"), 7, 9))
+    of_all_stores = {"process_start_time_seconds": "0+60x20", "tls_folder_refused": "1x20",
+                     "access_log_failing": "1x20", "async_lost_total": "0 1x19",
+                     "async_unknown_total": "0 1x19"}
+    yield Case("the stores of a node give one alert",
+               {of(name, store_number=number): values
+                for name, values in of_all_stores.items() for number in (1, 2)},
+               {20: [alert(name, instance="a")
+                     for name in ("NodeKeepsRestarting", "TlsFolderRefused", "AccessLogFailing",
+                                  "EarlyWritesLost", "EarlyWritesUnknown")]})
     for name, gauge, wait in (("TlsFolderRefused", "tls_folder_refused", 15),
                               ("AccessLogFailing", "access_log_failing", 5)):
         yield Case(gauge, {of(gauge): ones(wait + 2)},
