@@ -21,6 +21,7 @@
 
 #include "kv/engine/no_wait.h"
 #include "kv/engine/testing/memory_engine.h"
+#include "kv/engine/transient_space.h"
 
 namespace rasputin::kv {
 namespace {
@@ -407,6 +408,31 @@ TEST_F(RocksEngineTest, TheSpaceOfDeletedKeysComesBackWithoutFurtherWrites) {
   MustWrite(batch, engine.get());
   AwaitBytesOnDisk(6'000'000);
   for (const int left : {0, 19, 180, 199}) EXPECT_TRUE(engine->Get(key(left))->has_value());
+}
+
+TEST_F(RocksEngineTest, AFlushWritesOnlyTheTombstonesOfLocksThatHideARow) {
+  constexpr int kLocks = 2000;
+  const auto key = [](int n) { return kTransientSpace + std::to_string(10'000 + n); };
+  // Closing flushes. Of each hundred, the tables then have one that goes and one that stays.
+  EngineBatch older;
+  for (int n = 0; n < kLocks; n += 50) older.Put(key(n), "older");
+  MustWrite(older, Open().get());
+  EngineBatch newer;
+  for (int n = 0; n < kLocks; ++n) {
+    if (n % 100 == 50) continue;
+    newer.Put(key(n), "newer");
+    newer.Delete(key(n));
+  }
+  MustWrite(newer, Open().get());
+
+  const std::unique_ptr<Engine> engine = Open();
+  const std::unique_ptr<EngineIterator> rows = engine->NewIterator(key(0), key(kLocks));
+  int next = 50;
+  for (rows->Seek(key(0)); rows->Valid(); rows->Next(), next += 100) {
+    ASSERT_EQ(rows->key(), key(next));
+  }
+  EXPECT_EQ(next, kLocks + 50);
+  EXPECT_LT(rows->passed(), kLocks / 10u);
 }
 
 TEST_F(RocksEngineTest, ManyDeletionsInOnePlaceAreSoonNotPassedAnyMore) {

@@ -14,6 +14,7 @@
 #include "kv/engine/rocks_ingest.h"
 #include "kv/engine/rocks_iterator.h"
 #include "kv/engine/rocks_status.h"
+#include "kv/engine/transient_space.h"
 
 namespace rasputin::kv {
 namespace {
@@ -59,10 +60,40 @@ std::vector<KeySpan> FindDeletedRuns(const Memtable& memtable, rocksdb::DB* db) 
   return runs;
 }
 
+// Tells which tombstones a flush must write. Most transient rows came and went within the memtable,
+// and the tables have few, so looking costs less than writing and compacting the tombstones.
+class TombstoneFilter {
+ public:
+  explicit TombstoneFilter(rocksdb::DB* db) : db_(db) {}
+
+  // Keys must ascend. Nothing but this flush changes what the tables show. After a failed read, all
+  // tombstones are needed.
+  bool IsNeeded(absl::string_view key) {
+    // The first ones stay, so the file is never empty, and a few do not cost a read.
+    if (!IsTransient(key) || ++seen_ <= kUncheckedMax) return true;
+    if (!shown_.has_value()) {
+      shown_.emplace(db_, key, std::string(1, kTransientSpace + 1), /*passes_max=*/0,
+                     /*fill_cache=*/false);
+      shown_->Seek(key);
+    } else if (shown_->Valid() && shown_->key() < key) {
+      shown_->Seek(key);
+    }
+    return shown_->Valid() ? shown_->key() == key : !shown_->status().ok();
+  }
+
+ private:
+  static constexpr uint64_t kUncheckedMax = 32;
+
+  rocksdb::DB* const db_;
+  uint64_t seen_ = 0;
+  std::optional<RocksIterator> shown_;  // It stands on the first row from the last key on.
+};
+
 // Sets `*among_deletions` to a key in a run with too many deletions, if there is one.
 rocksdb::Status WriteFile(const Memtable& memtable, const std::vector<KeySpan>& runs,
-                          const std::string& path, const rocksdb::Options& options,
+                          const std::string& path, rocksdb::DB* db,
                           rocksdb::ExternalSstFileInfo* table, rocksdb::Slice* among_deletions) {
+  const rocksdb::Options options = db->GetOptions();
   const bool large = memtable.counts().written_bytes > memtable.counts().edits * kLargeRowBytes;
   rocksdb::SstFileWriter writer(rocksdb::EnvOptions(options), options, /*column_family=*/nullptr,
                                 /*invalidate_page_cache=*/large, rocksdb::Env::IO_HIGH);
@@ -77,11 +108,12 @@ rocksdb::Status WriteFile(const Memtable& memtable, const std::vector<KeySpan>& 
   }
   if (!status.ok()) return status;
   uint64_t surplus = 0;
+  TombstoneFilter tombstones(db);
   memtable.ForEachRow([&](absl::string_view key, std::optional<absl::string_view> value) {
     if (value.has_value()) {
       status = writer.Put(ToSlice(key), ToSlice(*value));
       if (surplus > 0) --surplus;
-    } else if (runs.empty() || deleted.Find(key) == nullptr) {
+    } else if ((runs.empty() || deleted.Find(key) == nullptr) && tombstones.IsNeeded(key)) {
       status = writer.Delete(ToSlice(key));
       if (++surplus == kDeletionSurplusMax) *among_deletions = ToSlice(key);
     }
@@ -101,9 +133,8 @@ absl::Status FlushMemtable(const Memtable& memtable, const std::string& path, bo
   rocksdb::Slice among_deletions;
   rocksdb::Status status;
   for (int attempt = 0; attempt < kGlitchAttempts; ++attempt) {
-    status = RepeatWhileLacking(waits, [&] {
-      return WriteFile(memtable, runs, path, db->GetOptions(), &table, &among_deletions);
-    });
+    status = RepeatWhileLacking(
+        waits, [&] { return WriteFile(memtable, runs, path, db, &table, &among_deletions); });
     if (status.ok()) status = RepeatWhileLacking(waits, [&] { return IngestTables({table}, db); });
     if (!IsGlitch(status)) break;
   }

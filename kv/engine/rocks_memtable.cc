@@ -9,6 +9,8 @@
 #include <shared_mutex>
 #include <utility>
 
+#include "kv/engine/transient_space.h"
+
 namespace rasputin::kv {
 
 // In memory, a version is followed by its value.
@@ -128,6 +130,7 @@ void Memtable::AddVersion(RowIndex::Row* row, const Edit& edit) {
   std::copy(edit.value.begin(), edit.value.end(), reinterpret_cast<char*>(version + 1));
   row->newest.store(version, std::memory_order_release);
   if (deletes) ++counts_.deletions;
+  if (deletes && IsTransient(edit.key)) ++counts_.transient_deletions;
   counts_.held_bytes += edit.value.size();
   if (older == nullptr) {
     counts_.held_bytes += edit.key.size();

@@ -21,6 +21,9 @@ namespace {
 
 // Scans step over each deleted key until a compaction removes it, and memtables are not compacted.
 constexpr uint64_t kDeletionsMax = 50'000;
+// Only splits, copies and comparisons of a range scan its transient rows, so their deletions count
+// this many times less.
+constexpr uint64_t kTransientDivisor = 4;
 // Each batch that deletes a range copies the list of all deleted ranges.
 constexpr uint64_t kRangeDeletionsMax = 4096;
 // Overwrites take no memory, but the caller's log grows, and with it the replay after a crash. They
@@ -52,7 +55,10 @@ absl::Status WriteBack::Write(const EngineBatch& batch) {
     return absl::ResourceExhaustedError("the engine's memtables are full: try again after a flush");
   }
   active_->Write(batch);
-  if (active_->MemoryBytes() >= memtable_bytes_ || active_->counts().deletions > kDeletionsMax ||
+  const uint64_t transient = active_->counts().transient_deletions;
+  const uint64_t deletions =
+      active_->counts().deletions - transient + transient / kTransientDivisor;
+  if (active_->MemoryBytes() >= memtable_bytes_ || deletions > kDeletionsMax ||
       active_->counts().range_deletions > kRangeDeletionsMax) {
     RequestFlush();
   }

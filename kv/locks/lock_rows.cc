@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "kv/engine/transient_space.h"
 #include "kv/format/key.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -14,6 +15,8 @@ namespace rasputin::kv {
 namespace {
 
 using storage::v1::TxnLock;
+
+static_assert(kLockSpace == kTransientSpace);
 
 constexpr char kFormat = 1;
 constexpr size_t kCollectionBytes = 8;

@@ -97,7 +97,15 @@ class LockTable {
 
  private:
   // The views are of a lock's `key` and `row_key`.
-  using Index = std::map<std::pair<absl::string_view, absl::string_view>, const Lock*>;
+  using Position = std::pair<absl::string_view, absl::string_view>;
+  // The order is that of the pair, whose own operator would compare the keys twice.
+  struct PositionLess {
+    bool operator()(const Position& a, const Position& b) const {
+      const int order = a.first.compare(b.first);
+      return order != 0 ? order < 0 : a.second < b.second;
+    }
+  };
+  using Index = std::map<Position, const Lock*, PositionLess>;
 
   // Returns null for outcome rows.
   Index* IndexOf(LockKind kind);

@@ -4,9 +4,11 @@
 
 #include <glog/logging.h>
 
+#include <cstddef>
 #include <list>
 #include <utility>
 
+#include "google/protobuf/arena.h"
 #include "kv/history/row_writer.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/txn/answer.h"
@@ -25,6 +27,23 @@ using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 
 constexpr uint32_t kHome = 0;
+
+// Holds a lock whose parts lie on the stack. It frees none of them singly, so it may borrow some.
+class ScratchLock {
+ public:
+  TxnLock& get() { return *lock_; }
+
+ private:
+  alignas(std::max_align_t) char block_[2048];
+  google::protobuf::Arena arena_{block_, sizeof(block_)};
+  TxnLock* const lock_ = TxnLock::default_instance().New(&arena_);
+};
+
+// The borrower must not change the message.
+template <typename Message>
+Message* LendToLock(const Message& message) {
+  return const_cast<Message*>(&message);
+}
 
 TxnVotes VoteOf(TxnVotes::Verdict verdict) {
   TxnVotes vote;
@@ -181,7 +200,8 @@ void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
   rows.Swap(votes->mutable_rows());
   for (int i = 0; i < part.participants_size(); ++i) {
     const TxnParticipant& participant = part.participants(i);
-    TxnLock lock;
+    ScratchLock scratch;
+    TxnLock& lock = scratch.get();
     TxnVotes* vote = lock.mutable_vote();
     vote->set_verdict(TxnVotes::VERDICT_YES);
     vote->set_version(version_);
@@ -195,7 +215,7 @@ void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
       *votes->add_rows() = std::move(rows[i]);
     }
     Remember(participant.number(), *vote);
-    *lock.mutable_attempt() = attempt_;
+    lock.unsafe_arena_set_allocated_attempt(LendToLock(attempt_));
     lock.set_exclusive(participant.exclusive());
     lock.set_home(part.home());
     if (!participant.comparisons().empty())
@@ -203,9 +223,10 @@ void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
     if (participant.write().kind() == storage::v1::TxnOperation::KIND_ADD) {
       *lock.mutable_write() = SetOfAdd(participant.write(), vote->rows(0));
     } else if (participant.has_write()) {
-      *lock.mutable_write() = participant.write();
+      lock.unsafe_arena_set_allocated_write(LendToLock(participant.write()));
     }
-    if (participant.number() == kHome) *lock.mutable_outline() = part.outline();
+    if (participant.number() == kHome)
+      lock.unsafe_arena_set_allocated_outline(LendToLock(part.outline()));
     WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
   }
 }
@@ -240,7 +261,8 @@ Outcome Voter::Resolve(const storage::v1::TxnResolve& resolve) {
 }
 
 std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& resolve) {
-  TxnLock home;
+  ScratchLock scratch;
+  TxnLock& home = scratch.get();
   if (!FindLock(resolve.home(), kHome, &home)) {
     // Either the attempt was not committed, or all its locks were resolved before it was ended.
     const TxnVotes vote = Fence(kHome);
@@ -265,11 +287,13 @@ std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& res
   if (commits && home.outline().has_request_id()) {
     const RequestId request = RequestOf(home.outline());
     SessionTable requests(scope_, version_, edits_);
+    requests.DeferSaving();
     const absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(request, &requests);
     status_.Update(earlier.status());
     if (earlier.ok() && !earlier->has_value()) {
       requests.Remember(request.sequence, Operation::kCommit, wanted.answer());
     }
+    requests.Save();
   }
   TxnOutcome stands;
   stands.set_committed_at(wanted.committed_at());
@@ -287,7 +311,8 @@ void Voter::ReleaseLocks(uint64_t committed_at) {
       scope_.locks->Add(std::move(lock));
       continue;
     }
-    TxnLock row;
+    ScratchLock scratch;
+    TxnLock& row = scratch.get();
     if (committed_at != 0) {
       status_.Update(ReadListedLock(lock, *edits_, &row));
       status_.Update(WriteRow(scope_, lock.key, row.write(), committed_at, &writer, edits_));
