@@ -461,15 +461,16 @@ std::optional<ReplicaStatus> Store::DescribeReplica(const ClockReading& now, Ran
 }
 
 void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
-  if (load.gets == 0 || !impl_->replicas.Leads(load.range)) return;
+  if (load.reads == 0 || !impl_->replicas.Leads(load.range)) return;
   Replica* replica = impl_->replicas.Find(load.range);
   DirectReadWork work;
   // The range may have been split since.
   if (Contains(replica->descriptor(), load.full_key)) work.key = load.full_key;
-  work.gets = static_cast<uint32_t>(load.gets);
+  work.end_key = load.end_key;
+  work.reads = static_cast<uint32_t>(load.reads);
   work.bytes = load.answer_bytes;
   work.cpu = load.time;
-  work.latency = load.time / static_cast<int64_t>(load.gets);
+  work.latency = load.time / static_cast<int64_t>(load.reads);
   impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load);
 }
 

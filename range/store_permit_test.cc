@@ -9,6 +9,7 @@
 
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
+#include "range/types/descriptor.h"
 #include "range/types/read_permit.h"
 
 namespace rasputin::range {
@@ -46,6 +47,34 @@ TEST_F(StorePermitTest, SurvivesWritesAndIsGrantedAgainWhenItHasRunOut) {
   ASSERT_TRUE(cluster.RunUntil([&] { return !Holds(); }));
   Earn(kLeft, "a");
   EXPECT_NE(permit, first);
+}
+
+TEST_F(StorePermitTest, IsEarnedByAScanAndKnowsTheVersionOfTheEngine) {
+  ASSERT_TRUE(cluster.RunUntil([&] { return !Holds(); }));
+  ASSERT_EQ(cluster.CallLeader(kLeft, kv::Operation::kScan, DefaultKey(""), "").outcome,
+            Outcome::kOk);
+  ASSERT_TRUE(Holds());
+  const uint64_t before = permit->floor;
+  steps.Set(kLeft, "a", "2");
+  EXPECT_GT(permit->floor, before);
+  EXPECT_EQ(permit->floor, permit->ceiling);
+}
+
+// Nodes send such reads to list the client leases, and while they drop a collection.
+TEST_F(StorePermitTest, IsNotEarnedForAnotherCollectionByAReadWithoutAName) {
+  const std::string start = CollectionPrefix(5);
+  ASSERT_EQ(steps.Step(kLeft, kv::Operation::kSplit, SplitBody(start, kRight, 5)).outcome,
+            Outcome::kOk);
+  cluster.RunFor(100);
+  permit = nullptr;
+  ASSERT_EQ(cluster.CallLeader(kRight, kv::Operation::kScan, start, "").outcome, Outcome::kOk);
+  ASSERT_EQ(cluster.CallLeader(kRight, kv::Operation::kGet, start + "k", GetBody("k")).outcome,
+            Outcome::kOk);
+  EXPECT_EQ(permit, nullptr);
+  ASSERT_EQ(cluster.CallLeader(kRight, kv::Operation::kScan, start, "\x0a\x01x").outcome,
+            Outcome::kOk);
+  ASSERT_NE(permit, nullptr);
+  EXPECT_EQ(permit->collection, "x");
 }
 
 TEST_F(StorePermitTest, IsRevokedBeforeTheReleaseLeaves) {

@@ -28,7 +28,7 @@ constexpr Row kRows[] = {
     {Operation::kNone, Family::kNone, {}},
 
     {Operation::kGet, Family::kPairs, {kOfClients, kEarnsPermit}},
-    {Operation::kScan, Family::kPairs, {kOfClients, kManyRows}},
+    {Operation::kScan, Family::kPairs, {kOfClients, kManyRows, kEarnsPermit}},
     {Operation::kSet, Family::kPairs, {kWrite, kOfClients, kOneSequence}},
     {Operation::kCas, Family::kPairs, {kWrite, kOfClients, kOneSequence, kReturnsValues}},
     {Operation::kDelete,

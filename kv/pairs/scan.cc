@@ -1,7 +1,6 @@
 // Implements ScanPage of state_machine.h, which reads one page from one snapshot of the engine.
 //
-// The caller decides which range serves the page. Field numbers are those of
-// rasputin/kv/v1/kv.proto.
+// The caller decides which range serves the page.
 
 #include <algorithm>
 #include <optional>
@@ -12,6 +11,7 @@
 #include "kv/history/reverse_reader.h"
 #include "kv/history/row_reader.h"
 #include "kv/pairs/request_parser.h"
+#include "kv/pairs/scan_page.h"
 #include "kv/pairs/state_machine.h"
 
 namespace rasputin::kv {
@@ -47,26 +47,6 @@ Page PageOf(absl::string_view start, absl::string_view end, const absl::Cord& re
   return page;
 }
 
-// Returns the encoded size of a field with this many bytes. An empty field is not encoded.
-uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
-uint64_t NumberSize(uint64_t number) { return number == 0 ? 0 : 1 + VarintSize(number); }
-
-// Adds the row and returns true, unless the page would become too large. The first row always fits.
-bool AddRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
-            std::string* page) {
-  const absl::string_view value = keys_only ? absl::string_view() : row.payload;
-  const uint64_t size = FieldSize(key.size()) + NumberSize(row.version) + FieldSize(value.size()) +
-                        NumberSize(row.expires) + NumberSize(row.lease_id);
-  if (!page->empty() && page->size() + FieldSize(size) > bytes_max) return false;
-  AppendBytesHeader(1, size, page);
-  AppendBytesField(1, key, page);
-  AppendNumberField(2, row.version, page);
-  AppendBytesField(3, value, page);
-  if (row.expires != 0) AppendNumberField(4, row.expires, page);
-  if (row.lease_id != 0) AppendNumberField(5, row.lease_id, page);
-  return true;
-}
-
 constexpr uint64_t kReservedBytesMax = 64 << 10;
 
 }  // namespace
@@ -96,7 +76,7 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
       [&](absl::string_view key, const RowView& row) {
         if (rows == page.rows_max) return false;
         if (scan.without_waiters && IsWaiterRow(key, row.lease_id)) return waiters++ <= passes_max;
-        if (!AddRow(key, row, scan.keys_only, page.bytes_max, &encoded)) return false;
+        if (!AddScanRow(key, row, scan.keys_only, page.bytes_max, &encoded)) return false;
         if (++rows == 1 && encoded.size() < kReservedBytesMax) {
           // The other rows are probably like the first, and growing the page would copy it.
           encoded.reserve(std::min((page.rows_max + 1) * encoded.size(), kReservedBytesMax));
@@ -108,9 +88,7 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
   std::optional<std::string>& resume_key = stop->resume_key;
   if (!resume_key.has_value()) resume_key = page.next_range;
   outcome.scanned_to = scan.reverse ? page.end : resume_key.value_or(page.end);
-  AppendNumberField(2, resume_key.has_value() ? 1 : 0, &encoded);
-  AppendBytesField(3, resume_key.value_or(""), &encoded);
-  AppendNumberField(5, scan.at == 0 ? scope.floor : scan.at, &encoded);
+  EndScanPage(resume_key, scan.at == 0 ? scope.floor : scan.at, &encoded);
   outcome.response = absl::Cord(std::move(encoded));
   return outcome;
 }

@@ -13,8 +13,37 @@ constexpr uint32_t kRows = 1;
 constexpr uint32_t kMore = 2;
 constexpr uint32_t kResumeKey = 3;
 constexpr uint32_t kCovered = 4;
+constexpr uint32_t kReadVersion = 5;
+
+// Returns the encoded size of a field with this many bytes. An empty field is not encoded.
+uint64_t FieldSize(uint64_t bytes) { return bytes == 0 ? 0 : 1 + VarintSize(bytes) + bytes; }
+uint64_t NumberSize(uint64_t number) { return number == 0 ? 0 : 1 + VarintSize(number); }
 
 }  // namespace
+
+bool AddScanRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
+                std::string* page) {
+  const absl::string_view value = keys_only ? absl::string_view() : row.payload;
+  const uint64_t size = FieldSize(key.size()) + NumberSize(row.version) + FieldSize(value.size()) +
+                        NumberSize(row.expires) + NumberSize(row.lease_id);
+  if (!page->empty() && page->size() + FieldSize(size) > bytes_max) return false;
+  AppendBytesHeader(kRows, size, page);
+  AppendBytesField(1, key, page);
+  AppendNumberField(2, row.version, page);
+  AppendBytesField(3, value, page);
+  if (row.expires != 0) AppendNumberField(4, row.expires, page);
+  if (row.lease_id != 0) AppendNumberField(5, row.lease_id, page);
+  return true;
+}
+
+void EndScanPage(const std::optional<std::string>& resume_key, uint64_t read_version,
+                 std::string* page) {
+  if (resume_key.has_value()) {
+    AppendNumberField(kMore, 1, page);
+    AppendBytesField(kResumeKey, *resume_key, page);
+  }
+  AppendNumberField(kReadVersion, read_version, page);
+}
 
 absl::StatusOr<ScanPageSummary> SummarizeScanPage(const absl::Cord& page) {
   ScanPageSummary summary;

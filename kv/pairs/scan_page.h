@@ -1,4 +1,4 @@
-// Inspects and amends an encoded page of a scan. The front end uses this to pass rows from a range
+// Writes, inspects and amends an encoded page of a scan. The front end so passes rows from a range
 // to the client without parsing or copying them.
 //
 // A page is an encoded rasputin.kv.v1.ScanResponse. The functions are pure and accept any bytes.
@@ -7,13 +7,22 @@
 #define RASPUTIN_KV_PAIRS_SCAN_PAGE_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "kv/format/key.h"
 
 namespace rasputin::kv {
+
+// Adds the row and returns true, unless the page would become too large. The first row always fits.
+bool AddScanRow(absl::string_view key, const RowView& row, bool keys_only, uint64_t bytes_max,
+                std::string* page);
+// Appends what follows the rows. With a `resume_key`, the page says that there may be more.
+void EndScanPage(const std::optional<std::string>& resume_key, uint64_t read_version,
+                 std::string* page);
 
 struct ScanPageSummary {
   uint64_t rows = 0;

@@ -66,20 +66,20 @@ void LoadBook::Tally(consensus::RangeId range, const LoadCounts& counts, RangeMe
   tally.written_bytes += counts.written_bytes;
 }
 
-// The key is observed once however many gets it stands for, or it would look like a hot key.
+// The key is observed once however many reads it stands for, or it would look like a hot key.
 void LoadBook::OnDirectReads(consensus::Instant now, consensus::RangeId range,
                              const DirectReadWork& work, RangeLoadState* load) {
-  if (work.gets == 0) return;
+  if (work.reads == 0) return;
   LoadCounts counts;
-  counts.reads = work.gets;
+  counts.reads = work.reads;
   counts.read_bytes = work.bytes;
   counts.cpu_ns = static_cast<uint64_t>(std::max<int64_t>(0, work.cpu.count()));
   KeySampler& keys = Count(now, range, counts, load)->keys;
-  if (!work.key.empty() && keys.Wants(now, work.gets, stride_min_) > 0) {
-    keys.Observe(work.key, work.key);
+  if (!work.key.empty() && keys.Wants(now, work.reads, stride_min_) > 0) {
+    keys.Observe(work.key, work.end_key.empty() ? work.key : work.end_key);
   }
-  AddAnswers(kv::Operation::kGet, work.latency, work.key.size() + work.bytes / work.gets, work.gets,
-             load);
+  AddAnswers(work.end_key.empty() ? kv::Operation::kGet : kv::Operation::kScan, work.latency,
+             work.key.size() + work.bytes / work.reads, work.reads, load);
 }
 
 void LoadBook::OnRequest(consensus::Instant now, consensus::RangeId range, const RequestWork& work,

@@ -37,13 +37,14 @@ struct RequestWork {
   const absl::Cord* batch = nullptr;
 };
 
-// Gets of one range that were served outside the store's turns.
+// Gets, or else scans, of one range that were served outside the store's turns.
 struct DirectReadWork {
   absl::string_view key;  // The full key of one of them, picked regardless of its value; or empty.
-  uint32_t gets = 0;
+  uint32_t reads = 0;
   uint64_t bytes = 0;             // Of all their answers.
   consensus::Duration cpu{};      // Of all of them.
   consensus::Duration latency{};  // Of one of them.
+  absl::string_view end_key{};    // Where the scan from `key` has ended. It is empty for gets.
 };
 
 class LoadBook {

@@ -206,5 +206,17 @@ TEST(LoadBook, CountsDirectReadsInBulkWithoutMakingTheirKeyHot) {
   EXPECT_EQ(DivideLoad(b.ranges[7].meter->keys.samples()).kind, LoadDivision::Kind::kBalanced);
 }
 
+TEST(LoadBook, DirectScansCountAcrossTheKeysThatTheyCover) {
+  Book b;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string key = std::to_string(100 + i * 37 % 100);
+    const Duration time = std::chrono::microseconds(500);
+    b.book.OnDirectReads(At(0), RangeId(7), {key, 1000, 5000, time, time, "200"}, &b.ranges[7]);
+  }
+  EXPECT_EQ(b.Rates(7, 1).reads, 1e6);
+  EXPECT_EQ(b.book.histograms().Export()[0].operation(), "scan");
+  EXPECT_EQ(DivideLoad(b.ranges[7].meter->keys.samples()).kind, LoadDivision::Kind::kCrossed);
+}
+
 }  // namespace
 }  // namespace rasputin::range

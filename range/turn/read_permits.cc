@@ -4,24 +4,46 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/types/table.h"
+#include "range/types/descriptor.h"
 #include "range/types/read_permit.h"
 
 namespace rasputin::range {
+namespace {
 
-void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaContext& context,
+// Returns the name under which a get or a scan has read the collection. Nodes give none in their
+// own reads, and their permit would be taken for one of `default`.
+std::optional<std::string> CollectionNameIn(const Request& read, uint64_t collection_id) {
+  kv::ParsedRequest get;
+  kv::ParsedScan scan;
+  const bool is_scan = read.operation == kv::Operation::kScan;
+  const absl::Status parsed = is_scan ? kv::ParseScan(read.body, &scan)
+                                      : kv::ParseRequest(kv::Operation::kGet, read.body, &get);
+  const kv::ByteSpan name = is_scan ? scan.collection : get.collection;
+  if (!parsed.ok() || (name.size == 0 && collection_id != kDefaultCollectionId)) {
+    return std::nullopt;
+  }
+  return std::string(read.body.Subcord(name.offset, name.size));
+}
+
+}  // namespace
+
+void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContext& context,
                      Replica* replica) {
   if (const auto held = replica->permit.lock(); held != nullptr && held->Holds(now)) return;
   RevokeReadPermit(replica);
   const consensus::Core& core = replica->group().core();
-  kv::ParsedRequest parsed;
   const RangeDescriptor& descriptor = replica->descriptor();
   const bool has_revisions = kv::TypeOf(replica->scope()).HasRevisions();
-  if (!has_revisions && !kv::ParseRequest(kv::Operation::kGet, get, &parsed).ok()) return;
+  std::optional<std::string> name;
+  if (!has_revisions) name = CollectionNameIn(read, descriptor.collection_id());
+  if (!has_revisions && !name.has_value()) return;
 
   // With make_shared, the replica's weak pointer would keep the memory of an ended permit.
   const std::shared_ptr<ReadPermit> permit = std::make_unique<ReadPermit>();
@@ -33,7 +55,7 @@ void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaCont
     if (shown == nullptr) shown = std::make_shared<std::atomic<uint64_t>>(0);
     permit->keyspace = {context.cluster_id, context.store, core.term(), shown};
   } else {
-    permit->collection = std::string(get.Subcord(parsed.collection.offset, parsed.collection.size));
+    permit->collection = *std::move(name);
   }
   permit->collection_id = descriptor.collection_id();
   permit->start = std::string(replica->scope().start);

@@ -1,21 +1,21 @@
 // Grants and revokes the read permit of a replica.
 //
-// A permit is never extended. When it has run out, the next get takes a turn and earns a new one.
+// A permit is never extended. When it has run out, the next read takes a turn and earns a new one.
 // So ranges that nobody reads cost nothing. The functions are called within the store's turn.
 
 #ifndef RASPUTIN_RANGE_TURN_READ_PERMITS_H_
 #define RASPUTIN_RANGE_TURN_READ_PERMITS_H_
 
-#include "absl/strings/cord.h"
 #include "range/replica/replica.h"
 #include "range/types/ports.h"
+#include "range/types/request.h"
 
 namespace rasputin::range {
 
 // Gives the observer a permit, unless the replica has one that holds. The replica must just have
-// served the encoded GetRequest `get` by lease, in the turn that began at `now`. For a type with
-// revisions, any read by lease will do, and `get` is ignored.
-void GrantReadPermit(const ClockReading& now, const absl::Cord& get, ReplicaContext& context,
+// served `read` by lease, in the turn that began at `now`. That is a get or a scan, or any read of
+// a type with revisions.
+void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContext& context,
                      Replica* replica);
 // Revokes the permit unless the lease still covers it. Call it before the group's messages leave,
 // because they may let another replica lead.

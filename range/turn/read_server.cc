@@ -56,7 +56,7 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
       replica.RecordRead(now, after, read);
       if (read.by_lease && kv::HasTrait(request.operation, kv::Trait::kEarnsPermit)) {
-        GrantReadPermit(now, request.body, replicas_->context(), &replica);
+        GrantReadPermit(now, request, replicas_->context(), &replica);
       }
       if (kv::HasTrait(request.operation, kv::Trait::kAwaitsNews) && held_.Hold(now, &read))
         continue;

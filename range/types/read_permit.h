@@ -54,16 +54,18 @@ struct ReadPermit {
   static constexpr uint64_t kSuspended = ~uint64_t{0};
   std::atomic<uint64_t> floor{0};
   // No command above this version is in the engine. The holder loads it after he has read a row.
+  // While it equals `floor`, the engine has exactly the state at that version.
   std::atomic<uint64_t> ceiling{0};
 };
 
-// Gets that were served under a permit. The store counts them as load of the range.
+// Gets, or else scans, that were served under a permit. The store counts them as load of the range.
 struct DirectReadLoad {
   consensus::RangeId range;
-  std::string full_key;  // This sample stands for all the gets.
-  uint64_t gets = 0;
+  std::string full_key;  // This sample stands for all the reads.
+  std::string end_key;   // The sampled scan has come up to this full key. It is empty for gets.
+  uint64_t reads = 0;
   uint64_t answer_bytes = 0;
-  consensus::Duration time{};  // The gets took this long together.
+  consensus::Duration time{};  // The reads took this long together.
 };
 
 }  // namespace rasputin::range

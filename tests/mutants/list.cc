@@ -160,6 +160,8 @@ constexpr MutantInfo kMutants[] = {
     {105, "a read permit outlives the release", {kSim, "permits", 600, false}},
     {106, "a read permit outlives a split or freeze", {kSim, "permits", 600, false}},
     {107, "a read permit does not run out", {kSim, "permits-hangs", 600, false}},
+    {520, "a direct scan ends with its range", {kSim, "scans", 600, false}},
+    {521, "a direct scan passes a lock", {kTxn, "intervals", 400, false}},
     {108, "a repeated change of rights is judged anew", {kSim, "rights", 100, false}},
     {109, "a late change of rights undoes a later one", {kSim, "rights", 100, false}},
     {110, "tokens outlive their user", {kSim, "rights", 100, false}},

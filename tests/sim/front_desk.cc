@@ -87,11 +87,14 @@ bool FrontDesk::Call(server::Rpc method, absl::Cord request, consensus::Instant 
   using server::DirectReader;
   FrontAnswer answer;
   const bool single = method == server::Rpc::kKvGet;
-  if (direct && (single || method == server::Rpc::kKvPipeline)) {
+  const bool scans = method == server::Rpc::kKvScan && stream == nullptr;
+  if (direct && (single || scans || method == server::Rpc::kKvPipeline)) {
     absl::Cord response;
     reader_.BeginRound();
-    const bool whole = reader_.Serve(single ? DirectReader::kGetPath : DirectReader::kPipelinePath,
-                                     &request, &response);
+    const absl::string_view path = single  ? DirectReader::kGetPath
+                                   : scans ? DirectReader::kScanPath
+                                           : DirectReader::kPipelinePath;
+    const bool whole = reader_.Serve(path, &request, &response);
     reader_.EndRound();
     if (single) {
       answer.result.body = std::move(response);

@@ -70,7 +70,7 @@ class FrontDesk : private server::PeerPort,
   FrontDesk(range::Store* store, const server::FrontOptions& options, Hooks hooks);
   ~FrontDesk() override;
 
-  // With `direct`, gets under a read permit are answered at once. Returns true if anything is left
+  // With `direct`, reads under a read permit are answered at once. Returns true if anything is left
   // for the next turn. Unless `turns` is 0, the client leaves after the call has had so many turns,
   // and sees a timeout.
   bool Call(server::Rpc method, absl::Cord request, consensus::Instant deadline, bool direct,

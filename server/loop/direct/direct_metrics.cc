@@ -31,14 +31,20 @@ DirectReader::Report ReportToMetrics(MetricsRegistry* registry) {
   const MethodMetrics gets(registry, "KvService/Get");
   const MethodMetrics messages(registry, "KvService/Pipeline");
   const MethodMetrics ranges(registry, "KV/Range");
+  const MethodMetrics scans(registry, "KvService/Scan");
   Counter* const direct = registry->AddCounter(
       "rasputin_direct_gets_total",
       "Gets that a connection's thread answered without entering the event loop.");
-  return [gets, messages, ranges, direct](const DirectReader::Round& round) {
+  Counter* const direct_scans = registry->AddCounter(
+      "rasputin_direct_scans_total",
+      "Scans that a connection's thread answered without entering the event loop.");
+  return [gets, messages, ranges, scans, direct, direct_scans](const DirectReader::Round& round) {
     gets.Record(round.gets);
     messages.Record(round.messages);
     ranges.Record(round.ranges);
     direct->Add(round.gets.count + round.ranges.count);
+    scans.Record(round.scans);
+    direct_scans->Add(round.scans.count);
   };
 }
 

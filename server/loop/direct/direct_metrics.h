@@ -1,4 +1,4 @@
-// Counts the gets that executors answer directly, in the same metrics as all other requests.
+// Counts the reads that executors answer directly, in the same metrics as all other requests.
 //
 // The requests of a round are recorded with their average time.
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <optional>
 #include <utility>
@@ -19,6 +20,7 @@
 #include "server/front/calls/pipeline_message.h"
 #include "server/loop/direct/plain_get.h"
 #include "server/loop/direct/plain_range.h"
+#include "server/loop/direct/plain_scan.h"
 
 namespace rasputin::server {
 namespace {
@@ -29,6 +31,12 @@ constexpr size_t kBatchGets = 32;
 constexpr size_t kBytesPerSkippedGet = 1 << 10;
 // A larger message mostly holds values to write, and is not worth copying.
 constexpr size_t kMessageBytesMax = 320 << 10;
+// A flood of scans must not make other requests wait in their sockets. So for some rounds after any
+// other request, scans get only this much of a round, which lasts about a millisecond.
+constexpr int kSharedRounds = 16;
+constexpr consensus::Duration kSharedScanTimeMax = std::chrono::microseconds(250);
+// Each scan in a row that is given up doubles the number that are not tried, up to 2 to this power.
+constexpr uint64_t kSkipDoublingsMax = 6;
 
 // Returns 0 for an unreadable message, of which no operation may be answered.
 size_t CountGets(absl::string_view message) {
@@ -44,14 +52,23 @@ DirectReader::DirectReader(const kv::Limits& limits, PermitTable* permits, range
                            Report report)
     : limits_(limits), permits_(permits), clock_(clock), report_(std::move(report)) {}
 
+void DirectReader::BeginRound() {
+  scan_time_ = {};
+  if (shared_rounds_ > 0) --shared_rounds_;
+}
+
 void DirectReader::EndRound() {
-  if (round_.gets.count > 0 || round_.ranges.count > 0) report_(std::exchange(round_, {}));
+  if (round_.gets.count + round_.ranges.count + round_.scans.count > 0) {
+    report_(std::exchange(round_, {}));
+  }
 }
 
 bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) {
+  if (path != kScanPath) shared_rounds_ = kSharedRounds;
   if (request->size() > kMessageBytesMax || request->size() > limits_.request_bytes_max) {
     return false;
   }
+  if (path == kScanPath) return ServeScan(request, response);
   // A refused read fails, so its get goes to the event loop. A separated value is too large for
   // this path, so its read may as well fail at once.
   const kv::NoWait no_wait;
@@ -63,6 +80,7 @@ bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord
 // A keyspace has no locks, so its permit is never suspended.
 bool DirectReader::ServeKeyspace(absl::string_view path, uint64_t keyspace, const Visitor* visitor,
                                  MayRead may_read, absl::Cord* request, absl::Cord* response) {
+  shared_rounds_ = kSharedRounds;
   if (path != kRangePath || request->size() > limits_.key_bytes_max) return false;
   if (visitor != nullptr && (visitor->needs_user || visitor->is_probe)) return false;
   const absl::string_view key = ParsePlainRange(request->Flatten());
@@ -139,6 +157,46 @@ bool DirectReader::ServePipeline(absl::Cord* request, absl::Cord* response) {
   rest.append(reader.timeout_field().data(), reader.timeout_field().size());
   *request = std::move(rest);
   return false;
+}
+
+bool DirectReader::ServeScan(absl::Cord* request, absl::Cord* response) {
+  const std::optional<PlainScan> scan = ParsePlainScan(request);
+  if (!scan.has_value() || std::max(scan->start.size(), scan->end.size()) > limits_.key_bytes_max) {
+    return false;
+  }
+  const std::shared_ptr<PermitTable::Entry> entry = permits_->Find(scan->collection, scan->start);
+  if (entry == nullptr || !MayTryScan(entry.get())) return false;
+  const range::ReadPermit& permit = *entry->permit;
+  const consensus::ClockReading began = clock_->Now();
+  if (!permit.Holds(began)) return false;
+  PlainPage page = ReadPlainScan(permit, *scan, &answer_);
+  now_ = clock_->Now();
+  const consensus::Duration took = now_.boot - began.boot;
+  scan_time_ += took;
+  // Only this check, after the read, makes the answer safe [H-10].
+  if (page.state == PlainPage::State::kUnread || !permit.Holds(now_)) return false;
+  if (page.state == PlainPage::State::kGivenUp ||
+      (page.expires != 0 && !permit.IsBefore(page.expires, now_))) {
+    entry->scans_to_skip = uint64_t{1} << std::min(entry->scans_given_up++, kSkipDoublingsMax);
+    return false;
+  }
+  entry->scans_given_up = 0;
+  permits_->Count(entry, scan->start, page.response.size(), took,
+                  absl::string_view(page.covered_end));
+  round_.scans.Add(1, took);
+  *response = std::move(page.response);
+  return true;
+}
+
+bool DirectReader::MayTryScan(PermitTable::Entry* entry) {
+  const uint64_t collection = entry->permit->collection_id;
+  const uint64_t before = std::exchange(scanned_collection_, collection);
+  if (before != 0 && before != collection) shared_rounds_ = kSharedRounds;
+  if (entry->scans_to_skip > 0) {
+    --entry->scans_to_skip;
+    return false;
+  }
+  return shared_rounds_ == 0 || scan_time_ < kSharedScanTimeMax;
 }
 
 std::vector<DirectReader::Row> DirectReader::ReadBatch(PipelineReader* reader, bool has_room) {

@@ -1,9 +1,10 @@
-// Answers the gets of one executor straight from the engine, under read permits.
+// Answers the gets and small scans of one executor from the engine, under read permits.
 //
 // It only ever gives successful answers, and leaves all other requests to the event loop. A get of
 // a small row in memory costs less than queueing or refusing it would, so it skips admission. Large
-// values and rows that need the disk are left to admission, which shares them out fairly. The
-// class is deterministic apart from its clock. It is not thread-safe.
+// values, rows that need the disk, and scans that would hold up other requests are left to
+// admission, which shares them out fairly. The class is deterministic apart from its clock. It is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_
 #define RASPUTIN_SERVER_LOOP_DIRECT_DIRECT_READER_H_
@@ -30,6 +31,7 @@ class DirectReader final : public DirectServer {
  public:
   static constexpr absl::string_view kGetPath = "/rasputin.kv.v1.KvService/Get";
   static constexpr absl::string_view kPipelinePath = "/rasputin.kv.v1.KvService/Pipeline";
+  static constexpr absl::string_view kScanPath = "/rasputin.kv.v1.KvService/Scan";
   static constexpr absl::string_view kRangePath = "/etcdserverpb.KV/Range";
 
   struct Answered {
@@ -45,13 +47,14 @@ class DirectReader final : public DirectServer {
     Answered gets;      // These are single or pipelined.
     Answered messages;  // No operation of these pipeline messages was left to the event loop.
     Answered ranges;    // These are gets of etcd's API.
+    Answered scans;
   };
   using Report = std::function<void(const Round&)>;
 
   // The table and the clock must outlive the reader. `report` hears of each round with answers.
   DirectReader(const kv::Limits& limits, PermitTable* permits, range::Clock* clock, Report report);
 
-  void BeginRound() override {}
+  void BeginRound() override;
   uint64_t cluster_id() const override { return permits_->cluster_id(); }
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
   bool ServeKeyspace(absl::string_view path, uint64_t keyspace, const Visitor* visitor,
@@ -73,6 +76,9 @@ class DirectReader final : public DirectServer {
 
   bool ServeSingle(absl::string_view request, absl::Cord* response);
   bool ServePipeline(absl::Cord* request, absl::Cord* response);
+  bool ServeScan(absl::Cord* request, absl::Cord* response);
+  // Returns false if the scan is to be left to the event loop without a try.
+  bool MayTryScan(PermitTable::Entry* entry);
   // Moves the next operations to `batch_`, and returns the rows of its permitted gets, in order.
   std::vector<Row> ReadBatch(PipelineReader* reader, bool has_room);
   std::optional<Permitted> Permit(absl::string_view request);
@@ -86,6 +92,9 @@ class DirectReader final : public DirectServer {
 
   consensus::ClockReading now_;  // The latest reading.
   Round round_;
+  consensus::Duration scan_time_{};  // The scans of this round have taken this long.
+  uint64_t scanned_collection_ = 0;  // The last scan was of this collection.
+  int shared_rounds_ = 0;            // For so many more rounds, scans compete with other requests.
   std::vector<Operation> batch_;
   std::string answer_;
 };

@@ -213,7 +213,7 @@ TEST_F(DirectReaderTest, CountsEachGetOnce) {
   table.TakeLoads(&loads);
   table.TakeLoads(&loads);
   uint64_t gets = 0;
-  for (const range::DirectReadLoad& load : loads) gets += load.gets;
+  for (const range::DirectReadLoad& load : loads) gets += load.reads;
   EXPECT_EQ(gets, 2000u);
   ASSERT_EQ(loads.size(), 32u);
   EXPECT_EQ(loads[0].full_key, kv::FullKey(2, "c"));

@@ -11,7 +11,7 @@
 namespace rasputin::server {
 namespace {
 
-// A range gives this many keys at most between two calls of TakeLoads.
+// A range gives at most this many samples of each kind between two calls of TakeLoads.
 constexpr size_t kSamplesMax = 32;
 
 absl::string_view NameOf(absl::string_view collection) {
@@ -75,29 +75,39 @@ std::shared_ptr<PermitTable::Entry> PermitTable::FindKeyspace(uint64_t collectio
 }
 
 void PermitTable::Count(const std::shared_ptr<Entry>& entry, absl::string_view key,
-                        uint64_t answer_bytes, consensus::Duration time) {
+                        uint64_t answer_bytes, consensus::Duration time,
+                        std::optional<absl::string_view> end) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (entry->gets == 0) counted_.push_back(entry);
+  if (entry->gets.reads == 0 && entry->scans.reads == 0) counted_.push_back(entry);
+  Tally& tally = end.has_value() ? entry->scans : entry->gets;
   // The gaps between samples grow, so that a busy range pays for few of them.
-  const size_t samples = entry->sampled_keys.size();
-  if (samples < kSamplesMax && entry->gets >= samples * samples) {
-    entry->sampled_keys.push_back(kv::FullKey(entry->permit->collection_id, key));
+  const size_t samples = tally.samples.size();
+  if (samples < kSamplesMax && tally.reads >= samples * samples) {
+    const uint64_t collection = entry->permit->collection_id;
+    range::DirectReadLoad& sample = tally.samples.emplace_back();
+    sample.range = entry->permit->range;
+    sample.full_key = kv::FullKey(collection, key);
+    if (end.has_value()) sample.end_key = kv::FullKey(collection + (end->empty() ? 1 : 0), *end);
   }
-  ++entry->gets;
-  entry->answer_bytes += answer_bytes;
-  entry->time += time;
+  ++tally.reads;
+  tally.answer_bytes += answer_bytes;
+  tally.time += time;
 }
 
 void PermitTable::TakeLoads(std::vector<range::DirectReadLoad>* loads) {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (const std::shared_ptr<Entry>& entry : counted_) {
-    auto left = static_cast<int64_t>(entry->sampled_keys.size());
-    for (std::string& key : entry->sampled_keys) {
-      loads->push_back({entry->permit->range, std::move(key), TakeShare(left, &entry->gets),
-                        TakeShare(left, &entry->answer_bytes), TakeShare(left, &entry->time)});
-      --left;
+    for (Tally* tally : {&entry->gets, &entry->scans}) {
+      auto left = static_cast<int64_t>(tally->samples.size());
+      for (range::DirectReadLoad& sample : tally->samples) {
+        sample.reads = TakeShare(left, &tally->reads);
+        sample.answer_bytes = TakeShare(left, &tally->answer_bytes);
+        sample.time = TakeShare(left, &tally->time);
+        loads->push_back(std::move(sample));
+        --left;
+      }
+      tally->samples.clear();
     }
-    entry->sampled_keys.clear();
   }
   counted_.clear();
 }

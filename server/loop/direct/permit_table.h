@@ -1,4 +1,4 @@
-// Holds the read permits of one executor, and counts the gets that it has served under them.
+// Holds the read permits of one executor, and counts the reads that it has served under them.
 //
 // The executor finds permits and counts, and the event loop adds permits and takes the counts. Each
 // executor has its own table, so executors never wait for each other. The class is thread-safe.
@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,18 +22,26 @@
 namespace rasputin::server {
 
 class PermitTable {
+  // The reads of one kind.
+  struct Tally {
+    uint64_t reads = 0;
+    uint64_t answer_bytes = 0;
+    consensus::Duration time{};
+    std::vector<range::DirectReadLoad> samples;  // They have only their range and keys.
+  };
+
  public:
   struct Entry {
     std::shared_ptr<const range::ReadPermit> permit;
-    // The executor leaves this many gets to the event loop. No other thread uses the field.
+    // The executor leaves this many reads to the event loop. No other thread uses these fields.
     uint64_t gets_to_skip = 0;
+    uint64_t scans_to_skip = 0;
+    uint64_t scans_given_up = 0;  // So many in a row were begun in vain.
 
    private:
     friend class PermitTable;
-    uint64_t gets = 0;
-    uint64_t answer_bytes = 0;
-    consensus::Duration time{};
-    std::vector<std::string> sampled_keys;
+    Tally gets;
+    Tally scans;
   };
 
   // The permits are those of this cluster. It is 0 while no store runs.
@@ -49,8 +58,10 @@ class PermitTable {
   // Does the same for a keyspace of etcd, which Find never returns.
   std::shared_ptr<Entry> FindKeyspace(uint64_t collection_id) const;
 
+  // Counts a get. With an `end` it counts a scan of [key, end), which is empty at the end of the
+  // collection.
   void Count(const std::shared_ptr<Entry>& entry, absl::string_view key, uint64_t answer_bytes,
-             consensus::Duration time);
+             consensus::Duration time, std::optional<absl::string_view> end = std::nullopt);
   // Appends what was counted since the last call.
   void TakeLoads(std::vector<range::DirectReadLoad>* loads);
 
@@ -61,7 +72,7 @@ class PermitTable {
   mutable std::mutex mutex_;
   absl::btree_map<std::string, ByStart> by_collection_;
   absl::btree_map<uint64_t, std::shared_ptr<Entry>> by_keyspace_;
-  std::vector<std::shared_ptr<Entry>> counted_;  // These entries have gets.
+  std::vector<std::shared_ptr<Entry>> counted_;  // These entries have reads.
 };
 
 }  // namespace rasputin::server

@@ -221,8 +221,8 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   // Returns whether the first request may be taken. Otherwise the guard advances the handler later.
   bool HasTurn() { return !guard_.has_value() || guard_->AwaitTurn(this); }
   bool ServeDirectly(absl::Cord* request, absl::Cord* response) {
-    const bool offered =
-        method_.shape == CallShape::kUnary || method_.shape == CallShape::kPipeline;
+    const bool offered = method_.shape == CallShape::kUnary ||
+                         method_.shape == CallShape::kPipeline || method_.rpc == Rpc::kKvScan;
     if (!offered || direct_ == nullptr) return false;
     const uint64_t bound_to = stream_->headers().cluster_id;
     if (bound_to != 0 && bound_to != direct_->cluster_id()) return false;

@@ -100,9 +100,10 @@ class DirectServer {
   virtual void BeginRound() = 0;
   // Returns the node's cluster, or 0. Requests that are bound to any other go to the sink [L-18].
   virtual uint64_t cluster_id() const { return 0; }
-  // Is offered each kUnary and kPipeline request first. Returns true if `response` is the whole,
-  // successful answer. Otherwise `request` goes to the sink. A kPipeline request may be answered in
-  // part: `response` is then a page unless it is empty, and `request` is replaced by the rest.
+  // Is offered each kUnary and kPipeline request first, and each scan. Returns true if `response`
+  // is the whole, successful answer. Otherwise `request` goes to the sink. A kPipeline request may
+  // be answered in part: `response` is then a page unless it is empty, and `request` is replaced by
+  // the rest.
   virtual bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) = 0;
   // Does the same for a kUnary request at the port of a keyspace, whose keys nobody has judged yet.
   // The visitor is null exactly for a user of the cluster.

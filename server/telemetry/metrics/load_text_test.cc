@@ -23,6 +23,7 @@ TEST(LoadText, ShowsTotalsAndTheBusiestRanges) {
   StoreActivity activity;
   activity.total.set_reads_per_second(1500);
   activity.total.set_cpu_cores(0.25);
+  activity.total.set_turn_cores(0.125);
   for (uint64_t id = 100; id < 150; ++id) {
     activity.ranges.emplace_back().set_range_id(id);
     activity.ranges.back().set_writes_per_second(10);
@@ -31,6 +32,7 @@ TEST(LoadText, ShowsTotalsAndTheBusiestRanges) {
   const std::string text = RenderActivity(activity);
   EXPECT_THAT(text, HasSubstr("rasputin_led_requests_per_second{kind=\"read\"} 1500\n"));
   EXPECT_THAT(text, HasSubstr("rasputin_shard_cpu_cores 0.25\n"));
+  EXPECT_THAT(text, HasSubstr("rasputin_turn_cpu_cores 0.125\n"));
   EXPECT_THAT(text, HasSubstr("rasputin_range_requests_per_second{range=\"100\"} 10\n"));
   EXPECT_THAT(text, HasSubstr("rasputin_range_size_bytes{range=\"119\"} 4096\n"));
   EXPECT_THAT(text, Not(HasSubstr("range=\"120\"")));

@@ -43,6 +43,7 @@ constexpr struct {
     {"closes_on_demand_total", "reads of the past"},
     {"follower_reads_total", "reads of the past"},
     {"direct_gets_total", "direct gets"},
+    {"direct_scans_total", "direct scans"},
     {"history_bytes", "history"},
     {"load_jobs_total", "cold data"},
     {"read_jobs_total", "cold data"},
