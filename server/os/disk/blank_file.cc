@@ -20,10 +20,11 @@ constexpr std::chrono::milliseconds kPause{2};
 
 }  // namespace
 
-BlankFile::BlankFile(int folder, std::string name, uint64_t size_bytes)
+BlankFile::BlankFile(int folder, std::string name, uint64_t size_bytes, bool fills)
     : folder_(folder),
       name_(std::move(name)),
       size_bytes_(size_bytes),
+      pace_(fills ? Pace::kGentle : Pace::kHurried),
       thread_([this] { Run(); }) {}
 
 BlankFile::~BlankFile() {
@@ -48,11 +49,11 @@ void BlankFile::Run() {
 }
 
 bool BlankFile::Fill(int file) const {
-  if (fallocate(file, 0, 0, static_cast<off_t>(size_bytes_)) != 0 && errno != EOPNOTSUPP) {
-    return false;
-  }
+  const bool is_allocated = fallocate(file, 0, 0, static_cast<off_t>(size_bytes_)) == 0;
+  if (!is_allocated && errno != EOPNOTSUPP) return false;
   const std::string zeros(kStepBytes, '\0');
   for (uint64_t done = 0; done < size_bytes_;) {
+    if (is_allocated && pace_.load() == Pace::kHurried) break;
     const ssize_t written = pwrite(file, zeros.data(), std::min(kStepBytes, size_bytes_ - done),
                                    static_cast<off_t>(done));
     const Pace pace = pace_.load();

@@ -32,6 +32,7 @@ constexpr absl::string_view kUnfinished = ".unfinished";
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kFolderMode = 0700;
 constexpr size_t kZerosAtOnce = 1 << 20;
+constexpr uint64_t kLargeWriteBytes = 256 << 10;
 constexpr off_t kPrefetchedAtOnce = 1 << 20;
 
 absl::Status ErrnoStatus(int error, const std::string& what) {
@@ -80,8 +81,11 @@ absl::Status WriteAll(int descriptor, uint64_t offset, absl::string_view data,
 
 class PosixFile final : public SegmentFile {
  public:
-  PosixFile(std::string path, int descriptor, uint64_t size)
-      : path_(std::move(path)), descriptor_(descriptor), size_(size) {}
+  PosixFile(std::string path, int descriptor, uint64_t size, std::shared_ptr<bool> writes_are_large)
+      : path_(std::move(path)),
+        descriptor_(descriptor),
+        size_(size),
+        writes_are_large_(std::move(writes_are_large)) {}
   ~PosixFile() override { close(descriptor_); }
 
   absl::Status Write(uint64_t offset, absl::string_view data) override {
@@ -91,6 +95,7 @@ class PosixFile final : public SegmentFile {
   }
 
   absl::Status WriteParts(uint64_t offset, const std::vector<absl::string_view>& parts) override {
+    NoteWrite(parts);
     if (parts.size() == 1) return Write(offset, parts.front());
     std::vector<iovec> vectors;
     for (const absl::string_view part : parts) {
@@ -154,9 +159,19 @@ class PosixFile final : public SegmentFile {
   uint64_t Size() const override { return size_.load(); }
 
  private:
+  void NoteWrite(const std::vector<absl::string_view>& parts) {
+    uint64_t bytes = 0;
+    for (const absl::string_view part : parts) bytes += part.size();
+    (bytes >= kLargeWriteBytes ? large_bytes_ : small_bytes_) += bytes;
+    *writes_are_large_ = large_bytes_ > small_bytes_;
+  }
+
   const std::string path_;
   const int descriptor_;
   std::atomic<uint64_t> size_;
+  const std::shared_ptr<bool> writes_are_large_;
+  uint64_t large_bytes_ = 0;
+  uint64_t small_bytes_ = 0;
 };
 
 // Takes the blocks first, so that a disk without space for them is not filled for nothing. File
@@ -257,7 +272,8 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> PosixDirectory::Open(const std::str
     close(descriptor);
     return ErrnoStatus(error, absl::StrCat("open ", path));
   }
-  return {std::make_unique<PosixFile>(path, descriptor, static_cast<uint64_t>(about.st_size))};
+  return {std::make_unique<PosixFile>(path, descriptor, static_cast<uint64_t>(about.st_size),
+                                      writes_are_large_)};
 }
 
 absl::Status PosixDirectory::SyncNames() {
@@ -312,7 +328,8 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> PosixDirectory::Create(const std::s
 
 void PosixDirectory::PrepareCreate(uint64_t size_bytes) {
   if (blank_ != nullptr) return;
-  blank_ = std::make_unique<BlankFile>(descriptor_, absl::StrCat("spare", kUnfinished), size_bytes);
+  blank_ = std::make_unique<BlankFile>(descriptor_, absl::StrCat("spare", kUnfinished), size_bytes,
+                                       /*fills=*/!*writes_are_large_);
 }
 
 absl::Status PosixDirectory::Rename(const std::string& from, const std::string& to) {

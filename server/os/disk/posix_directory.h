@@ -36,6 +36,8 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   // that is not there, also by a quota, which FreeBytes knows nothing of, is refused at once.
   absl::StatusOr<std::unique_ptr<consensus::log::SegmentFile>> Create(const std::string& name,
                                                                       uint64_t size_bytes) override;
+  // While the log has mostly large writes, the file is allocated but not filled: the zeros would
+  // cost the disk as much as the log itself, and spare it only a little metadata for each sync.
   void PrepareCreate(uint64_t size_bytes) override;
   absl::Status Rename(const std::string& from, const std::string& to) override;
   absl::Status Remove(const std::string& name) override;
@@ -53,6 +55,8 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   const std::string path_;
   const int descriptor_;              // Of the folder.
   std::unique_ptr<BlankFile> blank_;  // Is kept for the next Create, or null.
+  // Says whether most bytes of the file that was written last came in large writes.
+  const std::shared_ptr<bool> writes_are_large_ = std::make_shared<bool>(false);
 };
 
 }  // namespace rasputin::server

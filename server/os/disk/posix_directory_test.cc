@@ -11,9 +11,11 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -215,6 +217,39 @@ TEST_F(PosixDirectoryTest, APreparedFileIsUsedUnlessItsSyncFailed) {
     EXPECT_EQ(directory->List().value(), std::vector<std::string>{"segment"});
     ASSERT_TRUE(directory->Remove("segment").ok());
   }
+}
+
+// Returns how many bytes this process has passed to calls that write.
+uint64_t BytesWrittenByProcess() {
+  std::ifstream counts("/proc/self/io");
+  std::string name;
+  uint64_t bytes = 0;
+  while (counts >> name >> bytes && name != "wchar:") continue;
+  return bytes;
+}
+
+TEST_F(PosixDirectoryTest, APreparedFileIsFilledUnlessTheLogHasLargeWrites) {
+  constexpr size_t kBytes = 1 << 20;
+  auto directory = At();
+  const auto active = directory->Create("active", kBytes).value();
+  if (BytesWrittenByProcess() == 0) GTEST_SKIP() << "the kernel does not count writes";
+  const auto prepare_after = [&](size_t write_bytes, int allocation_error) {
+    EXPECT_TRUE(active->WriteParts(0, {std::string(write_bytes, 'x')}).ok());
+    const uint64_t before = BytesWrittenByProcess();
+    file_syncs = 0;
+    fallocate_error = allocation_error;
+    directory->PrepareCreate(kBytes);
+    while (file_syncs == 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    fallocate_error = 0;
+    EXPECT_TRUE(directory->Create("next", kBytes).ok());
+    const uint64_t written = BytesWrittenByProcess() - before;
+    EXPECT_EQ(directory->ReadFile("next").value(), std::string(kBytes, '\0'));
+    EXPECT_TRUE(directory->Remove("next").ok());
+    return written;
+  };
+  EXPECT_GE(prepare_after(1000, 0), kBytes);
+  EXPECT_LT(prepare_after(kBytes, 0), kBytes);
+  EXPECT_GE(prepare_after(kBytes, EOPNOTSUPP), kBytes);
 }
 
 TEST_F(PosixDirectoryTest, APreparedFileThatIsNotWantedIsRemoved) {
