@@ -114,7 +114,11 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
     return is_idle ? Time::max() : next_run_;
   }
   uint64_t value_bytes_min() const override { return options_.value_bytes_min; }
-  bool IsBehind() const override { return files_->UnsyncedBytes() >= options_.unsynced_bytes_max; }
+  // The other half of the queue takes the batch that is under way.
+  bool IsBehind() const override {
+    return files_->UnsyncedBytes() >= options_.unsynced_bytes_max ||
+           files_->QueuedBytes() > options_.queue_bytes / 2;
+  }
   bool IsLoading() const override { return files_->IsLoading(); }
   DiskRoom Room(bool for_piece) const override { return reserve_.Room(for_piece); }
   void SpendReserve() override { reserve_.Spend(); }
@@ -144,7 +148,8 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   }
   void TendReserve();
   absl::Status AllowPlaces();
-  absl::StatusOr<Place> Append(absl::string_view key, absl::string_view value);
+  absl::StatusOr<Place> Append(Ledger::AppendMethod append, absl::string_view key,
+                               absl::string_view value);
   absl::Status SeparateValues(const EngineBatch& batch, Separated* separated);
   absl::Status WritePlaces(const EngineBatch& batch, const Separated& separated);
   void OnWritten(const EngineBatch& batch, const Separated& separated);
@@ -193,7 +198,8 @@ class SeparatingEngine::Staged final : public EngineIngest {
                        " bytes free; state that is received may take all but ", left,
                        ": free space, it is sent again"));
     }
-    const absl::StatusOr<Place> place = engine_->Append(key, value);
+    // A snapshot does not wait while the queue is behind, so it would make the turn wait for room.
+    const absl::StatusOr<Place> place = engine_->Append(&BulkFiles::Append, key, value);
     return place.ok() ? PutPlace(key, *place) : place.status();
   }
 
@@ -306,10 +312,11 @@ absl::Status SeparatingEngine::AllowPlaces() {
   return status;
 }
 
-absl::StatusOr<Place> SeparatingEngine::Append(absl::string_view key, absl::string_view value) {
+absl::StatusOr<Place> SeparatingEngine::Append(Ledger::AppendMethod append, absl::string_view key,
+                                               absl::string_view value) {
   if (absl::Status status = AllowPlaces(); !status.ok()) return status;
   const bool is_first = ledger_.file_count() == 0;
-  absl::StatusOr<Place> place = ledger_.Append(key, value);
+  absl::StatusOr<Place> place = ledger_.Append(append, key, value);
   if (is_first && place.ok()) TendReserve();
   return place;
 }
@@ -344,9 +351,9 @@ absl::Status SeparatingEngine::SeparateValues(const EngineBatch& batch, Separate
       separated->insert(std::move(earlier));
       continue;
     }
-    absl::StatusOr<Place> place = Append(edit.key, edit.value);
+    absl::StatusOr<Place> place = Append(&BulkFiles::Queue, edit.key, edit.value);
     if (absl::IsResourceExhausted(place.status()) && reserve_.Spend())
-      place = Append(edit.key, edit.value);
+      place = Append(&BulkFiles::Queue, edit.key, edit.value);
     // The value then stays in its row. Refusing the batch would hold up the deletions behind it.
     if (absl::IsResourceExhausted(place.status()) || absl::IsUnavailable(place.status())) continue;
     if (!place.ok()) return place.status();

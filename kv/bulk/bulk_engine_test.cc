@@ -53,11 +53,13 @@ struct Bench {
     options.block_bytes = 16;
     options.file_bytes = 1000;
     options.reserve_bytes_max = 4000;
+    options.queue_bytes = 0;
     Restart();
   }
   void Restart() {
     engine.reset();
     rows.Crash();
+    files->RenewQueue(options.queue_bytes, options.block_bytes);
     engine = BulkEngine::Open(options, &rows, files).value();
   }
   absl::Status Put(const std::string& key, const std::string& value) {
@@ -218,6 +220,23 @@ TEST_F(BulkEngineTest, WritesTheValuesOfARefusedBatchOnce) {
   EXPECT_EQ(files->Values().size(), 1u);
 }
 
+TEST_F(BulkEngineTest, ReadsQueuedValuesAndWritesThemBeforeTheirRowsAreFlushed) {
+  options.queue_bytes = 1024;
+  Restart();
+  Fill(2);
+  EXPECT_FALSE(engine->bulk()->IsBehind());
+  ASSERT_TRUE(Put(Key(2), Value(2)).ok());
+  EXPECT_TRUE(engine->bulk()->IsBehind());
+  EXPECT_EQ(*engine->Get(Key(2)), Value(2));
+  ASSERT_TRUE(engine->StartFlush().ok());
+  rows.CompleteFlush();
+  EXPECT_FALSE(engine->bulk()->IsBehind());
+  ASSERT_TRUE(Put(Key(2), Value(3)).ok());
+  Restart();
+  EXPECT_EQ(*engine->Get(Key(2)), Value(2));
+  EXPECT_EQ(files->Values().size(), 3u);
+}
+
 TEST_F(BulkEngineTest, NeverReturnsADamagedValueAndTakesOnlyTheSameOneBack) {
   Fill(9);
   Flip(Key(1));
@@ -309,7 +328,7 @@ TEST_F(BulkEngineTest, TombstonesLeaveAThirdOfTheSpentReserve) {
   EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
 }
 
-// Mixes writes, stalls, flushes, views, snapshots, repairs, sweeps and power losses.
+// Mixes writes, stalls, flushes, views, snapshots, repairs, sweeps, kills and power losses.
 class History : private Bench {
  public:
   explicit History(uint64_t seed) : random_(seed) {
@@ -317,12 +336,14 @@ class History : private Bench {
     options.sweep_flush_bytes = 1 << Below(12);
     options.sweep_memory_bytes = 400 << Below(6);
     options.sample_bytes_max = seed % 2 == 0 ? 10'000 : 200;
+    options.queue_bytes = seed % 3 == 0 ? 0 : 256 << Below(5);
     Restart();
   }
 
   void Step() {
     const uint64_t choice = Below(100);
     if (choice < 30) return Write();
+    if (choice < 35) return files->WriteQueued();
     if (choice < 60) return Sweep();
     if (choice < 72) return rows.CompleteFlush();
     if (choice < 76) return engine->StartFlush().IgnoreError();
@@ -330,7 +351,7 @@ class History : private Bench {
     if (choice < 93) return StageOrInstall();
     if (choice < 95) return Repair();
     if (choice < 97) return files->SetFreeBytes(Below(4) == 0 ? 100 : 1 << 30);
-    LosePower();
+    Crash();
   }
 
   void Finish() {
@@ -339,11 +360,12 @@ class History : private Bench {
     for (int i = 0; i < 100 && files->Values().size() > Places().first; ++i) Settle();
     EXPECT_EQ(ReadAll(engine->NewIterator("", "").get()), model_);
     EXPECT_EQ(files->Values().size(), Places().first);
-    EXPECT_EQ(files->List()->size(), engine->counts().files);
     EXPECT_EQ(files->reads_of_nothing(), 0u);
     EngineBatch all;
     all.DeleteRange(Key(0), Key(9));
     Settle(60);
+    // Right after a crash, the ledger may still list a file that was removed.
+    EXPECT_EQ(files->List()->size(), engine->counts().files);
     if (options.sample_bytes_max > 200) {
       EXPECT_EQ(engine->counts().live_bytes, Places().second);
     }
@@ -428,10 +450,10 @@ class History : private Bench {
     for (const auto& [key, value] : model_) ASSERT_TRUE(engine->bulk()->Rewrite(key, value).ok());
   }
 
-  void LosePower() {
+  void Crash() {
     view_.reset();
     staged_.reset();
-    files->LosePower(random_());
+    if (Below(3) > 0) files->LosePower(random_());
     Restart();
     model_ = states_.at(std::stoul(engine->Get("r")->value_or("0")));
     EXPECT_EQ(ReadAll(engine->NewIterator("", "").get()), model_);

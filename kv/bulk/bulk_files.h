@@ -56,6 +56,14 @@ class BulkFiles {
   // by `offset`, or is removed if that is 0. Any other error stops the store.
   virtual absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
                               absl::string_view payload) = 0;
+  // Works like Append, but may only take the space and leave the writing to another thread [C-41].
+  // Reads find the bytes at once, but the end of the process may lose them until Sync.
+  virtual absl::Status Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+                             absl::string_view payload) {
+    return Append(file, offset, header, payload);
+  }
+  // Counts the unsynced bytes that are not even written yet.
+  virtual uint64_t QueuedBytes() const { return 0; }
   // Returns DATA_LOSS if the file is missing, too short or unreadable, and UNAVAILABLE if a later
   // attempt may succeed.
   virtual absl::StatusOr<std::string> Read(const Extent& extent, Source source) = 0;

@@ -30,6 +30,8 @@ struct BulkOptions {
   std::chrono::nanoseconds file_age_max = std::chrono::hours(1);
   uint64_t unsynced_bytes_max = 64 << 20;  // See BulkValues::IsBehind.
   uint64_t sample_bytes_max = 32 << 20;    // The memory of the SizeSample.
+  // The memory of the AppendQueue, which the files need to know too. 0 means no queue.
+  uint64_t queue_bytes = 16 << 20;
 
   std::chrono::nanoseconds sweep_interval = std::chrono::seconds(1);
   uint64_t sweep_values = 256;  // One slice of sweeping looks at so many values.

@@ -65,7 +65,8 @@ absl::StatusOr<Ledger::OpenFile*> Ledger::OpenFileOf(uint64_t collection_id) {
   return &(open_[collection_id] = {file.number, blocks * options_->block_bytes, now_});
 }
 
-absl::StatusOr<Place> Ledger::Append(absl::string_view key, absl::string_view value) {
+absl::StatusOr<Place> Ledger::Append(AppendMethod append, absl::string_view key,
+                                     absl::string_view value) {
   const uint64_t collection_id = BulkCollectionOf(key);
   const absl::StatusOr<OpenFile*> open = OpenFileOf(collection_id);
   if (!open.ok()) return open.status();
@@ -74,7 +75,7 @@ absl::StatusOr<Place> Ledger::Append(absl::string_view key, absl::string_view va
   Place place = {location, NameOf(value)};
   const Extent blocks = BlocksOf(key, location, options_->block_bytes);
   absl::Status status =
-      files_->Append(blocks.file, blocks.offset, EncodeValueHeader(key, place), value);
+      (files_->*append)(blocks.file, blocks.offset, EncodeValueHeader(key, place), value);
   (*open)->end = blocks.end();
   if (!status.ok() || blocks.end() >= options_->file_bytes) open_.erase(collection_id);
   if (!status.ok()) {

@@ -33,8 +33,10 @@ class Ledger {
   // Reads all rows, enters them in `sizes`, and frees what they do not list. Returns their number.
   absl::StatusOr<uint64_t> Load(SizeSample* sizes);
 
+  // Names either BulkFiles::Append or BulkFiles::Queue.
+  using AppendMethod = decltype(&BulkFiles::Append);
   // Appends the value to the open file of its collection. Errors are those of BulkFiles::Append.
-  absl::StatusOr<Place> Append(absl::string_view key, absl::string_view value);
+  absl::StatusOr<Place> Append(AppendMethod append, absl::string_view key, absl::string_view value);
   // Lists a value that has no bytes here.
   Place AddLost(absl::string_view key, const ValueHead& name);
   // Writes the batch to the engine, together with the rows of the values that are not listed yet.

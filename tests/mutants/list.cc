@@ -241,6 +241,8 @@ constexpr MutantInfo kMutants[] = {
     {173, "a dead value is freed at once", {kTypes, "bulk-crashes", 300, true}},
     {174, "a value is freed by the flushed state alone", {kTypes, "bulk-crashes", 300, true}},
     {175, "a value is freed under an open view", {kTypes, "bulk-snapshots", 300, true}},
+    {541, "a sync leaves values in the queue", {kTypes, "bulk-crashes", 300, true}},
+    {542, "a queued value is scrubbed on the disk", {kTypes, "bulk-crashes", 300, true}},
     {176, "a late piece is executed", {kTypes, "late-pieces", 300, true}},
     // The collector forgets a note after its first round, although pieces may still be executed.
     {177, "a note goes before the ranges are closed", {kTypes, "late-pieces", 300, true}},

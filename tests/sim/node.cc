@@ -127,6 +127,7 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
   ports.clock = this;
   ports.readers = &readers_;
   if (options_.bulk.has_value()) {
+    bulk_disk_.files()->RenewQueue(options_.bulk->queue_bytes, options_.bulk->block_bytes);
     auto opened = kv::BulkEngine::Open(*options_.bulk, &engine_, bulk_disk_.files());
     if (!opened.ok()) return opened.status();
     if (absl::Status status = AuditBulkFiles(); !status.ok()) return status;
@@ -145,6 +146,12 @@ absl::Status Node::AuditBulkFiles() const {
   if (bulk_disk_.files()->reads_of_nothing() + bulk_disk_.TakeAudit().rows_without_value == 0)
     return absl::OkStatus();
   return absl::InternalError("a row names a value that its bulk file does not hold");
+}
+
+void Node::WriteBulkFiles() {
+  writing_bulk_ = false;
+  bulk_disk_.files()->WriteQueued();
+  StartFlush();
 }
 
 void Node::SyncBulkFiles() {
@@ -282,11 +289,12 @@ void Node::End(CrashKind crash) {
   directory_.Crash(crash, random_.Next());
   if (std::exchange(bulk_engine_, nullptr) != nullptr) {
     counters_.kills_with_dead_values += bulk_disk_.TakeAudit().values_without_row > 0;
+    counters_.kills_with_queued_values += bulk_disk_.files()->QueuedBytes() > 0;
     if (crash != CrashKind::kProcess) {
       counters_.unsynced_bulk_losses += bulk_disk_.files()->UnsyncedBytes() > 0;
       bulk_disk_.files()->LosePower(random_.Next());
     }
-    syncing_bulk_ = false;
+    writing_bulk_ = syncing_bulk_ = false;
   }
   engine_.Crash();
   engine_failed_ = false;
@@ -634,6 +642,11 @@ void Node::LookForSpace() {
 }
 
 void Node::StartFlush() {
+  if (bulk_engine_ != nullptr && !writing_bulk_ && bulk_disk_.files()->QueuedBytes() > 0) {
+    writing_bulk_ = true;
+    Schedule(random_.ExponentialNs(options_.speed.flush_mean / 4), "bulk write",
+             &Node::WriteBulkFiles);
+  }
   if (bulk_engine_ != nullptr && !syncing_bulk_ &&
       bulk_disk_.files()->UnsyncedBytes() >= options_.bulk->unsynced_bytes_max / 2) {
     syncing_bulk_ = true;

@@ -91,6 +91,7 @@ class Node : private range::Transport, private range::Observer, private range::C
     uint64_t engine_failures = 0;
     uint64_t unsynced_bulk_losses = 0;  // The power failed while bulk files were not synced.
     uint64_t kills_with_dead_values = 0;
+    uint64_t kills_with_queued_values = 0;
     uint64_t bulk_backlogs = 0;  // Large entries had to wait for a sync.
     uint64_t reserves_spent = 0;
     uint64_t jobs_stalled = 0;  // Jobs were due while the disk was stalled.
@@ -245,6 +246,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   absl::StatusOr<std::unique_ptr<range::Store>> OpenStore();
   // Fails if a row names nothing, which a repair would otherwise hide.
   absl::Status AuditBulkFiles() const;
+  void WriteBulkFiles();
   void SyncBulkFiles();
   void ScrubBulkFiles();
   void OpenFrontDesk();
@@ -352,6 +354,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   bool write_due_ = false;  // Would be complete, but the disk is stalled.
   bool jobs_due_ = false;   // The same holds for jobs.
   bool flushing_ = false;
+  bool writing_bulk_ = false;
   bool syncing_bulk_ = false;
 
   range::StoreCounters ended_counters_;  // Of processes that ended.

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +43,47 @@ absl::Status MemoryBulkFiles::Append(BulkFileId file, uint64_t offset, absl::str
   return absl::OkStatus();
 }
 
+absl::Status MemoryBulkFiles::Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+                                    absl::string_view payload) {
+  absl::Status status = Append(file, offset, header, payload);
+  if (!status.ok() || queue_ == nullptr || !queue_->Fits(header.size() + payload.size())) {
+    return status;
+  }
+  files_[file][offset].queued = true;
+  unsynced_.pop_back();
+  return queue_->Push(file, offset, header, payload);
+}
+
+absl::Status MemoryBulkFiles::WriteRun(absl::Span<const Extent> run, absl::string_view blocks) {
+  for (const Extent& extent : run) {
+    Written* const written = Find(extent).first;
+    CHECK(written != nullptr && written->queued) << "a queued value was freed or written before";
+    written->bytes = std::string(blocks.substr(extent.offset - run.front().offset, extent.size));
+    written->queued = written->cached = false;
+    unsynced_.push_back(extent);
+  }
+  return absl::OkStatus();
+}
+
+void MemoryBulkFiles::WriteQueued() {
+  if (queue_ != nullptr) CHECK(queue_->WriteNext().ok());
+}
+
+void MemoryBulkFiles::RenewQueue(uint64_t queue_bytes, uint64_t block_bytes) {
+  for (const Extent& extent : Values()) {
+    if (Find(extent).first->queued) Punch(extent);
+  }
+  queue_ = nullptr;
+  ring_.resize(queue_bytes);
+  block_bytes_ = block_bytes;
+  if (queue_bytes == 0) return;
+  queue_ =
+      std::make_unique<AppendQueue>(absl::MakeSpan(ring_), block_bytes,
+                                    [this](absl::Span<const Extent> run, absl::string_view bytes) {
+                                      return WriteRun(run, bytes);
+                                    });
+}
+
 std::pair<MemoryBulkFiles::Written*, uint64_t> MemoryBulkFiles::Find(const Extent& extent) {
   const auto file = files_.find(extent.file);
   if (file == files_.end()) return {};
@@ -53,8 +96,11 @@ std::pair<MemoryBulkFiles::Written*, uint64_t> MemoryBulkFiles::Find(const Exten
 
 absl::StatusOr<std::string> MemoryBulkFiles::Read(const Extent& extent, Source source) {
   ++reads_;
+  if (queue_ != nullptr) {
+    if (std::optional<std::string> bytes = queue_->Read(extent, source)) return *std::move(bytes);
+  }
   const auto [written, at] = Find(extent);
-  if (written == nullptr) {
+  if (written == nullptr || written->queued) {
     ++reads_of_nothing_;
     return absl::DataLossError("nothing is there");
   }
@@ -76,6 +122,7 @@ bool MemoryBulkFiles::IsFlipped(const Extent& extent) {
 }
 
 absl::Status MemoryBulkFiles::Sync() {
+  if (queue_ != nullptr) CHECK(queue_->WriteAll().ok());
   unsynced_.clear();
   unsynced_bytes_ = 0;
   return absl::OkStatus();
@@ -84,6 +131,7 @@ absl::Status MemoryBulkFiles::Sync() {
 void MemoryBulkFiles::Punch(const Extent& extent) {
   const auto file = files_.find(extent.file);
   if (file == files_.end()) return;
+  if (queue_ != nullptr) queue_->Forget(extent.file);  // A read of a freed value must be noticed.
   CHECK_EQ(Find({extent.file, extent.offset, 1}).second, 0u) << "a hole begins within a value";
   auto at = file->second.lower_bound(extent.offset);
   for (; at != file->second.end() && at->first < extent.end(); at = file->second.erase(at)) {
@@ -110,6 +158,7 @@ void MemoryBulkFiles::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
 }
 
 void MemoryBulkFiles::LosePower(uint64_t seed) {
+  RenewQueue(ring_.size(), block_bytes_);
   for (const Extent& extent : std::exchange(unsynced_, {})) {
     seed = seed * 6364136223846793005u + 1442695040888963407u;
     const uint64_t fate = seed >> 62;

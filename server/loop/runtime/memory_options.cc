@@ -42,6 +42,7 @@ uint64_t MemtableBytes(const Flags& flags) {
 
 void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk) {
   LowerToShare(memory_bytes, {64, 4}, &bulk->sample_bytes_max);
+  LowerToShare(memory_bytes, {64, 8}, &bulk->queue_bytes);
 }
 
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store) {

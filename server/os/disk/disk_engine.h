@@ -54,7 +54,7 @@ inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(kv::RocksOptio
                  << ". Nothing is damaged. Check the disk and the memory. event=disk-glitch";
   });
   auto disk = std::make_unique<DiskEngine>();
-  disk->files = PosixBulkFiles::At(rocks.path + "/bulk");
+  disk->files = PosixBulkFiles::At(rocks.path + "/bulk", bulk.queue_bytes);
   FitToDisk(&rocks, &bulk);
   absl::StatusOr<std::unique_ptr<kv::Engine>> tables = kv::OpenRocksEngine(rocks);
   if (absl::IsResourceExhausted(tables.status()) && disk->files->ReserveBytes() > 0) {

@@ -26,6 +26,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -38,6 +39,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "kv/engine/reread.h"
+#include "server/os/disk/descriptor.h"
+#include "server/os/disk/direct_writer.h"
 
 namespace rasputin::server {
 namespace {
@@ -60,34 +63,7 @@ constexpr uint64_t kDirectAlignment = 4096;
 bool IsFull(int cause) { return cause == ENOSPC || cause == EDQUOT; }
 bool MayPass(int cause) { return cause == EMFILE || cause == ENFILE || cause == ENOMEM; }
 
-// Owns a file descriptor, or knows why there is none.
-struct Descriptor {
-  Descriptor(const std::string& path, int flags)
-      : fd(open(path.c_str(), flags | O_CLOEXEC, 0600)), cause(fd < 0 ? errno : 0) {}
-  ~Descriptor() {
-    if (fd >= 0) close(fd);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-
-  const int fd;
-  const int cause;
-};
-using SharedDescriptor = std::shared_ptr<const Descriptor>;
-
-// The next three functions return 0 or an errno.
-int WriteAll(int fd, uint64_t offset, absl::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) return written == 0 ? ENOSPC : errno;
-    bytes.remove_prefix(static_cast<size_t>(written));
-    offset += static_cast<uint64_t>(written);
-  }
-  return 0;
-}
-
-// Reads at least `needed` bytes. ENODATA means that the file ends before.
+// The next three functions return 0 or an errno. ENODATA means that the file ends too early.
 int ReadAtLeast(int fd, uint64_t offset, iovec into, size_t needed, int flags) {
   for (size_t done = 0; done < needed;) {
     const iovec rest = {static_cast<char*>(into.iov_base) + done, into.iov_len - done};
@@ -133,20 +109,22 @@ absl::StatusOr<std::vector<uint64_t>> ListNumbers(const std::string& folder) {
                                                     "): check that it is a folder of this user"));
 }
 
-// Runs jobs in order in a thread of its own. The destructor drops those that have not begun.
+// Runs jobs in order in a thread of its own.
 class Worker {
  public:
   explicit Worker(
       const char* name, std::function<void()> on_idle = [] {})
       : name_(name), on_idle_(std::move(on_idle)) {}
-  ~Worker() {
+  ~Worker() { Stop(); }
+
+  // Waits for the running job, and drops all others, also those that are added later.
+  void Stop() {
     std::unique_lock<std::mutex> lock(mutex_);
     stopping_ = true;
     lock.unlock();
     wake_.notify_one();
     if (thread_.joinable()) thread_.join();
   }
-
   void Add(std::function<void()> job) {
     const Lock lock(mutex_);
     if (stopping_) return;
@@ -184,7 +162,13 @@ class Worker {
 
 class Files final : public PosixBulkFiles {
  public:
-  explicit Files(std::string folder) : folder_(std::move(folder)) {
+  Files(std::string folder, uint64_t queue_bytes)
+      : folder_(std::move(folder)),
+        writer_(queue_bytes, [this](const DirectWriter::File& file, const Extent& at, int cause) {
+          if (cause != 0) return Fail(file.path, cause);
+          OnAppended(file.path, file.descriptor, at);
+          return absl::OkStatus();
+        }) {
     struct stat about = {};
     // A copy of the folder may have the file's length without its space.
     if (stat(reserve_path_.c_str(), &about) == 0) {
@@ -192,18 +176,31 @@ class Files final : public PosixBulkFiles {
     }
   }
 
+  // The workers and the writer use each other, so the workers end before either is destroyed.
+  ~Files() override {
+    for (Worker* worker : {&loader_, &freer_, &syncer_}) worker->Stop();
+  }
+
   absl::StatusOr<std::map<BulkFileId, uint64_t>> List() override;
   absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
-                      absl::string_view payload) override;
+                      absl::string_view payload) override {
+    return Add(file, offset, header, payload, /*may_queue=*/false);
+  }
+  absl::Status Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+                     absl::string_view payload) override {
+    return Add(file, offset, header, payload, /*may_queue=*/true);
+  }
+  uint64_t QueuedBytes() const override { return writer_.queue().waiting_bytes(); }
   absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
   void Reopen(BulkFileId file) override {
     kv::Uncache(PathOf(file));  // The cache may hold the result of a wrong read.
+    writer_.queue().Forget(file);
     const Lock lock(mutex_);
     open_.erase(file);
   }
   bool IsLoading() const override { return loader_.unfinished() > 0; }
   absl::Status Sync() override;
-  uint64_t UnsyncedBytes() const override { return unsynced_bytes_; }
+  uint64_t UnsyncedBytes() const override { return QueuedBytes() + unsynced_bytes_; }
   void Punch(const Extent& extent) override;
   void Remove(BulkFileId file) override;
   bool IsFreeing() const override { return freer_.unfinished() > 0; }
@@ -237,6 +234,8 @@ class Files final : public PosixBulkFiles {
   void Close(BulkFileId file);
   // Returns 0 or an errno.
   int Create(BulkFileId file);
+  absl::Status Add(BulkFileId file, uint64_t offset, absl::string_view header,
+                   absl::string_view payload, bool may_queue);
   void OnAppended(const std::string& path, const SharedDescriptor& descriptor,
                   const Extent& extent);
   absl::Status Fail(const std::string& path, int cause);
@@ -278,6 +277,7 @@ class Files final : public PosixBulkFiles {
                    const Lock lock(loaded_mutex_);
                    if (loaded_) loaded_();
                  }};
+  DirectWriter writer_;
 };
 
 absl::StatusOr<std::map<BulkFileId, uint64_t>> Files::List() {
@@ -359,8 +359,8 @@ int Files::Create(BulkFileId file) {
   return made.cause;
 }
 
-absl::Status Files::Append(BulkFileId file, uint64_t offset, absl::string_view header,
-                           absl::string_view payload) {
+absl::Status Files::Add(BulkFileId file, uint64_t offset, absl::string_view header,
+                        absl::string_view payload, bool may_queue) {
   std::unique_lock<std::mutex> lock(mutex_);
   if (!failure_.ok()) return failure_;
   const bool too_many_open = unsynced_.size() >= 2 * kOpenFilesMax;
@@ -373,8 +373,13 @@ absl::Status Files::Append(BulkFileId file, uint64_t offset, absl::string_view h
   if (cause == 0) {
     const SharedDescriptor descriptor = Open(file);
     cause = descriptor->cause;
-    if (cause == 0) cause = WriteAll(descriptor->fd, offset, header);
-    if (cause == 0) cause = WriteAll(descriptor->fd, offset + header.size(), payload);
+    if (cause == 0) {
+      const absl::StatusOr<bool> queued =
+          writer_.Append({file, path, descriptor}, offset, header, payload, may_queue);
+      if (queued.value_or(true)) return queued.status();
+      cause = descriptor->Write(offset, header);
+    }
+    if (cause == 0) cause = descriptor->Write(offset + header.size(), payload);
     if (cause == 0) {
       OnAppended(path, descriptor, {file, offset, header.size() + payload.size()});
       return absl::OkStatus();
@@ -419,6 +424,7 @@ absl::Status Files::Fail(const std::string& path, int cause) {
 }
 
 absl::Status Files::Sync() {
+  if (absl::Status status = writer_.queue().WriteAll(); !status.ok()) return status;
   const Lock sync_lock(sync_mutex_);
   std::unique_lock<std::mutex> lock(mutex_);
   std::map<std::string, Unsynced> files = std::exchange(unsynced_, {});
@@ -457,6 +463,9 @@ void Files::UncacheStreams(const std::map<std::string, Unsynced>& synced) {
 }
 
 absl::StatusOr<std::string> Files::Read(const Extent& extent, Source source) {
+  if (std::optional<std::string> queued = writer_.queue().Read(extent, source)) {
+    return *std::move(queued);
+  }
   std::string bytes;
   // EINVAL also comes from file systems without direct reads.
   int cause = source == Source::kDisk ? ReadDirectly(PathOf(extent.file), extent, &bytes) : EINVAL;
@@ -559,8 +568,8 @@ void Files::ResizeReserve(uint64_t bytes, uint64_t margin_bytes) {
 
 }  // namespace
 
-std::shared_ptr<PosixBulkFiles> PosixBulkFiles::At(std::string folder) {
-  return std::make_shared<Files>(std::move(folder));
+std::shared_ptr<PosixBulkFiles> PosixBulkFiles::At(std::string folder, uint64_t queue_bytes) {
+  return std::make_shared<Files>(std::move(folder), queue_bytes);
 }
 
 }  // namespace rasputin::server

@@ -25,6 +25,7 @@ constexpr char kGuarantee[] = "Large Values";
 constexpr int kKeys = 6;
 constexpr char kUnsyncedLost[] = "bulk: the power fails before a sync";
 constexpr char kKilledWithDead[] = "bulk: a process ends while dead values wait";
+constexpr char kKilledWithQueued[] = "bulk: a process ends while values are queued";
 constexpr char kBacklog[] = "bulk: the syncs are behind";
 constexpr char kReserveSpent[] = "bulk: the reserve is spent";
 constexpr char kSwapped[] = "bulk: a cas matches a value";
@@ -45,6 +46,7 @@ void Tune(Random* random, ClusterOptions* cluster) {
   bulk.sweep_flush_bytes = 1 << random->Below(13);
   bulk.sweep_memory_bytes = 2048 << random->Below(6);
   bulk.reserve_bytes_max = 1024 * random->Below(3);
+  bulk.queue_bytes = random->Chance(0.3) ? 0 : 1024 << random->Below(4);
   cluster->store.repairs_per_day_max = 1'000'000;
 }
 
@@ -233,6 +235,7 @@ void LargeValues::Finish() {
     });
     stage_->Hit(kUnsyncedLost, node.counters().unsynced_bulk_losses);
     stage_->Hit(kKilledWithDead, node.counters().kills_with_dead_values);
+    stage_->Hit(kKilledWithQueued, node.counters().kills_with_queued_values);
     stage_->Hit(kBacklog, node.counters().bulk_backlogs);
     stage_->Hit(kReserveSpent, node.counters().reserves_spent);
   }
@@ -275,7 +278,8 @@ void LargeValues::Judge(const std::vector<Feed>& feeds) {
 
 WorkloadKind BulkWorkload() {
   return {"bulk",
-          {kUnsyncedLost, kKilledWithDead, kBacklog, kReserveSpent, kSwapped, kOldValueRead},
+          {kUnsyncedLost, kKilledWithDead, kKilledWithQueued, kBacklog, kReserveSpent, kSwapped,
+           kOldValueRead},
           Tune,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<LargeValues>(stage);

@@ -76,7 +76,8 @@ class RequestsTest(DamageCase):
               f"{self.events('repaired') - before} copies repaired on the way")
 
     def test_an_object_is_read_whole_while_each_member_has_a_damaged_piece(self):
-        content = self.random.randbytes(3 << 20)
+        # The last 16 MiB would be read from the queue of appends, and not from the files.
+        content = self.random.randbytes(20 << 20)
         self.cluster.rasputin("collection", "create", "files", "--type", "object")
         self.cluster.rasputin("object", "put", "a", "-", "--collection", "files", stdin=content)
         for node in range(3):
@@ -87,7 +88,7 @@ class RequestsTest(DamageCase):
         self.assertTrue(content == self.cluster.rasputin("object", "get", "a", "-",
                                                          "--collection", "files"))
         until(lambda: self.events("repaired") > before, "a repair")
-        print("object: 3 bits flipped, 3 MiB read intact")
+        print("object: 3 bits flipped, 20 MiB read intact")
 
     def test_deletions_meet_damage_at_leader_and_followers(self):
         for node in range(3):
