@@ -124,6 +124,7 @@ class Store::Impl {
   LeaseDriver lease_driver;
 
   consensus::lease::LeaseTable leases{StoreId(manifest.store_id())};
+  Siblings siblings;
   VersionClock versions{opened_at, options.clock_start_us};
   LoadBook loads{opened_at.boot, options.seed};
   kv::IndexedBatch batch{ports.engine};
@@ -195,7 +196,7 @@ class Store::Impl {
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
   BulkGate gate{&options, &replicas, &intake};
   PaceGate pace_gate{&applier.pacer(), &replicas, &outbox, &gate};
-  HealthMonitor monitor{options.steps_aside, lease_driver.vitals(), &replicas.context()};
+  HealthMonitor monitor{options.steps_aside, lease_driver.vitals(), &siblings, &replicas.context()};
   StepAside step_aside{&replicas};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
   SessionSweeper session_sweeper{options.session_sweep_interval, &replicas, &intake, opened_at};
@@ -526,6 +527,12 @@ void Store::OnLeaseUpdates(const ClockReading& now,
 void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
   impl_->versions.OnPeer(peer, received, wall_us);
 }
+void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {
+  impl_->siblings = Siblings(impl_->replicas.store(), stores);
+  impl_->versions.SetSiblings(impl_->siblings);
+  impl_->witness.SetSiblings(impl_->siblings);
+}
+const Siblings& Store::siblings() const { return impl_->siblings; }
 void Store::OnLogDurable(const ClockReading& now, Lsn durable) {
   impl_->pace.OnSynced(now.boot);
   impl_->groups.OnLogDurable(now, durable);

@@ -33,6 +33,7 @@
 #include "range/types/ports.h"
 #include "range/types/replica_status.h"
 #include "range/types/request.h"
+#include "range/types/siblings.h"
 #include "range/types/store_summary.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -93,6 +94,10 @@ class Store {
   // unknown) when the local boot clock showed `received`. Call it often, because clocks can be
   // stepped. VersionClock uses the readings. The call wakes no replica.
   void OnPeerClock(StoreId peer, consensus::Instant received, uint64_t wall_us);
+  // Tells the store which stores share a node. Call it with the last known list of all stores
+  // before the first input of either side, and with each new one.
+  void SetStores(const std::vector<type::v1::StoreDescriptor>& stores);
+  const Siblings& siblings() const;
   // Everything up to `durable` is synced.
   void OnLogDurable(const ClockReading& now, consensus::log::Lsn durable);
   // Does the due work of all groups woken since the last turn. An error stops the process [H-18].

@@ -3,6 +3,7 @@
 #include "range/health/diagnosis.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -23,15 +24,32 @@ constexpr Duration kBackloggedAfter = std::chrono::seconds(10);
 // A store that pauses while its turns get this much is overloaded, as its successor would be.
 constexpr double kBusyCoresMin = 0.12;
 
-// Returns the upper median of the peers. Those for which `counts_as_worst` holds have `worst`.
-template <typename Value, typename Predicate>
-Value MedianOfPeers(const Symptoms& symptoms, Value Condition::*field, Value worst,
-                    const Predicate& counts_as_worst) {
-  std::vector<Value> values;
-  values.reserve(symptoms.peers.size());
+// Returns a condition for each other node, with the worst figures of its stores. A store
+// that has stepped aside for a reason counts as the worst in that respect. So only a minority steps
+// aside for one reason, even if leading is what makes a store slow.
+std::vector<Condition> JudgeOtherNodes(const Symptoms& symptoms, const Siblings& siblings) {
+  std::map<consensus::StoreId, Condition> nodes;
   for (const auto& [store, peer] : symptoms.peers) {
-    values.push_back(counts_as_worst(peer.sickness) ? worst : peer.*field);
+    if (siblings.IsLocal(store)) continue;
+    Condition& node = nodes[siblings.NodeOf(store)];
+    const Sickness reason = peer.sickness;
+    const bool is_late = reason == Sickness::kBadNetwork || reason == Sickness::kPauses;
+    node.fitness = std::max(node.fitness, peer.fitness);
+    node.sync = std::max(node.sync, reason == Sickness::kSlowDisk ? Duration::max() : peer.sync);
+    node.jitter = std::max(node.jitter, is_late ? Duration::max() : peer.jitter);
+    node.pressure = std::max(node.pressure, reason == Sickness::kEngineBehind ? 1 : peer.pressure);
   }
+  std::vector<Condition> conditions;
+  conditions.reserve(nodes.size());
+  for (const auto& [name, node] : nodes) conditions.push_back(node);
+  return conditions;
+}
+
+template <typename Value>
+Value UpperMedian(const std::vector<Condition>& nodes, Value Condition::*field) {
+  std::vector<Value> values;
+  values.reserve(nodes.size());
+  for (const Condition& node : nodes) values.push_back(node.*field);
   std::sort(values.begin(), values.end());
   return values[values.size() / 2];
 }
@@ -50,7 +68,9 @@ bool Diagnosis::Streak::Lasts(Instant now, bool holds, Duration length) {
 
 void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
   const Finding inability = FindInability(now, symptoms);
-  const Finding slowness = FindSlowness(now, symptoms, health->own.fitness == Fitness::kSlow);
+  const std::vector<Condition> nodes = JudgeOtherNodes(symptoms, *siblings_);
+  const Finding slowness =
+      FindSlowness(now, symptoms, nodes, health->own.fitness == Fitness::kSlow);
   // A fault that hits all stores gets the time to show at the peers too.
   const bool is_slow = slow_.Lasts(now, slowness.sickness != Sickness::kNone, lease_duration_);
   const bool is_unable = inability.sickness != Sickness::kNone;
@@ -76,9 +96,9 @@ void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
   own.pressure = symptoms.own.pressure;
   own.is_disk_full = symptoms.own.is_disk_full;
   health->peers = symptoms.peers;
-  const size_t sound = std::count_if(symptoms.peers.begin(), symptoms.peers.end(),
-                                     [](const auto& peer) { return !IsSick(peer.second.fitness); });
-  health->is_outlier = IsSick(own.fitness) && 2 * sound > symptoms.peers.size() + 1;
+  const size_t sound = std::count_if(nodes.begin(), nodes.end(),
+                                     [](const Condition& node) { return !IsSick(node.fitness); });
+  health->is_outlier = IsSick(own.fitness) && 2 * sound > nodes.size() + 1;
   health->is_backlogged = pressed_.Lasts(now, own.pressure > 0, kBackloggedAfter);
   updated_at_ = now;
 }
@@ -90,17 +110,13 @@ Diagnosis::Finding Diagnosis::FindInability(Instant now, const Symptoms& symptom
   return {Sickness::kEngineStalled, "its flushes or compactions hang, so it applies no writes"};
 }
 
-// A peer that has stepped aside for a reason counts as the worst in that respect. So only a
-// minority steps aside for one reason, even if leading is what makes a store slow.
-Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms, bool was_slow) {
-  if (symptoms.peers.empty()) return {};
+Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms,
+                                           const std::vector<Condition>& nodes, bool was_slow) {
+  if (nodes.empty()) return {};
   const Condition& own = symptoms.own;
-  const double pressure = MedianOfPeers(symptoms, &Condition::pressure, 1.0, [](Sickness one) {
-    return one == Sickness::kEngineBehind;
-  });
+  const double pressure = UpperMedian(nodes, &Condition::pressure);
   peers_pressure_ = std::max(pressure, peers_pressure_ - (now - updated_at_) / kPressureFadesIn);
-  const Duration sync = MedianOfPeers(symptoms, &Condition::sync, Duration::max(),
-                                      [](Sickness one) { return one == Sickness::kSlowDisk; });
+  const Duration sync = UpperMedian(nodes, &Condition::sync);
   if (own.sync >= kSlowSyncMin && own.sync / kWorseFactor > sync) {
     return {Sickness::kSlowDisk, (symptoms.reads_are_slower ? "a read from its disk takes "
                                                             : "a write to its disk takes ") +
@@ -110,9 +126,7 @@ Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms
     return {Sickness::kEngineBehind,
             "its flushes or compactions are far behind those of its peers"};
   }
-  const Duration jitter = MedianOfPeers(
-      symptoms, &Condition::jitter, Duration::max(),
-      [](Sickness one) { return one == Sickness::kBadNetwork || one == Sickness::kPauses; });
+  const Duration jitter = UpperMedian(nodes, &Condition::jitter);
   // Jitter varies, and falls with the traffic. So half of it keeps a store sick.
   const Duration weighed = was_slow ? 2 * own.jitter : own.jitter;
   if (weighed < kJitterMin || weighed / kWorseFactor <= jitter) return {};

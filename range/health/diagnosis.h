@@ -1,6 +1,6 @@
 // Decides from measurements whether a store is sick, and when it has recovered.
 //
-// It only judges; step_aside.h acts. The class is a plain value.
+// It only judges; step_aside.h acts. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_HEALTH_DIAGNOSIS_H_
 #define RASPUTIN_RANGE_HEALTH_DIAGNOSIS_H_
@@ -8,9 +8,11 @@
 #include <chrono>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "consensus/core/types.h"
 #include "range/types/health.h"
+#include "range/types/siblings.h"
 
 namespace rasputin::range {
 
@@ -34,7 +36,9 @@ class Diagnosis {
   static constexpr consensus::Duration kRecoveryMin = std::chrono::seconds(30);
   static constexpr consensus::Duration kRecoveryMax = std::chrono::minutes(32);
 
-  explicit Diagnosis(consensus::Duration lease_duration) : lease_duration_(lease_duration) {}
+  // `siblings` must outlive the object.
+  Diagnosis(consensus::Duration lease_duration, const Siblings* siblings)
+      : lease_duration_(lease_duration), siblings_(siblings) {}
 
   // Brings `health` up to date. It must be the same object in each call.
   void Update(consensus::Instant now, const Symptoms& symptoms, Health* health);
@@ -54,9 +58,11 @@ class Diagnosis {
   };
 
   Finding FindInability(consensus::Instant now, const Symptoms& symptoms);
-  Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms, bool was_slow);
+  Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms,
+                       const std::vector<Condition>& nodes, bool was_slow);
 
   const consensus::Duration lease_duration_;
+  const Siblings* const siblings_;
   Streak stalled_;
   Streak pressed_;
   Streak slow_;

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "range/testing/listed_nodes.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -20,7 +22,8 @@ class DiagnosisTest : public testing::Test {
   }
 
   consensus::Instant now_{seconds(1)};
-  Diagnosis diagnosis_{seconds(2)};
+  Siblings siblings_;
+  Diagnosis diagnosis_{seconds(2), &siblings_};
   Symptoms symptoms_;
   Condition& one_ = symptoms_.peers[consensus::StoreId(2)];
   Condition& other_ = symptoms_.peers[consensus::StoreId(3)];
@@ -43,6 +46,26 @@ TEST_F(DiagnosisTest, ASecondOfThreeDoesNotStepAsideForTheSameReason) {
   one_ = {Fitness::kUnable, Sickness::kDiskFull};
   EXPECT_EQ(After(seconds(3)), Fitness::kSlow);
   EXPECT_FALSE(health_.is_outlier) << "clients would be left with one node";
+}
+
+TEST_F(DiagnosisTest, ANodeCountsOnceAndSiblingsAreNoMeasure) {
+  siblings_ = Siblings(consensus::StoreId(1), ListNodes({{1, 4, 5}, {2, 6, 7}, {3}}));
+  const auto set_sync = [this](std::initializer_list<uint64_t> stores, int ms) {
+    for (const uint64_t id : stores)
+      symptoms_.peers[consensus::StoreId(id)].sync = milliseconds(ms);
+  };
+  symptoms_.own.sync = other_.sync = milliseconds(400);
+  set_sync({2, 6, 7}, 3);
+  EXPECT_EQ(After(seconds(10)), Fitness::kWell) << "two of three nodes are slow";
+  other_.sync = milliseconds(3);
+  for (const uint64_t sibling : {4, 5}) {
+    symptoms_.peers[consensus::StoreId(sibling)] = {Fitness::kSlow, Sickness::kSlowDisk};
+  }
+  EXPECT_EQ(After(seconds(3)), Fitness::kSlow) << "all stores on the slow disk step aside";
+  EXPECT_TRUE(health_.is_outlier);
+  other_ = {Fitness::kUnable, Sickness::kDiskFull};
+  EXPECT_EQ(After(seconds(1)), Fitness::kSlow);
+  EXPECT_FALSE(health_.is_outlier) << "the three sound stores are one node";
 }
 
 TEST_F(DiagnosisTest, ABusyStoreMayPauseButNotLosePackets) {

@@ -31,7 +31,7 @@ void HealthMonitor::Run(consensus::Instant now, bool is_stalled) {
   cores_ +=
       rise * std::min(elapsed.count() / (rise > 0 ? kCoresRiseSeconds : kCoresFallSeconds), 1.0);
 
-  Symptoms symptoms = vitals_->Measure(now);
+  Symptoms symptoms = vitals_->Measure(now, *siblings_);
   symptoms.cores = cores_;
   symptoms.is_stalled = !std::exchange(has_written_, false);
   symptoms.own.is_disk_full = HasFullDisk(*context_);

@@ -10,6 +10,7 @@
 #include "range/health/meters.h"
 #include "range/health/vitals_exchange.h"
 #include "range/replica/replica_context.h"
+#include "range/types/siblings.h"
 
 namespace rasputin::range {
 
@@ -17,11 +18,13 @@ class HealthMonitor {
  public:
   // Arguments passed by pointer must outlive the object. Unless it `steps_aside`, the store is
   // never sick.
-  HealthMonitor(bool steps_aside, VitalsExchange* vitals, ReplicaContext* context)
+  HealthMonitor(bool steps_aside, VitalsExchange* vitals, const Siblings* siblings,
+                ReplicaContext* context)
       : steps_aside_(steps_aside),
         vitals_(vitals),
+        siblings_(siblings),
         context_(context),
-        diagnosis_(context->lease_duration) {}
+        diagnosis_(context->lease_duration, siblings) {}
 
   // `is_stalled` says that the engine has refused the last batch.
   void Run(consensus::Instant now, bool is_stalled);
@@ -32,6 +35,7 @@ class HealthMonitor {
  private:
   const bool steps_aside_;
   VitalsExchange* const vitals_;
+  const Siblings* const siblings_;
   ReplicaContext* const context_;
   Diagnosis diagnosis_;
   TotalsMeter reads_;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cmath>
 #include <iterator>
+#include <map>
 #include <utility>
 #include <variant>
 
@@ -114,11 +115,11 @@ Instant VitalsExchange::NextDeadline() const {
 }
 
 // Both ends of a link have its jitter. The lower median blames the end whose other links are bad
-// too.
-Symptoms VitalsExchange::Measure(Instant now) {
+// too. The link to a node is as good as the best one to any of its stores.
+Symptoms VitalsExchange::Measure(Instant now, const Siblings& siblings) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Symptoms symptoms;
-  std::vector<Duration> links;
+  std::map<consensus::StoreId, Duration> to_nodes;
   for (auto next = peers_.begin(); next != peers_.end();) {
     const auto& [store, peer] = *next;
     if (now >= peer.heard_at + 2 * lease_duration_) {
@@ -126,9 +127,15 @@ Symptoms VitalsExchange::Measure(Instant now) {
       continue;
     }
     symptoms.peers[store] = peer.condition;
-    links.push_back(std::max(peer.round_trips.Jitter(now), peer.told_jitter));
+    if (!siblings.IsLocal(store)) {
+      Duration& best = to_nodes.try_emplace(siblings.NodeOf(store), Duration::max()).first->second;
+      best = std::min(best, std::max(peer.round_trips.Jitter(now), peer.told_jitter));
+    }
     ++next;
   }
+  std::vector<Duration> links;
+  links.reserve(to_nodes.size());
+  for (const auto& [node, jitter] : to_nodes) links.push_back(jitter);
   std::sort(links.begin(), links.end());
   if (links.size() > 1) symptoms.own.jitter = links[(links.size() - 1) / 2];
   symptoms.own.sync = syncs_.Typical();

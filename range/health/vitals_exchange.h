@@ -18,6 +18,7 @@
 #include "range/health/diagnosis.h"
 #include "range/health/meters.h"
 #include "range/types/health.h"
+#include "range/types/siblings.h"
 
 namespace rasputin::range {
 
@@ -36,7 +37,7 @@ class VitalsExchange {
   consensus::Instant NextDeadline() const;
 
   // The loop side calls these. The first leaves out what only the loop knows.
-  Symptoms Measure(consensus::Instant now);
+  Symptoms Measure(consensus::Instant now, const Siblings& siblings);
   void Publish(const Condition& own);
 
  private:

@@ -242,6 +242,11 @@ void Witness::SetPeers(const std::vector<StoreId>& peers) {
   ReviewProbation();
 }
 
+void Witness::SetSiblings(const Siblings& siblings) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  siblings_ = siblings;
+}
+
 // Neither a long recovery nor a pause counts, because no peer could answer meanwhile.
 void Witness::Tick(Instant now) {
   const std::lock_guard<std::mutex> lock(mutex_);
@@ -263,8 +268,11 @@ void Witness::ReviewProbation() {
     return forgotten_.count(peer.value()) != 0 || contacts_[peer].has_answered;
   };
   // A store without peers asks nobody. It may have got replicas since the copy, so it listens.
-  const bool confirmed =
-      peers_.empty() ? known_.empty() : std::all_of(peers_.begin(), peers_.end(), has_answered);
+  // [S-13] So does one that asks only its siblings, which may have gone back with it.
+  const bool is_alone = std::all_of(peers_.begin(), peers_.end(),
+                                    [this](StoreId peer) { return siblings_.IsLocal(peer); });
+  const bool confirmed = is_alone ? peers_.empty() && known_.empty()
+                                  : std::all_of(peers_.begin(), peers_.end(), has_answered);
   if (confirmed || probation_left_ <= consensus::Duration::zero()) standing_ = Standing::kSound;
 }
 

@@ -23,6 +23,7 @@
 #include "range/leases/lineage.h"
 #include "range/state/store_options.h"
 #include "range/types/ports.h"
+#include "range/types/siblings.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range {
@@ -37,6 +38,7 @@ class Witness final : public Transport {
   // ---- Loop side.
   // Begins a turn. Returns DATA_LOSS once this store is known to have gone back.
   absl::Status Run(consensus::Instant now, uint32_t cluster_version);
+  void SetSiblings(const Siblings& siblings);
   // Removes the messages that no replica may see.
   void Admit(std::vector<consensus::Message>* messages);
   // Stamps the messages and passes them on, unless this store must be silent.
@@ -99,6 +101,7 @@ class Witness final : public Transport {
   Standing standing_ = Standing::kSound;
   absl::Status verdict_;
   std::vector<StoreId> peers_;
+  Siblings siblings_;
   consensus::Duration probation_left_;
   std::optional<consensus::Instant> ticked_at_;
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "consensus/log/testing/memory_directory.h"
+#include "range/testing/listed_nodes.h"
 #include "range/types/formats.h"
 
 namespace rasputin::range {
@@ -124,6 +125,21 @@ TEST_F(WitnessTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
   EXPECT_EQ(three.witness->standing(), Standing::kOnProbation);
   three.WaitForALease();
   EXPECT_TRUE(three.Reaches(two));
+}
+
+TEST_F(WitnessTest, ASiblingThatWentBackTooDoesNotEndAProbation) {
+  const auto copy_of_two = two.disk->Clone();
+  const auto copy_of_three = three.disk->Clone();
+  three.Write();
+  MeetAll();
+  two.StartOn(*copy_of_two);
+  three.StartOn(*copy_of_three);
+  three.witness->SetSiblings(Siblings(three.id, ListNodes({{1}, {2, 3}})));
+  three.witness->SetPeers({two.id});
+  Meet(two, three);
+  EXPECT_EQ(three.witness->standing(), Standing::kOnProbation);
+  Meet(one, three);
+  EXPECT_TRUE(three.IsCondemned());
 }
 
 TEST_F(WitnessTest, OneForgottenWriteIsFoundHoweverFarTheCopyHasRun) {

@@ -43,6 +43,20 @@ ReplicaId SelfIn(const RangeDescriptor& descriptor, StoreId store) {
   LOG(FATAL) << "store " << store << " is no member of range " << descriptor.range_id();
 }
 
+// [T-2] The clocks of peers come with their support, and a new leader may write before its lease.
+// Counter-example: a store starts with a clock that is a year ahead while it is cut off. The
+// network heals, and it wins an election before the first lease message arrives.
+bool MayLackOtherClocks(const ReplicaContext& context, const consensus::Configuration& members) {
+  if (context.versions->IsConfirmed()) return false;
+  bool has_others = false;
+  for (const consensus::Member& voter : members.voters) {
+    if (voter.store == context.store) continue;
+    if (context.leases->SupportFrom(voter.store).epoch.IsSet()) return false;
+    has_others = true;
+  }
+  return has_others;
+}
+
 Response OutcomeUnknown() {
   return Refuse(Outcome::kOutcomeUnknown,
                 "the leader lost its leadership before the write was committed: it may or may not "
@@ -318,6 +332,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
                                          std::vector<Answer>* answers) {
   consensus::Core& core = group_->core();
   if (!core.IsServingLeader(now)) return NotLeader();
+  if (MayLackOtherClocks(*context_, core.configuration())) return NotLeader();
   const std::optional<StoreId> full = FindNeededFullStore(*context_, now, core.configuration());
   if (auto refusal = RefuseByDisk(*context_, full, scope(), request)) return refusal;
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {

@@ -46,13 +46,29 @@ int64_t LowerMedian(int64_t own, const std::vector<int64_t>& others, int64_t kep
 void VersionClock::SetMembers(const std::vector<consensus::StoreId>& members) {
   if (members == members_) return;
   members_ = members;
+  FindMemberNodes();
+}
+
+void VersionClock::SetSiblings(const Siblings& siblings) {
+  siblings_ = siblings;
+  std::erase_if(peers_, [this](const auto& peer) {
+    return siblings_.IsLocal(peer.first) || siblings_.NodeOf(peer.first) != peer.first;
+  });
+  FindMemberNodes();
+}
+
+void VersionClock::FindMemberNodes() {
+  member_nodes_.clear();
+  for (const consensus::StoreId member : members_) {
+    if (!siblings_.IsLocal(member)) member_nodes_.insert(siblings_.NodeOf(member));
+  }
   sorted_until_ = consensus::Instant::min();
 }
 
 void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint64_t wall_us) {
-  if (wall_us == 0 || wall_us >= kWallMaxUs) return;
+  if (wall_us == 0 || wall_us >= kWallMaxUs || siblings_.IsLocal(peer)) return;
   const int64_t offset = static_cast<int64_t>(wall_us) - Microseconds(boot);
-  const auto [it, is_new] = peers_.try_emplace(peer);
+  const auto [it, is_new] = peers_.try_emplace(siblings_.NodeOf(peer));
   // At the start all stores are new, and one that shares no range greets only once.
   if (is_new && (well_known_ > 0 || agreed_.has_value())) newest_appeared_ = boot;
   Peer& known = it->second;
@@ -75,14 +91,20 @@ void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint
 void VersionClock::SortOffsets(consensus::Instant now) {
   for (auto* offsets : {&heard_, &latest_, &best_}) offsets->clear();
   sorted_until_ = consensus::Instant::max();
-  absent_ = static_cast<int64_t>(members_.size());
+  absent_ = static_cast<int64_t>(member_nodes_.size());
   well_known_ = 0;
-  for (const auto& [store, peer] : peers_) {
+  fastest_ = std::numeric_limits<int64_t>::min();
+  std::optional<int64_t> lowest_unlisted;
+  for (const auto& [node, peer] : peers_) {
     if (now >= peer.heard + kSilenceMax) continue;
     sorted_until_ = std::min(sorted_until_, peer.heard + kSilenceMax);
-    if (std::find(members_.begin(), members_.end(), store) == members_.end()) ++absent_;
+    if (member_nodes_.count(node) == 0) ++absent_;
     const int64_t best = std::max(peer.best.value_or(peer.best_of_period), peer.best_of_period);
-    fastest_ = heard_.empty() ? peer.latest : std::max(fastest_, peer.latest);
+    fastest_ = std::max(fastest_, peer.latest);
+    if (siblings_.IsUnlisted(node)) {
+      lowest_unlisted = std::min(best, lowest_unlisted.value_or(best));
+      continue;
+    }
     heard_.push_back(best);
     if (peer.best.has_value()) ++well_known_;
     // The first readings after a silence may have waited in a socket.
@@ -91,6 +113,8 @@ void VersionClock::SortOffsets(consensus::Instant now) {
     latest_.push_back(peer.latest);
     best_.push_back(best);
   }
+  // [T-80] A store that started with a wrong clock must not lead by it with an unlisted voter.
+  if (heard_.empty() && lowest_unlisted.has_value()) heard_.push_back(*lowest_unlisted);
   for (auto* offsets : {&heard_, &latest_, &best_}) std::sort(offsets->begin(), offsets->end());
 }
 
@@ -98,7 +122,7 @@ int64_t VersionClock::Judge(int64_t own, int64_t kept) const {
   if (peers_.empty()) return std::abs(own - kept) > kJumpMaxUs ? kept : own;
   if (heard_.empty()) {
     // A store without ranges would not hear that all clocks were set back.
-    const int64_t back_max = members_.empty() ? kJumpMaxUs : kToleranceUs;
+    const int64_t back_max = member_nodes_.empty() ? kJumpMaxUs : kToleranceUs;
     return own > kept + kToleranceUs || own < kept - back_max ? kept : own;
   }
   // A time that most clocks have agreed on also breaks a tie.
@@ -166,7 +190,7 @@ int64_t VersionClock::UnconfirmedJumpUs() const {
 }
 
 uint64_t VersionClock::LoneJumpMs() const {
-  if (!members_.empty() || !heard_.empty()) return 0;
+  if (!member_nodes_.empty() || !heard_.empty()) return 0;
   return static_cast<uint64_t>(std::max<int64_t>(UnconfirmedJumpUs(), 0)) / 1000;
 }
 

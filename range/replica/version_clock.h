@@ -3,7 +3,8 @@
 // Expiry, retention and sessions all go by versions, so this clock decides when data is deleted. A
 // store alone cannot tell a wrong clock from one that was just corrected. The time therefore jumps
 // only where most clocks are, and a store that is not heard votes for the time as it runs. A store
-// that has never heard a peer ignores jumps of more than 60 s. The class is not thread-safe.
+// that has never heard a peer ignores jumps of more than 60 s. The stores of a node count as one
+// peer, and those of the local node as none [T-80]. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
 #define RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
@@ -11,9 +12,11 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "consensus/core/types.h"
+#include "range/types/siblings.h"
 
 namespace rasputin::range {
 
@@ -30,6 +33,7 @@ class VersionClock {
 
   // Names the other stores that share a range with this one. They count even while they are silent.
   void SetMembers(const std::vector<consensus::StoreId>& members);
+  void SetSiblings(const Siblings& siblings);
   // Records that the wall clock of `peer` showed `wall_us` when the local boot clock showed `boot`.
   // Network delay makes the peer seem behind. Times of 0 or beyond 48 bits of milliseconds are
   // ignored.
@@ -56,11 +60,11 @@ class VersionClock {
   bool IsInFuture(uint64_t version) const;
 
   // Returns whether the local clock shows the time, and most clocks agree if there are others.
-  bool IsConfirmed() const { return own_us_ == wall_us_ && (backed_ || members_.empty()); }
+  bool IsConfirmed() const { return own_us_ == wall_us_ && (backed_ || member_nodes_.empty()); }
   // Returns by how much the local clock has jumped, if that is more than kJumpMaxUs and no majority
   // has either confirmed or outvoted it. Otherwise it returns 0.
   int64_t UnconfirmedJumpUs() const;
-  // Returns that jump if it went forward and there is no other store to judge it [T-70].
+  // Returns that jump if it went forward and there is no other node to judge it [T-70].
   uint64_t LoneJumpMs() const;
 
   int64_t wall_us() const { return wall_us_; }
@@ -77,6 +81,7 @@ class VersionClock {
     consensus::Instant period_ends;
   };
 
+  void FindMemberNodes();
   // Decides which peers are *witnesses*, whose clocks vote. The others that count are *absent*.
   void SortOffsets(consensus::Instant now);
   // Returns the offset to use if the local clock has `own`, and the time so far has `kept`.
@@ -90,8 +95,10 @@ class VersionClock {
   bool refused_ = false;
   bool backed_ = false;
   std::optional<int64_t> agreed_;  // The last offset that was backed.
+  Siblings siblings_;
   std::vector<consensus::StoreId> members_;
-  std::map<consensus::StoreId, Peer> peers_;
+  std::set<consensus::StoreId> member_nodes_;  // The local node is not among them.
+  std::map<consensus::StoreId, Peer> peers_;   // The keys are nodes.
   consensus::Instant newest_appeared_ = consensus::Instant::min();
   // These offsets are sorted. The first list has the best ones of all peers that were heard lately,
   // and the others cover the witnesses.

@@ -8,6 +8,8 @@
 #include <map>
 #include <vector>
 
+#include "range/testing/listed_nodes.h"
+
 namespace rasputin::range {
 namespace {
 
@@ -250,6 +252,60 @@ TEST_F(Members, TwoOfFiveThatHearOnlyEachOtherDoNotJump) {
   EXPECT_EQ(WorstError(3000, {{2, kYear}, {3, kYear}}), kYear) << "three of five";
   EXPECT_EQ(clock.UnconfirmedJumpUs(), 0);
   EXPECT_TRUE(clock.IsConfirmed());
+}
+
+// [T-80] The local node has the stores 1, 4 and 5, and another one the stores 2, 6 and 7.
+class MembersOnNodes : public Members {
+ protected:
+  explicit MembersOnNodes(int64_t own_error_ms = 0) : Members(own_error_ms) {
+    List({{1, 4, 5}, {2, 6, 7}, {3}});
+  }
+  void List(const std::vector<std::vector<uint64_t>>& nodes) {
+    clock.SetSiblings(Siblings(consensus::StoreId(1), ListNodes(nodes)));
+  }
+};
+
+TEST_F(MembersOnNodes, ThreeStoresWithOneWrongClockAreNoMajority) {
+  WorstError(3000, {{2, 0}, {3, 0}, {4, 0}, {5, 0}, {6, 0}, {7, 0}});
+  EXPECT_EQ(WorstError(25'000, {{2, kYear}, {6, kYear}, {7, kYear}, {3, 0}}), 0);
+  WorstError(25'000, {{2, 0}, {3, 0}});
+  own_error_ms = kYear;
+  EXPECT_EQ(WorstError(25'000, {{4, kYear}, {5, kYear}, {2, 0}, {3, 0}}), 0);
+  EXPECT_FALSE(clock.IsConfirmed());
+}
+
+TEST_F(MembersOnNodes, TwoOfThreeNodesAreAMajorityAgainstMoreStores) {
+  List({{1}, {2, 6, 7}, {3}});
+  WorstError(3000, {{2, 0}, {3, 0}, {6, 0}, {7, 0}});
+  own_error_ms = kYear;
+  EXPECT_EQ(WorstError(3000, {{2, 0}, {3, kYear}, {6, 0}, {7, 0}}), kYear);
+  EXPECT_TRUE(clock.IsConfirmed());
+}
+
+TEST_F(MembersOnNodes, StoresThatAreNotListedYetDoNotVote) {
+  WorstError(3000, {{2, 0}, {3, 0}});
+  const std::map<uint64_t, int64_t> errors = {{2, 0}, {3, kYear}, {8, kYear}, {9, kYear}};
+  EXPECT_EQ(WorstError(5000, errors), 0);
+  List({{1, 4, 5}, {2, 6, 7}, {3, 8, 9}});
+  EXPECT_EQ(WorstError(5000, errors), 0);
+}
+
+TEST_F(MembersOnNodes, TheStoresOfALoneNodeDoNotConfirmADateToEachOther) {
+  List({{1, 2}});
+  WorstError(3000, {{2, 0}, {3, 0}});
+  List({{1, 2, 3}});
+  own_error_ms = kYear;
+  EXPECT_EQ(WorstError(20'000, {{2, kYear}, {3, kYear}}), 0);
+  EXPECT_EQ(clock.LoneJumpMs(), uint64_t{kYear});
+}
+
+struct NodeStartedAhead : MembersOnNodes {
+  NodeStartedAhead() : MembersOnNodes(kYear) {}
+};
+
+TEST_F(NodeStartedAhead, AnyOtherClockHoldsItBackWhetherListedOrNot) {
+  EXPECT_EQ(WorstError(3000, {{4, kYear}, {8, kYear}, {9, 0}}), 0);
+  EXPECT_EQ(WorstError(10'000, {{4, kYear}, {8, kYear}, {3, 0}}), 0);
 }
 
 struct StartedAhead : Members {

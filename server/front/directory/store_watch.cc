@@ -35,6 +35,8 @@ bool SameAddressesAndLabels(const StoreDescriptor& a, const StoreDescriptor& b) 
 
 StoreWatch::StoreWatch(const FrontContext& context, StoresPort* port)
     : FrontPart(context), port_(port) {
+  // The router has begun with the saved book, or else with the list in the manifest.
+  store_->SetStores(router_->Stores());
   if (options_->stores_period > Duration::zero()) tasks_.Spawn(Watch());
 }
 
@@ -48,6 +50,7 @@ Task<> StoreWatch::Watch() {
     }
     const Instant read_at = now().boot;
     router_->ReplaceStores(*stores);
+    store_->SetStores(*stores);
     if (port_ != nullptr) port_->OnStores(*stores, meta_->MetaRange());
     co_await Register(std::move(*stores));
     co_await SleepUntil(read_at + kPauseAfterRead);

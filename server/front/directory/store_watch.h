@@ -1,9 +1,9 @@
 // Follows the list of stores in the meta range, so that every node knows where every store is.
 //
 // It reads the list at the start, every FrontOptions::stores_period, and soon after an unknown
-// store appears. It passes the list to the router and to StoresPort. If this store's row has
-// outdated addresses or labels, it rewrites the row. It is not responsible for connections and is
-// not thread-safe.
+// store appears. It passes the list to the router, the store and StoresPort. If this store's row
+// has outdated addresses or labels, it rewrites the row. It is not responsible for connections and
+// is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_STORE_WATCH_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_STORE_WATCH_H_

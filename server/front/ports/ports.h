@@ -206,6 +206,8 @@ class StorePort {
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   virtual range::Fitness OwnFitness() const { return range::Fitness::kWell; }
+  // See range::Store::SetStores.
+  virtual void SetStores(const std::vector<type::v1::StoreDescriptor>& /*stores*/) {}
   // See range::Store::ListSupporting.
   virtual std::vector<StoreId> ListSupporting(const ClockReading& now) const = 0;
   // See range::Store::ClockVersion, TakeStaleLocks and StaleLocksDue.

@@ -39,6 +39,9 @@ class RangeStorePort final : public StorePort {
   uint64_t ShownDirectly(uint64_t id) const override { return store_->ShownDirectly(id); }
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
   range::Fitness OwnFitness() const override;
+  void SetStores(const std::vector<type::v1::StoreDescriptor>& stores) override {
+    store_->SetStores(stores);
+  }
   std::vector<StoreId> ListSupporting(const ClockReading& now) const override;
   uint64_t ClockVersion(const ClockReading& now) override;
   std::vector<range::StaleLock> TakeStaleLocks(const ClockReading& now) override;

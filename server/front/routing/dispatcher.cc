@@ -69,7 +69,7 @@ Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Sch
       counters_(counters),
       handler_(handler),
       lookup_(std::move(lookup)),
-      reach_(self_, options.attempt_wait / 2),
+      reach_(self_, options.attempt_wait / 2, router),
       next_id_(FirstId(options.seed)) {}
 
 Dispatcher::~Dispatcher() = default;

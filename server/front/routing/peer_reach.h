@@ -8,7 +8,9 @@
 #define RASPUTIN_SERVER_FRONT_ROUTING_PEER_REACH_H_
 
 #include <map>
+#include <vector>
 
+#include "client/route/router.h"
 #include "consensus/core/types.h"
 #include "rasputin/type/v1/range.pb.h"
 
@@ -20,8 +22,10 @@ using consensus::StoreId;
 
 class PeerReach {
  public:
-  // `probe_interval` is the shortest time between two probes of a silent store.
-  PeerReach(StoreId self, Duration probe_interval) : self_(self), probe_interval_(probe_interval) {}
+  // `probe_interval` is the shortest time between two probes of a silent store. `router` knows the
+  // siblings of this store, and must outlive the object.
+  PeerReach(StoreId self, Duration probe_interval, const client::Router* router)
+      : self_(self), probe_interval_(probe_interval), router_(router) {}
 
   // Reports that a direct request to the peer timed out or could not be sent. Returns true if the
   // peer was not silent before.
@@ -34,7 +38,8 @@ class PeerReach {
 
   // Returns the store to which a request for `target` is sent. That is the target itself, unless it
   // is silent and another member can relay. The same relay is used until it fails. Members that
-  // have answered since the target fell silent are preferred.
+  // have answered since the target fell silent are preferred. A sibling shares this store's
+  // network, so it relays only if no other member answers.
   StoreId Via(const type::v1::RangeDescriptor& range, StoreId target) const;
   // Reports that `relay` cannot reach `target`, so that the next member is tried.
   void OnRelayRefused(StoreId target, StoreId relay) { failed_relay_[target] = relay; }
@@ -49,10 +54,11 @@ class PeerReach {
 
   // Returns the candidate whose id follows that of the last failed relay, wrapping around. The
   // result is not set if there is no candidate.
-  StoreId Next(const type::v1::RangeDescriptor& range, StoreId target, const Instant& since) const;
+  StoreId Next(const std::vector<StoreId>& candidates, StoreId target, const Instant& since) const;
 
   const StoreId self_;
   const Duration probe_interval_;
+  const client::Router* const router_;
   std::map<StoreId, Silence> silent_;
   std::map<StoreId, Instant> answered_;  // The time of each store's last answer.
   std::map<StoreId, StoreId> failed_relay_;

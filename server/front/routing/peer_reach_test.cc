@@ -4,6 +4,7 @@
 
 #include <chrono>
 
+#include "api/nodes/node_of_store.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::server {
@@ -13,12 +14,13 @@ constexpr std::chrono::milliseconds kProbe(500);
 
 class PeerReachTest : public testing::Test {
  protected:
-  PeerReachTest() : reach_(StoreId(2), kProbe), now_(std::chrono::seconds(1)) {
+  PeerReachTest() : reach_(StoreId(2), kProbe, &router_), now_(std::chrono::seconds(1)) {
     for (uint64_t store = 1; store <= 4; ++store) range_.add_replicas()->set_store_id(store);
   }
   uint64_t Via(uint64_t target) { return reach_.Via(range_, StoreId(target)).value(); }
 
   type::v1::RangeDescriptor range_;
+  client::Router router_;
   PeerReach reach_;
   Instant now_;
 };
@@ -41,6 +43,20 @@ TEST_F(PeerReachTest, AMemberThatHasAnsweredSinceIsPreferred) {
   EXPECT_TRUE(reach_.OnRelaySilent(StoreId(1), StoreId(4))) << "news";
   EXPECT_EQ(Via(1), 3u);
   EXPECT_FALSE(reach_.OnRelaySilent(StoreId(1), StoreId(4))) << "known";
+}
+
+TEST_F(PeerReachTest, ASiblingRelaysOnlyIfNoOtherMemberAnswers) {
+  for (const uint32_t id : {2, 3}) {
+    type::v1::StoreDescriptor store;
+    store.set_store_id(id);
+    api::SetNode("own:1", id, &store);
+    router_.LearnStore(store);
+  }
+  reach_.OnSilent(now_, StoreId(1));
+  reach_.OnAnswer(now_, StoreId(3));
+  EXPECT_EQ(Via(1), 4u);
+  reach_.OnSilent(now_, StoreId(4));
+  EXPECT_EQ(Via(1), 3u);
 }
 
 TEST_F(PeerReachTest, ARelayThatFailsIsFollowedByTheNextAndTheLastByTheFirst) {

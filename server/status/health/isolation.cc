@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -15,7 +16,14 @@ void Isolation::Look(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
   if (!view.has_value()) return;
   const std::vector<uint64_t> silent = ListSilent(*view);
-  const bool most_are_silent = 2 * silent.size() > view->peers.size() + 1;
+  std::set<consensus::StoreId> other_nodes;
+  std::set<consensus::StoreId> silent_nodes;
+  for (const PeerContact& peer : view->peers) {
+    if (!view->siblings.IsLocal(peer.store)) other_nodes.insert(view->siblings.NodeOf(peer.store));
+  }
+  for (const uint64_t id : silent)
+    silent_nodes.insert(view->siblings.NodeOf(consensus::StoreId(id)));
+  const bool most_are_silent = 2 * silent_nodes.size() > other_nodes.size() + 1;
   if (!most_are_silent || ports_.reaches_meta_range()) {
     // Stores that no longer share a range with this one would otherwise seem silent for ever.
     if (most_are_silent) partners_.clear();
@@ -33,6 +41,7 @@ std::vector<uint64_t> Isolation::ListSilent(const View& view) {
   partners_.insert(view.supporting.begin(), view.supporting.end());
   std::vector<uint64_t> silent;
   for (const PeerContact& peer : view.peers) {
+    if (view.siblings.IsLocal(peer.store)) continue;
     if (peer.is_reached || peer.reaches_us) {
       down_.erase(peer.store);
     } else if (peer.is_known_down) {

@@ -1,6 +1,6 @@
 // Decides whether the node is cut off from other stores that may be serving without it.
 //
-// That is so if a majority of all stores is silent, and the leader of the meta range cannot be
+// That is so if most nodes have a silent store, and the leader of the meta range cannot be
 // reached through any other store either. A store is not silent, but *down*, from the time that its
 // machine refuses a connection until it is heard again. So the survivors of a cluster whose other
 // nodes have ended stay ready. They cannot tell machines without power from a broken network.
@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "consensus/core/types.h"
+#include "range/types/siblings.h"
 #include "server/loop/turn/arrival.h"
 
 namespace rasputin::server {
@@ -33,6 +34,7 @@ class Isolation {
   struct View {
     std::vector<PeerContact> peers;
     std::vector<consensus::StoreId> supporting;  // These support this store's lease. It is sorted.
+    range::Siblings siblings{};
   };
   struct Ports {
     // Returns nullopt if the store is busy.

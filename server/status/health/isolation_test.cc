@@ -7,6 +7,7 @@
 
 #include "consensus/core/types.h"
 #include "gtest/gtest.h"
+#include "range/testing/listed_nodes.h"
 
 namespace rasputin::server {
 namespace {
@@ -59,6 +60,16 @@ TEST_F(IsolationTest, OnlyASilentMajorityCanServeWithoutTheNode) {
       EXPECT_EQ(IsCutOffAfterAWhile(), silent > stores - silent) << silent << " of " << stores;
     }
   }
+}
+
+TEST_F(IsolationTest, TheMajorityIsOneOfNodes) {
+  Connect(5);
+  view_.supporting = {StoreId(4), StoreId(5)};
+  view_.siblings = range::Siblings(StoreId(1), range::ListNodes({{1, 4, 5}, {2}, {3}}));
+  EXPECT_TRUE(IsCutOffAfterAWhile());
+  view_.supporting = {StoreId(2)};
+  view_.siblings = range::Siblings(StoreId(1), range::ListNodes({{1}, {2}, {3, 4, 5}}));
+  EXPECT_FALSE(IsCutOffAfterAWhile());
 }
 
 TEST_F(IsolationTest, ANodeThatReachesTheMetaRangeThroughAnotherIsNotCutOffAndAsksOnce) {
