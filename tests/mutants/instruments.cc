@@ -127,7 +127,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kFoundings:
       return sim::RunFoundings(seed).violation;
     case Instrument::kSickness:
-      return sim::RunSickness(seed).violation;
+      return (*hunt.with == '\0' ? sim::RunSickness(seed) : sim::RunSickMachines(seed)).violation;
     case Instrument::kClocks:
       return (*hunt.with == '\0' ? sim::RunWrongClocks : sim::RunUnconfirmedDate)(seed).violation;
     case Instrument::kCores:
@@ -172,6 +172,8 @@ bool Knows(const Hunt& hunt) {
       return hunt.with[0] == '\0' || std::string(hunt.with) == "hold";
     case Instrument::kRecoveries:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "keyspace";
+    case Instrument::kSickness:
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "machines";
     case Instrument::kClocks:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "lone";
     default:

@@ -18,7 +18,7 @@ enum class Instrument : uint8_t {
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
   kRecoveries,    // A lost majority (tests/sim/recovery_run.h); `with`: "keyspace" or empty.
   kFoundings,     // New collections in the simulator (tests/sim/founding_run.h).
-  kSickness,      // Gray failures in the simulator (tests/sim/sickness_run.h).
+  kSickness,      // Gray failures (tests/sim/sickness_run.h); `with`: "machines" or empty.
   kClocks,        // Wrong wall clocks in the simulator (tests/sim/clock_run.h).
   kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCollections,   // The simulator with collections; `with`: the focus (collection_focuses.h).

@@ -7,6 +7,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/contest_draw.h"
 #include "tests/sim/crowds/crowd_draw.h"
+#include "tests/sim/machines.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/rollbacks.h"
 #include "tests/sim/workload.h"
@@ -166,6 +167,7 @@ constexpr Profile kProfiles[] = {
     {"contests", sim::DrawContest},
     {"crowds", sim::DrawCrowd},
     {"rollbacks", sim::DrawRollbacks},
+    {"machines", sim::DrawMachines},
     {"pauses", Pauses},
     {"engine-failures", EngineFailures},
     {"power-losses", PowerLosses},

@@ -8,6 +8,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/random/splitmix64.h"
+#include "kv/format/command.h"
+#include "tests/sim/sim_clock.h"
 
 namespace rasputin::sim {
 namespace {
@@ -82,6 +84,36 @@ void Checkers::OnDescriptor(int node, const range::RangeDescriptor& descriptor) 
   known = descriptor;
   ranges_changed_ = true;
   CheckVoters(node, descriptor);
+  CheckMachines(descriptor);
+}
+
+// In the joint step of a move between siblings, each half has one of them.
+void Checkers::CheckMachines(const range::RangeDescriptor& descriptor) {
+  for (const auto left_out : {type::v1::REPLICA_ROLE_INCOMING, type::v1::REPLICA_ROLE_OUTGOING}) {
+    std::map<int, uint64_t> voters;  // The keys are machines.
+    for (const auto& replica : descriptor.replicas()) {
+      if (replica.role() == left_out || replica.role() == type::v1::REPLICA_ROLE_LEARNER) continue;
+      const int machine = stores_->MachineOf(static_cast<int>(replica.store_id()) - 1);
+      const auto [first, is_new] = voters.emplace(machine, replica.store_id());
+      if (is_new) continue;
+      return Report("One Voter per Machine",
+                    absl::StrCat("range ", descriptor.range_id(), " has voters on the siblings ",
+                                 first->second, " and ", replica.store_id(), " at generation ",
+                                 descriptor.generation()));
+    }
+  }
+}
+
+// [T-80]
+void Checkers::CheckTime(int node, const absl::Cord& command) {
+  if (!versions_ahead_max_.has_value()) return;
+  const absl::StatusOr<kv::Command> decoded = kv::DecodeCommand(command);
+  if (!decoded.ok()) return;
+  const int64_t true_ms = SimClock(ClockErrors()).At(scheduler_->now()).wall_us / 1000;
+  const int64_t ahead_ms = static_cast<int64_t>(decoded->version >> 16) - true_ms;
+  if (ahead_ms <= *versions_ahead_max_ / kMillisecond) return;
+  Report("True Time", absl::StrCat("store ", node + 1, " applies a version that is ", ahead_ms,
+                                   " ms ahead, although only one machine has a wrong clock"));
 }
 
 void Checkers::CheckVoters(int node, const range::RangeDescriptor& descriptor) {
@@ -255,6 +287,7 @@ void Checkers::CheckLeaderCompleteness(int node, const consensus::Event& event) 
 void Checkers::OnApplied(int node, RangeId range, Index index, Term term,
                          const absl::Cord& command) {
   ++counters_.applied;
+  CheckTime(node, command);
   const uint64_t hash = HashOf(command);
   scheduler_->Hash(hash ^ index.value());
   Index& last = last_applied_[{node, range}];

@@ -32,6 +32,8 @@ class StoreView {
  public:
   virtual ~StoreView() = default;
   virtual int StoreCount() const = 0;
+  // Returns the first store of the store's machine.
+  virtual int MachineOf(int node) const = 0;
   // nullptr: dead.
   virtual range::Store* StoreAt(int node) = 0;
   // As the store would say now, by its own clocks; empty if dead.
@@ -65,6 +67,8 @@ class Checkers {
   void OnDescriptor(int node, const range::RangeDescriptor& descriptor);
   // No range may have fewer voters, in either half of a change, from here on; 0: it may.
   void set_voters_min(int voters) { voters_min_ = voters; }
+  // From here on, no command may have a version that is further ahead of the true time.
+  void set_versions_ahead_max(RealTime ahead) { versions_ahead_max_ = ahead; }
   // Looks at all stores as of this instant: Lease Disjointness, Commit Term, one serving range per
   // key; every key in exactly one of the ranges as whoever is ahead knows them.
   void Sample();
@@ -96,6 +100,8 @@ class Checkers {
   };
 
   void CheckVoters(int node, const range::RangeDescriptor& descriptor);
+  void CheckMachines(const range::RangeDescriptor& descriptor);
+  void CheckTime(int node, const absl::Cord& command);
   void CheckTiling();
   // One line per replica of every store, for the trace.
   void DescribeStores();
@@ -125,6 +131,7 @@ class Checkers {
   std::set<range::RangeId> absorbed_;
   bool ranges_changed_ = false;
   int voters_min_ = 0;
+  std::optional<RealTime> versions_ahead_max_;
 };
 
 }  // namespace rasputin::sim

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
+#include "api/nodes/node_of_store.h"
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/type/v1/comparison.pb.h"
@@ -51,14 +52,39 @@ Cluster::Cluster(const ClusterOptions& options)
   coverage_.set_placement(options.placement);
   network_.SetBehaviour(options.link);
   for (int number = 0; number < options_.stores; ++number) {
-    const bool known = static_cast<size_t>(number) < options_.clocks.size();
-    AddNode(known ? options_.clocks[static_cast<size_t>(number)] : ClockErrors());
+    const int machine = options_.machines.empty() ? number : options_.machines[number];
+    const bool known = static_cast<size_t>(machine) < options_.clocks.size();
+    AddNode(known ? options_.clocks[static_cast<size_t>(machine)] : ClockErrors(), machine);
   }
 }
 
-void Cluster::AddNode(const ClockErrors& clock) {
+int Cluster::MachineOf(int node) const { return node < stores() ? machines_[node] : node; }
+
+std::vector<int> Cluster::StoresBeside(int node) const {
+  std::vector<int> beside;
+  for (int other = 0; other < stores(); ++other) {
+    if (MachineOf(other) == MachineOf(node)) beside.push_back(other);
+  }
+  return beside;
+}
+
+type::v1::StoreDescriptor Cluster::DescribeStore(int machine, uint32_t number) const {
+  type::v1::StoreDescriptor store;
+  if (options_.zones != 0) {
+    (*store.mutable_locality())["zone"] =
+        absl::StrCat("z", static_cast<uint64_t>(machine) % options_.zones);
+  }
+  if (options_.machines.empty()) return store;
+  store.set_peer_address(absl::StrCat("machine", machine + 1, ":", number));
+  if (number > 1) api::SetNode(absl::StrCat("machine", machine + 1, ":1"), number, &store);
+  return store;
+}
+
+void Cluster::AddNode(const ClockErrors& clock, int machine) {
   NodeOptions node;
   node.number = stores();
+  machines_.push_back(machine);
+  network_.ShareMachine(node.number, machine);
   node.store = options_.store;
   node.bulk = options_.bulk;
   node.speed = options_.speed;
@@ -107,10 +133,10 @@ bool Cluster::AddStore(const storage::v1::StoreManifest& manifest, int machine) 
   CHECK_GT(id, nodes_.size());
   // Ids that were given and are not used.
   while (nodes_.size() + 1 < id) {
-    AddNode(ClockErrors());
+    AddNode(ClockErrors(), stores());
     nodes_.back()->Retire();
   }
-  AddNode(ClockErrors());
+  AddNode(ClockErrors(), options_.machines.empty() ? stores() : MachineOf(machine));
   Node& added = *nodes_.back();
   *added.clock() = *node(machine).clock();
   const absl::Status status = added.Bootstrap(manifest);
@@ -123,14 +149,15 @@ Cluster::~Cluster() = default;
 
 storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
   storage::v1::BootstrapRecord record;
-  record.set_cluster_id(7);
+  record.set_cluster_id(kClusterId);
   record.set_cluster_version(options_.cluster_version);
+  std::map<int, std::vector<uint64_t>> ids;  // The keys are machines.
   for (int number = 0; number < options_.stores; ++number) {
+    std::vector<uint64_t>& beside = ids[MachineOf(number)];
+    beside.push_back(static_cast<uint64_t>(number) + 1);
     type::v1::StoreDescriptor* store = record.add_stores();
-    store->set_store_id(static_cast<uint64_t>(number) + 1);
-    if (options_.zones == 0) continue;
-    (*store->mutable_locality())["zone"] =
-        absl::StrCat("z", static_cast<uint64_t>(number) % options_.zones);
+    *store = DescribeStore(MachineOf(number), static_cast<uint32_t>(beside.size()));
+    store->set_store_id(beside.back());
   }
   const auto add_range = [&](uint64_t id, uint64_t collection, const std::string& end,
                              int replicas) {
@@ -143,7 +170,9 @@ storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
     for (int number = 0; number < replicas; ++number) {
       type::v1::ReplicaDescriptor* replica = descriptor->add_replicas();
       replica->set_replica_id(static_cast<uint64_t>(number) + 1);
-      replica->set_store_id(static_cast<uint64_t>(number) + 1);
+      // The stores of a machine take its ranges in turn.
+      const std::vector<uint64_t>& beside = ids.at(number);
+      replica->set_store_id(beside[(id - client::kMetaRangeId) % beside.size()]);
     }
     descriptor->set_next_replica_id(static_cast<uint64_t>(replicas) + 1);
   };
@@ -257,19 +286,28 @@ void Cluster::SendFrame(int from, int to, std::vector<consensus::Message> messag
 
 void Cluster::SendLeaseMessage(int from, int to, const consensus::lease::LeaseMessage& message) {
   if (interceptor_ != nullptr && interceptor_->Loses(from, to, message)) return;
+  const int64_t wall_us = node(from).clock()->At(scheduler_.now()).wall_us;
+  const auto deliver = [this, from, to, wall_us](const consensus::lease::LeaseMessage& arrived) {
+    Node& receiver = node(to);
+    if (options_.tells_clocks && receiver.alive() && !receiver.paused()) {
+      receiver.store()->OnPeerClock(range::StoreId(from + 1),
+                                    receiver.clock()->At(scheduler_.now()).boot, wall_us);
+    }
+    receiver.DeliverLeaseMessage(arrived);
+  };
   if (options_.encode) {
-    network_.Send(from, to, "support", true, [this, to, bytes = wire::EncodeLeaseFrame({message})] {
+    const absl::Cord bytes = wire::EncodeLeaseFrame({message});
+    network_.Send(from, to, "support", true, [this, deliver, bytes] {
       const std::optional<absl::Cord> taken = flips_.Carry(bytes);
       if (!taken.has_value()) return coverage_.Hit(Situation::kFrameDamaged);
       absl::StatusOr<wire::LeaseFrame> frame = wire::DecodeLeaseFrame(*taken);
       if (!frame.ok() && *taken != bytes) return;
       CHECK(frame.ok()) << frame.status().ToString();
-      for (const auto& decoded : frame->messages) node(to).DeliverLeaseMessage(decoded);
+      for (const auto& decoded : frame->messages) deliver(decoded);
     });
     return;
   }
-  network_.Send(from, to, "support", true,
-                [this, to, message] { node(to).DeliverLeaseMessage(message); });
+  network_.Send(from, to, "support", true, [deliver, message] { deliver(message); });
 }
 
 void Cluster::OnEvent(int node, const consensus::Event& event) {

@@ -24,6 +24,8 @@
 
 namespace rasputin::sim {
 
+inline constexpr uint64_t kClusterId = 7;
+
 struct ClusterOptions {
   uint64_t seed = 1;
   int stores = 3;
@@ -32,6 +34,9 @@ struct ClusterOptions {
   int replicas = 3;      // Of the data range; the meta range has one on each store but the spares.
   int clients = 4;       // Endpoints of the network behind the stores.
   int idle_ranges = 0;   // They follow the data range, and hold no key that a workload uses.
+  // For each store, the first store of its machine. The stores that are no spares must be first
+  // ones. If this is empty, each store is a machine without an address.
+  std::vector<int> machines;
   range::StoreOptions store;
   std::optional<kv::BulkOptions> bulk;  // See NodeOptions.
   std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
@@ -56,6 +61,7 @@ struct ClusterOptions {
   uint32_t cluster_version = 0;         // The cluster begins with it; 0 is the first.
   bool patient_connections = false;     // See NodeOptions.
   RealTime sample_interval = 25 * kMillisecond;  // How often all stores are looked at.
+  bool tells_clocks = false;  // Each lease message carries its sender's time, as in the server.
   bool trace = false;
 };
 
@@ -92,6 +98,12 @@ class Cluster : private NodeListener, private StoreView {
   // far. False: there is no room.
   bool AddStore(uint64_t id, int machine);
   bool AddStore(const storage::v1::StoreManifest& manifest, int machine);
+  // Returns the first store of the store's machine, also if that one is retired.
+  int MachineOf(int node) const override;
+  // Returns all stores that the store's machine ever had, with itself.
+  std::vector<int> StoresBeside(int node) const;
+  // Returns the address and the labels for the store with this number, from 1, of a machine.
+  type::v1::StoreDescriptor DescribeStore(int machine, uint32_t number) const;
   const ClusterOptions& options() const { return options_; }
   const std::vector<range::RangeDescriptor>& first_ranges() const { return first_ranges_; }
 
@@ -169,7 +181,7 @@ class Cluster : private NodeListener, private StoreView {
   }
 
   storage::v1::BootstrapRecord MakeBootstrapRecord();
-  void AddNode(const ClockErrors& clock);
+  void AddNode(const ClockErrors& clock, int machine);
   void SendFrame(int from, int to, std::vector<consensus::Message> messages);
   void SampleRegularly();
 
@@ -182,6 +194,7 @@ class Cluster : private NodeListener, private StoreView {
   Random patience_ = Random(options_.seed).Fork(58);
   BitFlips flips_{options_.flip_chance, Random(options_.seed).Fork(41)};
   std::vector<std::unique_ptr<Node>> nodes_;
+  std::vector<int> machines_;  // See MachineOf.
   std::vector<range::RangeDescriptor> first_ranges_;
   std::vector<DescriptorListener> descriptor_listeners_;
   Interceptor* interceptor_ = nullptr;

@@ -22,6 +22,7 @@
 #include "tests/mutants/switch.h"
 #include "tests/sim/collections/collection_run.h"
 #include "tests/sim/coverage.h"
+#include "tests/sim/machines.h"
 #include "tests/sim/rollbacks.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/simulation.h"
@@ -41,6 +42,7 @@ ABSL_FLAG(bool, keyspaces, false, "run the keys, watches and leases of etcd's AP
 ABSL_FLAG(bool, liveness, false, "liveness mode: frozen random topologies instead of any fault");
 ABSL_FLAG(bool, damage, false, "also damage the disks of a minority, which has to be replaced");
 ABSL_FLAG(bool, rollbacks, false, "also put stores back to older copies of their disks");
+ABSL_FLAG(bool, machines, false, "group the stores into machines, whose stores fail together");
 ABSL_FLAG(bool, placement, false, "placement controllers act in every seed, not just in some");
 ABSL_FLAG(bool, contest, false, "every seed has five voters that keep electing, not just some");
 ABSL_FLAG(bool, trace, false, "print every event to standard error");
@@ -268,6 +270,7 @@ SimulationOptions OptionsFromFlags(uint64_t seed) {
   options.liveness = absl::GetFlag(FLAGS_liveness);
   options.damage = absl::GetFlag(FLAGS_damage);
   if (absl::GetFlag(FLAGS_rollbacks)) options.adjust = DrawRollbacks;
+  if (absl::GetFlag(FLAGS_machines)) options.adjust = DrawMachines;
   options.placement = absl::GetFlag(FLAGS_placement);
   options.contest = absl::GetFlag(FLAGS_contest);
   options.hashes_bytes = RunsTwice();
@@ -287,6 +290,12 @@ std::string ProblemOfModes() {
       (plain || absl::GetFlag(FLAGS_transactions) || absl::GetFlag(FLAGS_collections) ||
        absl::GetFlag(FLAGS_keyspaces)))
     return "use --rollbacks without another mode";
+  if (absl::GetFlag(FLAGS_machines) &&
+      (absl::GetFlag(FLAGS_liveness) || absl::GetFlag(FLAGS_damage) ||
+       absl::GetFlag(FLAGS_rollbacks) || absl::GetFlag(FLAGS_contest) ||
+       absl::GetFlag(FLAGS_transactions) || absl::GetFlag(FLAGS_collections) ||
+       absl::GetFlag(FLAGS_keyspaces)))
+    return "use --machines without another mode";
   if (absl::GetFlag(FLAGS_transactions) && plain)
     return "use --transactions without --liveness, --damage and --history";
   if (absl::GetFlag(FLAGS_collections) && (plain || absl::GetFlag(FLAGS_transactions)))

@@ -62,6 +62,10 @@ constexpr Switch kSwitches[] = {
     {"drains", &FaultPlan::drains, 4},
     {"decommissions", &FaultPlan::decommissions, 5},
     {"store_losses", &FaultPlan::store_losses, 6},
+    {"wrong_clock", &FaultPlan::wrong_clock, 0, false},
+    {"gains", &FaultPlan::gains, 0, false},
+    {"give_ups", &FaultPlan::give_ups, 0, false},
+    {"machine_losses", &FaultPlan::machine_losses, 0, false},
 };
 
 }  // namespace
@@ -151,6 +155,10 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
   // Most of the time others could not do without.
   for (int i = 0; plan.store_losses && i < 3; ++i) {
     operator_actions_.push_back(&Nemesis::LoseStore);
+  }
+  if (plan.give_ups) operator_actions_.push_back(&Nemesis::GiveUp);
+  for (int i = 0; plan.machine_losses && i < 2; ++i) {
+    operator_actions_.push_back(&Nemesis::LoseMachine);
   }
   // Each change takes several steps.
   for (int i = 0; plan.changes && i < 3; ++i) {
@@ -277,6 +285,12 @@ int Nemesis::SomeStore() {
   return store;
 }
 
+std::vector<int> Nemesis::WithSiblingsOrNot(int store) {
+  std::vector<int> beside = cluster_->StoresBeside(store);
+  if (beside.size() > 1 && random_.Chance(0.5)) return {store};
+  return beside;
+}
+
 void Nemesis::Restart(int store, RealTime after) {
   Later(after, [this, store] {
     if (!cluster_->node(store).alive()) return cluster_->node(store).Start();
@@ -284,11 +298,20 @@ void Nemesis::Restart(int store, RealTime after) {
   });
 }
 
-// At once, or while the log is being written.
+// At once, or while the log is being written. Siblings lose their power together, and all die with
+// their supervisor.
 void Nemesis::Kill(int store, KillKind kind) {
   if (!cluster_->node(store).alive()) return;
   ++counters_.kills;
-  if (random_.Chance(0.5)) {
+  const std::vector<int> victims =
+      kind == KillKind::kPowerLoss ? cluster_->StoresBeside(store) : WithSiblingsOrNot(store);
+  if (victims.size() > 1) {
+    const RealTime length = Length();
+    for (const int victim : victims) {
+      cluster_->node(victim).Kill(kind);
+      Restart(victim, length + random_.ExponentialNs(100 * kMillisecond));
+    }
+  } else if (random_.Chance(0.5)) {
     cluster_->node(store).Kill(kind);
     Restart(store, Length());
   } else {
@@ -313,15 +336,23 @@ void Nemesis::KillAll() {
 
 void Nemesis::HangLoop() { cluster_->node(SomeStore()).HangLoop(Length()); }
 
-void Nemesis::PauseOne() { cluster_->node(SomeStore()).Pause(Length(), false); }
+void Nemesis::PauseOne() {
+  const std::vector<int> stores = WithSiblingsOrNot(SomeStore());
+  const RealTime length = Length();
+  for (const int store : stores) cluster_->node(store).Pause(length, false);
+}
 
-void Nemesis::SuspendOne() { cluster_->node(SomeStore()).Pause(Length(), true); }
+void Nemesis::SuspendOne() {
+  const std::vector<int> stores = cluster_->StoresBeside(SomeStore());
+  const RealTime length = Length();
+  for (const int store : stores) cluster_->node(store).Pause(length, true);
+}
 
 void Nemesis::CutPairs() {
   const double share = 0.2 + 0.6 * random_.Unit();
   for (int a = 0; a < cluster_->stores(); ++a) {
     for (int b = a + 1; b < cluster_->stores(); ++b) {
-      if (!random_.Chance(share)) continue;
+      if (!IsFirstOfMachine(a) || !IsFirstOfMachine(b) || !random_.Chance(share)) continue;
       cluster_->network().CutBoth(a, b);
       Later(Length(), [this, a, b] { cluster_->network().HealBoth(a, b); });
     }
@@ -331,7 +362,7 @@ void Nemesis::CutPairs() {
 void Nemesis::CutOneWay() {
   const int a = SomeStore();
   for (int b = 0; b < cluster_->stores(); ++b) {
-    if (a == b || random_.Chance(0.4)) continue;
+    if (a == b || !IsFirstOfMachine(b) || random_.Chance(0.4)) continue;
     const bool out = random_.Chance(0.5);
     const int from = out ? a : b;
     const int to = out ? b : a;
@@ -415,9 +446,12 @@ void Nemesis::BeLossy() {
 }
 
 void Nemesis::StallDisk() {
-  const int store = SomeStore();
-  cluster_->node(store).StallDisk(true);
-  Later(Length(), [this, store] { cluster_->node(store).StallDisk(false); });
+  const std::vector<int> stores = WithSiblingsOrNot(SomeStore());
+  const RealTime length = Length();
+  for (const int store : stores) {
+    cluster_->node(store).StallDisk(true);
+    Later(length, [this, store] { cluster_->node(store).StallDisk(false); });
+  }
 }
 
 // The stall outlasts a flush, so the engine may come back with more than the log.
@@ -433,20 +467,26 @@ void Nemesis::StallDiskUntilDeath() {
 }
 
 void Nemesis::SlowDisk() {
-  const int store = SomeStore();
+  const std::vector<int> stores = WithSiblingsOrNot(SomeStore());
   MachineSpeed speed = cluster_->options().speed;
   speed.sync_mean_extra = random_.Between(1, 300) * kMillisecond;
   speed.sync_tail_chance = 0.05;
   speed.sync_tail_mean = kSecond;
-  cluster_->node(store).set_speed(speed);
-  Later(Length(), [this, store] { cluster_->node(store).set_speed(cluster_->options().speed); });
+  const RealTime length = Length();
+  for (const int store : stores) {
+    cluster_->node(store).set_speed(speed);
+    Later(length, [this, store] { cluster_->node(store).set_speed(cluster_->options().speed); });
+  }
 }
 
 void Nemesis::FillDisk() {
-  const int store = SomeStore();
-  cluster_->node(store).FillDisk(true);
-  cluster_->coverage().OnDiskFull(store);
-  Later(Length(), [this, store] { cluster_->node(store).FillDisk(false); });
+  const std::vector<int> stores = WithSiblingsOrNot(SomeStore());
+  const RealTime length = Length();
+  for (const int store : stores) {
+    cluster_->node(store).FillDisk(true);
+    cluster_->coverage().OnDiskFull(store);
+    Later(length, [this, store] { cluster_->node(store).FillDisk(false); });
+  }
 }
 
 void Nemesis::FailDisk() {

@@ -61,6 +61,11 @@ struct FaultPlan {
   bool late_appends = false;
   // Only where it is asked for; see rollbacks.h.
   bool rollbacks = false;
+  // Only where stores are grouped; see machines.h.
+  bool wrong_clock = false;
+  bool gains = false;
+  bool give_ups = false;
+  bool machine_losses = false;  // For good.
   // Of stores, where placement is on.
   bool drains = false;
   bool decommissions = false;
@@ -116,6 +121,9 @@ class Nemesis {
   RealTime Length() { return random_.ExponentialNs(plan_.length_mean); }
   // Half of the time one that leads a range: there it hurts most.
   int SomeStore();
+  // Returns the store alone, or in half of the cases with its siblings. They may share a disk.
+  std::vector<int> WithSiblingsOrNot(int store);
+  bool IsFirstOfMachine(int store) const { return cluster_->MachineOf(store) == store; }
   // Runs unless the end has come, when everything is healed anyway.
   void Later(RealTime delay, std::function<void()> action);
 
@@ -153,6 +161,8 @@ class Nemesis {
   void Drain() { fates_->Drain(); }
   void Decommission() { fates_->Decommission(); }
   void LoseStore() { fates_->LoseOne(); }
+  void LoseMachine() { fates_->LoseMachine(); }
+  void GiveUp() { fates_->GiveUp(); }
   void ChangeMembers();
   void ChangeByFrontEnd(const range::RangeDescriptor& descriptor);
   bool MayHold(range::StoreId store);

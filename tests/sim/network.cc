@@ -3,6 +3,7 @@
 #include "tests/sim/network.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 namespace rasputin::sim {
@@ -11,7 +12,10 @@ Network::Network(Scheduler* scheduler, const Random& random, int endpoints)
     : scheduler_(scheduler),
       random_(random),
       endpoints_(endpoints),
-      links_(static_cast<size_t>(endpoints) * static_cast<size_t>(endpoints)) {}
+      links_(static_cast<size_t>(endpoints) * static_cast<size_t>(endpoints)),
+      machines_(static_cast<size_t>(endpoints)) {
+  std::iota(machines_.begin(), machines_.end(), 0);
+}
 
 void Network::SetBehaviour(const LinkBehaviour& behaviour) {
   for (Link& link : links_) link.behaviour = behaviour;
@@ -19,6 +23,10 @@ void Network::SetBehaviour(const LinkBehaviour& behaviour) {
 
 void Network::SetBehaviour(int from, int to, const LinkBehaviour& behaviour) {
   link(from, to).behaviour = behaviour;
+}
+
+void Network::Cut(int from, int to) {
+  if (machines_[from] != machines_[to]) link(machines_[from], machines_[to]).is_cut = true;
 }
 
 void Network::CutBoth(int a, int b) {
@@ -42,7 +50,7 @@ void Network::Send(int from, int to, const char* label, bool may_repeat,
                    std::function<void()> deliver) {
   ++stats_.sent;
   const Link& the_link = link(from, to);
-  if (the_link.is_cut) {
+  if (IsCut(from, to)) {
     ++stats_.cut;
     return;
   }

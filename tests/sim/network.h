@@ -42,13 +42,15 @@ class Network {
   void SetBehaviour(int from, int to, const LinkBehaviour& behaviour);
   const LinkBehaviour& behaviour(int from, int to) const { return link(from, to).behaviour; }
 
-  void Cut(int from, int to) { link(from, to).is_cut = true; }
+  // From here on, the endpoint shares all cuts with `other`, and none lies between the two.
+  void ShareMachine(int endpoint, int other) { machines_[endpoint] = machines_[other]; }
+  void Cut(int from, int to);
   void CutBoth(int a, int b);
-  void Heal(int from, int to) { link(from, to).is_cut = false; }
+  void Heal(int from, int to) { link(machines_[from], machines_[to]).is_cut = false; }
   void HealBoth(int a, int b);
   // What is sent from here on does not wait for what is late already, as on new connections.
   void HealAll();
-  bool IsCut(int from, int to) const { return link(from, to).is_cut; }
+  bool IsCut(int from, int to) const { return link(machines_[from], machines_[to]).is_cut; }
 
   // Calls `deliver` in a while, never, or (only if `may_repeat`) twice.
   void Send(int from, int to, const char* label, bool may_repeat, std::function<void()> deliver);
@@ -71,6 +73,7 @@ class Network {
   Random random_;
   int endpoints_;
   std::vector<Link> links_;
+  std::vector<int> machines_;  // For each endpoint, the one whose links hold its cuts.
   Stats stats_;
 };
 

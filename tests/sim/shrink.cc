@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "tests/sim/machines.h"
 #include "tests/sim/rollbacks.h"
 
 namespace rasputin::sim {
@@ -32,9 +33,10 @@ class Shrinker {
       Shorten();
       LeaveOut(last_.plan);
       LeaveOut(last_.operations);
-      while (last_.stores > 3 && Try("a store", [this](SimulationOptions* options) {
-               options->stores_max = last_.stores - 1;
-             })) {
+      // Machines are drawn without regard to that limit.
+      while (last_.stores > 3 && smallest_.adjust != DrawMachines &&
+             Try("a store",
+                 [this](SimulationOptions* options) { options->stores_max = last_.stores - 1; })) {
       }
       while (last_.clients > 1 && Try("a client", [this](SimulationOptions* options) {
                options->clients_max = last_.clients - 1;
@@ -96,6 +98,7 @@ std::string FlagsOf(const SimulationOptions& options) {
   if (options.contest) flags += " --contest";
   if (options.damage) flags += " --damage";
   if (options.adjust == DrawRollbacks) flags += " --rollbacks";
+  if (options.adjust == DrawMachines) flags += " --machines";
   if (options.placement) flags += " --placement";
   if (!options.without.empty()) {
     absl::StrAppend(&flags, " --without=", absl::StrJoin(options.without, ","));

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -46,14 +47,27 @@ constexpr Ailment kAilments[] = {
 };
 static_assert(std::size(kAilments) == kAilmentCount);
 
-ClusterOptions AilingCluster(uint64_t seed, bool trace) {
+// The large machine takes the part of the leader.
+constexpr Ailment kMachineAilments[] = {
+    {"the large machine's syncs take 400 ms", Ailment::kSyncs, Ailment::kLeader, true, 400},
+    {"the large machine loses packets", Ailment::kLoss, Ailment::kLeader, true},
+    {"the small machines' syncs take 200 ms", Ailment::kSyncs, Ailment::kFollowers, false, 200},
+};
+static_assert(std::size(kMachineAilments) == kMachineAilmentCount);
+
+ClusterOptions AilingCluster(uint64_t seed, bool trace, bool grouped) {
   ClusterOptions options;
   options.seed = seed;
   options.trace = trace;
-  options.stores = options.replicas = seed % 5 == 0 ? 5 : 3;
+  options.stores = options.replicas = seed % 5 == 0 && !grouped ? 5 : 3;
+  if (grouped) {
+    options.machines = {0, 1, 2, 0, 0};
+    options.spares = 2;
+    options.stores += options.spares;
+  }
   options.idle_ranges = 9;
   options.front_ends = options.placement = options.encode = options.patient_connections = true;
-  options.placement_rules.replication_factor = options.stores;
+  options.placement_rules.replication_factor = options.replicas;
   options.placement_rules.move_pause = std::chrono::seconds(1);
   options.placement_rules.store_suspect_after = std::chrono::seconds(3);
   options.cluster_version = range::kNewestClusterVersion;
@@ -64,8 +78,8 @@ ClusterOptions AilingCluster(uint64_t seed, bool trace) {
 
 class SicknessRun {
  public:
-  SicknessRun(uint64_t seed, bool trace)
-      : ailment_(kAilments[seed % kAilmentCount]), stage_(AilingCluster(seed, trace), 0) {}
+  SicknessRun(const Ailment& ailment, const ClusterOptions& options)
+      : ailment_(ailment), stage_(options, 0) {}
 
   SicknessReport Run();
 
@@ -73,6 +87,7 @@ class SicknessRun {
   void Write(int client, uint64_t sequence);
   void Afflict(int number, bool is_on);
   void Pass(RealTime length);
+  // Counts for the store's whole machine.
   int LedBy(int number);
   void ExpectHandover(SicknessReport* report);
   void ExpectCalm();
@@ -123,6 +138,7 @@ void SicknessRun::Afflict(int number, bool is_on) {
   link.tail_chance = has(Ailment::kLoss) ? 0.1 : 0;
   link.tail_mean = 100 * kMillisecond;
   for (int other = 0; other < cluster_.stores(); ++other) {
+    if (cluster_.MachineOf(other) == cluster_.MachineOf(number)) continue;
     cluster_.network().SetBehaviour(number, other, link);
     cluster_.network().SetBehaviour(other, number, link);
   }
@@ -142,10 +158,13 @@ void SicknessRun::Pass(RealTime length) {
 }
 
 int SicknessRun::LedBy(int number) {
-  const auto replicas = cluster_.node(number).ListReplicas();
-  return static_cast<int>(std::count_if(replicas.begin(), replicas.end(), [](const auto& replica) {
-    return replica.role == consensus::Role::kLeader;
-  }));
+  int led = 0;
+  for (const int store : cluster_.StoresBeside(number)) {
+    for (const range::ReplicaStatus& replica : cluster_.node(store).ListReplicas()) {
+      led += replica.role == consensus::Role::kLeader ? 1 : 0;
+    }
+  }
+  return led;
 }
 
 void SicknessRun::ExpectHandover(SicknessReport* report) {
@@ -162,8 +181,7 @@ void SicknessRun::ExpectHandover(SicknessReport* report) {
   Expect(!latencies_.empty() &&
              *std::max_element(latencies_.begin(), latencies_.end()) < 50 * kMillisecond,
          "writes are still slow");
-  victims_.clear();
-  Afflict(leader_, false);
+  for (const int victim : std::exchange(victims_, {})) Afflict(victim, false);
   Pass(20 * kSecond);
   Expect(LedBy(leader_) == 0, "the store leads before it has been well for a while");
   stage_.Await([this] { return LedBy(leader_) > 0 ? "" : "the healed store gets no leadership"; });
@@ -185,9 +203,11 @@ SicknessReport SicknessRun::Run() {
   cluster_.Start();
   Pass(15 * kSecond);
   stage_.Await([this] { return cluster_.ServingNode(kAilingRange) < 0 ? "nobody leads" : ""; });
-  leader_ = std::max(cluster_.ServingNode(kAilingRange), 0);
+  if (cluster_.options().machines.empty())
+    leader_ = std::max(cluster_.ServingNode(kAilingRange), 0);
   for (int number = 0; number < cluster_.stores(); ++number) {
-    if (ailment_.victims == (number == leader_ ? Ailment::kFollowers : Ailment::kLeader)) continue;
+    const bool is_leader = cluster_.MachineOf(number) == leader_;
+    if (ailment_.victims == (is_leader ? Ailment::kFollowers : Ailment::kLeader)) continue;
     victims_.push_back(number);
     Afflict(number, true);
   }
@@ -208,6 +228,13 @@ SicknessReport SicknessRun::Run() {
 
 }  // namespace
 
-SicknessReport RunSickness(uint64_t seed, bool trace) { return SicknessRun(seed, trace).Run(); }
+SicknessReport RunSickness(uint64_t seed, bool trace) {
+  return SicknessRun(kAilments[seed % kAilmentCount], AilingCluster(seed, trace, false)).Run();
+}
+
+SicknessReport RunSickMachines(uint64_t seed, bool trace) {
+  const Ailment& ailment = kMachineAilments[seed % kMachineAilmentCount];
+  return SicknessRun(ailment, AilingCluster(seed, trace, /*grouped=*/true)).Run();
+}
 
 }  // namespace rasputin::sim

@@ -14,6 +14,7 @@ namespace rasputin::sim {
 
 // So many consecutive seeds have each ailment once.
 inline constexpr uint64_t kAilmentCount = 12;
+inline constexpr uint64_t kMachineAilmentCount = 3;
 
 struct SicknessReport {
   std::string ailment;
@@ -22,6 +23,8 @@ struct SicknessReport {
 };
 
 SicknessReport RunSickness(uint64_t seed, bool trace = false);
+// One machine has three stores, and two others have one each. Whole machines are ailing.
+SicknessReport RunSickMachines(uint64_t seed, bool trace = false);
 
 }  // namespace rasputin::sim
 

@@ -18,5 +18,13 @@ TEST(SicknessRun, OnlyASickStoreLosesItsLeaderships) {
   }
 }
 
+TEST(SicknessRun, AMachineCountsOnceHoweverManyStoresItHas) {
+  static uint64_t seed = 0;
+  for (const uint64_t last = seed + kMachineAilmentCount; seed < last;) {
+    const SicknessReport report = RunSickMachines(++seed);
+    EXPECT_EQ(report.violation, "") << "seed " << seed;
+  }
+}
+
 }  // namespace
 }  // namespace rasputin::sim

@@ -20,6 +20,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/directory_keeper.h"
 #include "tests/sim/liveness.h"
+#include "tests/sim/machines.h"
 #include "tests/sim/merge_driver.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/quarantine.h"
@@ -143,6 +144,7 @@ class SafetyRun {
   std::unique_ptr<MergeDriver> merges_;
   std::unique_ptr<StoreFates> fates_;       // Not in every run.
   std::unique_ptr<Quarantine> quarantine_;  // Not in every run.
+  std::unique_ptr<Machines> machines_;      // Not in every run.
   std::unique_ptr<Damage> damage_;
   std::unique_ptr<Rollbacks> rollbacks_;
   std::unique_ptr<RightsLoad> rights_;     // Not in every run.
@@ -180,6 +182,10 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
     nemesis_->set_store_fates(fates_.get());
     if (plan_.voters_min >= kVotersMin) cluster_->checkers().set_voters_min(kVotersMin);
   }
+  if (!cluster.machines.empty()) {
+    machines_ = std::make_unique<Machines>(
+        cluster_.get(), plan_, cluster_->ClientEndpoint(workload.clients + 3), random_.Fork(9));
+  }
   if (cluster.rights) {
     rights_ = std::make_unique<RightsLoad>(
         cluster_.get(), cluster_->ClientEndpoint(cluster.clients - 1), random_.Fork(19));
@@ -211,7 +217,7 @@ void SafetyRun::PlanPlacement(ClusterOptions* cluster) {
     return;
   }
   ++cluster->clients;
-  if (plan_.store_losses || !plan_.changes) plan_.voters_min = SIZE_MAX;
+  if (plan_.store_losses || plan_.machine_losses || !plan_.changes) plan_.voters_min = SIZE_MAX;
 }
 
 // If the only sound replica were lost for good, the range would need a recovery.
@@ -251,6 +257,7 @@ void SafetyRun::Fault() {
   }
   nemesis_->Start();
   if (fates_ != nullptr) fates_->Start();
+  if (machines_ != nullptr) machines_->Start();
   if (quarantine_ != nullptr) quarantine_->Start();
   if (damage_ != nullptr) damage_->Start();
   if (rollbacks_ != nullptr) rollbacks_->Start();
@@ -259,6 +266,7 @@ void SafetyRun::Fault() {
 
 void SafetyRun::Recover() {
   nemesis_->StopAndHeal();
+  if (machines_ != nullptr) machines_->Stop();
   if (rollbacks_ != nullptr) rollbacks_->Stop();
   const RealTime healed = cluster_->scheduler().now();
   const RealTime lease = cluster_->options().store.lease_duration.count();
@@ -294,6 +302,9 @@ void SafetyRun::JudgeRollbacks() {
 // What drains leads nothing, what is lost or decommissioned holds nothing where there is room, and
 // each range has the replicas that it should have.
 void SafetyRun::JudgePlacement() {
+  if (machines_ != nullptr && !WaitUntil([&] { return !machines_->IsJoining(); }, kSettleMax)) {
+    return Violate("Placement", "a store that a machine has gained cannot join");
+  }
   if (WaitUntil([&] { return fates_->Problem().empty(); }, kPlacementMax) || Failed()) return;
   const std::string problem = fates_->Problem();
   std::optional<std::string> plan;
@@ -451,6 +462,7 @@ void SafetyRun::Count() {
   report_.merges = merges_->counters().done + nemesis_->counters().merges_done;
   report_.changes_asked = nemesis_->counters().changes_asked;
   report_.changes_done = nemesis_->counters().changes_done;
+  if (machines_ != nullptr) machines_->AddTotals(fates_->counters(), &report_.totals);
   if (damage_ != nullptr) report_.damage = damage_->report();
   if (options_.keep_history) report_.history = workload_->history();
 }

@@ -23,8 +23,10 @@ using type::v1::ReplicaRole;
 using type::v1::StoreState;
 
 constexpr RealTime kInterval = 300 * kMillisecond;
-// Stores that have to be left when one is lost.
+// So many voters must each range have when one is lost, and so many stores must be left.
 constexpr int kStoresLeft = 3;
+// Where stores are grouped, fewer machines do. The lost voters then cannot be replaced.
+constexpr int kMachinesLeft = 2;
 // That a store which was taken off the list is switched off.
 constexpr double kSwitchedOff = 0.5;
 constexpr uint64_t kBytesRead = 1 << 20;
@@ -99,30 +101,48 @@ void StoreFates::Drain() {
 
 void StoreFates::Decommission() { Ask(SomeStore(), type::v1::STORE_STATE_DECOMMISSIONING); }
 
-// One that may be dead already, but never while another one is, or while a change of members may
-// make others the majority. Whoever was lost before has been replaced everywhere.
-void StoreFates::LoseOne() {
-  const uint64_t victim = SomeStore();
-  const int node = NodeOf(victim);
-  if (!losses_.empty() || cluster_->node(node).retired() || !SurvivesLossOf(node)) return;
-  cluster_->scheduler().Note(absl::StrCat("store ", victim, " is lost for good"));
-  ++counters_.lost;
-  losses_.insert(victim);
-  cluster_->node(node).Kill(KillKind::kPowerLoss);
-  cluster_->node(node).Retire();
+void StoreFates::GiveUp() {
+  const std::vector<int> beside = cluster_->StoresBeside(NodeOf(SomeStore()));
+  if (beside.size() > 1) Ask(beside.back() + 1, type::v1::STORE_STATE_DECOMMISSIONING);
 }
 
-bool StoreFates::SurvivesLossOf(int node) {
-  int left = 0;
+void StoreFates::LoseOne() { Lose({NodeOf(SomeStore())}); }
+
+void StoreFates::LoseMachine() {
+  std::vector<int> beside = cluster_->StoresBeside(NodeOf(SomeStore()));
+  std::erase_if(beside, [this](int node) { return cluster_->node(node).retired(); });
+  if (!beside.empty() && Lose(beside) && beside.size() > 1) ++counters_.machines_lost;
+}
+
+// One that may be dead already, but never while another one is, or while a change of members may
+// make others the majority. Whoever was lost before has been replaced everywhere.
+bool StoreFates::Lose(const std::vector<int>& nodes) {
+  if (!losses_.empty() || cluster_->node(nodes.front()).retired() || !SurvivesLossOf(nodes)) {
+    return false;
+  }
+  for (const int node : nodes) {
+    cluster_->scheduler().Note(absl::StrCat("store ", node + 1, " is lost for good"));
+    ++counters_.lost;
+    losses_.insert(node + 1);
+    cluster_->node(node).Kill(KillKind::kPowerLoss);
+    cluster_->node(node).Retire();
+  }
+  return true;
+}
+
+bool StoreFates::SurvivesLossOf(const std::vector<int>& nodes) {
+  std::set<int> left;
   for (int other = 0; other < cluster_->stores(); ++other) {
-    if (other == node || cluster_->node(other).retired()) continue;
+    const bool is_lost = std::find(nodes.begin(), nodes.end(), other) != nodes.end();
+    if (is_lost || cluster_->node(other).retired()) continue;
     if (!cluster_->node(other).alive()) return false;
-    if (IsActive(static_cast<uint64_t>(other) + 1)) ++left;
+    if (IsActive(static_cast<uint64_t>(other) + 1)) left.insert(cluster_->MachineOf(other));
     for (const range::ReplicaStatus& replica : cluster_->node(other).ListReplicas()) {
       if (MayChangeSoon(cluster_->node(other).store(), replica)) return false;
     }
   }
-  if (left < kStoresLeft) return false;
+  const int left_min = cluster_->options().machines.empty() ? kStoresLeft : kMachinesLeft;
+  if (static_cast<int>(left.size()) < left_min) return false;
   for (const auto& [range, descriptor] : AllRanges()) {
     if (range::IsJoint(descriptor)) return false;
     int voters = 0;
@@ -212,11 +232,15 @@ void StoreFates::ReadStores() {
 void StoreFates::OnRead(const storage::v1::MetaQueryResult& answer) {
   read_ = true;
   std::map<uint64_t, StoreState> listed;
-  for (const auto& store : answer.stores()) listed[store.store_id()] = store.state();
+  for (const auto& store : answer.stores()) {
+    // A store that joins is listed before it exists.
+    if (NodeOf(store.store_id()) < cluster_->stores()) listed[store.store_id()] = store.state();
+  }
   for (const auto& [store, state] : listed_) {
     if (listed.count(store) != 0) continue;
     retired_.insert(store);
     gone_.insert(store);
+    if (cluster_->MachineOf(NodeOf(store)) != NodeOf(store)) ++counters_.further_retired;
   }
   listed_ = std::move(listed);
 }
@@ -232,6 +256,18 @@ bool StoreFates::MustEmpty(uint64_t store) const {
   const auto listed = listed_.find(store);
   return listed == listed_.end() || cluster_->node(NodeOf(store)).retired() ||
          listed->second == type::v1::STORE_STATE_DECOMMISSIONING;
+}
+
+uint32_t StoreFates::CountFreeMachines(const RangeDescriptor& range) const {
+  std::set<int> free;
+  for (const auto& [store, state] : listed_) {
+    if (IsActive(store)) free.insert(cluster_->MachineOf(NodeOf(store)));
+  }
+  for (const auto& replica : range.replicas()) {
+    const uint64_t store = replica.store_id();
+    if (!MustEmpty(store)) free.erase(cluster_->MachineOf(NodeOf(store)));
+  }
+  return static_cast<uint32_t>(free.size());
 }
 
 std::string StoreFates::ProblemOf(const RangeDescriptor& range) {
@@ -257,12 +293,14 @@ std::string StoreFates::ProblemOf(const RangeDescriptor& range) {
     }
     if (store != leading_store && IsActive(store)) other_may_lead = true;
   }
-  uint32_t free = 0;
-  for (const auto& [store, state] : listed_) free += IsActive(store) && !Holds(range, store);
+  const uint32_t free = CountFreeMachines(range);
   if (leader < 0) return absl::StrCat("range ", id, " has no leader");
   if (!IsActive(leading_store) && other_may_lead) {
     return absl::StrCat("store ", leading_store, " drains and leads range ", id);
   }
+  // While a lost voter has nowhere to go, the others need not move.
+  if (!cluster_->options().machines.empty() && staying + free < voters && voters <= factor)
+    return "";
   if (misplaced != 0 && (free > 0 || voters > factor)) {
     return absl::StrCat("range ", id, " has a replica on store ", misplaced,
                         ", which is lost or decommissioned");

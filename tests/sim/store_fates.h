@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "rasputin/storage/v1/storage.pb.h"
 #include "tests/sim/caller.h"
@@ -27,6 +28,8 @@ class StoreFates {
     uint64_t asked = 0;  // Drains, decommissions and their ends.
     uint64_t granted = 0;
     uint64_t lost = 0;
+    uint64_t machines_lost = 0;    // Counts those with several stores.
+    uint64_t further_retired = 0;  // Counts the further stores that were taken off the list.
   };
 
   // `endpoint`: of the operator. Where placement is on.
@@ -37,6 +40,9 @@ class StoreFates {
   void Drain();
   void Decommission();
   void LoseOne();
+  // These are for clusters whose stores are grouped. The second decommissions a further store.
+  void LoseMachine();
+  void GiveUp();
   // Whether an operator who looks at the list of stores would give it a replica.
   bool IsListed(range::StoreId store) const;
 
@@ -62,7 +68,11 @@ class StoreFates {
   void NoteDrains(const Ranges& ranges);
   void NoteLosses(const Ranges& ranges);
   const Ranges& AllRanges() const { return cluster_->checkers().ranges(); }
-  bool SurvivesLossOf(int node);
+  // Returns false if the cluster could not do without these stores now.
+  bool Lose(const std::vector<int>& nodes);
+  bool SurvivesLossOf(const std::vector<int>& nodes);
+  // Counts the machines that have an active store, and no replica that stays.
+  uint32_t CountFreeMachines(const RangeDescriptor& range) const;
   bool IsActive(uint64_t store) const;
   bool MustEmpty(uint64_t store) const;
   std::string ProblemOf(const RangeDescriptor& range);
