@@ -16,8 +16,8 @@ from tests.harness.outcomes import Failed
 from tests.harness.programs import TODAY, Programs
 from tests.harness.waiting import PATIENCE_SECONDS
 from tests.swarm import judges
-from tests.swarm.machines import Machines
-from tests.swarm.plan import Shape
+from tests.swarm.machines import PEER_PORT, Machines
+from tests.swarm.plan import STORES_MAX, Shape
 from tests.swarm.record import DELETIONS, META, PULSE, Range, Record, Sample
 
 CALL_SECONDS = 10
@@ -40,6 +40,7 @@ class Cluster(Machines):
         self.options = {PULSE: {"type": "kv", "replicas": "3"}}  # The keys are collections.
         self.ranges: list[Range] = []  # This and the next are as they were last seen.
         self.nodes_of: dict[int, int] = {}  # The keys are the stores, also former ones.
+        self._ports_of: dict[int, int] = {}  # The same holds here.
         # Whoever takes a replica or a disk away holds this until the cluster is whole again.
         self.redundancy = threading.Lock()
         self.may_lack_history = shape.has_small_disks  # Full disks and operators may end holds.
@@ -134,9 +135,11 @@ class Cluster(Machines):
         self.persist(call)
 
     def list_stores(self, seconds: int = CALL_SECONDS) -> list[int]:
-        listed = {one["store_id"]: self.peer_ports.index(int(one["peer_address"].split(":")[1]))
+        listed = {one["store_id"]: int(one["peer_address"].split(":")[1])
                   for one in self.read("store ls", seconds=seconds)}
-        self.nodes_of = self.nodes_of | listed
+        self._ports_of = self._ports_of | listed
+        self.nodes_of = self.nodes_of | {store: (port - PEER_PORT) // STORES_MAX
+                                         for store, port in listed.items()}
         return sorted(listed)
 
     def list_ranges(self, seconds: int = CALL_SECONDS) -> list[Range]:
@@ -148,18 +151,36 @@ class Cluster(Machines):
         self.ranges = ranges
         return ranges
 
-    def store_of(self, node: int) -> int:
-        return max((store for store, its in self.nodes_of.items() if its == node), default=0)
+    def store_of(self, node: int, number: int = 1) -> int:
+        """Returns the newest store that was seen in this place, or 0."""
+        port = self.peer_ports[node] + number - 1
+        return max((store for store, its in self._ports_of.items() if its == port), default=0)
+
+    def stores_of(self, node: int) -> list[int]:
+        return [self.store_of(node, number) for number in self.store_numbers(node)]
+
+    def name_of(self, node: int) -> object:
+        """Returns what an operator types to drain or decommission the whole node."""
+        return self.peer_endpoint(node) if self.shape.stores else self.store_of(node)
+
+    def await_new_stores(self, node: int, former: dict[int, int]) -> None:
+        """Waits until others than the `former` stores are listed. The keys are their numbers."""
+        self.await_none(lambda: (
+            f"the store number {number} of node {node} has not joined"
+            for number, store in former.items()
+            if not self.list_stores() or self.store_of(node, number) == store))
 
     def problems(self, seconds: int = CALL_SECONDS) -> list[dict[str, Any]]:
         return list(self.read("doctor", codes=(0, 1), seconds=seconds)["problems"])
 
     def has_room(self, node: int) -> bool:
         """A store refuses writes until its reserves fit again, so a disk counts as full early."""
-        return shutil.disk_usage(self.storage(node)).free > (self.shape.disk_mib << 20) / 3
+        return all(shutil.disk_usage(disk).free > (self.shape.disk_mib << 20) / 3
+                   for disk in self.disks(node))
 
     def _owed(self) -> frozenset[str]:
-        sound = {self.store_of(node) for node in self.sound_nodes() if self.has_room(node)}
+        sound = {store for node in self.sound_nodes() if self.has_room(node)
+                 for store in self.stores_of(node)}
         lacking = {one.collection for one in self.ranges if not judges.has_quorum(one, sound)}
         lacking.update(name for _, names in list(self._harm.values()) for name in names)
         lacking |= {name.partition(".")[0] for name in lacking}  # See Load.suffixes.

@@ -1,5 +1,6 @@
 """Turns a seed into a plan. Each seed leaves most kinds out, so that the others meet often."""
 
+import dataclasses
 import itertools
 import random
 from typing import Iterator, Mapping
@@ -10,7 +11,7 @@ from tests.swarm.load import Load
 from tests.swarm.operations import OPERATIONS
 from tests.swarm.options import draw_options
 from tests.swarm.order_load import Orders
-from tests.swarm.plan import Event, Plan, Shape, Work
+from tests.swarm.plan import STORES_MAX, Event, Plan, Shape, Work
 from tests.swarm.scene import Kind
 
 LOADS: dict[str, type[Load]] = {
@@ -47,6 +48,16 @@ def _shape(dice: random.Random, is_short: bool) -> Shape:
     return Shape(nodes, hosts, dice.choice((1, min(hosts, 3))), dice.random() < 0.3,
                  2048 if mixed else dice.choice((512, 512, 512, 2048)),
                  _SMALL_DISK_MIB if is_small else 8192, mixed, factors, flags)
+
+
+def _with_stores(dice: random.Random, shape: Shape) -> Shape:
+    """A small disk has room for the reserves of only one store."""
+    if shape.mixed or shape.nodes > 5 or dice.random() < 0.5:
+        return shape
+    stores = [dice.randint(1, STORES_MAX) for _ in range(shape.nodes + 1)]
+    stores[dice.randrange(shape.nodes)] = dice.randint(2, STORES_MAX)
+    return dataclasses.replace(shape, stores=stores,
+                               has_disk_each=shape.has_small_disks or dice.random() < 0.5)
 
 
 def _loads(dice: random.Random, shape: Shape, is_short: bool,
@@ -116,6 +127,8 @@ def draw(seed: int, is_short: bool = False) -> Plan:
     dice, numbers = random.Random(seed), itertools.count(1)
     seconds = _SHORT_SECONDS if is_short else _SECONDS
     shape = _shape(dice, is_short)
+    if not is_short:
+        shape = _with_stores(random.Random(f"{seed} stores"), shape)
     return Plan(seed, seconds, not is_short, shape, list(_loads(dice, shape, is_short, numbers)),
                 list(_faults(dice, shape, seconds, numbers)),
                 list(_operations(dice, shape, seconds, numbers)))

@@ -68,8 +68,9 @@ class DrawTest(unittest.TestCase):
 
     def test_shapes_and_loads_reach_their_extremes(self):
         self.assertEqual({plan.shape.nodes for plan in PLANS}, set(range(1, 8)))
-        for field in ("hosts", "zones", "tls", "memory_mib", "disk_mib", "mixed"):
+        for field in ("hosts", "zones", "tls", "memory_mib", "disk_mib", "mixed", "has_disk_each"):
             self.assertGreater(len({getattr(plan.shape, field) for plan in PLANS}), 1, field)
+        self.assertEqual({count for plan in PLANS for count in plan.shape.stores}, {1, 2, 3})
         self.assertEqual({work.library for work in WORKS}, set(DRIVERS))
         self.assertLessEqual({1, 1000}, {work.clients for work in WORKS})
         self.assertLessEqual({8, 4_000_000}, {work.value_bytes for work in WORKS})

@@ -4,14 +4,15 @@ A trial never has two faults of one kind at once.
 """
 
 import contextlib
+import os
 import pathlib
 import shutil
 import signal
 import subprocess
-from typing import Iterator
+from typing import Collection, Iterator
 
 from tests.swarm.cluster import Cluster
-from tests.swarm.machines import PEER_PORT
+from tests.swarm.machines import resize_disk, wipe
 from tests.swarm.plan import Shape
 from tests.swarm.record import PULSE
 from tests.swarm.scene import ONE_NODE, Kind, Scene, by_name
@@ -26,6 +27,28 @@ def _beats(scene: Scene, seconds: float) -> Iterator[None]:
 
 def kill(scene: Scene) -> None:
     with scene.cluster.down(scene.nodes):
+        scene.linger()
+
+
+def kill_store(scene: Scene) -> None:
+    """Kills one store again and again, while its siblings run and its supervisor restarts it."""
+    cluster = scene.cluster
+    cluster.excuses[scene.node].add("killed")
+    victim = f"rasputind-{scene.dice.choice(cluster.store_numbers(scene.node))}"
+    for _ in range(3):  # See crash_loop.
+        for pid, name in cluster.processes(scene.node).items():
+            if name == victim:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+        cluster.linger(scene.event.seconds / 3)
+
+
+def kill_supervisor(scene: Scene) -> None:
+    """Kills only the first process of a node. The others must end by themselves."""
+    cluster = scene.cluster
+    with cluster.down(scene.nodes, kills=False):
+        cluster.excuses[scene.node].add("killed")
+        cluster.signal(scene.nodes, signal.SIGKILL)
         scene.linger()
 
 
@@ -133,7 +156,8 @@ def _flip(scene: Scene, field: str, seconds: float) -> None:
 
 def flip_messages(scene: Scene) -> None:
     """Twice a second, a bit flips in what the nodes receive from others."""
-    scene.cluster.set_shim(scene.nodes, "garbled_port", PEER_PORT)
+    for node in scene.nodes:
+        scene.cluster.set_shim([node], "garbled_port", scene.cluster.peer_ports[node])
     _flip(scene, "garble", 0.5)
 
 
@@ -148,72 +172,100 @@ def fill_disk(scene: Scene) -> None:
     """Another program takes all free space. With `level`, it also takes what the nodes release."""
     cluster = scene.cluster
     cluster.may_lack_history = True
+    disks = [disk for node in scene.nodes for disk in cluster.disks(node)]
     for beat, _ in enumerate(_beats(scene, 1)):
-        for node in scene.nodes if beat == 0 or scene.event.level else ():
-            cluster.resize_disk(node, shutil.disk_usage(cluster.storage(node)).used + (64 << 10))
-    for node in scene.nodes:
-        cluster.resize_disk(node, cluster.shape.disk_mib << 20)
+        for disk in disks if beat == 0 or scene.event.level else ():
+            resize_disk(disk, shutil.disk_usage(disk).used + (64 << 10))
+    for disk in disks:
+        resize_disk(disk, cluster.shape.disk_mib << 20)
 
 
 @contextlib.contextmanager
-def _losing_store(scene: Scene) -> Iterator[int]:
-    """Yields the node's store once all ranges can do without it."""
+def _losing_stores(scene: Scene) -> Iterator[dict[int, int]]:
+    """Yields the node's stores by their numbers, once all ranges can do without them."""
     cluster = scene.cluster
     with cluster.redundancy:
         cluster.await_none(lambda: (
             f"range {one.id} has the replicas {one.roles}" for one in cluster.list_ranges()
             if sum(role == "voter" for role in one.roles.values()) < 3))
-        yield cluster.store_of(scene.node)
+        yield dict(enumerate(cluster.stores_of(scene.node), 1))
 
 
-def _await_successor(scene: Scene, store: int) -> None:
-    scene.cluster.await_none(lambda: (f"store {store} of node {scene.node} is not replaced"
-                                      for one in scene.cluster.list_stores() if one == store))
+def _await_successors(scene: Scene, stores: Collection[int]) -> None:
+    scene.cluster.await_none(lambda: (f"store {one} of node {scene.node} is not replaced"
+                                      for one in scene.cluster.list_stores() if one in stores))
+
+
+def _lose(scene: Scene, stores: dict[int, int], disks: list[pathlib.Path]) -> None:
+    """The node returns with these disks empty. With `level`, an operator replaces their stores."""
+    cluster, node = scene.cluster, scene.node
+    with cluster.down([node]):
+        wipe(*disks)
+        cluster.own_flags[node] = [
+            "--join-as-new-store" if scene.event.level else "--replace-lost-store"]
+        scene.linger()
+    cluster.await_new_stores(node, stores)
+    for number, store in stores.items() if scene.event.level else ():
+        cluster.insist("store replace", store, cluster.store_of(node, number),
+                       unless="ended with 4")
+        if any(store in one.roles for one in cluster.persist(cluster.list_ranges)):
+            cluster.insist("store decommission", store, "--wait")
+        cluster.insist("store forget", store)
+    _await_successors(scene, stores.values())
 
 
 def lose_disk(scene: Scene) -> None:
-    """The node returns with an empty disk. With `level`, an operator replaces its store."""
-    cluster, node = scene.cluster, scene.node
-    with _losing_store(scene) as store:
-        with cluster.down([node]):
-            cluster.wipe(node)
-            cluster.own_flags[node] = [
-                "--join-as-new-store" if scene.event.level else "--replace-lost-store"]
-            scene.linger()
-        if scene.event.level:
-            cluster.await_none(lambda: [f"node {node} has not joined"] * (
-                not cluster.list_stores() or cluster.store_of(node) == store))
-            cluster.insist("store replace", store, cluster.store_of(node), unless="ended with 4")
-            if any(store in one.roles for one in cluster.persist(cluster.list_ranges)):
-                cluster.insist("store decommission", store, "--wait")
-            cluster.insist("store forget", store)
-        _await_successor(scene, store)
+    with _losing_stores(scene) as stores:
+        number = 1
+        if scene.cluster.shape.has_disk_each:
+            number = scene.dice.choice(list(stores))
+            stores = {number: stores[number]}
+        _lose(scene, stores, [scene.cluster.store_dir(scene.node, number)])
+
+
+def lose_machine(scene: Scene) -> None:
+    with _losing_stores(scene) as stores:
+        _lose(scene, stores, scene.cluster.disks(scene.node))
+
+
+def _holders(cluster: Cluster) -> set[int]:
+    return {store for one in cluster.persist(cluster.list_ranges) for store in one.voters}
 
 
 def old_disk(scene: Scene) -> None:
-    """The disk is copied at a restart, and put back once the peers have heard of the next one."""
+    """All disks are copied at a restart, and put back once the peers have heard of the next one.
+
+    A store without replicas has no peers, and nothing to lose.
+    """
     cluster, node = scene.cluster, scene.node
-    copy = pathlib.Path(cluster.folder, scene.name)
-    with _losing_store(scene) as store:
+    copies = {disk: pathlib.Path(cluster.folder, f"{scene.name}-{disk.name}")
+              for disk in cluster.disks(node)}
+    with _losing_stores(scene) as stores:
+        holders = _holders(cluster)
         with cluster.down([node]):
-            subprocess.run(["cp", "-a", cluster.storage(node), copy], check=True)
+            for disk, copy in copies.items():
+                subprocess.run(["cp", "-a", disk, copy], check=True)
         cluster.await_none(lambda: [f"node {node} is not ready"] * (
             not cluster.read_page(node, "readyz")))
         scene.linger()
+        holders &= _holders(cluster)
         with cluster.down([node]):
-            cluster.wipe(node)
-            subprocess.run(["cp", "-aT", copy, cluster.storage(node)], check=True)
-            shutil.rmtree(copy)
+            for disk, copy in copies.items():
+                wipe(disk)
+                subprocess.run(["cp", "-aT", copy, disk], check=True)
+                shutil.rmtree(copy)
             cluster.excuses[node].add("damaged")
-        _await_successor(scene, store)
+        _await_successors(scene, holders.intersection(stores.values()))
 
 
 def flip_files(scene: Scene) -> None:
-    """Bits flip in the files of a running node. Later an operator distrusts its store."""
+    """Bits flip in the files of a running store. Later an operator distrusts it."""
     cluster, node = scene.cluster, scene.node
-    with _losing_store(scene) as store:
+    with _losing_stores(scene) as stores:
+        number = scene.dice.choice(list(stores))
+        folder = cluster.store_dir(node, number)
         cluster.excuses[node].add("damaged")
-        for path in sorted(cluster.storage(node).glob("state/**/*[0-9]*")):
+        for path in sorted(folder.glob("state/**/*[0-9]*")):
             with contextlib.suppress(OSError, ValueError), open(path, "r+b", buffering=0) as file:
                 place = file.seek(scene.dice.randrange(path.stat().st_size))
                 flipped = bytes(byte ^ 1 for byte in file.read(1))
@@ -221,9 +273,9 @@ def flip_files(scene: Scene) -> None:
                 file.write(flipped)
         scene.linger()
         with cluster.down([node]):
-            if not any(cluster.storage(node).glob(f"quarantined-{store}-*")):
-                (cluster.storage(node) / "DAMAGED").touch()
-        _await_successor(scene, store)
+            if not any(folder.glob(f"quarantined-{stores[number]}-*")):
+                (folder / "DAMAGED").touch()
+        _await_successors(scene, [stores[number]])
 
 
 def _is_new(shape: Shape) -> bool:
@@ -262,4 +314,8 @@ FAULTS = by_name(
     Kind(lose_large_packets, lambda shape: shape.hosts > 1 and _is_new(shape),
          ("host", "leader-host"), is_lasting=True),
     Kind(slow_reads, _is_new, levels=(150,), is_lasting=True),
+    Kind(kill_store, lambda shape: bool(shape.stores), ("siblings",)),
+    Kind(kill_supervisor, lambda shape: bool(shape.stores), ("siblings",)),
+    Kind(lose_machine, lambda shape: bool(shape.stores) and shape.is_redundant, ("siblings",),
+         (0, 1)),
 )

@@ -19,7 +19,8 @@ _HARMLESS = frozenset((
     "messages-damaged", "range-badly-spread", "log-group-behind", "requirement-unmet",
     "collection-near-quota", "certificate-expires", "range-short-of-replicas"))
 # The keys are exit codes. SIGTERM kills a process that has not set up its handlers yet.
-_CAUSES = {0: {"stopped", "removed"}, 1: {"misread", "removed"}, -signal.SIGTERM: {"stopped"}}
+_CAUSES = {0: {"stopped", "removed"}, 1: {"misread", "removed"}, -signal.SIGTERM: {"stopped"},
+           -signal.SIGKILL: {"killed"}}
 
 Span = tuple[float, float]
 
@@ -117,17 +118,24 @@ def healing(problems: Iterable[Mapping[str, Any]], plan: Plan) -> Iterator[str]:
 def crashes(exits: Iterable[Exit]) -> Iterator[str]:
     """A node ends only for a cause that it was given, and never by a failed check."""
     for one in exits:
-        causes = ({"damaged"} if one.is_damaged and one.code in _CAUSES else
-                  _CAUSES.get(one.code, set()))
+        causes = _CAUSES.get(one.code, set())
+        if one.is_damaged and causes and one.code != -signal.SIGKILL:
+            causes = {"damaged"}
         if not causes & one.excuses:
             yield (f"node {one.node} has ended with {one.code}"
                    f"{' and calls its store damaged' if one.is_damaged else ''}: {one.last_words}")
 
 
+def processes(exits: Iterable[Exit]) -> Iterator[str]:
+    for one in exits:
+        if one.left_behind:
+            yield f"node {one.node} has ended, and left {', '.join(one.left_behind)} behind"
+
+
 def memory(peak_bytes: Mapping[int, int], shape: Shape) -> Iterator[str]:
     for node, peak in sorted(peak_bytes.items()):
         if peak > shape.memory_mib << 20:
-            yield f"node {node} took {peak >> 20} MiB of its {shape.memory_mib} MiB"
+            yield f"node {node} took {peak >> 20} MiB of its {shape.memory_mib} MiB for each store"
 
 
 def replicas(verified: Iterable[Mapping[str, Any]], logs: Iterable[str]) -> Iterator[str]:
@@ -157,6 +165,8 @@ def placement(ranges: Iterable[Range], options: Mapping[str, Mapping[str, str]],
     wanted = dict(options)
     wanted[META] = {"replicas": max(one["replicas"] for one in options.values())}
     for one in ranges:
+        if len({nodes[store] for store in one.voters}) < len(one.voters):
+            yield f"range {one.id} has two voters on one node: {one.voters}"
         if one.collection not in wanted:
             continue
         yield from misplaced(one, wanted[one.collection], shape, nodes)
@@ -173,7 +183,8 @@ def placement(ranges: Iterable[Range], options: Mapping[str, Mapping[str, str]],
 
 def verdict(plan: Plan, record: Record) -> list[Finding]:
     """Returns what was found on the way, and what the whole record shows."""
-    complaints = {"crash": crashes(record.exits), "memory": memory(record.peak_bytes, plan.shape)}
+    complaints = {"crash": crashes(record.exits), "processes": processes(record.exits),
+                  "memory": memory(record.peak_bytes, plan.shape)}
     if plan.is_timed:
         complaints |= {"service": service(record), "doctor": doctor(record)}
     return [Finding(judge, text) for judge, texts in complaints.items()

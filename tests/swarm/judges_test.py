@@ -70,10 +70,16 @@ class ClusterTest(unittest.TestCase):
         for code, is_damaged, excuse, is_right in (
                 (0, False, "stopped", True), (1, False, "stopped", False), (0, False, "", False),
                 (1, True, "damaged", True), (-6, True, "damaged", False),
-                (1, False, "misread", True), (1, True, "misread", False)):
+                (1, False, "misread", True), (1, True, "misread", False),
+                (-9, True, "killed", True), (-9, False, "stopped", False)):
             record = outage(until=0)
             record.exits.append(Exit(0, code, is_damaged, frozenset([excuse]), ""))
             self.assertEqual(failing(record), [] if is_right else ["crash"], record.exits)
+
+    def test_no_process_outlives_its_node(self):
+        record = outage(until=0)
+        record.exits.append(Exit(0, -9, False, frozenset(["killed"]), "", ("rasputind-2",)))
+        self.assertEqual(failing(record), ["processes"])
 
     def test_a_node_keeps_to_its_memory(self):
         record = outage(until=0)
@@ -107,6 +113,12 @@ class ClusterTest(unittest.TestCase):
                 (voters("plain", 0, 1, 3), "majority in one host"), (voters("fast", 3, 4, 5), "^$"),
                 (voters("fast", 0, 4, 5), "--require"), (voters(META, 0, 1, 2), "should have 5")):
             self.assertRegex("".join(judges.placement([one], options, SHAPE, range(6))), complaint)
+
+    def test_a_node_holds_one_voter_of_any_range(self):
+        nodes, options = {1: 0, 2: 1, 3: 2, 4: 0}, {PULSE: {"replicas": "3"}}
+        for stores, complaint in (((4, 2, 3), "^$"), ((1, 2, 4), "two voters on one node")):
+            found = judges.placement([voters("other", *stores)], options, SHAPE, nodes)
+            self.assertRegex("".join(found), complaint)
 
     def test_a_joint_configuration_needs_both_majorities(self):
         one = Range(7, PULSE, 1, {1: "voter", 2: "voter", 3: "outgoing", 4: "incoming"})

@@ -17,8 +17,9 @@ from tests.harness.programs import TODAY, Programs, released
 from tests.swarm import faults, judges
 from tests.swarm.clients import Client
 from tests.swarm.load import Load
+from tests.swarm.machines import wipe
 from tests.swarm.options import TYPES, draw_options, flags_of
-from tests.swarm.plan import Shape
+from tests.swarm.plan import STORES_MAX, Shape
 from tests.swarm.record import META, PULSE
 from tests.swarm.scene import Kind, Scene, by_name
 
@@ -200,10 +201,10 @@ def verify(scene: Scene) -> None:
 
 
 def drain(scene: Scene) -> None:
-    store = scene.cluster.store_of(scene.node)
+    name = scene.cluster.name_of(scene.node)
     with (scene.cluster.harming(scene.event.number, scene.nodes),
-          _undoing(scene, "store undrain", store)):
-        scene.cluster.ask("store drain", store, "--wait")
+          _undoing(scene, "store undrain", name)):
+        scene.cluster.ask("store drain", name, "--wait")
         scene.linger()
 
 
@@ -216,15 +217,19 @@ def pause_plan(scene: Scene) -> None:
 def add_and_remove(scene: Scene) -> None:
     cluster, spare = scene.cluster, scene.cluster.spare
     with cluster.redundancy, cluster.record.judging(scene.name):
-        former = cluster.store_of(spare)
+        former = dict(enumerate(cluster.stores_of(spare), 1))
         cluster.release([spare])
-        cluster.await_none(lambda: ["the spare node has not joined"] * (
-            not cluster.list_stores() or cluster.store_of(spare) == former))
+        cluster.await_new_stores(spare, former)
         time.sleep(2 * scene.event.seconds)
         cluster.excuses[spare].add("removed")
-        cluster.insist("store decommission", cluster.store_of(spare), "--wait")
+        stores = set(cluster.stores_of(spare))
+        # A node that is gone has no name, so a repetition looks first.
+        cluster.persist(lambda: stores.isdisjoint(cluster.list_stores()) or cluster.ask(
+            "store decommission", cluster.name_of(spare), "--wait", seconds=30))
+        expect(stores.isdisjoint(cluster.persist(cluster.list_stores)),
+               "a store of the decommissioned node is still listed")
         cluster.hold_down([spare])
-        cluster.wipe(spare)
+        wipe(*cluster.disks(spare))
 
 
 def withdraw(scene: Scene) -> None:
@@ -244,6 +249,34 @@ def _restart_with(scene: Scene, node: int, programs: Programs) -> None:
     with scene.cluster.harming(scene.event.number, [node]):
         faults.stop_nodes(scene.cluster, [node], 0)
         scene.cluster.linger(3)
+
+
+def gain_store(scene: Scene) -> None:
+    cluster = scene.cluster
+    with cluster.redundancy, cluster.record.judging(scene.name):
+        for node in [one for one in scene.nodes if cluster.store_counts[one] < STORES_MAX][:1]:
+            number = cluster.store_counts[node] + 1
+            former = cluster.store_of(node, number)
+            cluster.store_counts[node] = number
+            _restart_with(scene, node, TODAY)
+            cluster.await_new_stores(node, {number: former})
+
+
+def give_up_store(scene: Scene) -> None:
+    """In the end the store is off the list, and its process and its files are gone."""
+    cluster = scene.cluster
+    with cluster.redundancy, cluster.record.judging(scene.name):
+        for node in [one for one in scene.nodes if cluster.store_counts[one] > 1][:1]:
+            number = cluster.store_counts[node]
+            store = cluster.store_of(node, number)
+            cluster.store_counts[node] = number - 1
+            _restart_with(scene, node, TODAY)
+            cluster.await_none(lambda: (
+                f"store {store}, which node {node} has given up, still has its {what}"
+                for what, is_there in (
+                    ("place on the list", store in cluster.list_stores()),
+                    ("process", f"rasputind-{number}" in cluster.processes(node).values()),
+                    ("files", any(cluster.store_dir(node, number).glob("*/*")))) if is_there))
 
 
 def upgrade(scene: Scene) -> None:
@@ -325,4 +358,6 @@ OPERATIONS = by_name(
     Kind(upgrade, lambda shape: shape.mixed, levels=(0, 0, 1)),
     Kind(change_rights, _has_tls, _NOBODY),
     Kind(renew_certificate, _has_tls),
+    Kind(gain_store, lambda shape: bool(shape.stores), ("all",)),
+    Kind(give_up_store, lambda shape: bool(shape.stores) and not shape.has_small_disks, ("all",)),
 )

@@ -4,6 +4,8 @@ import dataclasses
 import json
 from typing import Container
 
+STORES_MAX = 3
+
 
 @dataclasses.dataclass(frozen=True)
 class Shape:
@@ -13,11 +15,14 @@ class Shape:
     hosts: int
     zones: int
     tls: bool
-    memory_mib: int
+    memory_mib: int  # A node has this much for each store.
     disk_mib: int
     mixed: bool  # The nodes begin with the last release.
     replicas: list[int]  # Collections choose among these factors.
     flags: list[str]
+    # Each node begins with so many stores, and the spare comes last. If it is empty, all keep one.
+    stores: list[int] = dataclasses.field(default_factory=list)
+    has_disk_each: bool = False  # Otherwise the stores of a node share one.
 
     def host_of(self, node: int) -> int:
         """The spare node, which follows the others, has a host of its own."""

@@ -40,13 +40,14 @@ class Sample(NamedTuple):
 
 
 class Exit(NamedTuple):
-    """A node has ended, and was not killed."""
+    """A node or one of its processes has ended, and the test did not take its machine down."""
 
     node: int
     code: int
     is_damaged: bool  # It has written the file DAMAGED.
     excuses: frozenset[str]  # See Machines.excuses.
     last_words: str
+    left_behind: tuple[str, ...] = ()  # These processes of the node have outlived it.
 
 
 class Range(NamedTuple):
@@ -68,7 +69,8 @@ class Record:
         self.steps: dict[Stream, list[Step]] = collections.defaultdict(list)
         self.samples: list[Sample] = []
         self.exits: list[Exit] = []
-        self.peak_bytes: collections.Counter[int] = collections.Counter()  # The keys are nodes.
+        # For each node, this is the sum over its processes, divided by the number of its stores.
+        self.peak_bytes: collections.Counter[int] = collections.Counter()
         self.done: set[str] = set()  # These commands and kinds have succeeded at least once.
 
     def now(self) -> float:

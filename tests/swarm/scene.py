@@ -28,6 +28,8 @@ class Scene:
         leaders = [cluster.nodes_of.get(one.leader) for one in cluster.ranges
                    if one.collection == led and "leader" in target]
         order.sort(key=lambda node: node not in leaders[:1])
+        if target == "siblings":
+            order.sort(key=lambda node: cluster.store_counts[node] == 1)
         if target in ("host", "leader-host", "zone"):
             count = shape.zones if target == "zone" else shape.hosts
             return [node for node in order

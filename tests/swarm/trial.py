@@ -17,6 +17,7 @@ from tests.swarm.cluster import Cluster
 from tests.swarm.draw import LOADS
 from tests.swarm.key_loads import Pulse
 from tests.swarm.load import Load
+from tests.swarm.machines import resize_disk
 from tests.swarm.operations import OPERATIONS
 from tests.swarm.options import flags_of
 from tests.swarm.plan import Event, Plan, Work
@@ -98,7 +99,7 @@ class Trial:
     def _scene(self, event: Event) -> Iterator[Scene]:
         with self._turns[event.kind], self._record.judging(f"{event.kind}{event.number}"):
             scene = Scene(self._cluster, self._loads, event, self._plan.seed)
-            stores = [self._cluster.store_of(node) for node in scene.nodes]
+            stores = [self._cluster.stores_of(node) for node in scene.nodes]
             self._record.say(f"BEGIN {scene.name}" +
                              f" at the nodes {scene.nodes}, stores {stores}" * bool(event.target))
             yield scene
@@ -151,9 +152,10 @@ class Trial:
         for thread in self._writers:
             thread.join()
         for node in cluster.seeds:
-            cluster.resize_disk(node, 8 << 30)
-            for folder in cluster.storage(node).glob("quarantined-*"):
-                shutil.rmtree(folder)
+            for disk in cluster.disks(node):
+                resize_disk(disk, 8 << 30)
+                for folder in [*disk.glob("quarantined-*"), *disk.glob("store-*/quarantined-*")]:
+                    shutil.rmtree(folder)
             if cluster.programs_of[node] != TODAY:
                 cluster.programs_of[node] = TODAY
                 faults.stop_nodes(cluster, [node], 0)
