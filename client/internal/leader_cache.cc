@@ -8,8 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "api/nodes/node_of_store.h"
 #include "client/internal/request_stamp.h"
 #include "client/route/full_key.h"
+#include "client/route/host_port.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::client {
@@ -30,6 +32,15 @@ constexpr auto kAvoidTime = std::chrono::seconds(10);
 
 absl::string_view NameOf(const std::string& collection) {
   return collection.empty() ? absl::string_view("default") : absl::string_view(collection);
+}
+
+// Returns the address of the first store of the store's node. Its stores have consecutive ports.
+std::string NodeAddressOf(const type::v1::StoreDescriptor& store) {
+  const std::optional<HostPort> own = SplitHostPort(store.client_address());
+  const bool further = store.locality().count(api::kNodeLabel) != 0;
+  const uint32_t before = further ? api::StoreNumberOf(store) - 1 : 0;
+  if (!own.has_value() || before >= static_cast<uint32_t>(own->port)) return store.client_address();
+  return JoinHostPort(own->host, own->port - static_cast<int>(before));
 }
 
 }  // namespace
@@ -168,7 +179,9 @@ void LeaderCache::Learn(bool endpoint, const std::string& collection,
   router_.LearnCollection(named);
   for (const type::v1::StoreDescriptor& store : response.stores()) {
     router_.LearnStore(store);
-    if (proxies_.has_value()) proxies_->Compare(store.client_address(), now);
+    if (!proxies_.has_value()) continue;
+    proxies_->Compare(store.client_address(), now);
+    proxies_->Compare(NodeAddressOf(store), now);
   }
   const type::v1::RangeDescriptor* known = router_.Find(range.range_id());
   const bool news = known == nullptr || known->generation() < range.generation() ||

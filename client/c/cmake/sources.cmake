@@ -58,7 +58,7 @@ rasputin_add_unit(identity FOLDER client/identity
 rasputin_add_unit(certificate SOURCES client/identity/certificate.cc)
 rasputin_add_unit(secret_file SOURCES api/base/files/durable_file.cc client/identity/secret_file.cc)
 rasputin_add_unit(tls FOLDER client/tls)
-rasputin_add_unit(internal FOLDER client/internal)
+rasputin_add_unit(internal FOLDER client/internal SOURCES api/nodes/node_of_store.cc)
 rasputin_add_unit(streams FOLDER client/streams SOURCES client/timeseries.cc)
 rasputin_add_unit(client FOLDER client
   WITHOUT auth bulk_writer log_group_member timeseries timeseries_recorder)
