@@ -67,23 +67,15 @@ absl::Status Removals::Run(const ClockReading& now, std::vector<RangeId>* remove
       it = scheduled_.erase(it);
       continue;
     }
-    // A replica replays its splits first. Counter-example: a restart makes the engine forget a
-    // split, and the replica is told at once that it has left. Only the child's log remains, which
-    // is useless alone. If that happens on all of the child's stores, acknowledged writes are lost.
-    if (replica != nullptr && replica->IsReplaying()) {
-      replicas_->Wake(replica);
-      removal.at = now.boot + lease_duration_ / 10;
+    if (replica != nullptr && MustStay(now, replica, &removal)) {
       ++it;
       continue;
     }
-    if (replica != nullptr && replicas_->Leads(range)) {
-      replica->group().core().Abdicate(now);  // [H-7]: nothing is served from here any more.
-      replicas_->Wake(replica);
-      removal.at = now.boot + lease_duration_;
-      ++it;
-      continue;
-    }
-    if (replica != nullptr && WaitsForReleases(now, replica, &removal)) {
+    const absl::StatusOr<bool> waits =
+        removal.flush_ahead.Waits(now.boot, lease_duration_, tombstones_->engine());
+    if (!waits.ok()) return waits.status();
+    if (*waits) {
+      removal.at = removal.flush_ahead.look_at();
       ++it;
       continue;
     }
@@ -108,6 +100,24 @@ absl::Status Removals::Run(const ClockReading& now, std::vector<RangeId>* remove
     peers_->Update();
   }
   return absl::OkStatus();
+}
+
+bool Removals::MustStay(const ClockReading& now, Replica* replica, Removal* removal) {
+  // A replica replays its splits first. Counter-example: a restart makes the engine forget a split,
+  // and the replica is told at once that it has left. Only the child's log remains, which is
+  // useless alone. If that happens on all of the child's stores, acknowledged writes are lost.
+  if (replica->IsReplaying()) {
+    replicas_->Wake(replica);
+    removal->at = now.boot + lease_duration_ / 10;
+    return true;
+  }
+  if (replicas_->Leads(replica->range())) {
+    replica->group().core().Abdicate(now);  // [H-7]: nothing is served from here any more.
+    replicas_->Wake(replica);
+    removal->at = now.boot + lease_duration_;
+    return true;
+  }
+  return WaitsForReleases(now, replica, removal);
 }
 
 void Removals::DropAbsorbed(const AbsorbedRange& absorbed, const RangeDescriptor& left) {

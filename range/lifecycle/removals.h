@@ -16,6 +16,7 @@
 #include "consensus/core/message.h"
 #include "range/leases/lease_peers.h"
 #include "range/lifecycle/absorbed_ranges.h"
+#include "range/lifecycle/flush_ahead.h"
 #include "range/lifecycle/replica_starter.h"
 #include "range/lifecycle/tombstones.h"
 #include "range/lifecycle/unknown_ranges.h"
@@ -63,9 +64,12 @@ class Removals {
     consensus::Instant at;                               // The next attempt is due then.
     std::optional<storage::v1::AbsorbedRange> absorbed;  // This is set if a merge is the reason.
     consensus::Instant waits_until;  // Ends the wait for releases. It is unset before that wait.
+    FlushAhead flush_ahead{};
   };
 
   void OnAbsorbed(const ClockReading& now, const Replica& replica, const absl::Cord& encoded);
+  // Returns true and sets the time of the next attempt, if the replica cannot go yet.
+  bool MustStay(const ClockReading& now, Replica* replica, Removal* removal);
   bool WaitsForReleases(const ClockReading& now, Replica* replica, Removal* removal);
 
   const consensus::Duration lease_duration_;

@@ -43,6 +43,18 @@ TEST_F(RemovalsTest, ALeaderAbdicatesALeaseBeforeItGoes) {
   EXPECT_EQ(RemoveDue(), 1u);
 }
 
+TEST_F(RemovalsTest, WaitsForALargeFlushOutsideOfTheTurnButNotForEver) {
+  kv::EngineBatch rows;
+  rows.Put("z", std::string(8 << 20, 'v'));
+  ASSERT_TRUE(engine.Write(rows).ok());
+  removals.Schedule(now, AddFollower(Range(5, "a", "m"))->descriptor(), ReplicaId(1));
+  EXPECT_EQ(RemoveDue(), 0u);
+  Advance(kLease);
+  EXPECT_EQ(RemoveDue(), 0u);
+  Advance(4 * kLease);
+  EXPECT_EQ(RemoveDue(), 1u);
+}
+
 TEST_F(RemovalsTest, RetriesAfterAFullDisk) {
   removals.Schedule(now, AddFollower(Range(5, "a", "m"))->descriptor(), ReplicaId(1));
   engine.FailWrites(absl::ResourceExhaustedError("full"));

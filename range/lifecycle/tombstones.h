@@ -32,6 +32,7 @@ class Tombstones {
   // nothing has changed.
   absl::Status DeleteState(const RangeDescriptor& descriptor, ReplicaId up_to,
                            const std::optional<storage::v1::AbsorbedRange>& absorbed);
+  kv::Engine* engine() const { return engine_; }
 
  private:
   kv::Engine* const engine_;

@@ -42,11 +42,6 @@ using consensus::log::Lsn;
 constexpr uint64_t kStagedAtOnceBytes = 512 << 10;
 // A turn may wait for a flush of this share of StoreOptions::flush_bytes.
 constexpr uint64_t kAwaitedFlushDivisor = 32;
-// It never waits for more than this, because a turn of half a lease ends the leases [S-7].
-constexpr uint64_t kAwaitedFlushBytesMax = 64 << 20;
-// Each flush ahead leaves what was written meanwhile. More of them would only add small tables.
-constexpr int kFlushesAheadMax = 3;
-constexpr consensus::Duration kFlushLookInterval = std::chrono::milliseconds(2);
 
 SnapshotStatus StatusAfter(const absl::Status& failure) {
   return absl::IsDataLoss(failure) ? SnapshotStatus::kLost : SnapshotStatus::kBusy;
@@ -282,30 +277,6 @@ bool IncomingSnapshots::OnStaged(const StageJob& job) {
   return status.ok();
 }
 
-// Ingest flushes all earlier writes, and the turn waits for that.
-absl::StatusOr<bool> IncomingSnapshots::AwaitsFlush(const ClockReading& now,
-                                                    StagedSnapshot* staged) {
-  if (!staged->flush_wait.has_value()) {
-    staged->flush_wait = {now.boot + options_->lease_duration / 4, now.boot, ~uint64_t{0}, 0};
-  }
-  StagedSnapshot::FlushWait& wait = *staged->flush_wait;
-  const uint64_t unflushed = engine_->UnflushedBytes();
-  // Only the end of a flush makes the number fall.
-  const bool none_runs = unflushed < std::exchange(wait.unflushed_bytes, unflushed);
-  const bool has_waited = now.boot >= wait.until || (none_runs && wait.flushes >= kFlushesAheadMax);
-  if (unflushed <= options_->flush_bytes / kAwaitedFlushDivisor ||
-      (has_waited && unflushed <= kAwaitedFlushBytesMax)) {
-    wait.until = wait.look_at = now.boot;
-    return false;
-  }
-  wait.look_at = now.boot + kFlushLookInterval;
-  if (!none_runs) return true;
-  ++wait.flushes;
-  const absl::Status status = engine_->StartFlush();
-  if (!status.ok() && !absl::IsResourceExhausted(status)) return status;
-  return true;
-}
-
 bool IncomingSnapshots::IsSilent(const ClockReading& now, const StagedSnapshot& staged) const {
   return now.boot >= staged.receiver->heard_at() + 2 * options_->lease_duration;
 }
@@ -316,7 +287,9 @@ consensus::Duration IncomingSnapshots::Timeout() const {
 
 absl::StatusOr<bool> IncomingSnapshots::TryInstall(const ClockReading& now, Lsn durable,
                                                    StagedSnapshot* staged) {
-  const absl::StatusOr<bool> waits = AwaitsFlush(now, staged);
+  const absl::StatusOr<bool> waits = staged->flush_ahead.Waits(
+      now.boot, options_->lease_duration, engine_,
+      std::min(options_->flush_bytes / kAwaitedFlushDivisor, FlushAhead::kSmallBytes));
   if (!waits.ok()) return waits.status();
   if (*waits) return false;
   CHECK(staged->is_whole && !staged->is_staging) << "[H-13] only a whole snapshot is installed";
@@ -352,7 +325,7 @@ Instant IncomingSnapshots::NextDeadline(Lsn durable) const {
     } else if (!staged.hard_state_lsn.IsSet() || staged.hard_state_lsn <= durable) {
       // A snapshot that waits for the log sets no deadline, because the sync causes a turn. A
       // deadline in the past would keep the executor spinning while the disk stalls.
-      const Instant look_at = staged.flush_wait ? staged.flush_wait->look_at : Instant::min();
+      const Instant look_at = staged.flush_ahead.look_at();
       at = std::min(at, std::max(look_at, installer_->retry_at()));
     }
   }

@@ -62,8 +62,6 @@ class IncomingSnapshots {
   void Stage(const ClockReading& now, RangeId range);
   // Acknowledges the job's work. Returns false if its transfer has ended.
   bool OnStaged(const StageJob& job);
-  // Returns true while the snapshot had better wait for a flush.
-  absl::StatusOr<bool> AwaitsFlush(const ClockReading& now, StagedSnapshot* staged);
   // Returns true if the transfer is over, because the snapshot is installed or no longer admitted.
   absl::StatusOr<bool> TryInstall(const ClockReading& now, consensus::log::Lsn durable,
                                   StagedSnapshot* staged);

@@ -17,6 +17,7 @@
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
 #include "range/lifecycle/absorbed_ranges.h"
+#include "range/lifecycle/flush_ahead.h"
 #include "range/snapshot/snapshot_receiver.h"
 #include "range/snapshot/token_bucket.h"
 #include "range/types/request.h"
@@ -41,13 +42,7 @@ struct StagedSnapshot {
   kv::AppliedState applied;           // Once it is whole, this matches the receiver's position.
 
   // A whole snapshot waits for flushes, so that the turn which ingests it has little to wait for.
-  struct FlushWait {
-    consensus::Instant until;
-    consensus::Instant look_at;
-    uint64_t unflushed_bytes = 0;  // The engine had so many at the last look.
-    int flushes = 0;
-  };
-  std::optional<FlushWait> flush_wait;
+  FlushAhead flush_ahead;
   // The sender's term is logged before the rows are installed. This is that append, or 0 before it.
   consensus::log::Lsn hard_state_lsn;
 };
