@@ -62,9 +62,12 @@ void VitalsExchange::Hear(Instant now, const LeaseMessage& message) {
   const Vitals& vitals = message.vitals;
   if (vitals.fitness == 0 || message.from == self_) return;
   const std::lock_guard<std::mutex> lock(mutex_);
-  Peer& peer = peers_[message.from];
+  const auto [known, is_new] = peers_.try_emplace(message.from);
+  Peer& peer = known->second;
   peer.condition = ConditionOf(vitals);
-  peer.heard_at = now;
+  // Pings alone keep nobody a peer, or a busy store would go on pinging all that it has ever met.
+  const auto* reply = std::get_if<consensus::lease::SupportReply>(&message.body);
+  if (is_new || reply == nullptr || reply->round.IsSet()) peer.heard_at = now;
   peer.told_jitter = ToldTime(vitals.link_jitter_us);
   peer.pong = vitals.ping;
   owes_pong_ |= vitals.ping != 0;
@@ -85,7 +88,7 @@ void VitalsExchange::Tell(Instant now, std::vector<LeaseMessage>* messages) {
   if (std::exchange(owes_pong_, false) || pings) {
     for (const auto& [store, peer] : peers_) {
       const auto goes_there = [to = store](const LeaseMessage& one) { return one.to == to; };
-      if (!pings && peer.pong == 0) continue;
+      if (peer.pong == 0 && (!pings || now >= peer.heard_at + lease_duration_)) continue;
       if (std::any_of(messages->begin(), messages->end(), goes_there)) continue;
       // A reply to no round means nothing to the leases.
       messages->push_back({self_, store, consensus::lease::SupportReply()});

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "range/testing/listed_nodes.h"
 
@@ -34,6 +35,22 @@ TEST(VitalsExchange, TheBadNetworkOfALargeNodeIsNotBlamedOnOthers) {
 
 TEST(VitalsExchange, LinksToSiblingsDoNotHideABadNetwork) {
   EXPECT_EQ(OwnJitterMs({{4, 0}, {5, 0}, {2, 80}, {3, 90}}), 80);
+}
+
+TEST(VitalsExchange, PingsEndOnceAPeerSendsNothingButPings) {
+  const consensus::StoreId self(1);
+  consensus::Instant now(std::chrono::seconds(100));
+  VitalsExchange vitals(self, std::chrono::seconds(2));
+  for (int second = 0; second < 4; ++second, now += std::chrono::seconds(1)) {
+    consensus::lease::LeaseMessage bare{consensus::StoreId(2), self,
+                                        consensus::lease::SupportReply()};
+    bare.vitals.fitness = static_cast<uint64_t>(Fitness::kWell);
+    vitals.Hear(now, bare);
+    vitals.OnTick(now, now - std::chrono::milliseconds(500));
+    std::vector<consensus::lease::LeaseMessage> sent;
+    vitals.Tell(now, &sent);
+    EXPECT_EQ(sent.size(), second < 2 ? 1u : 0u) << second;
+  }
 }
 
 TEST(VitalsExchange, ASingleOtherNodeLeavesTheBlameOpen) {
