@@ -142,8 +142,9 @@ struct Parts {
         files(std::move(environments)),
         caches(std::move(shared_caches)),
         db(std::move(opened)),
-        write_back(options.memtable_bytes, caches->rows(),
-                   [this](const Memtable& memtable) { return Flush(memtable); }),
+        write_back(
+            options.memtable_bytes, caches->rows(),
+            [this](const Memtable& memtable) { return Flush(memtable); }, options.cached_space),
         reclaim(db.get(), &write_back, files.waits.get(), options.reclaim_bytes_min) {}
 
   absl::Status Flush(const Memtable& memtable) {

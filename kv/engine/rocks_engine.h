@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -46,6 +47,9 @@ struct RocksOptions {
   bool read_only = false;
   // It is told how long each batch took to write, in the writing thread. It may be empty.
   std::function<void(std::chrono::nanoseconds)> on_written{};
+  // A flush leaves rows whose keys begin with this byte in the row cache, while that is less than
+  // half full. So data that has just been written is read from memory, also by a new leader.
+  std::optional<char> cached_space{};
 };
 
 // Opens or creates an engine. The message of an error says what to do.

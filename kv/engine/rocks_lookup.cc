@@ -18,6 +18,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr int kFillsAfterLargeRow = 16;
+constexpr int kSingleBatches = 16;
 // After so many refusals in a row, only one in so many lookups searches the tables.
 constexpr unsigned kRefusalsPerSearch = 16;
 
@@ -80,7 +81,9 @@ std::vector<RowCache::Result> RocksLookup::GetMany(
     const std::vector<absl::string_view>& keys) const {
   std::vector<RowCache::Result> rows;
   rows.reserve(keys.size());
-  if (NoWait::active() && SkipsSearch()) {
+  const int singles = single_batches_left_.load(std::memory_order_relaxed);
+  if (NoWait::active() && (singles > 0 || SkipsSearch())) {
+    if (singles > 0) single_batches_left_.store(singles - 1, std::memory_order_relaxed);
     for (const absl::string_view key : keys) rows.push_back(Get(key));
     return rows;
   }
@@ -96,6 +99,7 @@ std::vector<RowCache::Result> RocksLookup::GetMany(
   // The watch cannot tell which keys a failure has touched, so each is then looked up alone.
   const bool is_sound = watch.failure().ok();
   if (NoWait::active() && is_sound) NoteSearch(/*was_refused=*/false);
+  if (!is_sound) single_batches_left_.store(kSingleBatches, std::memory_order_relaxed);
   for (size_t i = 0; i < keys.size(); ++i) {
     if (is_sound && statuses[i].ok()) {
       NoteFound(keys[i].size() + values[i].size());

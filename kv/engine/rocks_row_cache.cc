@@ -25,10 +25,12 @@ uint64_t ShardsFor(uint64_t bytes) {
 
 }  // namespace
 
-void RowCache::Change::Update(const HashedKey& key, std::optional<absl::string_view> value) {
+void RowCache::Change::Update(const HashedKey& key, std::optional<absl::string_view> value,
+                              bool fills) {
   Shard& shard = cache_->ShardOf(key);
   const std::lock_guard<std::mutex> lock(shard.mutex);
-  if (shard.Find(key) == nullptr) return;
+  const bool adds = fills && value.has_value() && !shard.rows.IsHalfFull();
+  if (!adds && shard.Find(key) == nullptr) return;
   shard.rows.Put(key, value, shard.forgotten->epoch());
   cache_->ReportSize(&shard);
 }

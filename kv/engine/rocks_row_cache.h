@@ -39,8 +39,9 @@ class RowCache {
     Change(const Change&) = delete;
     Change& operator=(const Change&) = delete;
 
-    // Replaces the key's value if the key is cached.
-    void Update(const HashedKey& key, std::optional<absl::string_view> value);
+    // Replaces the key's value if the key is cached. With `fills`, it also caches a new value, as
+    // long as half of the cache stays free for the rows that are read.
+    void Update(const HashedKey& key, std::optional<absl::string_view> value, bool fills = false);
     // Forgets all keys in the spans. Its cost does not depend on the number of rows.
     void Forget(const DeletedSpans& spans);
 

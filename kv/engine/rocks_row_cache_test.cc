@@ -54,6 +54,17 @@ TEST_F(RowCacheTest, AdmitsAKeyAtItsSecondMissOnceItIsFull) {
   EXPECT_LT(admitted, 10);  // Fingerprints may collide.
 }
 
+TEST_F(RowCacheTest, AFlushFillsHalfOfItAndStillCorrectsWhatItHolds) {
+  RowCache::Change change(&cache_);
+  change.Update(HashedKey("unasked"), "v");
+  EXPECT_FALSE(Has("unasked"));
+  for (int n = 0; n < 10'000; ++n) change.Update(HashedKey(Key(n)), std::string(256, 'v'), true);
+  EXPECT_GT(size_bytes_, kBytes / 4);
+  EXPECT_LE(size_bytes_, kBytes / 2);
+  change.Update(HashedKey(Key(0)), "new", /*fills=*/true);
+  EXPECT_EQ(cache_.Find(HashedKey(Key(0))).value().value(), "new");
+}
+
 TEST_F(RowCacheTest, KeepsARowThatIsUsed) {
   Offer("hot");
   Offer("cold");

@@ -36,8 +36,12 @@ constexpr std::chrono::milliseconds kStuckCheck(1);
 
 }  // namespace
 
-WriteBack::WriteBack(uint64_t memtable_bytes, RowCache* cache, AddToTables add_to_tables)
-    : memtable_bytes_(memtable_bytes), cache_(cache), add_to_tables_(std::move(add_to_tables)) {
+WriteBack::WriteBack(uint64_t memtable_bytes, RowCache* cache, AddToTables add_to_tables,
+                     std::optional<char> cached_space)
+    : memtable_bytes_(memtable_bytes),
+      cache_(cache),
+      add_to_tables_(std::move(add_to_tables)),
+      cached_space_(cached_space) {
   active_ = std::make_shared<Memtable>(memtable_bytes_, &readers_);
   thread_ = std::thread([this] { Run(); });
 }
@@ -223,8 +227,8 @@ absl::Status WriteBack::Flush() {
   {
     RowCache::Change change(cache_);
     change.Forget(frozen->deleted());
-    frozen->ForEachRow([&change](absl::string_view key, std::optional<absl::string_view> value) {
-      change.Update(HashedKey(key), value);
+    frozen->ForEachRow([&](absl::string_view key, std::optional<absl::string_view> value) {
+      change.Update(HashedKey(key), value, /*fills=*/!key.empty() && key[0] == cached_space_);
       return true;
     });
   }

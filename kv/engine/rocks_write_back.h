@@ -35,8 +35,9 @@ class WriteBack {
   // writes and flushes fail with that error.
   using AddToTables = std::function<absl::Status(const Memtable&)>;
 
-  // See RocksOptions for `memtable_bytes`. `cache` must outlive this object.
-  WriteBack(uint64_t memtable_bytes, RowCache* cache, AddToTables add_to_tables);
+  // See RocksOptions for `memtable_bytes` and `cached_space`. `cache` must outlive this object.
+  WriteBack(uint64_t memtable_bytes, RowCache* cache, AddToTables add_to_tables,
+            std::optional<char> cached_space = std::nullopt);
   ~WriteBack();  // Waits for a running flush, and starts no other.
 
   // These work as the methods of Engine. The functions that they take reach the tables.
@@ -80,6 +81,7 @@ class WriteBack {
   const uint64_t memtable_bytes_;
   RowCache* const cache_;
   const AddToTables add_to_tables_;
+  const std::optional<char> cached_space_;
 
   // Reading these pointers takes `readers_` or `mutex_`, and changing them takes both.
   std::shared_ptr<Memtable> active_;

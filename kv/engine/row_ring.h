@@ -49,6 +49,7 @@ class RowRing {
 
   void SetLimit(uint64_t bytes_max);
   uint64_t size_bytes() const;  // Counts the segments and the hash table.
+  bool IsHalfFull() const { return size_bytes() + kSegmentBytes > bytes_max_ / 2; }
   bool IsFull() const { return size_bytes() + kSegmentBytes > bytes_max_; }
 
  private:
