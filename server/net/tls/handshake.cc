@@ -26,7 +26,7 @@ constexpr std::chrono::seconds kNodeTimeMax(5);
 // takes that long. By default it gives up after 20 s. The places of the port and the limit of
 // running handshakes bound what slow connections hold meanwhile.
 constexpr std::chrono::seconds kClientTimeMax(20);
-// This lets a burst of 5,000 clients wait for the port's budget, and leaves each half of its time.
+// A client that waits for the port's budget keeps half of its time.
 constexpr consensus::Duration kLineTimeMax = std::chrono::seconds(10);
 // With less time left, a handshake would only waste the port's budget.
 constexpr consensus::Duration kTimeNeeded = std::chrono::milliseconds(500);

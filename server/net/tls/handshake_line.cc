@@ -8,7 +8,7 @@ namespace rasputin::server {
 
 std::optional<uint64_t> HandshakeLine::Take(consensus::Instant now) {
   if (now < due()) return std::nullopt;
-  next_at_ = std::max(next_at_, now - kBurst + interval_) + interval_;
+  next_at_ = std::max(next_at_, now - burst_ + interval_) + interval_;
   return order_.Take();
 }
 

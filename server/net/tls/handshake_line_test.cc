@@ -23,6 +23,16 @@ TEST(HandshakeLine, BeginsItsRateAndOneBurstInASecond) {
   EXPECT_EQ(line.due(), kStart + milliseconds(1002));
 }
 
+TEST(HandshakeLine, ALongBurstBeginsAtOnceUnlessItIsEnded) {
+  HandshakeLine line(500, std::chrono::seconds(20));
+  for (uint64_t id = 1; id <= 16000; ++id) line.Add(id, "192.0.2.1");
+  for (int i = 0; i < 5000; ++i) ASSERT_TRUE(line.Take(kStart).has_value());
+  line.EndBurst(kStart);
+  int begun = 0;
+  while (line.Take(kStart).has_value()) ++begun;
+  EXPECT_EQ(begun, 51);
+}
+
 TEST(HandshakeLine, NobodyWaitsAtTheFullRate) {
   HandshakeLine line(500);
   for (uint64_t id = 1; id <= 5000; ++id) {

@@ -28,6 +28,8 @@ namespace rasputin::server {
 namespace {
 
 constexpr int kHandshakesPerSecond = 500;
+// All clients return at once after a restart, and at that rate the last would miss their deadlines.
+constexpr consensus::Duration kBurstOfClients = std::chrono::seconds(20);
 // With so many under way, further ones wait. If none of the older half succeeds within
 // kStuckTimeMax, this is a flood and no burst. Each new one then ends the oldest, which has had at
 // least a second.
@@ -58,7 +60,8 @@ class Handshaker::Door final : public Watcher {
         rules_(std::move(rules)),
         trust_(trust),
         hand_over_(std::move(hand_over)),
-        log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")) {}
+        log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")),
+        line_(kHandshakesPerSecond, urgent() ? HandshakeLine::kShortBurst : kBurstOfClients) {}
 
   void Accept(Socket socket) {
     Session::Options options;
@@ -94,6 +97,7 @@ class Handshaker::Door final : public Watcher {
     if (running_.size() == kRunningMax && !urgent()) {
       stuck_since_ = std::min(stuck_since_, Now());
       if (Now() < stuck_since_ + kStuckTimeMax) return WakeAt(stuck_since_ + kStuckTimeMax);
+      line_.EndBurst(Now());
     }
     const std::optional<uint64_t> id = line_.Take(Now());
     if (!id.has_value()) return WakeAt(line_.due());
@@ -126,7 +130,7 @@ class Handshaker::Door final : public Watcher {
   const Trust* const trust_;
   const std::function<void(Socket)> hand_over_;
   HandshakeLog log_;
-  HandshakeLine line_{kHandshakesPerSecond};
+  HandshakeLine line_;
   std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
   consensus::Instant stuck_since_ = consensus::Instant::max();
 };
