@@ -210,6 +210,11 @@ Place PlaceForRelief(const SplitInput& input, const SplitThresholds& thresholds,
                              " of its store's load, so it can be moved whole")};
   }
   if (std::string wait = WhyNotNow(input, rules); !wait.empty()) return {"", std::move(wait)};
+  // Both halves would inherit the learner, and could not be moved until it has been removed.
+  const auto& replicas = input.descriptor->replicas();
+  if (std::any_of(replicas.begin(), replicas.end(), IsLearner)) {
+    return {"", "one of its replicas is being moved"};
+  }
   const LoadDivision division = DivisionOf(input);
   if (division.kind == Kind::kTail || division.kind == Kind::kHead) {
     return {"",

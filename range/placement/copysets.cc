@@ -53,6 +53,7 @@ Copysets::Copysets(const std::vector<uint32_t>& stores, const std::vector<Domain
     family_.push_back(std::move(row));
     at = (at + size) % count;
   } while (at != 0);
+  rows_ = static_cast<uint32_t>(family_.size());
   if (count % size != 0 || count == size) return;
   const uint32_t rows = count / size;
   for (uint32_t first = 0; first < rows; ++first) {

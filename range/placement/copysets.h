@@ -35,9 +35,11 @@ class Copysets {
   uint32_t Distance(const StoreSet& set, uint32_t to) const;
 
   const std::vector<StoreSet>& family() const { return family_; }
+  std::vector<StoreSet> Rows() const { return {family_.begin(), family_.begin() + rows_}; }
 
  private:
   std::vector<StoreSet> family_;
+  uint32_t rows_ = 0;  // They come first.
 };
 
 }  // namespace rasputin::range

@@ -3,6 +3,10 @@
 #include "range/placement/demands.h"
 
 #include <algorithm>
+#include <set>
+#include <string>
+
+#include "api/nodes/node_of_store.h"
 
 namespace rasputin::range {
 
@@ -11,6 +15,8 @@ PlacementStore ToPlacementStore(const type::v1::StoreDescriptor& store) {
   view.id = consensus::StoreId(store.store_id());
   view.labels.insert(store.locality().begin(), store.locality().end());
   view.address = store.peer_address();
+  view.node = api::NodeOf(store);
+  view.number = api::StoreNumberOf(store);
   view.state = store.state();
   return view;
 }
@@ -23,6 +29,24 @@ PlacementCollection ToPlacementCollection(const type::v1::Collection& collection
   view.required_labels.insert(labels.begin(), labels.end());
   view.is_system = collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES;
   return view;
+}
+
+// A new node may have the address of a lost one that is still listed. They are one node, too.
+bool AreSiblings(const PlacementStore& one, const PlacementStore& other) {
+  return one.id != other.id && !one.node.empty() && one.node == other.node;
+}
+
+size_t CountNodes(const std::vector<const PlacementStore*>& stores) {
+  std::set<std::string> nodes;
+  return std::count_if(stores.begin(), stores.end(), [&nodes](const PlacementStore* store) {
+    return store->node.empty() || nodes.insert(store->node).second;
+  });
+}
+
+size_t CountNodes(const std::vector<PlacementStore>& stores) {
+  std::vector<const PlacementStore*> all;
+  for (const PlacementStore& store : stores) all.push_back(&store);
+  return CountNodes(all);
 }
 
 bool HasRequiredLabels(const PlacementStore& store, const PlacementCollection& collection) {
@@ -44,10 +68,11 @@ uint32_t SystemFactor(const std::vector<PlacementCollection>& collections,
   for (const PlacementCollection& collection : collections) {
     highest = std::max(highest, collection.replication_factor);
   }
-  const size_t staying = std::count_if(stores.begin(), stores.end(), [](const auto& store) {
-    return store.state != type::v1::STORE_STATE_DECOMMISSIONING;
-  });
-  return std::max(default_factor, std::min(highest, RoundDownToOdd(staying)));
+  std::vector<const PlacementStore*> staying;
+  for (const PlacementStore& store : stores) {
+    if (store.state != type::v1::STORE_STATE_DECOMMISSIONING) staying.push_back(&store);
+  }
+  return std::max(default_factor, std::min(highest, RoundDownToOdd(CountNodes(staying))));
 }
 
 uint32_t FactorOf(const PlacementCollection& collection, uint32_t default_factor,

@@ -20,6 +20,11 @@ namespace rasputin::range {
 PlacementStore ToPlacementStore(const type::v1::StoreDescriptor& store);
 PlacementCollection ToPlacementCollection(const type::v1::Collection& collection);
 
+// Returns true for two stores of one node, which may not both hold a voter of a range.
+bool AreSiblings(const PlacementStore& one, const PlacementStore& other);
+size_t CountNodes(const std::vector<const PlacementStore*>& stores);
+size_t CountNodes(const std::vector<PlacementStore>& stores);
+
 bool HasRequiredLabels(const PlacementStore& store, const PlacementCollection& collection);
 // Returns whether less than a twentieth of the store's disk is free.
 bool IsTight(const PlacementStore& store);
@@ -27,7 +32,7 @@ bool IsTight(const PlacementStore& store);
 uint32_t RoundDownToOdd(size_t count);
 
 // Returns the replication factor of the meta range and of the client leases. It exceeds
-// `default_factor` only as far as there are stores.
+// `default_factor` only as far as there are nodes.
 uint32_t SystemFactor(const std::vector<PlacementCollection>& collections,
                       const std::vector<PlacementStore>& stores, uint32_t default_factor);
 uint32_t FactorOf(const PlacementCollection& collection, uint32_t default_factor,

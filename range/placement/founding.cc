@@ -26,8 +26,11 @@ const PlacementStore* PickFounder(const RangeDescriptor& range, const StoreViews
     std::vector<Domains> domains = {table.Number(store->labels, store->address)};
     for (const auto* voter : voters) domains.push_back(table.Number(voter->labels, voter->address));
     const bool begun = FindStore(range, store->id) != nullptr;
+    const auto strays = std::count_if(voters.begin(), voters.end(), [store](const auto* voter) {
+      return voter->number != store->number;
+    });
     return std::make_tuple(IsTight(*store), store->state == type::v1::STORE_STATE_DRAINING, !begun,
-                           CountCollisions(domains));
+                           CountCollisions(domains), strays);
   };
   const PlacementStore* best = nullptr;
   for (const PlacementStore* store : candidates) {
@@ -56,9 +59,13 @@ FoundingStep NextFoundingStep(const RangeDescriptor& range, const PlacementColle
       candidates.push_back(&store);
     }
   }
+  std::erase_if(candidates, [&voters](const PlacementStore* store) {
+    return std::any_of(voters.begin(), voters.end(),
+                       [store](const auto* voter) { return AreSiblings(*voter, *store); });
+  });
   size_t wanted = collection.replication_factor;
-  if (stores.size() < wanted) wanted = RoundDownToOdd(stores.size());
-  wanted = std::min(wanted, voters.size() + candidates.size());
+  if (const size_t nodes = CountNodes(stores); nodes < wanted) wanted = RoundDownToOdd(nodes);
+  wanted = std::min(wanted, voters.size() + CountNodes(candidates));
   if (wanted == 0) return {Kind::kNoStore, {}};
   const size_t answering =
       std::count_if(voters.begin(), voters.end(), [](const auto* one) { return one->answers; });

@@ -8,6 +8,7 @@
 
 #include "range/placement/demands.h"
 #include "range/types/descriptor.h"
+#include "range/types/headroom.h"
 
 namespace rasputin::range {
 namespace {
@@ -18,6 +19,8 @@ constexpr double kCountLeast = 0.5;  // Of few, one more or less than the others
 constexpr double kBytesShare = 0.10;
 constexpr double kBytesLeast = 64.0 * (1 << 20);
 constexpr double kDemandShare = 0.20;
+// The busiest store then sets the pace of all.
+constexpr double kStrainedDemandShare = 0.10;
 constexpr double kLeadersShare = 0.10;
 constexpr double kLedDemandShare = 0.15;
 // Leaderships follow the load before their number.
@@ -65,14 +68,17 @@ uint32_t PlacementModel::StoreOf(consensus::StoreId id) {
     Store unlisted;
     unlisted.id = id;
     unlisted.dead = true;
+    unlisted.node = at->second;
     stores_.push_back(unlisted);
   }
   return at->second;
 }
 
 void PlacementModel::AddStores(const PlacementSnapshot& snapshot) {
+  std::map<std::string, uint32_t> nodes;
   for (const PlacementStore& view : snapshot.stores) {
     Store& store = stores_[StoreOf(view.id)];
+    if (!view.node.empty()) store.node = nodes.emplace(view.node, store.node).first->second;
     store.view = &view;
     store.dead = view.silent >= rules_.store_dead_after;
     store.alive = !store.dead && view.silent < rules_.store_suspect_after;
@@ -83,6 +89,7 @@ void PlacementModel::AddStores(const PlacementSnapshot& snapshot) {
     store.steady = store.active && !view.sick && !view.recovering &&
                    view.back_for >= rules_.store_suspect_after;
     store.tight = IsTight(view);
+    is_strained_ |= store.alive && view.processor.has_value() && IsNearLimit(*view.processor);
     store.domains = domain_table_.Number(view.labels, view.address);
   }
 }
@@ -105,6 +112,7 @@ void PlacementModel::AddRanges(const PlacementSnapshot& snapshot) {
   for (const PlacementRange& view : snapshot.ranges) {
     Range range;
     range.view = &view;
+    range.left = view.replica_left;
     const auto collection = collections.find(view.collection_id);
     if (collection != collections.end()) range.collection = collection->second;
     range.factor = range.collection != nullptr ? FactorOf(*range.collection, usual, system) : usual;
@@ -141,6 +149,7 @@ void PlacementModel::AddUnderWay(const PlacementSnapshot& snapshot,
       range.leader = to;
       continue;
     }
+    if (move.cause == MoveCause::kBalance) range.left = move.from;
     if (from != kNoStore) {
       Erase(&range.voters, from);
       Erase(&range.learners, from);
@@ -202,7 +211,7 @@ void PlacementModel::Sum() {
   }
   replicas_ = Balance(sum.replicas, count, kReplicasShare, kCountLeast, 0, 1);
   bytes_ = Balance(sum.bytes, count, kBytesShare, kBytesLeast, kBytesLeast, 1);
-  demand_ = Balance(sum.demand, count, kDemandShare, 0, 0, 1);
+  demand_ = Balance(sum.demand, count, is_strained_ ? kStrainedDemandShare : kDemandShare, 0, 0, 1);
   leaders_ = Balance(sum.leaders, count, kLeadersShare, kCountLeast, 0, kLeadersWeight);
   led_demand_ = Balance(sum.led_demand, count, kLedDemandShare, 0, 0, 1);
 }
@@ -227,6 +236,18 @@ bool PlacementModel::Takes(const Range& range, uint32_t store, MoveCause cause) 
   if (!state.tight) return true;
   const uint64_t needed = kRepairLeavesFreeBytes + state.bytes_in + BytesToCopy(range, store);
   return cause <= MoveCause::kFactor && state.view->available_bytes >= needed;
+}
+
+bool PlacementModel::HasSiblingVoter(const Range& range, uint32_t from, uint32_t to) const {
+  return std::any_of(range.voters.begin(), range.voters.end(), [&](uint32_t voter) {
+    return voter != from && voter != to && stores_[voter].node == stores_[to].node;
+  });
+}
+
+bool PlacementModel::MayBalance(const Range& range, uint32_t from, uint32_t to) const {
+  return stores_[from].active && stores_[to].steady && stores_[to].id != range.left &&
+         !Holds(range.voters, to) && Takes(range, to, MoveCause::kBalance) &&
+         !HasSiblingVoter(range, from, to);
 }
 
 Collisions PlacementModel::Spread(const Range& range, uint32_t from, uint32_t to) const {
@@ -268,12 +289,13 @@ uint32_t PlacementModel::CopysetCost(const Range& range, uint32_t from, uint32_t
 }
 
 uint32_t PlacementModel::CountAllowed(const Range& range) const {
-  uint32_t count = 0;
+  StoreSet nodes;
   for (uint32_t i = 0; i < stores_.size(); ++i) {
     const bool stays = stores_[i].alive && !stores_[i].leaving && Holds(range.voters, i);
-    if (stays ? Allows(range, i) : Takes(range, i, MoveCause::kFactor)) ++count;
+    const bool allowed = stays ? Allows(range, i) : Takes(range, i, MoveCause::kFactor);
+    if (allowed) Insert(&nodes, stores_[i].node);
   }
-  return count;
+  return static_cast<uint32_t>(nodes.size());
 }
 
 double PlacementModel::Fill(const Store& store) const {
@@ -355,6 +377,11 @@ void PlacementModel::Apply(MoveKind kind, size_t range_index, uint32_t from, uin
   if (sets_in_use_.empty()) return;
   ++sets_in_use_[range.voters];
   copyset_costs_.clear();
+}
+
+void PlacementModel::Expect(const Range& range, uint32_t from, uint32_t to) {
+  Hold(range, from, -1);
+  Hold(range, to, 1);
 }
 
 }  // namespace rasputin::range

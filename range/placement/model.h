@@ -48,6 +48,7 @@ class PlacementModel {
     double leaders = 0;
     double led_demand = 0;
     Domains domains{};
+    uint32_t node = 0;  // It is equal for siblings.
   };
 
   struct Range {
@@ -57,6 +58,8 @@ class PlacementModel {
     StoreSet learners;
     StoreSet lagging;  // Of both: those that wait for a snapshot.
     uint32_t leader = kNoStore;
+    // Balance is taking a replica away from there, or has done so lately.
+    consensus::StoreId left;
     uint32_t factor = 0;
     double demand = 0;
     bool busy = false;    // A move of it is under way or planned.
@@ -73,6 +76,8 @@ class PlacementModel {
   const std::vector<Store>& stores() const { return stores_; }
   const std::vector<Range>& ranges() const { return ranges_; }
   const PlacementRules& rules() const { return rules_; }
+  // Whether any store is near the limit of its processors.
+  bool is_strained() const { return is_strained_; }
   const Balance& replicas() const { return replicas_; }
   const Balance& bytes() const { return bytes_; }
   const Balance& demand() const { return demand_; }
@@ -84,11 +89,15 @@ class PlacementModel {
   // Whether the store may get a replica of the range for this cause. A twentieth of a large disk is
   // much room, so a tight store still gets what must be placed somewhere, if that fits.
   bool Takes(const Range& range, uint32_t store, MoveCause cause) const;
+  // Whether a sibling of `to` holds a voter of the range, other than the one at `from`.
+  bool HasSiblingVoter(const Range& range, uint32_t from, uint32_t to) const;
+  // Whether both stores are in a state to move a replica of the range without need.
+  bool MayBalance(const Range& range, uint32_t from, uint32_t to) const;
   // Spread of the range's voters with `from` (if any) replaced by `to` (if any).
   Collisions Spread(const Range& range, uint32_t from, uint32_t to) const;
   // How unwelcome the set of stores is; the less the better. See copysets.h.
   uint32_t CopysetCost(const Range& range, uint32_t from, uint32_t to);
-  // Stores that could hold a replica of the range.
+  // Nodes that could hold a replica of the range.
   uint32_t CountAllowed(const Range& range) const;
   // How full a store is in all respects together, for the choice among equals.
   double Fill(const Store& store) const;
@@ -106,6 +115,8 @@ class PlacementModel {
   void TakeSlot(MoveKind kind, uint32_t from, uint32_t to);
   // Carries the move out in thought; the range is busy from here on.
   void Apply(MoveKind kind, size_t range, uint32_t from, uint32_t to);
+  // Counts a replica at `to` instead of `from`, because a later plan will move it there.
+  void Expect(const Range& range, uint32_t from, uint32_t to);
 
  private:
   uint32_t StoreOf(consensus::StoreId id);
@@ -132,6 +143,7 @@ class PlacementModel {
   Balance demand_;
   Balance leaders_;
   Balance led_demand_;
+  bool is_strained_ = false;
   uint32_t moves_ = 0;
   uint32_t transfers_ = 0;
 };

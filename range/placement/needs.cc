@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "range/placement/demands.h"
+#include "range/types/headroom.h"
 
 namespace rasputin::range {
 namespace {
@@ -133,6 +134,7 @@ uint32_t FindBadlySpread(const PlacementModel& model, const Range& range) {
       const bool member = std::binary_search(range.voters.begin(), range.voters.end(), to);
       if (member || !model.stores()[to].steady) continue;
       if (!model.Takes(range, to, MoveCause::kSpread)) continue;
+      if (model.HasSiblingVoter(range, from, to)) continue;
       const Collisions after = model.Spread(range, from, to);
       if (after < best) {
         best = after;
@@ -194,10 +196,21 @@ bool MayLead(const PlacementModel& model, const Range& range, uint32_t store) {
          !std::binary_search(range.lagging.begin(), range.lagging.end(), store);
 }
 
-bool MayMoveFreely(const PlacementModel& model, const Range& range) {
+bool IsSettled(const PlacementModel& model, const Range& range) {
   return !range.busy && !range.paired && !range.view->blocked && range.lagging.empty() &&
-         range.learners.empty() && range.view->since_move >= model.rules().move_pause &&
-         AllAnswer(model, range);
+         range.learners.empty() && AllAnswer(model, range);
+}
+
+bool MayMoveFreely(const PlacementModel& model, const Range& range) {
+  if (!IsSettled(model, range)) return false;
+  if (range.view->since_move >= model.rules().move_pause) return true;
+  if (range.view->since_move < model.rules().relief_pause || range.demand <= 0) return false;
+  // A keyspace keeps the leader that `etcdctl move-leader` has chosen.
+  if (range.view->is_never_split) return false;
+  return std::any_of(range.voters.begin(), range.voters.end(), [&model](uint32_t store) {
+    const std::optional<type::v1::ProcessorLoad>& load = model.stores()[store].view->processor;
+    return load.has_value() && IsNearLimit(*load);
+  });
 }
 
 std::vector<PlacementNeed> FindNeeds(const PlacementModel& model, size_t index,

@@ -48,8 +48,10 @@ std::vector<PlacementNeed> FindNeeds(const PlacementModel& model, size_t range,
 // or there is no such pair.
 bool HoldsLeft(const PlacementModel& model, const PlacementModel::Range& range, uint32_t store);
 
-// Whether the voter may be exchanged without need: everyone answers and is up to date, the range
-// was not moved a moment ago, and no merge of it is waited for.
+// Whether everyone answers and is up to date, nothing moves, and no merge of it is waited for.
+bool IsSettled(const PlacementModel& model, const PlacementModel::Range& range);
+// Whether the voter may be exchanged without need: the range is settled, and was not moved a moment
+// ago.
 bool MayMoveFreely(const PlacementModel& model, const PlacementModel::Range& range);
 
 }  // namespace rasputin::range

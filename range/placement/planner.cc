@@ -5,10 +5,13 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "range/placement/copyset_moves.h"
+#include "range/placement/lanes.h"
 #include "range/placement/model.h"
 #include "range/placement/needs.h"
 #include "range/placement/reasons.h"
@@ -37,6 +40,7 @@ struct Candidate {
   uint32_t from = kNoStore;
   uint32_t to = kNoStore;
   double gain = 0;
+  std::vector<RangeMove::Step> rest = {};  // The gain includes these further steps.
 };
 
 class Planner {
@@ -57,24 +61,33 @@ class Planner {
 
   void RelieveStores();
   void BalanceLeaders();
+  void GoOnWithRangeMoves();
   void BalanceReplicas();
   // The stores with a cost, the most uneven first.
   std::vector<uint32_t> UnevenStores(double (PlacementModel::*cost)(uint32_t) const) const;
   Candidate FindTransfer(uint32_t uneven) const;
   std::vector<Candidate> FindReplacements(uint32_t uneven) const;
+  // Returns true if the range is to move whole or not at all.
+  bool AddRangeMoves(size_t index, uint32_t uneven, std::vector<Candidate>* found) const;
+  // Returns the steps that are left of a move of the whole range, if it should take them.
+  std::optional<RangeMove> FindRest(const Range& range) const;
   Candidate PickReplacement(const std::vector<Candidate>& candidates);
 
   void Report();
 
   const PlacementSnapshot& snapshot_;
   PlacementModel model_;
+  const Lanes lanes_{model_};
+  const CopysetMoves copyset_moves_{model_};
   PlacementPlan plan_;
   PlacementObstacles obstacles_;
-  bool repairs_left_ = false;  // Some need is planned, or waits for a place.
+  std::set<size_t> moving_whole_;  // The model counts these ranges as if they had arrived.
+  bool repairs_left_ = false;      // Some need is planned, or waits for a place.
 };
 
 PlacementPlan Planner::Plan() {
   PlanNeeds();
+  if (!repairs_left_) GoOnWithRangeMoves();
   RelieveStores();
   BalanceLeaders();
   if (!repairs_left_) BalanceReplicas();
@@ -138,7 +151,8 @@ bool Planner::PlanNeed(const PlacementNeed& need) {
 
 bool Planner::MayHold(const Range& range, MoveCause cause, uint32_t from, uint32_t to) const {
   return !std::binary_search(range.voters.begin(), range.voters.end(), to) &&
-         model_.Takes(range, to, cause) && KeepsMajority(model_, range, from, to);
+         model_.Takes(range, to, cause) && !model_.HasSiblingVoter(range, from, to) &&
+         KeepsMajority(model_, range, from, to);
 }
 
 uint32_t Planner::PickTarget(const PlacementNeed& need) {
@@ -150,6 +164,7 @@ uint32_t Planner::PickTarget(const PlacementNeed& need) {
     const bool apart = range.align_with != kNoRange && !HoldsLeft(model_, range, to);
     return std::make_tuple(
         model_.stores()[to].tight, !begun, apart, model_.Spread(range, need.from, to),
+        lanes_.CountStrays(range, need.from, to),
         static_cast<int64_t>(model_.HoldRise(range, to) / kRiseStep),
         !model_.HasSlot(need.kind, need.from, to), model_.CopysetCost(range, need.from, to),
         model_.Fill(model_.stores()[to]));
@@ -266,11 +281,13 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
     const double gain = model_.HoldGain(range, from, to);
     if (gain <= kGainMin || !MayBalanceReplica(model_, range, from, to)) return;
     if (model_.Spread(range, kNoStore, kNoStore) < model_.Spread(range, from, to)) return;
+    if (lanes_.CountStrays(range, from, to) > lanes_.CountStrays(range)) return;
     found.push_back({index, from, to, gain});
   };
   for (size_t i = 0; i < model_.ranges().size(); ++i) {
     const Range& range = model_.ranges()[i];
-    if (!MayMoveFreely(model_, range)) continue;
+    if (!MayMoveFreely(model_, range) || moving_whole_.contains(i)) continue;
+    if (AddRangeMoves(i, uneven, &found)) continue;
     if (std::binary_search(range.voters.begin(), range.voters.end(), uneven)) {
       for (uint32_t to = 0; to < model_.stores().size(); ++to) consider(i, uneven, to);
     } else {
@@ -284,6 +301,53 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
     found.erase(std::remove_if(found.begin(), found.end(), is_last_resort), found.end());
   }
   return found;
+}
+
+bool Planner::AddRangeMoves(size_t index, uint32_t uneven, std::vector<Candidate>* found) const {
+  const Range& range = model_.ranges()[index];
+  std::vector<RangeMove> moves = copyset_moves_.List(range, uneven);
+  const bool stays_whole = !moves.empty();
+  for (uint32_t lane = 0; lane < lanes_.count(); ++lane) {
+    if (auto move = lanes_.PlanChange(range, lane)) moves.push_back(*std::move(move));
+  }
+  for (const auto& [steps, gain] : moves) {
+    if (gain <= kGainMin) continue;
+    bool helps = false;
+    size_t wanted = 0;
+    for (const auto& [from, to] : steps) {
+      helps |= from == uneven || to == uneven;
+      wanted += MayBalanceReplica(model_, range, from, to) ? 1 : 0;
+    }
+    if (!helps || 2 * wanted < steps.size()) continue;
+    found->push_back({index, steps[0].from, steps[0].to, gain, {steps.begin() + 1, steps.end()}});
+  }
+  return stays_whole;
+}
+
+std::optional<RangeMove> Planner::FindRest(const Range& range) const {
+  if (range.paired || lanes_.CountStrays(range) == 0) return copyset_moves_.FindRest(range);
+  std::optional<RangeMove> move = lanes_.ChooseFor(range);
+  if (!move.has_value() || lanes_.IsChanging(range)) return move;
+  return move->gain >= -kGainMin && MayMoveFreely(model_, range) ? move : std::nullopt;
+}
+
+// A range that has begun to move whole goes on without a pause.
+void Planner::GoOnWithRangeMoves() {
+  for (size_t i = 0; i < model_.ranges().size(); ++i) {
+    const Range& range = model_.ranges()[i];
+    std::optional<RangeMove> move = FindRest(range);
+    if (!move.has_value()) continue;
+    const auto [from, to] = move->steps[0];
+    const uint32_t leader = from == range.leader ? PickLeader(range) : kNoStore;
+    const MoveKind kind = leader == kNoStore ? MoveKind::kReplace : MoveKind::kTransferLease;
+    if (IsSettled(model_, range) && model_.HasSlot(kind, from, to)) {
+      Emit(kind, MoveCause::kBalance, i, from, leader == kNoStore ? to : leader);
+      plan_.moves.back().reason = "its replicas move together, so that each store has few peers";
+      if (leader == kNoStore) move->steps.erase(move->steps.begin());
+    }
+    for (const RangeMove::Step& step : move->steps) model_.Expect(range, step.from, step.to);
+    moving_whole_.insert(i);
+  }
 }
 
 Candidate Planner::PickReplacement(const std::vector<Candidate>& candidates) {
@@ -321,6 +385,7 @@ void Planner::BalanceReplicas() {
     const Candidate best = PickReplacement(candidates);
     if (!model_.HasSlot(MoveKind::kReplace, best.from, best.to)) return;
     Emit(MoveKind::kReplace, MoveCause::kBalance, best.range, best.from, best.to);
+    for (const auto& [from, to] : best.rest) model_.Expect(model_.ranges()[best.range], from, to);
   }
 }
 

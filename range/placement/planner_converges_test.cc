@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/base/random/splitmix64.h"
+#include "range/placement/demands.h"
 #include "range/placement/planner.h"
 
 namespace rasputin::range {
@@ -102,6 +103,12 @@ void Carry(const PlacementMove& move, PlacementSnapshot* cluster) {
     ASSERT_NE(member(move.from), at->members.end());
     at->members.erase(member(move.from));
     if (at->leader == move.from) at->leader = move.to;
+    if (Find(cluster, move.from)->processor.has_value()) at->replica_left = move.from;
+  }
+  for (const PlacementMember& other : at->members) {
+    ASSERT_FALSE(move.to.IsSet() &&
+                 AreSiblings(*Find(cluster, move.to), *Find(cluster, other.store)))
+        << "two replicas on the node of store " << move.to;
   }
   const auto live = std::count_if(at->members.begin(), at->members.end(),
                                   [&](const auto& one) { return Lives(cluster, one.store); });
@@ -251,6 +258,62 @@ TEST(PlacementPlannerOnGrownClusters, RebuildsALostStoreOntoAllOthers) {
   shape.replicas.erase(StoreId(5));
   ExpectEven(shape.replicas, 112, 8);
   EXPECT_LE(shape.sets.size(), 30u);
+}
+
+TEST(PlacementPlannerOnGrownClusters, ANodeNearItsLimitSpreadsBusyRangesWholeOverFewPeers) {
+  for (const auto& [stores, zones] : {std::pair(12, 0), std::pair(12, 3), std::pair(7, 0)}) {
+    SCOPED_TRACE(std::to_string(stores) + " stores in " + std::to_string(zones) + " zones");
+    PlacementSnapshot cluster = GrownCluster(stores, 84, zones);
+    for (PlacementStore& store : cluster.stores) {
+      store.processor.emplace().set_used_cores(1);
+      store.processor->set_spare_cores(store.id == StoreId(1) ? 0 : 3);
+    }
+    for (PlacementRange& range : cluster.ranges) {
+      range.id = RangeId(range.id.value() + 1);  // None is the meta range.
+      range.requests_per_second = 500;
+    }
+    EXPECT_LE(Settle(&cluster), 6 * 84u);
+    const Shape shape = ShapeOf(cluster);
+    ExpectEven(shape.replicas, 3 * 84 / stores, 3);
+    EXPECT_LE(shape.sets.size(), stores == 12 ? 4u : 7u);
+  }
+}
+
+// The stores are dealt to the nodes in turn.
+void GroupIntoNodes(uint64_t nodes, PlacementSnapshot* cluster) {
+  for (PlacementStore& store : cluster->stores) {
+    store.labels = cluster->stores[(store.id.value() - 1) % nodes].labels;
+    store.node = store.labels["host"] = std::to_string((store.id.value() - 1) % nodes);
+    store.number = static_cast<uint32_t>((store.id.value() - 1) / nodes + 1);
+  }
+}
+
+TEST(PlacementPlannerOnGrownClusters, SpreadsOverSiblingsInLanesWithFewMoves) {
+  for (const auto& [nodes, each] : {std::pair(3, 2), std::pair(3, 4), std::pair(5, 3)}) {
+    SCOPED_TRACE(std::to_string(nodes) + " nodes with " + std::to_string(each));
+    PlacementSnapshot cluster = GrownCluster(nodes * each, 240, 0);
+    GroupIntoNodes(nodes, &cluster);
+    const size_t moves = Settle(&cluster);
+    const Shape shape = ShapeOf(cluster);
+    ExpectEven(shape.replicas, 720 / (nodes * each), 7);
+    for (const std::vector<StoreId>& set : shape.sets) {
+      std::set<uint32_t> numbers;
+      for (const StoreId store : set) numbers.insert(Find(&cluster, store)->number);
+      EXPECT_EQ(numbers.size(), 1u);
+    }
+    EXPECT_LE(moves, 7 * 240u);
+  }
+}
+
+TEST(PlacementPlannerOnRandomClusters, SiblingsComeToRestAndGetNoSecondVoter) {
+  for (uint64_t seed = 1; seed <= 400; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    PlacementSnapshot cluster = RandomCluster(seed);
+    GroupIntoNodes(3 + seed % 2, &cluster);
+    const size_t moves = Settle(&cluster);
+    if (HasFailure()) return;
+    EXPECT_LE(moves, 16 * cluster.ranges.size() + 20) << "goes round in circles";
+  }
 }
 
 std::set<StoreId> StoresOf(const PlacementRange& range) {

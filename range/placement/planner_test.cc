@@ -2,6 +2,7 @@
 
 #include "range/placement/planner.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -46,6 +47,67 @@ TEST(SystemRanges, TheVacantOneFollowsTheMetaRangeDespiteAnUnmetRequirement) {
   EXPECT_EQ(PlanWithSystemRanges("collection 2 factor=1 require=disk:ssd\nrange 1 1* 2 3\n"
                                  "range 7 4*\nrange 9 1 2* 4\n"),
             "replace 9 4->3 align\n");
+}
+
+// Three nodes have the stores 1 to 3, and as their second ones 4 to 6.
+std::string PlanWithSiblings(const std::string& cluster, const std::string& of_store_3 = "") {
+  return PrintPlan(PlanPlacement(
+      ParseSnapshot("store 1 node=a1\nstore 2 node=b1\nstore 3 node=c1 " + of_store_3 +
+                    "\nstore 4 node=a2\nstore 5 node=b2\nstore 6 node=c2\n" + cluster),
+      PlacementRules()));
+}
+
+TEST(Siblings, TakeOverFromALostStoreOfTheirOwnNodeOnly) {
+  EXPECT_EQ(PlanWithSiblings("range 7 1* 2 3\n", "silent=300"), "replace 7 3->6 dead-store\n");
+  EXPECT_EQ(PrintPlan(PlanPlacement(
+                ParseSnapshot("store 1 node=a1\nstore 2 node=b1\nstore 3 node=c1 silent=300\n"
+                              "store 4 node=a2\nrange 7 1* 2 3\n"),
+                PlacementRules())),
+            "");
+}
+
+TEST(Siblings, CountAsOneNodeForTheFactor) {
+  EXPECT_EQ(PlanWithSiblings("collection 2 factor=5\nrange 7 1* 2 3\n"), "");
+}
+
+TEST(Siblings, ThatShareARangeAreParted) {
+  EXPECT_THAT(PlanWithSiblings("range 7 1* 2 5\n"), testing::HasSubstr("spread"));
+}
+
+TEST(Siblings, ARangeChangesItsLaneWithoutAPauseAndItsLeaderLast) {
+  const std::string other = "range 8 1 2* 3 moved=1\n";
+  EXPECT_EQ(PlanWithSiblings(other + "range 7 1* 2 3\n"), "replace 7 2->5 balance\n");
+  EXPECT_EQ(PlanWithSiblings(other + "range 7 1* 5 3 moved=1 replica_left=2\n"),
+            "replace 7 3->6 balance\n");
+  EXPECT_EQ(PlanWithSiblings(other + "range 7 1* 5 6 moved=1 replica_left=3\n"),
+            "lease 7 1->5 balance\n");
+  EXPECT_EQ(PlanWithSiblings(other + "range 7 1 5* 6 moved=1 replica_left=3\n"),
+            "replace 7 1->4 balance\n");
+}
+
+TEST(Relief, FollowsACopyAtOnceAndAHandoverAfterAShortPause) {
+  const auto plan = [](const std::string& past) {
+    return PrintPlan(PlanPlacement(
+        ParseSnapshot("store 1 used=1 spare=0\nstore 2 used=0.1 spare=0.9\nstore 3 used=1 spare=0\n"
+                      "range 8 1* 2 3 rps=900 moved=1\nrange 7 1* 2 3 rps=900 " +
+                      past + "\n"),
+        PlacementRules()));
+  };
+  EXPECT_EQ(plan("moved=1 copied"), "lease 7 1->2 balance\n");
+  EXPECT_EQ(plan("moved=14"), "");
+  EXPECT_EQ(plan("moved=15"), "lease 7 1->2 balance\n");
+}
+
+TEST(Relief, ABusyStoreTakesMoreOnlyIfItLeadsALittleAlready) {
+  const auto plan = [](const std::string& of_store_2) {
+    return PrintPlan(PlanPlacement(
+        ParseSnapshot("store 1 used=1 spare=0\nstore 2 used=1 spare=0\nstore 3 used=1 spare=0\n"
+                      "range 6 1* 2 3 rps=900\nrange 7 1* 2 3 rps=900\nrange 8 1* 2 3 rps=900\n" +
+                      of_store_2),
+        PlacementRules()));
+  };
+  EXPECT_EQ(plan(""), "");
+  EXPECT_EQ(plan("range 9 1 2* 3 rps=900\n"), "lease 6 1->2 balance\n");
 }
 
 constexpr Case kRepairs[] = {

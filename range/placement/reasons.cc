@@ -149,8 +149,8 @@ std::vector<std::string> ExplainObstacles(const PlacementModel& model,
   }
   if (obstacles.below_factor > 0) {
     texts.push_back(absl::StrCat(Ranges(obstacles.below_factor),
-                                 " should have more replicas than there are stores for them: add "
-                                 "stores, or lower the replication factor"));
+                                 " should have more replicas than there are nodes for them: add "
+                                 "nodes, or lower the replication factor"));
   }
   for (const Store& store : model.stores()) {
     if (!store.active || !store.tight) continue;

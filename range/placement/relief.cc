@@ -20,6 +20,9 @@ using type::v1::ProcessorLoad;
 constexpr double kInUseRequests = 200;
 // The target must stay below this part of the source's level, or the move only shifts the problem.
 constexpr double kTargetLevelMax = 0.9;
+// A busy store takes more leaderships if it leads between these parts of the source's load.
+constexpr double kSharedLevelMin = 0.1;
+constexpr double kSharedLevelMax = 0.5;
 
 const ProcessorLoad* ProcessorOf(const PlacementModel& model, uint32_t store) {
   const PlacementStore* view = model.stores()[store].view;
@@ -28,6 +31,16 @@ const ProcessorLoad* ProcessorOf(const PlacementModel& model, uint32_t store) {
 
 bool SpreadsLoad(const PlacementModel& model, const Range& range) {
   return model.rules().spreads_load || range.view->spreads_load;
+}
+
+// A store that leads busy ranges already pays for their small batches. It fills its time with
+// those, and so shows no room although larger ones would cost it little more.
+bool CanShareLead(const PlacementModel& model, uint32_t from, uint32_t to) {
+  const ProcessorLoad* source = ProcessorOf(model, from);
+  const ProcessorLoad* target = ProcessorOf(model, to);
+  if (target == nullptr || ShareBusyMachine(*source, *target)) return false;
+  const double level = model.stores()[to].led_demand / model.stores()[from].led_demand;
+  return level >= kSharedLevelMin && level <= kSharedLevelMax;
 }
 
 }  // namespace
@@ -48,11 +61,15 @@ std::optional<ReliefMove> FindRelief(const PlacementModel& model, uint32_t from)
   for (size_t i = 0; i < model.ranges().size(); ++i) {
     const Range& range = model.ranges()[i];
     if (range.leader != from || range.demand <= 0) continue;
-    if (range.view->id.value() == kMetaRangeId || !MayMoveFreely(model, range)) continue;
+    if (range.view->id.value() == kMetaRangeId) continue;
+    // A replica may have been moved only to make room for the leadership.
+    if (range.view->moved_replica ? !IsSettled(model, range) : !MayMoveFreely(model, range))
+      continue;
     for (const uint32_t to : range.voters) {
       const Store& target = model.stores()[to];
       if (!target.steady || target.id == range.view->leadership_left) continue;
-      if (!model.Allows(range, to) || !CanRelieve(model, from, to)) continue;
+      if (!model.Allows(range, to)) continue;
+      if (!CanRelieve(model, from, to) && !CanShareLead(model, from, to)) continue;
       const double target_level =
           (target.led_demand + range.demand) / RelativeCapacity(*source, *ProcessorOf(model, to));
       const double higher = std::max(level - range.demand, target_level);
@@ -78,15 +95,20 @@ bool MayBalanceLeader(const PlacementModel& model, const Range& range, uint32_t 
 bool MayBalanceReplica(const PlacementModel& model, const Range& range, uint32_t from,
                        uint32_t to) {
   if (SpreadsLoad(model, range)) return true;
+  const Store& a = model.stores()[from];
+  const Store& b = model.stores()[to];
+  const double bytes_gain =
+      model.bytes().Gain(a.bytes, b.bytes, static_cast<double>(range.view->size_bytes));
+  // A copy takes time from clients that already wait, so it must do more than even out numbers.
+  if (model.is_strained() && range.demand > 0 && bytes_gain <= 0) {
+    if (range.view->id.value() == kMetaRangeId) return false;
+    const double demand = range.demand / std::max<uint32_t>(range.factor, 1);
+    if (model.demand().Gain(a.demand, b.demand, demand) <= 0) return false;
+  }
   if (ProcessorOf(model, from) == nullptr || CanRelieve(model, from, to)) return true;
   // A leadership can only go where a replica is.
   if (range.leader != kNoStore && CanRelieve(model, range.leader, to)) return true;
-  const Store& a = model.stores()[from];
-  const Store& b = model.stores()[to];
-  const auto bytes = static_cast<double>(range.view->size_bytes);
-  return model.replicas().Gain(a.replicas, b.replicas, 1) +
-             model.bytes().Gain(a.bytes, b.bytes, bytes) >
-         0;
+  return model.replicas().Gain(a.replicas, b.replicas, 1) + bytes_gain > 0;
 }
 
 }  // namespace rasputin::range

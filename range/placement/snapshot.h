@@ -26,6 +26,9 @@ struct PlacementStore {
   consensus::StoreId id;
   std::map<std::string, std::string> labels;
   std::string address;  // Other stores reach it there.
+  // Stores with the same node are siblings, unless it is empty. They differ in their numbers.
+  std::string node;
+  uint32_t number = 1;
   type::v1::StoreState state = type::v1::STORE_STATE_ACTIVE;
   // Since it was heard last, by the controller or by a store that it hears; zero: it answers.
   consensus::Duration silent{};
@@ -70,6 +73,8 @@ struct PlacementRange {
   double cpu_cores = 0;
   // Since the last move of it ended; max(): none is known.
   consensus::Duration since_move = consensus::Duration::max();
+  // That move was one of a replica, which leaves the leadership where it is.
+  bool moved_replica = false;
   // Where the last move for balance took its leadership, or a replica, away from, if that is not
   // long ago and nothing has happened to that store since; 0: nowhere. Balance takes neither back.
   consensus::StoreId leadership_left;
@@ -138,6 +143,9 @@ struct PlacementRules {
   uint32_t transfers_max = 16;
   // A range is not moved again for the sake of balance so soon after a move.
   consensus::Duration move_pause = std::chrono::minutes(1);
+  // While one of its stores is near its limit, clients wait, and so the pause is shorter. It is
+  // still long enough for all measurements of the load to show the last move.
+  consensus::Duration relief_pause = std::chrono::seconds(15);
   // A learner that stayed one for so long is taken away; it was left by a change that broke off.
   consensus::Duration leftover_after = std::chrono::minutes(1);
   // Pairs that are aligned, and left alone by balance, at once.

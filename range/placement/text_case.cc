@@ -45,6 +45,9 @@ PlacementStore ReadStore(const std::vector<Word>& words) {
     } else if (key == "state") {
       store.state = value == "draining" ? type::v1::STORE_STATE_DRAINING
                                         : type::v1::STORE_STATE_DECOMMISSIONING;
+    } else if (key == "node") {
+      store.node = store.labels["host"] = value.substr(0, 1);
+      store.number = std::stoul(value.substr(1));
     } else if (key == "used") {
       store.processor.emplace().set_used_cores(std::stod(value));
     } else if (key == "spare") {
@@ -85,6 +88,8 @@ PlacementRange ReadRange(const std::vector<Word>& words) {
       range.cpu_cores = std::stod(value);
     } else if (key == "moved") {
       range.since_move = std::chrono::seconds(std::stoll(value));
+    } else if (key == "copied") {
+      range.moved_replica = true;
     } else if (key == "leadership_left") {
       range.leadership_left = StoreId(std::stoull(value));
     } else if (key == "replica_left") {

@@ -14,6 +14,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "range/load/merge_decider.h"
+#include "range/types/descriptor.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/replica_report.h"
 
@@ -49,6 +50,10 @@ constexpr Duration kPeriodPerBatch = std::chrono::milliseconds(40);
 constexpr Duration kPeriodMax = std::chrono::seconds(5);
 // This limits running merges and questions to neighbours together.
 constexpr size_t kQuestionsMax = 8;
+
+// A split for relief waits this long after a move, but not for all the moves of a long repair.
+constexpr Duration kMovesFeltFor = std::chrono::seconds(8);
+constexpr Duration kMovesAwaitedMax = std::chrono::minutes(2);
 
 constexpr uint64_t kVeryOldSeconds = 1'000'000'000;
 
@@ -109,9 +114,26 @@ Task<> Autopilot::ReviewPeriodically() {
   }
 }
 
-range::ReviewOptions Autopilot::OptionsOfReview() const {
+// A copy adds to the load of all members, and its effect shows in the means only after a while.
+bool Autopilot::AwaitsMoves() {
+  bool moves = false;
+  router_->VisitRanges([&](const RangeDescriptor& range) {
+    moves =
+        moves || (range::FindStore(range, self_) != nullptr &&
+                  std::any_of(range.replicas().begin(), range.replicas().end(), range::IsLearner));
+  });
+  if (moves && now().boot >= moves_felt_until_) moves_began_ = now().boot;
+  if (moves) moves_felt_until_ = now().boot + kMovesFeltFor;
+  return now().boot < moves_felt_until_ && now().boot < moves_began_ + kMovesAwaitedMax;
+}
+
+range::ReviewOptions Autopilot::OptionsOfReview() {
   range::ReviewOptions options;
   options.strain = headroom_->Strain();
+  if (options.strain.near_limit && AwaitsMoves() && options.strain.relievable) {
+    options.strain.relievable = false;
+    options.strain.text = "replicas of its store are being moved, which may be enough";
+  }
   options.ranges_max = options_->autopilot.ranges_max;
   options.quiet_max = options_->autopilot.quiet_max;
   options.refuse_growth = options_->autopilot.splits_max != 0;

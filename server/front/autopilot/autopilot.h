@@ -52,7 +52,9 @@ class Autopilot : public FrontPart {
   };
 
   Task<> ReviewPeriodically();
-  range::ReviewOptions OptionsOfReview() const;
+  range::ReviewOptions OptionsOfReview();
+  // Returns true while moves of this store's replicas may relieve it without a split.
+  bool AwaitsMoves();
   // Reviews the next few ranges. Returns true if more are left.
   bool ReviewBatch(range::ReviewOptions* options);
   void ConsiderSplit(const range::RangeReview& review);
@@ -88,6 +90,8 @@ class Autopilot : public FrontPart {
   std::set<uint64_t> merging_;    // The left ranges that are merging or asking their neighbour.
   std::map<uint64_t, Failures> failures_;  // The key is the id of the left range.
   ColocationRequests colocations_;
+  Instant moves_began_ = Instant::min();
+  Instant moves_felt_until_ = Instant::min();
 };
 
 }  // namespace rasputin::server

@@ -324,6 +324,9 @@ PlacementRange PlacementView::RangeOf(const ClockReading& now,
   }
   range.leadership_left = RecentlyLeftStore(now, lease_departures_, id);
   range.replica_left = RecentlyLeftStore(now, replica_departures_, id);
+  if (const auto it = replica_departures_.find(id); it != replica_departures_.end()) {
+    range.moved_replica = now.boot - it->second.at == range.since_move;
+  }
   if (const auto it = learner_since_.find(id); it != learner_since_.end()) {
     range.learner_for = now.boot - it->second;
   }

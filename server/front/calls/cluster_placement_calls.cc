@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_of_store.h"
 #include "client/route/full_key.h"
 #include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
@@ -33,14 +35,16 @@ bool IsActive(const StoreDescriptor& store) {
          store.state() == type::v1::STORE_STATE_ACTIVE;
 }
 
-// Counts the stores that could hold a replica. A draining store keeps its replicas but takes no new
+// Counts the nodes that could hold a replica. A draining store keeps its replicas but takes no new
 // ones.
-size_t CountStoresFor(const range::RangeDescriptor& range,
-                      const std::vector<StoreDescriptor>& stores) {
-  return static_cast<size_t>(
-      std::count_if(stores.begin(), stores.end(), [&range](const StoreDescriptor& store) {
-        return IsActive(store) || (!IsLeaving(store) && client::HasMember(range, store.store_id()));
-      }));
+size_t CountNodesFor(const range::RangeDescriptor& range,
+                     const std::vector<StoreDescriptor>& stores) {
+  std::set<absl::string_view> nodes;
+  return std::count_if(stores.begin(), stores.end(), [&](const StoreDescriptor& store) {
+    const bool holds = !IsLeaving(store) && client::HasMember(range, store.store_id());
+    const std::string& node = api::NodeOf(store);
+    return (IsActive(store) || holds) && (node.empty() || nodes.insert(node).second);
+  });
 }
 
 // Warns in the response unless the controller's plan shows that placement is running.
@@ -158,17 +162,19 @@ Task<RefusalOr<StoreDescriptor>> ClusterPlacementCalls::CheckNewState(uint64_t s
 
 Task<std::optional<CallResult>> ClusterPlacementCalls::CheckRoomForReplicas(
     uint64_t store, std::vector<StoreDescriptor> others, Instant deadline) {
+  const auto is_further = [](const auto& one) { return api::StoreNumberOf(one) > 1; };
+  const char* noun = std::any_of(others.begin(), others.end(), is_further) ? "node" : "store";
   for (std::optional<std::string> from = ""; from.has_value();) {
     const auto page = co_await meta_->ReadRanges(*from, deadline);
     if (!page.ok()) co_return ToCallResult(page, *router_);
     for (const auto& range : page->ranges()) {
       const size_t replicas = range::CountFutureVoters(range);
-      const size_t left = CountStoresFor(range, others);
+      const size_t left = CountNodesFor(range, others);
       if (!client::HasMember(range, store) || replicas <= left) continue;
       const std::string reason = absl::StrCat(
-          left, left == 1 ? " store" : " stores", " would be left, and range ", range.range_id(),
-          " has ", replicas, replicas == 1 ? " replica" : " replicas",
-          ": add a store, or lower the replication factor, first");
+          left, " ", noun, left == 1 ? "" : "s", " would be left, and range ", range.range_id(),
+          " has ", replicas, replicas == 1 ? " replica" : " replicas", ": add a ", noun,
+          ", or lower the replication factor, first");
       co_return RefusePrecondition(reason);
     }
     from = MetaClient::NextKey(*page);

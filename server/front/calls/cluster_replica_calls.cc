@@ -13,8 +13,10 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_of_store.h"
 #include "range/placement/demands.h"
 #include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
@@ -67,6 +69,8 @@ class ReplicaChanger : public FrontContext {
   Task<Ending> TakeStep(MemberStep step, RangeDescriptor range, StoreId leader);
   // Checks that the store to be added has the labels that the range's collection requires.
   Task<Ending> CheckLabels(RangeDescriptor range);
+  // Checks that no sibling of the store to be added would keep a voter.
+  Task<Ending> CheckSiblings(RangeDescriptor range);
   // Checks that the store to be added answers. Otherwise its learner would never catch up.
   Task<Ending> AskAddedStore();
   Task<Ending> PublishLearner(RangeDescriptor range);
@@ -82,6 +86,7 @@ class ReplicaChanger : public FrontContext {
   const Instant deadline_;
   const size_t voters_min_;
   const bool while_vacant_;
+  type::v1::StoreDescriptor added_;
   std::optional<VoterBounds> bounds_;  // Derived from the range as it was when the change began.
   bool answered_ = false;              // The store to be added has answered.
   std::optional<Instant> asked_since_;
@@ -97,7 +102,10 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckStoreIsListed() {
   query.set_limit(1);
   const auto result = co_await meta_->Query(query, deadline_);
   if (!result.ok()) co_return ToCallResult(result, *router_);
-  if (result->stores_size() > 0 && result->stores(0).store_id() == add_) co_return std::nullopt;
+  if (result->stores_size() > 0 && result->stores(0).store_id() == add_) {
+    added_ = result->stores(0);
+    co_return std::nullopt;
+  }
   std::string text = absl::StrCat("there is no store ", add_, " on the list of stores");
   if (published_generation_ != 0) {
     absl::StrAppend(&text, " any more; its copy of range ", range_id_,
@@ -130,13 +138,18 @@ Task<ReplicaChanger::Ending> ReplicaChanger::Round() {
     co_return RefusePrecondition("a new collection has taken the range");
   }
 
-  if (step.change.kind == range::ReplicaChange::Kind::kAddLearner && !answered_) {
+  const auto& voters = step.change.voters;
+  const bool adds = step.change.kind == range::ReplicaChange::Kind::kAddLearner;
+  const bool promotes = add_ != 0 && std::count(voters.begin(), voters.end(), StoreId(add_)) > 0;
+  if (adds || promotes) {
+    const Ending refusal = co_await CheckSiblings(range);
+    if (refusal.has_value()) co_return refusal;
+  }
+  if (adds && !answered_) {
     const Ending refusal = co_await CheckLabels(range);
     if (refusal.has_value()) co_return refusal;
     co_return co_await AskAddedStore();
   }
-  const auto& voters = step.change.voters;
-  const bool promotes = add_ != 0 && std::count(voters.begin(), voters.end(), StoreId(add_)) > 0;
   if (promotes && published_generation_ != range.generation()) {
     co_return co_await PublishLearner(range);
   }
@@ -187,6 +200,32 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckLabels(RangeDescriptor range) 
       absl::StrCat("store ", add_, " lacks a label that the collection of range ", range_id_,
                    " requires: take another store, or change that with "
                    "`rasputin collection update --require`"));
+}
+
+// The promotion holds only for this generation of the range, so no other change can come between.
+Task<ReplicaChanger::Ending> ReplicaChanger::CheckSiblings(RangeDescriptor range) {
+  std::vector<type::v1::StoreDescriptor> stores = router_->Stores();
+  const auto is_known = [this](const auto& one) {
+    return one.store_id() == remove_ || router_->FindStore(one.store_id()) != nullptr;
+  };
+  if (!std::all_of(range.replicas().begin(), range.replicas().end(), is_known)) {
+    const auto listed = co_await meta_->ReadStores(deadline_);
+    if (!listed.ok()) co_return ToCallResult(listed, *router_);
+    stores = *listed;
+  }
+  for (const type::v1::StoreDescriptor& store : stores) {
+    const uint64_t id = store.store_id();
+    const type::v1::ReplicaDescriptor* replica = range::FindStore(range, StoreId(id));
+    if (replica == nullptr || !range::IsVoter(*replica) || id == remove_) continue;
+    // A store of the same number is the lost one that the added store succeeds.
+    if (!api::AreSiblings(store, added_)) continue;
+    if (api::StoreNumberOf(store) == api::StoreNumberOf(added_)) continue;
+    co_return RefusePrecondition(absl::StrCat(
+        "store ", id, " of the same node as store ", add_, " holds a replica of range ", range_id_,
+        " already: take a store of another node, or use `rasputin range replicas ", range_id_,
+        " replace ", id, " ", add_, "`"));
+  }
+  co_return std::nullopt;
 }
 
 Task<ReplicaChanger::Ending> ReplicaChanger::AskAddedStore() {
