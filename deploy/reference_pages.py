@@ -29,6 +29,7 @@ _FLAG_SECTIONS = (
     ("Starting and stopping",
      "seed-|first-|storage-|config|join-|replace-|init-|single-|dev|free-|end-|shutdown-|finish-",
      "The seeds are the nodes that `--seed-peers` names."),
+    ("Several stores", "stores=|store-dirs", ""),
     ("Messages", "logfile|log-format|verbose", ""),
     ("Security", "certs-|tls|client-auth|rights-", "See [security](../operate/security.md)."),
     ("Clocks and leases", "lease-|clock-|downtime-|confirm-|rewind-", ""),
@@ -46,7 +47,7 @@ _FLAG_SECTIONS = (
     ("Logs, objects and time series", r"group-|object-|\w+-series", ""),
 )
 _METRIC_SECTIONS = (
-    ("Health", "problem|client_trouble|sick|shard_hung",
+    ("Health", "problem|client_trouble|sick|shard_hung|store_up",
      "While no client has trouble, `rasputin_client_trouble` is 0 and has no labels."),
     ("Requests",
      "request|calls_|waiting_calls|refused_|expired_|led_|direct|follower_|closes_", ""),
@@ -98,6 +99,7 @@ _LABELS = {
     "reason": "client_trouble|(access|tls)_refusals_total",
     "state": "jobs_under_way",
     "store": "client_trouble",
+    "store_number": "store_up",
     "type": "protocol_events_total",
     "version": "build_info",
 }

@@ -1,4 +1,5 @@
-// rasputind: reads flags, starts a node, waits for a signal, stops it.
+// rasputind: reads flags, starts a node, waits for a signal, stops it. A node with several stores
+// does that in a child for each.
 //
 // Every error of the start is one line on standard error and exit code 1 (2: wrong usage). No
 // signal that people or their tools send ends the process without a word.
@@ -21,11 +22,13 @@
 #include <chrono>
 #include <cstddef>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <iostream>
 #include <string>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -38,10 +41,13 @@
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
+#include "server/loop/runtime/executor_count.h"
 #include "server/net/accept/listen.h"
 #include "server/node/node.h"
 #include "server/node/recovery/recover_command.h"
 #include "server/node/recovery/verify_command.h"
+#include "server/node/supervisor/store_layout.h"
+#include "server/node/supervisor/supervisor.h"
 #include "server/os/flags/flags.h"
 #include "server/os/flags/log_format.h"
 #include "server/os/flags/text.h"
@@ -58,6 +64,7 @@ using rasputin::server::LogLevel;
 using rasputin::server::LogTimeNow;
 using rasputin::server::MessageLog;
 using rasputin::server::Node;
+using rasputin::server::Supervisor;
 using rasputin::server::Visible;
 
 // Scripts take the second word of this one line as the version. Each number is the newest format of
@@ -70,7 +77,8 @@ std::string VersionLine() {
 }
 
 LogFormat g_format = LogFormat::kText;
-MessageLog* g_log = nullptr;  // It exists once the flags are read.
+MessageLog* g_log = nullptr;  // It exists once a store's process has its flags.
+uint32_t g_store_number = 0;
 // Errors that end the process go here too, if the log goes to a file.
 int g_terminal = STDERR_FILENO;
 bool g_logs_into_file = false;
@@ -84,10 +92,12 @@ void RemoveTemporaryDirectory() {
 
 // Says the last words in the form that people and scripts expect of a failed command.
 void TellTerminal(const std::string& sentence, const char* event) {
-  const FormattedLine json({LogTimeNow(), LogLevel::kError, event, sentence}, LogFormat::kJson);
+  const FormattedLine json({LogTimeNow(), LogLevel::kError, event, sentence, g_store_number},
+                           LogFormat::kJson);
+  const std::string store = g_store_number == 0 ? "" : absl::StrCat("[", g_store_number, "] ");
   const std::string line = g_format == LogFormat::kJson
                                ? std::string(json.bytes())
-                               : absl::StrCat("rasputind: ", Visible(sentence), "\n");
+                               : absl::StrCat("rasputind: ", store, Visible(sentence), "\n");
   // Nobody is left to tell if this fails.
   [[maybe_unused]] const ssize_t written = write(g_terminal, line.data(), line.size());
 }
@@ -99,6 +109,11 @@ void TellTerminal(const std::string& sentence, const char* event) {
 
 // Runs no destructors, because other threads may still be running.
 [[noreturn]] void Die(const std::string& sentence) {
+  if (g_log == nullptr) {
+    TellTerminal(sentence, "start-failed");
+    RemoveTemporaryDirectory();
+    _exit(1);
+  }
   const bool started = g_started;
   if (!g_logs_into_file) g_log->Flush();
   if (g_logs_into_file || !started)
@@ -123,7 +138,7 @@ void FillStandardDescriptors() {
 void StartLog(bool verbose, const char* program) {
   g_terminal = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
   google::InitGoogleLogging(program);
-  g_log = new MessageLog(g_format, verbose);
+  g_log = new MessageLog(g_format, verbose, g_store_number);
 }
 
 void OpenLogFile(const std::string& path) {
@@ -190,7 +205,8 @@ void AwaitEnd(Node* node, const Flags& flags, bool ends_with_terminal) {
   const sigset_t signals = AwaitedSignals();
   while (true) {
     if (flags.end_with_stdin && AwaitEndOfInput(signals)) {
-      LOG(INFO) << "The node ends because its standard input has ended. event=stop-requested";
+      LOG_IF(INFO, flags.place.number == 0)
+          << "The node ends because its standard input has ended. event=stop-requested";
       return;
     }
     int number = 0;
@@ -214,11 +230,15 @@ void AwaitEnd(Node* node, const Flags& flags, bool ends_with_terminal) {
   }
 }
 
-// A stop waits for the loop and the disk, and either may hang. Two of its steps may each use up
-// --shutdown-timeout-ms.
-void StopInTime(Node* node, const Flags& flags) {
+// Two steps of a stop may each use up --shutdown-timeout-ms.
+std::chrono::milliseconds StopTimeMax(const Flags& flags) {
   constexpr std::chrono::seconds kClosingTimeMax(30);
-  const auto limit = 2 * std::chrono::milliseconds(flags.shutdown_timeout_ms) + kClosingTimeMax;
+  return 2 * std::chrono::milliseconds(flags.shutdown_timeout_ms) + kClosingTimeMax;
+}
+
+// A stop waits for the loop and the disk, and either may hang.
+void StopInTime(Node* node, const Flags& flags) {
+  const std::chrono::milliseconds limit = StopTimeMax(flags);
   std::promise<void> stopped;
   std::thread watch([limit, end = stopped.get_future()] {
     pthread_setname_np(pthread_self(), "stop-watch");
@@ -312,8 +332,10 @@ void NotifyServiceManager() {
   if (sender < 0 || sendto(sender, kReady, strlen(kReady), 0, reinterpret_cast<sockaddr*>(&address),
                            offsetof(sockaddr_un, sun_path) + length) < 0) {
     const int cause = errno;
-    LOG(WARNING) << "systemd was not told of the start (" << strerror(cause)
-                 << "). Correct or unset NOTIFY_SOCKET. event=systemd-not-told";
+    const std::string text = absl::StrCat("systemd was not told of the start (", strerror(cause),
+                                          "). Correct or unset NOTIFY_SOCKET.");
+    LOG_IF(WARNING, g_log != nullptr) << text << " event=systemd-not-told";
+    if (g_log == nullptr) TellTerminal(text, "systemd-not-told");
   }
   if (sender >= 0) close(sender);
 }
@@ -334,6 +356,61 @@ void AnnounceSingleNode(const Flags& flags) {
   const FormattedLine json({LogTimeNow(), LogLevel::kInfo, "single-node-ready", text},
                            LogFormat::kJson);
   std::cout << (flags.log_as_json ? std::string(json.bytes()) : Visible(text) + "\n") << std::flush;
+}
+
+void AnnounceStart(const Flags& flags) {
+  if (flags.single_node) AnnounceSingleNode(flags);
+  NotifyServiceManager();
+}
+
+// Runs one store in this process.
+[[noreturn]] void Serve(const Flags& flags, bool ends_with_terminal, const char* program,
+                        const std::function<void()>& started) {
+  g_store_number = flags.place.number;
+  rasputin::server::ShareCoresAmong(flags.place.count);
+  StartLog(flags.verbose, program);
+  if (!flags.logfile.empty()) OpenLogFile(flags.logfile);
+  g_log->LogCrashes();
+  for (const std::string& remark : flags.remarks) {
+    LOG(WARNING) << "The " << remark << ". event=config-remark";
+  }
+
+  Node* node = new Node(flags, [](const absl::Status& status) {
+    Die(absl::StrCat("stopped, nothing is retried: ", status.message()));
+  });
+  const absl::Status status = node->Start();
+  if (status.ok()) {
+    g_started = true;
+    started();
+    AwaitEnd(node, flags, ends_with_terminal);
+    // A second signal ends the process at once. After the end of the input it may be the first.
+    const sigset_t ending = EndingSignals();
+    if (!flags.end_with_stdin) pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
+    StopInTime(node, flags);
+  } else if (!flags.place.is_given_up || !absl::IsCancelled(status)) {
+    Die(std::string(status.message()));
+  }
+  RemoveTemporaryDirectory();
+  g_log->Flush();
+  // The node is left to the system: tearing it down gains nothing.
+  _exit(0);
+}
+
+[[noreturn]] void Supervise(const Flags& flags, const std::vector<Flags>& stores,
+                            bool ends_with_terminal, const char* program) {
+  Supervisor::Options options;
+  options.signals = AwaitedSignals();
+  options.ends_with_terminal = ends_with_terminal;
+  options.stop_time_max = StopTimeMax(flags) + std::chrono::seconds(10);
+  options.started = [&flags] { AnnounceStart(flags); };
+  options.serve = [program](const Flags& store, const std::function<void()>& started) {
+    g_temporary_directory = nullptr;
+    Serve(store, /*ends_with_terminal=*/false, program, started);
+  };
+  const absl::StatusOr<int> code = Supervisor(flags, stores, std::move(options)).Run();
+  if (!code.ok()) Die(std::string(code.status().message()));
+  RemoveTemporaryDirectory();
+  _exit(*code);
 }
 
 }  // namespace
@@ -362,33 +439,13 @@ int main(int argc, char** argv) {
   }
   Flags flags = ReadFlags(argc, argv);
   const bool ends_with_terminal = EndsWithTerminal();  // Asked of a closed one, it is none.
-  StartLog(flags.verbose, argv[0]);
   if (flags.free_ports) TakeFreePorts(&flags);
   if (flags.storage_dir.empty()) {
     flags.storage_dir = MakeTemporaryDirectory();
     g_temporary_directory = new std::string(flags.storage_dir);
   }
-  if (!flags.logfile.empty()) OpenLogFile(flags.logfile);
-  g_log->LogCrashes();
-  for (const std::string& remark : flags.remarks) {
-    LOG(WARNING) << "The " << remark << ". event=config-remark";
-  }
-
-  Node* node = new Node(flags, [](const absl::Status& status) {
-    Die(absl::StrCat("stopped, nothing is retried: ", status.message()));
-  });
-  const absl::Status status = node->Start();
-  if (!status.ok()) Die(std::string(status.message()));
-  g_started = true;
-  if (flags.single_node) AnnounceSingleNode(flags);
-  NotifyServiceManager();
-  AwaitEnd(node, flags, ends_with_terminal);
-  // A second signal ends the process at once. After the end of the input it may be the first.
-  const sigset_t ending = EndingSignals();
-  if (!flags.end_with_stdin) pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
-  StopInTime(node, flags);
-  RemoveTemporaryDirectory();
-  g_log->Flush();
-  // The node is left to the system: tearing it down gains nothing.
-  _exit(0);
+  const auto stores = rasputin::server::LayOutStores(flags);
+  if (!stores.ok()) Die(std::string(stores.status().message()));
+  if (stores->size() > 1) Supervise(flags, *stores, ends_with_terminal, argv[0]);
+  Serve(flags, ends_with_terminal, argv[0], [&flags] { AnnounceStart(flags); });
 }

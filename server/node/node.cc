@@ -3,6 +3,8 @@
 #include "server/node/node.h"
 
 #include <glog/logging.h>
+#include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -148,7 +150,7 @@ absl::Status Node::Start() {
     join_loop_.ReportNoStore(/*soon=*/flags_.single_node || !flags_.seed_peers.empty());
     if (flags_.single_node) dispatch_.ExpectStore(/*alone=*/true);
   }
-  if (!manifest.has_value()) LogSeedAdvice(info_, flags_.single_node);
+  if (!manifest.has_value() && flags_.place.number <= 1) LogSeedAdvice(info_, flags_.single_node);
   if (manifest.has_value()) rights_keeper_.LoadAtRestart(*manifest);
   rights_.OnFirstCopy([this] {
     slow_work_.AddAfter({},
@@ -168,6 +170,7 @@ absl::Status Node::Start() {
                 [this] { return bootstrap_.cluster_init()->Init().status(); });
   tls_.Start();
   PollHealth();
+  PreferHugePages(HugePageBytes(flags_.memory_bytes));
   TrimMemory();
   LOG_IF(INFO, flags_.memory_bytes != 0) << DescribeMemory(flags_) << ". event=memory-planned";
   LOG(INFO) << "Node " << info_.peer_address << " serves clients at " << info_.client_address
@@ -353,6 +356,7 @@ Departure::Ports Node::DeparturePorts() {
   ports.is_ready = [this] { return readiness_.NotReadyText().empty(); };
   ports.is_retired = [this] { return !membership_.RetiredText().empty(); };
   ports.end_process = fatal_;
+  ports.stop_process = [] { kill(getpid(), SIGTERM); };
   return ports;
 }
 
@@ -387,7 +391,9 @@ Readiness::Ports Node::ReadinessPorts() {
   ports.retired = [this] { return membership_.RetiredText(); };
   ports.fault = [this] {
     std::string trouble = runtime_.Trouble();
-    if (trouble.empty()) trouble = runtime_.loop()->health_watch().Trouble();
+    // Sick stores of different numbers could otherwise take all nodes out of service.
+    const bool is_first = flags_.place.number <= 1;
+    if (trouble.empty() && is_first) trouble = runtime_.loop()->health_watch().Trouble();
     if (trouble.empty()) trouble = listeners_.Trouble();
     if (trouble.empty()) trouble = rights_keeper_.Trouble();
     if (trouble.empty()) trouble = replacement_.NotReadyText();
@@ -404,7 +410,8 @@ Isolation::Ports Node::IsolationPorts() {
     std::optional<Isolation::View> view;
     runtime_.access()->RunWithin(LoopAccess::kPageWaitMax, [&] {
       if (!loop->attached()) return;
-      view = Isolation::View{loop->Contacts(), loop->store()->ListSupporting(ReadClocks())};
+      view = Isolation::View{loop->Contacts(), loop->store()->ListSupporting(ReadClocks()),
+                             loop->store()->siblings()};
     });
     return view;
   };

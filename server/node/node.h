@@ -66,7 +66,8 @@ class Node {
   Node(const Flags& flags, std::function<void(const absl::Status&)> fatal);
   ~Node() = delete;
 
-  // An error is one sentence for the user, and the process must then exit.
+  // An error is one sentence for the user, and the process must then exit. CANCELLED is no
+  // failure: the store was given up, and is gone.
   absl::Status Start();
   // Hands leaderships over, answers or cuts off the calls under way, and closes the store. It waits
   // only a bounded time for clients and other nodes.

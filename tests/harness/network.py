@@ -30,6 +30,7 @@ _CLONE_NEWNS, _CLONE_NEWUSER, _CLONE_NEWNET = 0x20000, 0x10000000, 0x40000000
 _SIOCGIFFLAGS, _SIOCSIFFLAGS, _IFF_UP = 0x8913, 0x8914, 1
 # Outgoing connections get higher ports, so that none of them takes a port before its server does.
 _UNUSED_PORTS = itertools.cycle(random.SystemRandom().sample(range(10_000, 20_000), 10_000))
+_UNUSED_BLOCKS = itertools.cycle(random.SystemRandom().sample(range(20_000, 30_000, 16), 625))
 
 
 @functools.cache
@@ -119,6 +120,19 @@ def free_ports(count: int) -> list[int]:
             probe.bind(("", next(_UNUSED_PORTS)))
             ports.append(probe.getsockname()[1])
     return sorted(ports)
+
+
+def free_port_blocks(count: int) -> list[int]:
+    """Works like free_ports, and also leaves the 15 ports after each one to further stores."""
+    firsts: list[int] = []
+    while len(firsts) < count:
+        first = next(_UNUSED_BLOCKS)
+        with contextlib.suppress(OSError):
+            for port in range(first, first + 16):
+                with socket.socket() as probe:
+                    probe.bind(("", port))
+            firsts.append(first)
+    return sorted(firsts)
 
 
 @functools.cache

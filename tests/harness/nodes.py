@@ -7,6 +7,7 @@
 A node ends with the thread that has started it at the latest. Threads may work on different nodes.
 """
 
+import contextlib
 import os
 import pathlib
 import re
@@ -46,22 +47,26 @@ class Nodes:
 
     The ports are free ones. Recorded directories hold the addresses of their cluster and need a
     `base`: node i then has the ports base + i for nodes, + 10 for clients and + 20 for HTTP.
+    With `stores`, each node has that many, and its ports leave room for more.
     The public attributes may be changed before a node starts.
     """
 
     def __init__(self, folder: Path, base: Optional[int] = None, count: int = 3,
-                 flags: Sequence[str] = FLAGS, programs: Programs = TODAY) -> None:
+                 flags: Sequence[str] = FLAGS, programs: Programs = TODAY,
+                 stores: Optional[int] = None) -> None:
         self.folder = os.fspath(folder)
         self.count = count
         self.flags = list(flags)  # Every node gets these.
         self.client_flags: list[str] = []
         self.programs = programs
+        self.stores = stores
         self.seeds = range(count)  # It is empty for a node with --dev or --single-node.
         self.hosts = [network.LOOPBACK] * count
         self.advertised: Sequence[str] = ()  # By default, the nodes advertise their hosts.
         self.certs = pathlib.Path(folder, "certs")
         if base is None:
-            ports = [network.free_ports(count) for _ in range(3)]
+            take = network.free_ports if stores is None else network.free_port_blocks
+            ports = [take(count) for _ in range(3)]
         else:
             network.claim_ports(base)
             ports = [list(range(base + first, base + first + count)) for first in (0, 10, 20)]
@@ -131,6 +136,7 @@ class Nodes:
                 f"--advertise-host={(self.advertised or self.hosts)[node]}",
                 *self.port_flags(node), f"--storage-dir={self.storage(node)}",
                 *([f"--seed-peers={seeds}"] if seeds else []),
+                *([f"--stores={self.stores}"] if (self.stores or 1) > 1 else []),
                 *([f"--certs-dir={self.certs_of(node)}"] if self._has_tls else []), *self.flags]
 
     def spawn(self, node: int, command: Iterable[Any], **options: Any) -> Process:
@@ -183,6 +189,22 @@ class Nodes:
 
     def pid(self, node: int) -> int:
         return self.process(node).pid
+
+    def children(self, node: int) -> dict[str, int]:
+        """Returns the processes that a node supervises, by their names."""
+        found = {}
+        for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+            with contextlib.suppress(OSError):  # The process has ended.
+                head, _, tail = stat.read_text(errors="replace").rpartition(")")
+                if tail.split()[0] != "Z" and int(tail.split()[1]) == self.pid(node):
+                    found[head.partition("(")[2]] = int(stat.parent.name)
+        return found
+
+    def store_pids(self, node: int) -> dict[int, int]:
+        """Returns the process of each store that runs, by its number."""
+        children = self.children(node)
+        return {int(name.partition("-")[2]): pid for name, pid in children.items()
+                if re.fullmatch(r"rasputind-\d+", name)} if children else {1: self.pid(node)}
 
     def ended(self, node: int) -> Optional[int]:
         """Returns the exit code of a node that has ended by itself."""

@@ -10,6 +10,7 @@
 
 #include "client/identity/token.h"
 #include "consensus/core/types.h"
+#include "kv/format/key.h"
 #include "range/load/split_rules.h"
 #include "server/loop/runtime/executor_count.h"
 #include "server/loop/runtime/memory_options.h"
@@ -129,6 +130,7 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   kv::RocksOptions rocks;
   rocks.path = state_path;
   rocks.block_cache_bytes = flags.block_cache_bytes;
+  rocks.cached_space = kv::kDataSpace;
   rocks.table_bytes = flags.table_bytes;
   rocks.open_tables_max = OpenTablesMax(RaiseDescriptorLimit());
   rocks.memtable_bytes = MemtableBytes(flags);

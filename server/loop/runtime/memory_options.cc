@@ -73,6 +73,12 @@ uint64_t FreePageBytesMax(uint64_t memory_bytes) {
   return MemoryShare{20, 16}.Of(memory_bytes, 512 << 20);
 }
 
+// Huge pages add up to a few dozen MiB to what is resident, which a small node cannot spare.
+uint64_t HugePageBytes(uint64_t memory_bytes) {
+  constexpr uint64_t kMemoryBytesMin = uint64_t{3} << 30;
+  return memory_bytes < kMemoryBytesMin ? 0 : std::min(memory_bytes / 2, uint64_t{4} << 30);
+}
+
 std::string DescribeMemory(const Flags& flags) {
   return absl::StrCat("The node plans with ", flags.memory_bytes >> 20,
                       " MiB of memory: ", flags.block_cache_bytes >> 20, " for blocks and rows, ",

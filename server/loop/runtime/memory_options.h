@@ -30,6 +30,8 @@ uint64_t PeerQueueBytes(uint64_t memory_bytes);
 uint64_t MemtableBytes(const Flags& flags);
 // Returns how much free memory the allocator may keep. That includes a flushed memtable.
 uint64_t FreePageBytesMax(uint64_t memory_bytes);
+// Returns for how much of the heap the node asks for huge pages.
+uint64_t HugePageBytes(uint64_t memory_bytes);
 
 // Returns a sentence for the log that names the largest parts.
 std::string DescribeMemory(const Flags& flags);

@@ -43,7 +43,7 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
   self.probe.set_version(api::Version());
   self.probe.set_known_version(range::kNewestClusterVersion);
   for (const std::string& seed : node.seeds) self.probe.add_seed_peers(seed);
-  for (const auto& [label, value] : node.locality) (*self.probe.mutable_locality())[label] = value;
+  *self.probe.mutable_locality() = node.Descriptor().locality();
   return self;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/nodes/node_of_store.h"
 #include "client/route/host_port.h"
 #include "rasputin/type/v1/range.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
@@ -25,7 +26,8 @@ struct NodeInfo {
         locality(flags.locality),
         storage_dir(flags.storage_dir),
         init_permit(flags.init_permit),
-        join_as_new_store(flags.join_as_new_store || flags.replace_lost_store) {}
+        join_as_new_store(flags.join_as_new_store || flags.replace_lost_store),
+        place(flags.place) {}
 
   // Returns this node's entry for the list of stores, without a store id.
   type::v1::StoreDescriptor Descriptor() const {
@@ -33,6 +35,7 @@ struct NodeInfo {
     store.set_peer_address(peer_address);
     store.set_client_address(client_address);
     for (const auto& [label, value] : locality) (*store.mutable_locality())[label] = value;
+    if (place.number > 1) api::SetNode(place.node, place.number, &store);
     return store;
   }
 
@@ -44,6 +47,7 @@ struct NodeInfo {
   std::string storage_dir;
   std::string init_permit;
   bool join_as_new_store;
+  StorePlace place;
 };
 
 }  // namespace rasputin::server

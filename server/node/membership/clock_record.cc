@@ -5,6 +5,8 @@
 #include <glog/logging.h>
 
 #include <chrono>
+#include <fstream>
+#include <sstream>
 #include <string>
 
 #include "absl/strings/match.h"
@@ -24,14 +26,22 @@ constexpr std::chrono::seconds kFirstRecordAfter(10);
 constexpr std::chrono::seconds kRecordInterval(300);
 
 // Returns 0 if there is no usable record.
-int64_t LoadRecordedTime(consensus::log::SegmentDirectory* log) {
-  const std::string content = log->ReadFile(kClockFile).value_or("");
+int64_t ParseRecordedTime(const std::string& content) {
   if (content.size() <= range::kFileChecksumBytes) return 0;
   const std::string digits = content.substr(range::kFileChecksumBytes);
   int64_t time_us = 0;
   const bool sound =
       absl::StartsWith(content, range::FileChecksum(digits)) && absl::SimpleAtoi(digits, &time_us);
   return sound ? time_us : 0;
+}
+
+// [T-80] A store that a node gains would otherwise believe a date that its siblings doubt.
+int64_t LoadRecordedTime(consensus::log::SegmentDirectory* log, const StorePlace& place) {
+  const int64_t own_us = ParseRecordedTime(log->ReadFile(kClockFile).value_or(""));
+  if (own_us != 0 || place.number <= 1) return own_us;
+  std::ostringstream content;
+  content << std::ifstream(absl::StrCat(place.node_dir, "/log/", kClockFile)).rdbuf();
+  return ParseRecordedTime(content.str());
 }
 
 std::string MinuteText(int64_t time_us) {
@@ -58,7 +68,7 @@ range::StoreOptions ClockRecord::Open(range::StoreOptions options, int64_t wall_
       << "The flag --confirm-date=" << flags_.confirm_date
       << " does nothing, because the clock shows " << MinuteText(wall_us)
       << ". Set the clock, or remove the flag. event=clock-not-confirmed";
-  recorded_us_ = confirmed ? 0 : LoadRecordedTime(log);
+  recorded_us_ = confirmed ? 0 : LoadRecordedTime(log, flags_.place);
   const auto downtime_max_us = static_cast<int64_t>(flags_.downtime_max_seconds) * 1'000'000;
   if (recorded_us_ != 0 && wall_us - recorded_us_ > downtime_max_us) {
     options.clock_start_us = recorded_us_;

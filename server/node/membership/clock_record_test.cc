@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <filesystem>
+#include <fstream>
 
 #include "consensus/log/testing/memory_directory.h"
 #include "range/types/formats.h"
@@ -48,6 +50,16 @@ TEST_F(ClockRecordTest, SettingAClockThatWasFarBehindIsNoJump) {
   StartOnDay(0);
   StartOnDay(-365);
   EXPECT_EQ(StartOnDay(1).clock_start_us, 0);
+}
+
+TEST_F(ClockRecordTest, AStoreThatANodeGainsBeginsWithTheTimeOfTheFirst) {
+  StartOnDay(0);
+  flags_.place.number = 2;
+  flags_.place.node_dir = testing::TempDir() + "/first-store";
+  std::filesystem::create_directories(flags_.place.node_dir + "/log");
+  std::ofstream(flags_.place.node_dir + "/log/CLOCK") << *log_.ReadFile("CLOCK");
+  ASSERT_TRUE(log_.Remove("CLOCK").ok());
+  EXPECT_EQ(StartOnDay(365).clock_start_us, kNewYearUs);
 }
 
 TEST_F(ClockRecordTest, ARunningStoreKeepsItsRecordFresh) {

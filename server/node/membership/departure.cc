@@ -2,14 +2,20 @@
 
 #include "server/node/membership/departure.h"
 
+#include <fcntl.h>
 #include <glog/logging.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <fstream>
+#include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/net/peer/probe_all.h"
 
@@ -30,6 +36,27 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
   return {};
 }
 
+// This file in the first store's directory names the directory in which a further store has run.
+// So an empty mount point is not taken for a new disk.
+std::string JoinedMarkOf(const NodeInfo& node) {
+  return absl::StrCat(node.place.node_dir, "/JOINED-", node.place.number);
+}
+
+absl::Status CheckDirectoryIsNew(const NodeInfo& node) {
+  if (node.place.number <= 1 || node.join_as_new_store) return absl::OkStatus();
+  std::string directory;
+  std::getline(std::ifstream(JoinedMarkOf(node)), directory);
+  if (directory != node.storage_dir) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(directory,
+                   " has held a store, and is empty now: mount its disk; if that is lost, "
+                   "delete the file ",
+                   JoinedMarkOf(node), ", and a new store joins"));
+}
+
+// A store that was given up makes this file when it learns that it is off the list.
+std::string RetiredMarkOf(const NodeInfo& node) { return node.storage_dir + "/RETIRED"; }
+
 }  // namespace
 
 Departure::Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler, Ports ports)
@@ -40,6 +67,14 @@ Departure::Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler,
       marks_(node_.storage_dir) {}
 
 absl::StatusOr<LocalStore::Contents> Departure::Inspect() {
+  absl::StatusOr<LocalStore::Contents> found = InspectOrDelete();
+  if (!found.ok() || found->manifest.has_value() || found->MustRejoin()) return found;
+  if (node_.place.is_given_up) return absl::CancelledError("the store was given up");
+  if (absl::Status status = CheckDirectoryIsNew(node_); !status.ok()) return status;
+  return found;
+}
+
+absl::StatusOr<LocalStore::Contents> Departure::InspectOrDelete() {
   if (absl::Status recovered = marks_.Recover(); !recovered.ok()) return recovered;
   absl::StatusOr<LocalStore::Contents> found = store_->Inspect();
   if (!found.ok() || !marks_.IsReturning()) return found;
@@ -48,10 +83,14 @@ absl::StatusOr<LocalStore::Contents> Departure::Inspect() {
     if (absl::Status ended = marks_.EndReturn(); !ended.ok()) return ended;
     return found;
   }
-  returning_ = !IsOffTheList(*found->manifest);
+  // While the cluster is down, asking takes long, and the store's votes may be needed to end that.
+  const bool was_retired = unlink(RetiredMarkOf(node_).c_str()) == 0;
+  returning_ = (node_.place.is_given_up && !was_retired) || !IsOffTheList(*found->manifest);
   if (returning_) return found;
+  if (node_.place.number > 1) unlink(JoinedMarkOf(node_).c_str());
   LOG(INFO) << "Store " << found->manifest->store_id() << " has left the cluster. Its files are "
-            << "deleted, and this node joins as a new store. event=removed-store-deleted";
+            << "deleted" << (node_.place.is_given_up ? "" : ", and this node joins as a new store")
+            << ". event=removed-store-deleted";
   if (absl::Status deleted = marks_.DeleteStore(); !deleted.ok()) return deleted;
   return store_->Inspect();
 }
@@ -78,6 +117,10 @@ bool Departure::IsOffTheList(const storage::v1::StoreManifest& manifest) const {
 
 void Departure::Start(uint64_t own_store) {
   own_store_ = own_store;
+  if (node_.place.number > 1) {
+    // The store must also run while the first one's disk is broken.
+    std::ignore = api::ReplaceFileDurably(JoinedMarkOf(node_), node_.storage_dir);
+  }
   Schedule();
 }
 
@@ -88,16 +131,30 @@ void Departure::Schedule() {
 }
 
 bool Departure::Poll() {
-  if (!marks_.IsLeaving()) return !returning_ || Return();
-  Leave();
-  return !decommissioning_;
+  if (!MustLeave()) return !returning_ || Return();
+  if (!decommissioning_) Leave();
+  if (!node_.place.is_given_up) return !decommissioning_;
+  if (!ports_.is_retired()) return true;
+  if (!marks_.MarkLeaving().ok() || api::WriteAndSyncFile(RetiredMarkOf(node_), O_CREAT, "") != 0) {
+    return true;
+  }
+  ports_.stop_process();
+  return false;
+}
+
+bool Departure::MustLeave() const {
+  return node_.place.is_given_up || marks_.IsLeaving() ||
+         (node_.place.number > 1 && DepartureMarks(node_.place.node_dir).IsLeaving());
 }
 
 void Departure::Leave() {
+  // A full disk has no room for the mark, and is a good reason to leave all the same.
+  marks_.MarkLeaving().IgnoreError();
   if (ports_.is_retired() || !SetState(type::v1::STORE_STATE_DECOMMISSIONING)) return;
   decommissioning_ = true;
-  LOG(INFO) << "Store " << own_store_ << " is being decommissioned, because its pod is scaled "
-            << "away. event=store-leaving";
+  LOG(INFO) << "Store " << own_store_ << " is being decommissioned, because "
+            << (node_.place.is_given_up ? "--stores was lowered" : "its pod is scaled away")
+            << ". event=store-leaving";
 }
 
 bool Departure::Return() {

@@ -6,6 +6,7 @@
 // the list, it is deleted, and the node joins as a new store. That loses nothing, because the meta
 // range takes only stores without replicas off the list, and never lists an id again.
 //
+// A further store leaves with the first one. If its node has given it up, it leaves and then ends.
 // Without the file, nothing happens: a store that an operator has removed stays out of service.
 // The starting thread calls Inspect, and the polling then runs on the scheduler.
 
@@ -45,18 +46,22 @@ class Departure {
     std::function<bool()> is_retired;
     // An open store cannot be deleted, so the next process has to do that.
     std::function<void(const absl::Status&)> end_process;
+    std::function<void()> stop_process;  // This is the same without an error.
   };
 
   // The store and the scheduler must outlive this object.
   Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler, Ports ports);
 
   // Does what LocalStore::Inspect does, but first deletes a returning store that is off the list.
-  // Only for such a store does it call other nodes, for a few seconds at most.
+  // Only for such a store does it call other nodes, for a few seconds at most. It returns CANCELLED
+  // if the store was given up and is gone.
   absl::StatusOr<LocalStore::Contents> Inspect();
   // Starts polling. Call it once, when `own_store` is open.
   void Start(uint64_t own_store);
 
  private:
+  absl::StatusOr<LocalStore::Contents> InspectOrDelete();
+  bool MustLeave() const;
   bool IsOffTheList(const storage::v1::StoreManifest& manifest) const;
   // Returns false if polling is over.
   bool Poll();

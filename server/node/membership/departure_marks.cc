@@ -2,6 +2,7 @@
 
 #include "server/node/membership/departure_marks.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -29,6 +30,13 @@ absl::Status MarkError(const char* verb, const std::string& path, std::error_cod
 bool DepartureMarks::IsLeaving() const { return Has(kLeavingMark); }
 
 bool DepartureMarks::IsReturning() const { return Has(kReturningMark); }
+
+absl::Status DepartureMarks::MarkLeaving() const {
+  if (IsLeaving()) return absl::OkStatus();
+  const int error = api::WriteAndSyncFile(path_ + kLeavingMark, O_CREAT, "");
+  if (error == 0) return Sync();
+  return MarkError("write", path_ + kLeavingMark, std::error_code(error, std::generic_category()));
+}
 
 absl::Status DepartureMarks::Recover() const {
   if (Has(kRemovedMark)) {

@@ -1,8 +1,9 @@
 // Keeps the files in the storage directory that say where a store stands on its way out.
 //
-// `rasputin kubernetes stop` creates the empty file LEAVING. The next start renames it to
-// RETURNING, and that becomes REMOVED while a store that has left its cluster is deleted. Each step
-// is durable, and may be repeated after a crash. departure.h decides when to take the steps.
+// `rasputin kubernetes stop` creates the empty file LEAVING, or a further store of the node does.
+// The next start renames it to RETURNING, and that becomes REMOVED while a store that has left its
+// cluster is deleted. Each step is durable, and may be repeated after a crash. departure.h decides
+// when to take the steps.
 //
 // The directory must be locked. The class keeps no state, so it is thread-safe.
 
@@ -23,6 +24,7 @@ class DepartureMarks {
   bool IsLeaving() const;
   bool IsReturning() const;
 
+  absl::Status MarkLeaving() const;
   // Turns LEAVING into RETURNING, and finishes an interrupted DeleteStore. Each start calls it
   // before it looks at the store.
   absl::Status Recover() const;

@@ -45,6 +45,7 @@ class DepartureTest : public ::testing::Test, protected TempStore {
   bool StartNode() {
     NodeInfo node = TestNode({"n2:1"});
     node.storage_dir = path;
+    node.place = place_;
     Departure::Ports ports;
     ports.call_peer = peers_.Caller();
     ports.call = [this](Rpc, const google::protobuf::MessageLite& request, auto) {
@@ -54,6 +55,7 @@ class DepartureTest : public ::testing::Test, protected TempStore {
     ports.is_ready = [this] { return ready_; };
     ports.is_retired = [this] { return retired_; };
     ports.end_process = [this](const absl::Status& status) { end_ = status; };
+    ports.stop_process = [this] { stopped_ = true; };
     departure_ = std::make_unique<Departure>(node, store.get(), &scheduler_, ports);
     const bool has_store = departure_->Inspect().value().manifest.has_value();
     departure_->Start(1);
@@ -66,6 +68,8 @@ class DepartureTest : public ::testing::Test, protected TempStore {
   CallResult answer_;
   bool ready_ = true;
   bool retired_ = false;
+  bool stopped_ = false;
+  StorePlace place_;
   absl::Status end_;
   std::unique_ptr<Departure> departure_;
 };
@@ -87,6 +91,43 @@ TEST_F(DepartureTest, AsksToBeDecommissionedUntilTheClusterAgrees) {
   answer_.code = absl::StatusCode::kOk;
   scheduler_.Advance(5000);
   EXPECT_THAT(asked_, ElementsAre(STORE_STATE_DECOMMISSIONING, STORE_STATE_DECOMMISSIONING));
+}
+
+TEST_F(DepartureTest, AFurtherStoreLeavesWithTheFirstAndKeepsAMarkOfItsOwn) {
+  place_.number = 2;
+  place_.node_dir = MakeTempDir();
+  StartNode();
+  ASSERT_TRUE(DepartureMarks(place_.node_dir).MarkLeaving().ok());
+  scheduler_.Advance(2000);
+  EXPECT_THAT(asked_, ElementsAre(STORE_STATE_DECOMMISSIONING));
+  EXPECT_TRUE(Has("LEAVING"));
+}
+
+TEST_F(DepartureTest, AFurtherStoreTakesNoEmptyMountPointForANewDisk) {
+  place_.number = 2;
+  place_.node_dir = MakeTempDir();
+  StartNode();
+  std::filesystem::remove(path + "/log/MANIFEST");
+  EXPECT_THAT(std::string(departure_->Inspect().status().message()), HasSubstr("mount its disk"));
+  std::filesystem::remove(place_.node_dir + "/JOINED-2");
+  EXPECT_TRUE(departure_->Inspect().ok());
+}
+
+TEST_F(DepartureTest, AStoreThatWasGivenUpRunsUntilItIsOffTheListAndNeverJoinsAgain) {
+  place_.is_given_up = true;
+  List(1, "n1:1");
+  Touch("LEAVING");
+  EXPECT_TRUE(StartNode());
+  EXPECT_EQ(peers_.calls, 0);
+  scheduler_.Advance(5000);
+  EXPECT_THAT(asked_, ElementsAre(STORE_STATE_DECOMMISSIONING));
+  EXPECT_FALSE(stopped_);
+  retired_ = true;
+  scheduler_.Advance(1000);
+  EXPECT_TRUE(stopped_);
+  peers_.list.mutable_stores()->RemoveLast();
+  EXPECT_TRUE(absl::IsCancelled(departure_->Inspect().status()));
+  EXPECT_FALSE(Has("log/MANIFEST"));
 }
 
 TEST_F(DepartureTest, DeletesAMarkedStoreThatIsOffTheList) {

@@ -60,10 +60,13 @@ std::string MembershipWatch::RetiredText() const {
 void MembershipWatch::SetRetired(bool retired) {
   // A pod that is scaled away stops in a moment, and its clients then connect to another one. A
   // refusal would be final for those that have only the name of the service as their endpoint.
-  if (retired && DepartureMarks(node_.storage_dir).IsLeaving()) return;
+  // A store that its node has given up waits for this news, in order to end.
+  const bool is_given_up = node_.place.is_given_up;
+  if (retired && !is_given_up && DepartureMarks(node_.storage_dir).IsLeaving()) return;
   if (retired_.exchange(retired) == retired) return;
   const std::string text = RetiredText();
-  if (retired) LOG(ERROR) << "This node no longer serves: " << text << ". event=store-retired";
+  LOG_IF(ERROR, retired && !is_given_up)
+      << "This node no longer serves: " << text << ". event=store-retired";
   ports_.retired_changed(text);
 }
 

@@ -43,6 +43,14 @@ bool StoreReplacer::FindRanges(Step* step) {
       const ReplicaDescriptor* there = range::FindStore(route.range(), StoreId(old));
       if (there == nullptr) continue;
       const ReplicaDescriptor* here = range::FindStore(route.range(), StoreId(own_store_));
+      // A learner is left by a move, and needs no successor. It is removed on the way.
+      if (range::IsLearner(*there)) {
+        admin::v1::ChangeReplicasRequest removal;
+        removal.set_range_id(route.range().range_id());
+        removal.set_remove_store_id(old);
+        call_(Rpc::kClusterChangeReplicas, removal);
+        continue;
+      }
       const bool local = here != nullptr && range::IsVoter(*here) && range::IsVoter(*there);
       (local ? already_local_ : ranges_).push_back(route.range().range_id());
     }
@@ -64,8 +72,7 @@ StoreReplacer::Step StoreReplacer::ReplaceNext() {
     return {Progress::kMore, absl::StrCat("range ", range, ": store ", own_store_,
                                           " holds what store ", stores_.front(), " held")};
   }
-  // The range goes to the back of the queue, so that it does not hold up the others.
-  if (result.code != absl::StatusCode::kNotFound) ranges_.push_back(range);
+  // The next listing brings the range back, unless the cluster has moved its replica meanwhile.
   return {Progress::kRetry, absl::StrCat("range ", range, ": ", result.message)};
 }
 

@@ -144,6 +144,28 @@ Flag SeedPeers() {
           }};
 }
 
+Flag StoreDirs() {
+  return {"store-dirs", "DIR,...",
+          "Directories of the second and further stores, usually on other disks. A store without "
+          "one lies in the folder store-NUMBER of --storage-dir.",
+          [](const Flags& flags) { return absl::StrJoin(flags.store_dirs, ","); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->store_dirs.clear();
+            for (const absl::string_view part :
+                 absl::StrSplit(text, absl::ByAnyChar(",;\n"), absl::SkipWhitespace())) {
+              // The quotes around the whole value are gone, which may have been those of two paths.
+              const absl::string_view text = Unquoted(TrimBlanks(part));
+              const size_t first = text.find_first_not_of("\"'");
+              if (first == absl::string_view::npos) return "must not name an empty path";
+              if (text[first] == '~') return "must name the home directory in full, without ~";
+              flags->store_dirs.emplace_back(
+                  text.substr(first, text.find_last_not_of("\"'") + 1 - first));
+            }
+            if (flags->store_dirs.size() < kStoresMax) return "";
+            return absl::StrCat("must name at most ", kStoresMax - 1, " directories");
+          }};
+}
+
 // "zone=a,rack=b"; also with semicolons, if each part is a label then.
 std::vector<absl::string_view> LabelsOf(absl::string_view text) {
   std::vector<absl::string_view> parts =
@@ -618,6 +640,11 @@ std::vector<Flag> AllFlags() {
   std::vector<Flag> flags = AddressFlags();
   flags.push_back(Path("storage-dir", "DIR", &Flags::storage_dir,
                        "Where log and state are kept; made if it is missing."));
+  flags.push_back(Number("stores", "COUNT", &Flags::stores, 0, kStoresMax,
+                         "Number of this node's stores, each of which writes on a core of its "
+                         "own; see docs/operate/stores.md. With 0, it is one more than "
+                         "--store-dirs names."));
+  flags.push_back(StoreDirs());
   for (Flag& flag : MessageFlags()) flags.push_back(std::move(flag));
   flags.push_back({"config", "FILE",
                    "Reads flags from a file of lines 'name = value'; # begins a comment, and "

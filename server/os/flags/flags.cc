@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/route/host_port.h"
 #include "server/os/flags/config_file.h"
 #include "server/os/flags/flag_table.h"
 #include "server/os/flags/memory_share.h"
@@ -159,14 +160,43 @@ constexpr ScaledFlag kScaledFlags[] = {
     {&Flags::object_memory_bytes, {16, 32}},
 };
 
+uint64_t DefaultFor(const ScaledFlag& scaled, uint64_t memory) {
+  return scaled.share.Of(memory, scaled.grows && memory != 0 ? kNotGiven : Flags().*scaled.field);
+}
+
 void FitDefaults(uint64_t usable_memory_bytes, Flags* flags) {
   if (flags->memory_bytes == 0) flags->memory_bytes = usable_memory_bytes;
-  const uint64_t memory = (flags->memory_bytes * flags->memory_percent + 99) / 100;
-  flags->memory_bytes = memory;
-  for (const auto& [field, share, grows] : kScaledFlags) {
-    if (flags->*field != kNotGiven) continue;
-    flags->*field = share.Of(memory, grows && memory != 0 ? kNotGiven : Flags().*field);
+  flags->memory_bytes = (flags->memory_bytes * flags->memory_percent + 99) / 100;
+  for (const ScaledFlag& scaled : kScaledFlags) {
+    if (flags->*scaled.field != kNotGiven) continue;
+    flags->*scaled.field = DefaultFor(scaled, flags->memory_bytes);
+    flags->fitted.push_back(scaled.field);
   }
+}
+
+// A size that was given holds for the whole node, but no share falls below what a store needs.
+void ShareMemory(uint64_t stores, Flags* flags) {
+  flags->memory_bytes /= stores;
+  for (const ScaledFlag& scaled : kScaledFlags) {
+    uint64_t& bytes = flags->*scaled.field;
+    if (std::count(flags->fitted.begin(), flags->fitted.end(), scaled.field) != 0) {
+      bytes = DefaultFor(scaled, flags->memory_bytes);
+    } else {
+      bytes = std::min(bytes, std::max(bytes / stores, scaled.share.min_mib << 20));
+    }
+  }
+}
+
+absl::Status CheckMemoryOfStores(const Flags& flags) {
+  // A machine of 512 MiB for each store keeps a part of that for its kernel.
+  constexpr uint64_t kStoreBytesMin = 448 << 20;
+  if (flags.stores == 1 || flags.memory_bytes == 0 ||
+      flags.memory_bytes / flags.stores >= kStoreBytesMin) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat(
+      flags.stores, " stores need 512 MiB of memory each, and this node has ",
+      flags.memory_bytes >> 20, " MiB: lower --stores, or give it more memory (--memory-bytes)"));
 }
 
 std::string DescribeDefault(const ScaledFlag& scaled) {
@@ -199,6 +229,30 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
   if (status.ok()) status = CompleteFlags(&flags);
   if (!status.ok()) return status;
   FitDefaults(usable_memory_bytes, &flags);
+  if (status = CheckMemoryOfStores(flags); !status.ok()) return status;
+  return flags;
+}
+
+Flags FlagsOfStore(const Flags& node, StorePlace place, std::string directory) {
+  Flags flags = node;
+  ShareMemory(place.count, &flags);
+  flags.storage_dir = std::move(directory);
+  flags.place = std::move(place);
+  flags.place.node = client::JoinHostPort(node.advertise_host, node.peer_port);
+  flags.place.node_dir = node.storage_dir;
+  if (flags.place.number == 1) return flags;
+  flags.peer_port += static_cast<int>(flags.place.number) - 1;
+  flags.cli_port += static_cast<int>(flags.place.number) - 1;
+  std::vector<std::string>& seeds = flags.seed_peers;
+  if (std::count(seeds.begin(), seeds.end(), flags.place.node) == 0) {
+    seeds.push_back(flags.place.node);
+  }
+  flags.single_node = flags.dev = false;
+  flags.init_permit.clear();
+  flags.etcd_port_first = flags.etcd_port_last = 0;
+  flags.etcd_keyspace.clear();
+  flags.etcd_tls.clear();
+  flags.remarks.clear();
   return flags;
 }
 

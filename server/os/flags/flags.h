@@ -35,6 +35,17 @@ struct KeyspaceTlsPaths {
   std::string revocations;
 };
 
+inline constexpr uint64_t kStoresMax = 16;
+
+// Says which of the stores of a supervised node a process serves.
+struct StorePlace {
+  uint32_t number = 0;       // It counts from 1. With 0, there is no supervisor.
+  uint32_t count = 1;        // So many stores share the node's memory and cores.
+  std::string node;          // This is the peer address of the first store.
+  std::string node_dir;      // This is the directory of the first store.
+  bool is_given_up = false;  // The store runs only until the cluster has emptied it.
+};
+
 // What rasputind was asked to do. The defaults are those of the flags.
 struct Flags {
   // Addresses.
@@ -54,8 +65,11 @@ struct Flags {
 
   // Files.
   std::string storage_dir = "rasputin-data";
-  std::string logfile;      // Empty: standard error.
-  std::string init_permit;  // Empty: `cluster init` needs no permit.
+  std::vector<std::string> store_dirs;  // These belong to the stores 2, 3 and so on.
+  uint64_t stores = 0;                  // After parsing, it is at least 1.
+  StorePlace place;                     // No flag sets it; see FlagsOfStore.
+  std::string logfile;                  // Empty: standard error.
+  std::string init_permit;              // Empty: `cluster init` needs no permit.
 
   // The log of messages.
   bool log_as_json = false;
@@ -168,13 +182,18 @@ struct Flags {
   bool help = false;
   bool version = false;
 
-  std::vector<std::string> remarks;  // What is worth a line of the log.
+  std::vector<std::string> remarks;       // What is worth a line of the log.
+  std::vector<uint64_t Flags::*> fitted;  // These were not given, and follow the memory.
 };
 
 // `arguments` without the program's name. INVALID_ARGUMENT names the flag and what it takes.
 // `usable_memory_bytes` is what the machine and the control groups allow, or 0 if that is unknown.
 absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
                                  uint64_t usable_memory_bytes = 0);
+
+// Returns the flags of one store of a supervised node: its ports, its directory, and its share of
+// all sizes that follow the memory. Only the first store founds clusters and serves etcd's ports.
+Flags FlagsOfStore(const Flags& node, StorePlace place, std::string directory);
 
 // This is the step of ParseFlags that derives flags from others, and refuses contradictions.
 absl::Status CompleteFlags(Flags* flags);

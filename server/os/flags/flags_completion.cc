@@ -117,6 +117,11 @@ absl::Status CompleteFlags(Flags* flags) {
     return absl::InvalidArgumentError(
         "--free-ports gives a node other ports at each start: add --dev, or name the ports");
   }
+  if (flags->stores == 0) flags->stores = 1 + flags->store_dirs.size();
+  if (flags->free_ports && flags->stores > 1) {
+    return absl::InvalidArgumentError(
+        "several stores need consecutive ports: remove --free-ports, and name the ports");
+  }
   if (flags->free_ports) ShrinkDefaults(flags);
   if (flags->dev && flags->advertise_host.empty()) flags->advertise_host = "127.0.0.1";
   if (flags->dev) flags->single_node = true;

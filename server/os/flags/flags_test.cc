@@ -33,6 +33,25 @@ TEST(Flags, DefaultsAreThoseOfTheSeed) {
   EXPECT_EQ(flags->listen_host, "0.0.0.0");
 }
 
+TEST(Flags, StoresShareTheNodesMemoryAndTakeTheNextPorts) {
+  const Flags node = ParseFlags({"--single-node", "--store-dirs='/b'; '/c d'", "--etcd-keyspace=k",
+                                 "--log-cache-bytes=30MiB"},
+                                uint64_t{6} << 30)
+                         .value();
+  EXPECT_THAT(node.store_dirs, ElementsAre("/b", "/c d"));
+  ASSERT_EQ(node.stores, 3u);
+  StorePlace place;
+  place.number = place.count = 3;
+  const Flags third = FlagsOfStore(node, place, "/c d");
+  EXPECT_EQ(third.memory_bytes, uint64_t{2} << 30);
+  EXPECT_EQ(third.block_cache_bytes, 512u << 20);
+  EXPECT_EQ(third.log_cache_bytes, 10u << 20);
+  EXPECT_EQ(third.cli_port, 8882);
+  EXPECT_THAT(third.seed_peers, ElementsAre("127.0.0.1:7770"));
+  EXPECT_FALSE(third.single_node || third.etcd_port_first != 0);
+  EXPECT_THAT(ErrorOf({"--stores=4", "--memory-bytes=1GiB"}), HasSubstr("512 MiB of memory each"));
+}
+
 TEST(Flags, AKeyspaceImpliesTheUsualPortOfEtcd) {
   EXPECT_EQ(ParseFlags({})->etcd_port_first, 0);
   EXPECT_EQ(ParseFlags({"--etcd-keyspace=k8s"})->etcd_port_first, 2379);

@@ -2,8 +2,12 @@
 
 #include "server/os/memory/free_pages.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 #include <cstddef>
+#include <cstdlib>
+#include <vector>
 
 // They are weak, because tests and sanitized programs are linked without tcmalloc.
 extern "C" {
@@ -35,6 +39,22 @@ void ReleaseFreePages(uint64_t kept_bytes) {
     MallocExtension_ReleaseToSystem(bytes);
     left -= bytes;
   }
+}
+
+// The advice stays with the addresses, which tcmalloc never gives back.
+void PreferHugePages(uint64_t bytes) {
+  constexpr size_t kHugePageBytes = 2 << 20;
+  constexpr size_t kPieceBytes = 256 << 20;  // tcmalloc logs much larger ones.
+  if (!FreePageBytes().has_value()) return;
+  std::vector<void*> pieces;
+  for (; bytes >= kPieceBytes; bytes -= kPieceBytes) {
+    void* piece = nullptr;
+    if (posix_memalign(&piece, kHugePageBytes, kPieceBytes) != 0) break;
+    madvise(piece, kPieceBytes, MADV_HUGEPAGE);
+    pieces.push_back(piece);
+  }
+  for (void* piece : pieces) free(piece);
+  ReleaseFreePages(0);
 }
 
 void FreePageTrimmer::Trim(uint64_t kept_bytes_max) {

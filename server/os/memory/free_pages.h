@@ -1,4 +1,4 @@
-// Returns tcmalloc's free pages to the system.
+// Manages tcmalloc's free pages, and returns them to the system.
 //
 // tcmalloc does that only slowly by itself, so after a burst they would go on counting against the
 // node's limit. With another allocator there are none. The functions are thread-safe.
@@ -16,6 +16,11 @@ std::optional<uint64_t> FreePageBytes();
 
 // Returns pages until about `kept_bytes` are left. This may take milliseconds.
 void ReleaseFreePages(uint64_t kept_bytes);
+
+// Sets `bytes` of addresses aside for later allocations, and asks the kernel for huge pages there.
+// Lookups all over the heap otherwise miss the processor's cache of addresses. Many systems give
+// huge pages unasked, and those that forbid them ignore this. No memory becomes resident.
+void PreferHugePages(uint64_t bytes);
 
 // Keeps the free pages that a load takes again and again, and returns those that nothing has needed
 // for a while. It is not thread-safe.

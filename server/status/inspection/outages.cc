@@ -180,7 +180,8 @@ admin::v1::Problem DescribeSilenceBeside(const Survey& survey, const SurveyedSto
                    " does not answer: ", store.failure, ". Store ", sibling.id(),
                    " of the same node runs, so the cause may be the silent store's disk.",
                    DescribeLostMajorities(survey, outages, {store.id()})),
-      absl::StrCat("The node restarts the store by itself. If that does not help, read what its "
+      absl::StrCat("The node restarts the store by itself if it has ended. If that does not help, "
+                   "read what its "
                    "log says of store number ",
                    api::StoreNumberOf(store.descriptor),
                    ", and check that disk and the firewall. Restart no other node."),

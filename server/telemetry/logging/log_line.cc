@@ -67,6 +67,11 @@ FormattedLine::FormattedLine(const LogLine& line, LogFormat format) {
   if (format == LogFormat::kText) {
     AddTime(line.time_us);
     for (const char* part : {" ", kTextLevels[level], " "}) Add(part);
+    if (line.store_number != 0) {
+      Add("[");
+      AddNumber(line.store_number, 1);
+      Add("] ");
+    }
     AddMessage(line.message, format);
     Add(kEventField);
     Add(line.event);
@@ -78,6 +83,10 @@ FormattedLine::FormattedLine(const LogLine& line, LogFormat format) {
   for (const char* part : {R"(","level":")", kJsonLevels[level], R"(","event":")"}) Add(part);
   Add(line.event);
   Add("\"");
+  if (line.store_number != 0) {
+    Add(R"(,"store_number":)");
+    AddNumber(line.store_number, 1);
+  }
   for (const char* noun : {"store", "range"}) {
     const uint64_t number = NumberAfter(noun, line.message);
     if (number == 0) continue;

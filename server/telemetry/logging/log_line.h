@@ -24,6 +24,7 @@ struct LogLine {
   LogLevel level = LogLevel::kInfo;
   absl::string_view event;  // It consists of small letters, digits and hyphens.
   absl::string_view message;
+  uint32_t store_number = 0;  // It tells the stores of a node apart, and is 0 if there is only one.
 };
 
 // Makes a line of a text that ends with " event=NAME". Any other text gets the event "unnamed".

@@ -44,8 +44,9 @@ int64_t LogTimeNow() {
   return std::chrono::duration_cast<std::chrono::microseconds>(since_1970).count();
 }
 
-MessageLog::MessageLog(LogFormat format, bool verbose)
+MessageLog::MessageLog(LogFormat format, bool verbose, uint32_t store_number)
     : format_(format),
+      store_number_(store_number),
       output_(STDERR_FILENO),
       stop_(eventfd(0, EFD_CLOEXEC)),
       limit_([this](const LogLine& line) { Write(line); }) {
@@ -151,7 +152,8 @@ void MessageLog::Run() {
   }
 }
 
-void MessageLog::Write(const LogLine& line) {
+void MessageLog::Write(LogLine line) {
+  line.store_number = store_number_;
   // What a full disk has cut off must not spoil the next line too.
   if (torn_ && write(output_, "\n", 1) != 1) return;
   const FormattedLine formatted(line, format_);

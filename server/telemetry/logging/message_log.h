@@ -29,7 +29,8 @@ int64_t LogTimeNow();
 class MessageLog final : public google::LogSink {
  public:
   // With `verbose`, VLOG(1) is on and no line is left out. glog must be initialised.
-  MessageLog(LogFormat format, bool verbose);
+  // Each line gets `store_number`; see LogLine.
+  MessageLog(LogFormat format, bool verbose, uint32_t store_number = 0);
   ~MessageLog() override;
 
   // Appends all further lines to the file, whoever else writes or cuts it. `again` says that it
@@ -50,11 +51,12 @@ class MessageLog final : public google::LogSink {
   void CaptureStandardError();
   void Run();
   // These three neither lock nor allocate.
-  void Write(const LogLine& line);
+  void Write(LogLine line);
   void WriteEachLine(LogLevel level, absl::string_view event, absl::string_view text);
   void WriteCaptured();
 
   const LogFormat format_;
+  const uint32_t store_number_;
   int output_;                     // It is standard error, or a copy if that is captured.
   int captured_ = -1;              // This end of a pipe yields what goes to standard error.
   const int stop_;                 // This eventfd ends the thread.

@@ -30,7 +30,7 @@ ORDER = {
     "server/net": "accept|transport tls|gateway rpc services|peer",
     "server/loop": "direct|passwords turn runtime|intake",
     "server/status": "health|inspection",
-    "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair",
+    "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair supervisor",
     "client": "route|identity|output tls internal streams . compat|recipes|console "
               "c|examples|bench|backup|kubernetes etcd cli",
     "client/route": ". hosts",

@@ -1,0 +1,149 @@
+// See store_layout.h.
+
+#include "server/node/supervisor/store_layout.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
+
+namespace rasputin::server {
+namespace {
+
+constexpr char kStoreDirsFile[] = "/STORE_DIRS";
+constexpr int kPortMax = 65535;
+
+// Two names of one directory give the same result, also before it exists.
+std::string CanonicalDir(const std::string& directory) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(directory, error) / "";
+  const std::filesystem::path canonical = std::filesystem::weakly_canonical(absolute, error);
+  return ((error ? absolute.lexically_normal() : canonical) / "").parent_path().string();
+}
+
+std::string FolderOfStore(const Flags& node, uint32_t number) {
+  return absl::StrCat(node.storage_dir, "/store-", number);
+}
+
+std::string DirOfStore(const Flags& node, uint32_t number) {
+  if (number == 1) return node.storage_dir;
+  return number - 2 < node.store_dirs.size() ? node.store_dirs[number - 2]
+                                             : FolderOfStore(node, number);
+}
+
+absl::Status CheckDirs(const Flags& node, const std::vector<Flags>& stores) {
+  std::map<std::string, uint32_t> used;
+  for (const Flags& store : stores) {
+    const auto [other, is_new] = used.emplace(CanonicalDir(store.storage_dir), store.place.number);
+    if (is_new) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("the stores number ", other->second, " and ", store.place.number,
+                     " would share ", store.storage_dir, ": give each its own in --store-dirs"));
+  }
+  std::vector<std::string> former;
+  std::ifstream recorded(node.storage_dir + kStoreDirsFile);
+  for (std::string line; std::getline(recorded, line);) former.push_back(line);
+  for (uint32_t number = 2; number <= kStoresMax; ++number) {
+    former.push_back(FolderOfStore(node, number));
+  }
+  for (const std::string& directory : former) {
+    if (!HoldsStore(directory) || used.contains(CanonicalDir(directory))) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        directory,
+        " holds a store of this node, which --store-dirs would leave out: name it there, and "
+        "lower --stores to give it up; if it is a copy, or was decommissioned, move it away"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckSingleNode(const Flags& node, const std::vector<Flags>& stores) {
+  if (!node.single_node || HoldsStore(node.storage_dir)) return absl::OkStatus();
+  for (const Flags& store : stores) {
+    if (!HoldsStore(store.storage_dir)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--storage-dir ", node.storage_dir,
+        " is empty, so this node would make a new cluster, but ", store.storage_dir,
+        " holds a store of the old one: mount the first disk, or move the other stores away"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckPorts(const Flags& node, const std::vector<Flags>& stores) {
+  std::map<int, std::string> used = {{node.http_port, "--http-port"}};
+  for (int port = node.etcd_port_first; port != 0 && port <= node.etcd_port_last; ++port) {
+    used[port] = "--etcd-ports";
+  }
+  for (const Flags& store : stores) {
+    for (const auto& [port, flag] :
+         {std::pair(store.peer_port, "--peer-port"), std::pair(store.cli_port, "--cli-port")}) {
+      const auto [other, is_new] = used.emplace(port, flag);
+      if (is_new && port <= kPortMax) continue;
+      return absl::InvalidArgumentError(
+          absl::StrCat("each store takes the next port after ", flag, ", and store number ",
+                       store.place.number, " would get ", port, ", which ",
+                       is_new ? "is too high" : "belongs to " + other->second, ": change ", flag));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<Flags>> LayOutStores(const Flags& node) {
+  const bool has_had_more = access((node.storage_dir + kStoreDirsFile).c_str(), F_OK) == 0;
+  if (node.stores == 1 && node.store_dirs.empty() && !has_had_more) return std::vector{node};
+  std::vector<uint32_t> numbers;
+  for (uint32_t number = 1; number <= kStoresMax; ++number) {
+    if (number <= node.stores || HoldsStore(DirOfStore(node, number))) numbers.push_back(number);
+  }
+  std::vector<Flags> stores;
+  for (const uint32_t number : numbers) {
+    StorePlace place;
+    place.number = number;
+    place.count = static_cast<uint32_t>(numbers.size());
+    place.is_given_up = number > node.stores;
+    stores.push_back(FlagsOfStore(node, std::move(place), DirOfStore(node, number)));
+  }
+  absl::Status status = CheckDirs(node, stores);
+  if (status.ok()) status = CheckSingleNode(node, stores);
+  if (status.ok()) status = CheckPorts(node, stores);
+  if (!status.ok()) return status;
+  return stores.size() == 1 ? std::vector{node} : stores;
+}
+
+absl::Status RecordStoreDirs(const Flags& node) {
+  std::string lines;
+  for (const std::string& directory : node.store_dirs) {
+    absl::StrAppend(&lines, CanonicalDir(directory), "\n");
+  }
+  const std::string path = node.storage_dir + kStoreDirsFile;
+  // A full disk must not keep a node from starting as it did before.
+  std::ifstream file(path);
+  if (file.good() && std::string(std::istreambuf_iterator<char>(file), {}) == lines) {
+    return absl::OkStatus();
+  }
+  std::error_code made;
+  const bool is_new = std::filesystem::create_directories(node.storage_dir, made);
+  int error = made ? made.value() : api::ReplaceFileDurably(path, lines);
+  if (error == 0 && is_new) error = api::SyncFolder(node.storage_dir + "/..");
+  if (error == 0) return absl::OkStatus();
+  return absl::InternalError(absl::StrCat("cannot write ", path, ": ", strerror(error)));
+}
+
+bool HoldsStore(const std::string& directory) {
+  const auto names = {"/log/MANIFEST", "/DAMAGED", "/REPLACES", "/REMOVED"};
+  return std::any_of(names.begin(), names.end(), [&directory](const char* name) {
+    return access((directory + name).c_str(), F_OK) == 0;
+  });
+}
+
+}  // namespace rasputin::server
