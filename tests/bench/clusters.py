@@ -68,7 +68,8 @@ def read_page(port: int, path: str) -> Optional[str]:
 class Cluster(abc.ABC):
     """Owns server processes, which run while its context is entered."""
 
-    def __init__(self, name: str, client: pathlib.Path, folder: pathlib.Path, nodes: int) -> None:
+    def __init__(self, name: str, client: pathlib.Path, folder: pathlib.Path, nodes: int,
+                 stores: Optional[int] = None) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.name = name
         self.client = client
@@ -77,7 +78,7 @@ class Cluster(abc.ABC):
         self.cores: Optional[float] = None
         self.memory_bytes: Mapping[int, int] = {}  # These nodes have a limit.
         self.environment: Mapping[str, str] = {}
-        self._servers = servers = Nodes(self.folder, count=nodes, flags=())
+        self._servers = servers = Nodes(self.folder, count=nodes, flags=(), stores=stores)
         self.client_ports, self.peer_ports = servers.client_ports, servers.peer_ports
         self.http_ports = servers.http_ports
         self.endpoints = [servers.endpoint(node) for node in self.nodes]
@@ -173,8 +174,9 @@ class Rasputin(Cluster):
 
     def __init__(self, programs: pathlib.Path, folder: pathlib.Path, *, nodes: int = 3,
                  flags: Sequence[str] = (), cores: Optional[float] = None,
-                 client: Optional[pathlib.Path] = None) -> None:
-        super().__init__("rasputin", client or find_program(programs, "rasputin"), folder, nodes)
+                 client: Optional[pathlib.Path] = None, stores: Optional[int] = None) -> None:
+        super().__init__("rasputin", client or find_program(programs, "rasputin"), folder, nodes,
+                         stores)
         self.cores = cores
         self.flags = flags
         self._server = find_program(programs, "rasputind")
@@ -194,6 +196,12 @@ class Rasputin(Cluster):
     def await_readiness(self) -> None:
         self.wait_until("readiness", lambda: all(
             read_page(port, "/readyz") is not None for port in self.http_ports))
+
+    def limit_stores(self, cores: float) -> None:
+        """Gives each store that runs a control group of its own."""
+        for node in self.nodes:
+            for pid in self._servers.store_pids(node).values():
+                self._fixtures.enter_context(control_groups.limit_running(pid, cores))
 
     def store_ids(self) -> list[int]:
         """Returns the id of each node's store."""

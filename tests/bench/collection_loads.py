@@ -209,7 +209,7 @@ def _early_answers(runner: Runner) -> None:
                 measure_on(runner, f"async {side}", system, functools.partial(sets, collection))
 
 
-def _sets_beside_uploads(runner: Runner) -> None:
+def sets_beside_uploads(runner: Runner) -> None:
     def alone(system: System) -> Json:
         return runner.loop(system, "--operations set --rate 1000 --lean-client")
 
@@ -252,7 +252,7 @@ _ROWS: dict[str, Callable[[Runner], None]] = {
     "cells": _cells,
     "quantile": _quantile,
     "async": _early_answers,
-    "beside-upload": _sets_beside_uploads,
+    "beside-upload": sets_beside_uploads,
 }
 
 

@@ -20,6 +20,9 @@ import clusters
 import collection_loads
 import collection_rows
 import costs
+import crowd_loads
+import crowd_rows
+import growth
 import keyspace_loads
 import keyspace_rows
 import machine
@@ -39,6 +42,8 @@ import transactions
 _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] = {
     "targets": (target_loads.measure, target_rows.report),
     "scale": (scale_loads.measure, functools.partial(target_rows.report, rows=scale_rows.ROWS)),
+    "crowds": (crowd_loads.measure, functools.partial(target_rows.report, rows=crowd_rows.ROWS)),
+    "growth": (growth.measure, growth.report),
     "costs": (costs.measure, costs.report),
     "values": (sweeps.values, functools.partial(sweeps.report_sweep, "values")),
     "ranges": (sweeps.ranges, functools.partial(sweeps.report_sweep, "ranges")),
@@ -78,13 +83,15 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add = parser.add_argument
     add("--sections", type=_list_of(list(_SECTIONS)), default=["targets"], metavar="LIST",
         help=f"any of {', '.join(_SECTIONS)} (default: targets)")
-    rows = target_rows.NAMES + scale_rows.NAMES + collection_rows.NAMES + keyspace_rows.NAMES
+    rows = tuple(dict.fromkeys(name for section in (
+        target_rows, scale_rows, crowd_rows, growth, collection_rows, keyspace_rows)
+        for name in section.NAMES))
     add("--rows", type=_list_of(rows), default=rows, metavar="LIST",
-        help=f"the rows of targets, scale, collections and keyspace: {', '.join(rows)} "
-             "(default: all)")
+        help="the rows of targets, scale, crowds, growth, collections and keyspace: "
+             f"{', '.join(rows)} (default: all)")
     add("--profile", action="store_true",
         help="records a profile of Rasputin with perf in the first round of scale, "
-             "collections, series and keyspace, which slows that round")
+             "crowds, collections, series and keyspace, which slows that round")
     add("--no-request-ids", action="store_false", dest="request_ids",
         help="sends writes without the request ids that the client libraries always send")
     for flag, kind, default, sentence in (
@@ -100,6 +107,7 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
             ("--large-nodes", int, 3, "the number of nodes in the row large"),
             ("--absence-gb", float, 4.2, "the size of the values in the row absence"),
             ("--absence-seconds", float, 120, "how long a node is away in the row absence"),
+            ("--settle-seconds", float, 240, "the longest wait for placement in growth"),
             ("--state-gib", float, 10, "the size of the state for the recovery"),
             ("--log-gib", float, 1, "the size of the log for the recovery")):
         add(flag, type=kind, default=default, metavar="N", help=f"{sentence} (default: {default})")
@@ -141,7 +149,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
     tuned = set(options.sections) & {"targets", "scale", "ycsb", "security", "transactions",
-                                     "changes"}
+                                     "changes", "crowds"}
     if tuned or "keyspace" in options.sections:
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *(clusters.ETCD_FLAGS if tuned else ())]

@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import tempfile
+import time
 from typing import Iterator, Optional
 
 _ROOT = pathlib.Path("/sys/fs/cgroup")
@@ -50,3 +51,17 @@ def limit(cores: Optional[float], memory_bytes: Optional[int]) -> Iterator[list[
                         {"memory.max": memory_bytes, "memory.swap.max": 0})
         else:
             yield []
+
+
+@contextlib.contextmanager
+def limit_running(pid: int, cores: float) -> Iterator[None]:
+    """Limits a process that runs already. It must have been killed when the context ends."""
+    with limit(cores, None) as prefix:
+        members = pathlib.Path(prefix[-1])
+        members.write_text(str(pid))
+        try:
+            yield
+        finally:
+            deadline = time.monotonic() + 60
+            while members.read_text() and time.monotonic() < deadline:
+                time.sleep(0.05)

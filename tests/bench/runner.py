@@ -53,10 +53,11 @@ class Runner:
         self._clusters: list[clusters.Rasputin] = []
 
     def rasputin(self, *flags: str, nodes: int = 3,
-                 programs: Optional[pathlib.Path] = None) -> clusters.Rasputin:
+                 programs: Optional[pathlib.Path] = None,
+                 stores: Optional[int] = None) -> clusters.Rasputin:
         return self.adopt(clusters.Rasputin(
             programs or self.options.programs, self.folder, nodes=nodes,
-            flags=[*self.options.server_flag, *flags], client=self.client))
+            flags=[*self.options.server_flag, *flags], client=self.client, stores=stores))
 
     def adopt(self, cluster: _Rasputin) -> _Rasputin:
         """Makes later measurements wait for the compactions of this cluster."""

@@ -78,7 +78,7 @@ def _large(runner: Runner, wanted: set[str]) -> None:
                 _loop(runner, name, cluster, f"{LOADS['pipelined get']} {keys} --warmup 0")
 
 
-def _slow_disk(runner: Runner, wanted: set[str]) -> None:
+def slow_disk(runner: Runner, wanted: set[str]) -> None:
     if not wanted & {"64 callers", "neighbour alone"}:
         return
     # The cache holds a tenth of the data.
@@ -195,6 +195,6 @@ def _copies(runner: Runner, wanted: set[str]) -> None:
 
 def measure(runner: Runner) -> None:
     wanted = target_rows.measurements(runner.options.rows, scale_rows.ROWS)
-    for part in (_large, _small, _slow_disk, _threads, _failover, _copies):
-        with runner.attempt(part.__name__[1:].replace("_", " ")):
+    for part in (_large, _small, slow_disk, _threads, _failover, _copies):
+        with runner.attempt(part.__name__.strip("_").replace("_", " ")):
             part(runner, wanted)

@@ -82,7 +82,7 @@ def _large_set(runner: Runner, cluster: Cluster) -> Json:
     return {**result, "megabytes_per_second": 3 * result[RATE] * _LARGE_BYTES / 1e6}
 
 
-def _alone(runner: Runner, wanted: set[str]) -> None:
+def alone(runner: Runner, wanted: set[str]) -> None:
     """These loads change a cluster too much for others to follow, so each gets its own."""
     if "splits" in wanted:
         with runner.attempt("splits"), runner.rasputin() as cluster:
@@ -93,7 +93,7 @@ def _alone(runner: Runner, wanted: set[str]) -> None:
             runner.measure("large set", _large_set, runner, cluster)
 
 
-def _limits(runner: Runner, wanted: set[str]) -> None:
+def limits(runner: Runner, wanted: set[str]) -> None:
     if "db_bench" in wanted:
         runner.measure("db_bench", machine.db_bench, runner.folder)
     for name, writers, block_bytes in (("sync by 1", 1, 512), ("sync by 3", 3, 512),
@@ -136,7 +136,7 @@ def measure(runner: Runner) -> None:
     if "sync and round trips" in wanted:
         wanted |= {"sync by 3", "echo lone get"}
     for _ in runner.rounds():
-        for part in (_side_by_side, _limits, _alone):
+        for part in (_side_by_side, limits, alone):
             with runner.attempt("targets"):
                 part(runner, wanted)
     _many_ranges(runner, wanted)

@@ -106,15 +106,15 @@ case "${1:-}" in
     enter_project "$(realpath "$2")"
     go run .
     ;;
-  bench)
-    [[ "$2" == prepare ]] || exec "$cache/bin/bench" "${@:2}"
+  bench | crowd)
+    [[ "$2" == prepare ]] || exec "$cache/bin/$1" "${@:2}"
     use_go
     cd "$here"
-    go vet ./bench
-    go build -o "$cache/bin/bench" ./bench
+    go vet "./$1"
+    go build -o "$cache/bin/$1" "./$1"
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench; see ../README.md" >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd; see ../README.md" >&2
     exit 2
     ;;
 esac
