@@ -112,7 +112,7 @@ TEST(Listeners, AnExecutorThatHangsOutsideTheLoopIsNoticedAndHoldsUpNoOther) {
   const uint32_t hanging = second.Call("/rasputin.kv.v1.KvService/Get", "");
   entered.get_future().wait();
   const Instant hangs_at = Now();
-  EXPECT_EQ(first.AwaitStatus(first.Call("/rasputin.kv.v1.KvService/Scan", "")), "9");
+  EXPECT_EQ(first.AwaitStatus(first.Call("/rasputin.kv.v1.KvService/Delete", "")), "9");
   EXPECT_LE(node.runtime().executor()->BusySince(Now()).value_or(Instant::max()), hangs_at);
   released.set_value();
   EXPECT_EQ(second.AwaitStatus(hanging), "0");
