@@ -32,7 +32,7 @@ def names_in_sources():
             names.update(re.findall(r'event=([a-z0-9-]+)"', statement))
     # These lines are not made by LOG.
     for path in ("server/main.cc", "server/telemetry/logging/message_log.cc",
-                 "server/telemetry/logging/log_line.cc"):
+                 "server/telemetry/logging/log_line.cc", "server/node/supervisor/supervisor.cc"):
         names.update(re.findall(
             r'(?:LogLevel::k\w+,|\blevel,|TellTerminal\(sentence,)\s+"([a-z-]+)"',
             (ROOT / path).read_text("utf-8")))
