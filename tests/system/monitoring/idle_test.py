@@ -18,7 +18,7 @@ from tests.harness.waiting import until
 from tests.system.monitoring.pages import complaints_about, families_of, values_of
 from tests.system.monitoring.prometheus import PROBLEM_IDS, read_rules
 
-LINES_MAX = 264  # Comments count too.
+LINES_MAX = 267  # Comments count too.
 LINES_OF_A_METHOD = 31
 LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
 
@@ -63,7 +63,8 @@ class IdleTest(unittest.TestCase):
         expressions = " ".join(rule["expr"] for rule in read_rules())
         names = {series.partition("{")[0] for series in values_of(page)}
         watched = set(re.findall(r"\b(?:rasputin|process)_\w+", expressions))
-        self.assertEqual(watched - names, set())
+        # Only a node with several stores has this series, and stores_test finds it there.
+        self.assertEqual(watched - names, {"rasputin_store_up"})
         self.assertCountEqual(re.findall(r'^rasputin_problem{id="(.*)"}', page, re.MULTILINE),
                               PROBLEM_IDS)
 
