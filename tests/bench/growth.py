@@ -37,8 +37,8 @@ class _Comparison(NamedTuple):
     stretch_goal: str = ""
 
     def shapes(self) -> dict[str, _Shape]:
-        return {f"{shape.nodes} x {shape.stores} stores of {self.cores} cores for {self.name}": shape
-                for shape in (self.large, self.small)}
+        return {f"{one.nodes} x {one.stores} stores of {self.cores} cores for {self.name}": one
+                for one in (self.large, self.small)}
 
 
 # The stores of one trial leave room on two cores for the clients.
