@@ -17,7 +17,8 @@ from runner import Runner
 import target_rows
 from target_rows import Figure, Row
 
-_CALLS_PER_STORE = 64
+# With so many, small and large clusters both reach their highest rate.
+_CALLS_PER_STORE = 512
 # This is longer than the pause that a busy cluster makes between two moves of a range.
 _CALM_SECONDS = 25
 
