@@ -19,6 +19,8 @@ from target_rows import Figure, Row
 
 # With so many, small and large clusters both reach their highest rate.
 _CALLS_PER_STORE = 512
+# This keeps each store at its limit too, but leaves the copies of ranges more of its time.
+_CALLS_PER_STORE_WHILE_PLACING = 64
 # This is longer than the pause that a busy cluster makes between two moves of a range.
 _CALM_SECONDS = 25
 
@@ -64,8 +66,8 @@ def _layout(cluster: Rasputin) -> str:
         for one in cluster.cli("range", "ls", "--collection", "default"))
 
 
-def _loop(runner: Runner, cluster: Rasputin, shape: _Shape) -> Json:
-    calls = _CALLS_PER_STORE * shape.nodes * shape.stores
+def _loop(runner: Runner, cluster: Rasputin, shape: _Shape, calls_per_store: int) -> Json:
+    calls = calls_per_store * shape.nodes * shape.stores
     result = runner.loop(cluster, f"--operations set --lean-client --outstanding {calls}")
     layout = _layout(cluster)
     return {**result, "layout": layout, "ranges": len(layout.split())}
@@ -83,19 +85,20 @@ def _run(runner: Runner, trial: list[_Comparison]) -> None:
                 sides[name] = (cluster, shape)
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(len(sides)))
 
-        def loop_all() -> dict[str, Json]:
-            return dict(zip(sides, pool.map(lambda side: _loop(runner, *side), sides.values())))
+        def loop_all(calls: int) -> dict[str, Json]:
+            return dict(zip(sides, pool.map(lambda side: _loop(runner, side[0], side[1], calls),
+                                            sides.values())))
 
         began = time.monotonic()
         layouts, changed = dict.fromkeys(sides, ""), dict.fromkeys(sides, began)
         while time.monotonic() < min(max(changed.values()) + _CALM_SECONDS,
                                      began + runner.options.settle_seconds):
-            for name, result in loop_all().items():
+            for name, result in loop_all(_CALLS_PER_STORE_WHILE_PLACING).items():
                 if result["layout"] != layouts[name]:
                     layouts[name], changed[name] = result["layout"], time.monotonic()
                 runner.say(f"{name}: {result[RATE]:,.0f}/s on {result['layout']}")
         for _ in runner.rounds():
-            for name, result in loop_all().items():
+            for name, result in loop_all(_CALLS_PER_STORE).items():
                 runner.record(name, {**result, "settled_seconds": changed[name] - began})
 
 
