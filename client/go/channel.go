@@ -72,7 +72,8 @@ func (ch *channel) open(address string, extra []grpc.DialOption) error {
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
 				MaxDelay: 500 * time.Millisecond},
-			MinConnectTimeout: 5 * time.Second,
+			// In a burst, a handshake that began anew would lose its place in the node's line.
+			MinConnectTimeout: 20 * time.Second,
 		}),
 		// Without pings, a connection to a machine that has vanished looks sound for 15 minutes.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
@@ -94,7 +95,7 @@ func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(address)
 		address = net.JoinHostPort(ch.ip, port)
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		ch.trouble.Store(&trouble{err: err})
 	}

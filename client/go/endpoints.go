@@ -12,10 +12,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 )
 
 const (
@@ -63,6 +65,8 @@ type endpoints struct {
 	turn    uint64     // It counts how often the client has moved on.
 	retired []*channel // They were replaced, and serve the calls that began with them.
 	closed  bool
+
+	connectedTurn atomic.Uint64 // It is the latest turn that has found a connection.
 
 	lifetime  context.Context
 	endLife   context.CancelFunc
@@ -131,6 +135,7 @@ func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credent
 	}
 	cause := l.await(ctx, min(limit, connectTimeMax))
 	if cause == nil {
+		e.stopDialling(l.turn)
 		return l, nil
 	}
 	l.release()
@@ -141,6 +146,29 @@ func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credent
 	f.err = e.unreachable(l.node.String() + ": " + cause.err.Error())
 	f.hopeless = cause.handshake && e.allHandshakesFail(lane, credentials)
 	return link{}, f
+}
+
+// stopDialling gives up the connections that are still being made to the other endpoints, once the
+// current one has answered. After a restart, each client would otherwise greet every node.
+func (e *endpoints) stopDialling(turn uint64) {
+	if e.connectedTurn.Load() == turn {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if turn != e.turn || e.closed {
+		return
+	}
+	e.connectedTurn.Store(turn)
+	for i, node := range e.all {
+		for _, channels := range node.channels {
+			for _, ch := range slices.Clone(channels) {
+				if i != e.current && ch.conn.GetState() != connectivity.Ready {
+					e.retire(node, ch)
+				}
+			}
+		}
+	}
 }
 
 func (e *endpoints) acquire(lane lane, credentials *credentialSet) (link, *Error) {

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Has thousands of clients connect at once with TLS, and again after all nodes were killed.
 
-Each is a client of the Go library with its defaults and a certificate, and sets one key. The exit
-code is 1 if a set fails, or if a node ends a connection or exceeds its memory.
+Each is a client of the Go library with a certificate, and sets one key. The exit code is 1 if a set
+fails, or if a node ends a connection or exceeds its memory.
 """
 
 import argparse
@@ -44,6 +44,10 @@ def main() -> int:
     parser.add_argument("--clients", type=int, default=5000)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--memory-mib", type=int, default=2048, help="that of each node")
+    parser.add_argument("--one-endpoint", action="store_true",
+                        help="each client knows one node, as behind a load balancer")
+    parser.add_argument("--timeout", default="10s",
+                        help="that of a set; raise it if the clients lack processors")
     options = parser.parse_args()
     programs = Programs(*(str(find_program(options.programs, name))
                           for name in ("rasputind", "rasputin")))
@@ -55,8 +59,9 @@ def main() -> int:
             programs=programs) as cluster:
         cluster.use_tls()
         cluster.start_cluster()
-        with subprocess.Popen([str(_GO), "crowd", str(options.clients), cluster.endpoints(),
-                               str(cluster.certs / "root")],
+        lists = cluster.endpoints().split(",") if options.one_endpoint else [cluster.endpoints()]
+        with subprocess.Popen([str(_GO), "crowd", str(options.clients), options.timeout,
+                               str(cluster.certs / "root"), *lists],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as crowd:
             passed = _burst(f"{options.clients} clients connect", crowd, cluster,
                             options.memory_mib)

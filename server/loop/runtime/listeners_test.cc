@@ -78,7 +78,7 @@ TEST(Listeners, HalfOfTheUsableCoresGetAnExecutor) {
   EXPECT_GT(UsableCores(), 0);
 }
 
-// Hangs in the one request that it gets.
+// Hangs in a get, and leaves all other calls to the loop.
 class HangingServer final : public DirectServer {
  public:
   HangingServer(std::promise<void>* entered, std::promise<void>* released)
@@ -86,7 +86,8 @@ class HangingServer final : public DirectServer {
 
   void BeginRound() override {}
   void EndRound() override {}
-  bool Serve(absl::string_view, absl::Cord*, absl::Cord*) override {
+  bool Serve(absl::string_view path, absl::Cord*, absl::Cord*) override {
+    if (path != "/rasputin.kv.v1.KvService/Get") return false;
     entered_->set_value();
     released_->get_future().wait();
     return true;
@@ -112,7 +113,7 @@ TEST(Listeners, AnExecutorThatHangsOutsideTheLoopIsNoticedAndHoldsUpNoOther) {
   const uint32_t hanging = second.Call("/rasputin.kv.v1.KvService/Get", "");
   entered.get_future().wait();
   const Instant hangs_at = Now();
-  EXPECT_EQ(first.AwaitStatus(first.Call("/rasputin.kv.v1.KvService/Delete", "")), "9");
+  EXPECT_EQ(first.AwaitStatus(first.Call("/rasputin.kv.v1.KvService/Scan", "")), "9");
   EXPECT_LE(node.runtime().executor()->BusySince(Now()).value_or(Instant::max()), hangs_at);
   released.set_value();
   EXPECT_EQ(second.AwaitStatus(hanging), "0");

@@ -1,6 +1,8 @@
-// The crowd is many clients with default settings, each with connections of its own.
+// The crowd is many clients, each with connections of its own.
 //
-//	crowd COUNT ENDPOINTS CERTS_DIR
+//	crowd COUNT TIMEOUT CERTS_DIR ENDPOINTS...
+//
+// The clients take the lists of endpoints in turn. With a TIMEOUT of 10s, they have the defaults.
 //
 // For each line of its input, all clients set a key at the same moment. It then prints how many of
 // them failed, how long the slowest took, and the first error. tests/bench/reconnect.py drives it.
@@ -12,7 +14,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"log/slog"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,16 +32,25 @@ type outcome struct {
 }
 
 func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: crowd COUNT ENDPOINTS CERTS_DIR")
+	if len(os.Args) < 5 {
+		log.Fatal("usage: crowd COUNT TIMEOUT CERTS_DIR ENDPOINTS...")
 	}
 	count, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		log.Fatal(err)
 	}
-	config := rasputin.Config{Endpoints: strings.Split(os.Args[2], ","), CertsDir: os.Args[3]}
+	timeout, err := time.ParseDuration(os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Real clients have processors of their own, so these should take little from the nodes.
+	debug.SetGCPercent(200)
+	slog.SetLogLoggerLevel(slog.LevelError)
+	lists := os.Args[4:]
 	clients := make([]*rasputin.Client, count)
 	for i := range clients {
+		config := rasputin.Config{Endpoints: strings.Split(lists[i%len(lists)], ","),
+			CertsDir: os.Args[3], Timeout: timeout, AttemptTimeout: timeout * 3 / 10}
 		if clients[i], err = rasputin.New(config); err != nil {
 			log.Fatal(err)
 		}
