@@ -124,8 +124,9 @@ absl::Status Supervisor::TakePorts() {
   }
   absl::StatusOr<std::vector<int>> sockets =
       ListenOn(node_.http_host, node_.http_port, "--http-port");
-  if (sockets.ok()) http_sockets_ = *std::move(sockets);
-  return sockets.status();
+  if (!sockets.ok()) return sockets.status();
+  http_sockets_ = *std::move(sockets);
+  return absl::OkStatus();
 }
 
 void Supervisor::StartDueChildren() {
