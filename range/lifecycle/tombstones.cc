@@ -18,6 +18,9 @@ namespace {
 using consensus::log::RangeAppend;
 using storage::v1::AbsorbedRange;
 
+// This row holds the applied state of the removed replica. It lies behind the absorbed row.
+std::string LastAppliedKey(RangeId range) { return kv::TombstoneKey(range.value()) + '\x02'; }
+
 }  // namespace
 
 Tombstones::Tombstones(kv::Engine* engine, kv::IndexedBatch* batch, consensus::log::SharedLog* log)
@@ -37,11 +40,16 @@ absl::Status Tombstones::DeleteState(const RangeDescriptor& descriptor, ReplicaI
       kv::SpansOf({range.value(), descriptor.start_key(), descriptor.end_key()});
   const std::string tombstone = kv::TombstoneKey(range.value());
   spans.back().begin = tombstone;
+  const auto applied = kv::ReadAppliedState(range.value(), *engine_);
+  if (!applied.ok()) return applied.status();
   absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged = engine_->NewIngest(std::move(spans));
   if (!staged.ok()) return staged.status();
   absl::Status status = (*staged)->Put(tombstone, kv::EncodeTombstone(up_to.value()));
   if (status.ok() && absorbed.has_value()) {
     status = (*staged)->Put(kv::AbsorbedKey(range.value()), absorbed->SerializeAsString());
+  }
+  if (status.ok() && applied->has_value()) {
+    status = (*staged)->Put(LastAppliedKey(range), kv::EncodeAppliedState(**applied));
   }
   if (status.ok()) status = engine_->Ingest(staged->get());
   if (!status.ok()) return status;
@@ -50,6 +58,16 @@ absl::Status Tombstones::DeleteState(const RangeDescriptor& descriptor, ReplicaI
   removed = std::max(removed, up_to);
   log_->Append({LogRemovalOf(range)});
   return absl::OkStatus();
+}
+
+// A log never begins after its replica's applied index. A later replica begins with a snapshot.
+absl::StatusOr<bool> Tombstones::IsOfLaterReplica(RangeId range, consensus::Index start) const {
+  const auto row = engine_->Get(LastAppliedKey(range));
+  if (!row.ok()) return row.status();
+  if (!row->has_value()) return false;
+  const absl::StatusOr<kv::AppliedState> applied = kv::DecodeAppliedState(**row);
+  if (!applied.ok()) return applied.status();
+  return start.value() > applied->index;
 }
 
 RangeAppend LogRemovalOf(RangeId range) {

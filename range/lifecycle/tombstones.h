@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
@@ -32,6 +33,9 @@ class Tombstones {
   // nothing has changed.
   absl::Status DeleteState(const RangeDescriptor& descriptor, ReplicaId up_to,
                            const std::optional<storage::v1::AbsorbedRange>& absorbed);
+  // Returns whether a log that begins after `start` must belong to a later replica than the removed
+  // one. It is false if the removal has not recorded how far its replica had come.
+  absl::StatusOr<bool> IsOfLaterReplica(RangeId range, consensus::Index start) const;
   kv::Engine* engine() const { return engine_; }
 
  private:

@@ -37,6 +37,12 @@ absl::Status WriteLogNow(consensus::log::SharedLog* log) {
   return absl::OkStatus();
 }
 
+absl::Status LacksRange(RangeId range, LogPosition log_start) {
+  return absl::DataLossError(absl::StrCat("state/ ", kWentBack, ": it lacks range ", range.value(),
+                                          ", whose log begins after index ",
+                                          log_start.index.value()));
+}
+
 }  // namespace
 
 StoreRecovery::StoreRecovery(const kv::Engine* engine, kv::IndexedBatch* batch,
@@ -181,7 +187,13 @@ absl::Status StoreRecovery::RecoverTombstones(Recovered* recovered) {
     const RangeId range(id);
     tombstones_->Restore(range, ReplicaId(replica));
     if (replicas_->Find(range) != nullptr || removals_->IsScheduled(range)) continue;
-    if (recovered->ranges.erase(range) == 0) continue;
+    const auto log = recovered->ranges.find(range);
+    if (log == recovered->ranges.end()) continue;
+    const absl::StatusOr<bool> later =
+        tombstones_->IsOfLaterReplica(range, log->second.start.index);
+    if (!later.ok()) return later.status();
+    if (*later) return LacksRange(range, log->second.start);
+    recovered->ranges.erase(log);
     log_->Append({LogRemovalOf(range)});
   }
   return absl::OkStatus();
@@ -191,11 +203,7 @@ absl::Status StoreRecovery::StartRecovered(const Recovered& recovered, const Clo
   for (const auto& [range, known] : recovered.ranges) {
     if (replicas_->Find(range) == nullptr && !removals_->IsScheduled(range)) {
       // A log begins later only after a flush or a snapshot, and both leave the range's rows.
-      if (known.start.index.value() > kFirstIndex) {
-        return absl::DataLossError(absl::StrCat("state/ ", kWentBack, ": it lacks range ",
-                                                range.value(), ", whose log begins after index ",
-                                                known.start.index.value()));
-      }
+      if (known.start.index.value() > kFirstIndex) return LacksRange(range, known.start);
       starter_->OrphanState(range) = known.hard_state;
     }
   }

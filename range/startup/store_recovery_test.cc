@@ -49,6 +49,23 @@ TEST_F(StoreRecoveryTest, AppliedStateWithoutALogIsDataLoss) {
   EXPECT_TRUE(absl::IsDataLoss(recovery.Run(now, manifest, recovered)));
 }
 
+TEST_F(StoreRecoveryTest, RemovesTheLogThatARemovedReplicaLeftBehind) {
+  Persist(Range(5, "a", "m"));
+  WriteRows(Range(5, "a", "m"), {9, 3, 0}, &batch);
+  ASSERT_TRUE(tombstones.DeleteState(Range(5, "a", "m"), ReplicaId(1), std::nullopt).ok());
+  recovered.ranges.at(RangeId(5)).start = {Term(3), Index(9)};
+  ASSERT_TRUE(recovery.Run(now, manifest, recovered).ok());
+  EXPECT_TRUE(replicas.all().empty());
+}
+
+TEST_F(StoreRecoveryTest, TheLogOfALaterReplicaBesideATombstoneIsDataLoss) {
+  Persist(Range(5, "a", "m"));
+  WriteRows(Range(5, "a", "m"), {9, 3, 0}, &batch);
+  ASSERT_TRUE(tombstones.DeleteState(Range(5, "a", "m"), ReplicaId(1), std::nullopt).ok());
+  recovered.ranges.at(RangeId(5)).start = {Term(3), Index(10)};
+  EXPECT_TRUE(absl::IsDataLoss(recovery.Run(now, manifest, recovered)));
+}
+
 TEST_F(StoreRecoveryTest, ResumesAnInterruptedRemoval) {
   Persist(Range(5, "a", "m", {2, 3}));
   ASSERT_TRUE(recovery.Run(now, manifest, recovered).ok());
