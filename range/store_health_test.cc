@@ -62,6 +62,17 @@ TEST_F(StoreHealthTest, AStalledFollowerKeepsItsLogShortAndCatchesUpLater) {
   EXPECT_TRUE(cluster.Converges(2));
 }
 
+TEST_F(StoreHealthTest, WritesGoOnWithinASecondIfOnlyTheLeadersEngineHangs) {
+  cluster.engine(leader).LimitDebt(1);
+  cluster.CallLeader(2, kv::Operation::kSet, CollectionPrefix(kDefaultCollectionId) + "k",
+                     SetBody("k", "fills the engine"));
+  cluster.RunFor(1000);
+  EXPECT_NE(cluster.Leader(2), leader);
+  const auto before = cluster.Now().boot;
+  Write(1);
+  EXPECT_LT(cluster.Now().boot - before, std::chrono::milliseconds(100));
+}
+
 TEST_F(StoreHealthTest, ReadsGoOnAndLeadersStayIfAllEnginesHang) {
   for (const int store : {1, 2, 3}) cluster.engine(store).LimitDebt(2'000'000);
   const std::string key = CollectionPrefix(kDefaultCollectionId) + "k";

@@ -67,8 +67,8 @@ bool Diagnosis::Streak::Lasts(Instant now, bool holds, Duration length) {
 }
 
 void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
-  const Finding inability = FindInability(now, symptoms);
   const std::vector<Condition> nodes = JudgeOtherNodes(symptoms, *siblings_);
+  const Finding inability = FindInability(now, symptoms, nodes);
   const Finding slowness =
       FindSlowness(now, symptoms, nodes, health->own.fitness == Fitness::kSlow);
   // A fault that hits all stores gets the time to show at the peers too.
@@ -103,8 +103,14 @@ void Diagnosis::Update(Instant now, const Symptoms& symptoms, Health* health) {
   updated_at_ = now;
 }
 
-Diagnosis::Finding Diagnosis::FindInability(Instant now, const Symptoms& symptoms) {
-  const bool has_stalled = stalled_.Lasts(now, symptoms.is_stalled, lease_duration_);
+// Writes stand still during a stall. If the peers keep up, it therefore lasts only until their next
+// vitals have had time to arrive, which takes a fifth of a lease.
+Diagnosis::Finding Diagnosis::FindInability(Instant now, const Symptoms& symptoms,
+                                            const std::vector<Condition>& nodes) {
+  const bool peers_keep_up =
+      !nodes.empty() && UpperMedian(nodes, &Condition::pressure) + kPressureLeadMin <= 1;
+  const bool has_stalled =
+      stalled_.Lasts(now, symptoms.is_stalled, lease_duration_ / (peers_keep_up ? 3 : 1));
   if (symptoms.own.is_disk_full) return {Sickness::kDiskFull, "its disk is full"};
   if (!has_stalled) return {};
   return {Sickness::kEngineStalled, "its flushes or compactions hang, so it applies no writes"};

@@ -57,7 +57,8 @@ class Diagnosis {
     consensus::Instant since_ = consensus::Instant::max();
   };
 
-  Finding FindInability(consensus::Instant now, const Symptoms& symptoms);
+  Finding FindInability(consensus::Instant now, const Symptoms& symptoms,
+                        const std::vector<Condition>& nodes);
   Finding FindSlowness(consensus::Instant now, const Symptoms& symptoms,
                        const std::vector<Condition>& nodes, bool was_slow);
 

@@ -91,11 +91,22 @@ TEST_F(DiagnosisTest, EnginesThatFallBehindInTurnAreEqual) {
   EXPECT_EQ(After(seconds(120)), Fitness::kSlow);
 }
 
+TEST_F(DiagnosisTest, AStallCountsSoonerIfThePeersKeepUp) {
+  symptoms_.is_stalled = true;
+  one_.pressure = 0.7;
+  EXPECT_EQ(After(milliseconds(1900)), Fitness::kWell);
+  symptoms_.is_stalled = false;
+  one_.pressure = 0.5;
+  EXPECT_EQ(After(seconds(1)), Fitness::kWell);
+  symptoms_.is_stalled = true;
+  EXPECT_EQ(After(milliseconds(600)), Fitness::kWell);
+  EXPECT_EQ(After(milliseconds(200)), Fitness::kUnable);
+}
+
 TEST_F(DiagnosisTest, EachRelapseDoublesTheRecovery) {
   for (const int factor : {1, 2, 4}) {
     symptoms_.is_stalled = true;
-    EXPECT_EQ(After(seconds(1)), Fitness::kWell);
-    EXPECT_EQ(After(seconds(2)), Fitness::kUnable);
+    EXPECT_EQ(After(seconds(3)), Fitness::kUnable);
     symptoms_.is_stalled = false;
     EXPECT_EQ(After(factor * Diagnosis::kRecoveryMin), Fitness::kRecovering);
     EXPECT_EQ(After(Diagnosis::kSickFor), Fitness::kWell);
