@@ -6,12 +6,11 @@
 #
 #   --quick  the tests of size "small", tidy, and the linters on changed files
 #   default  what CI runs: all tests without the tag "long_tier", the linters, the client libraries,
-#            the light judges of etcd's API, the address sanitizer on the parsers, and clang's
-#            check of the public client's includes
+#            the light judges of etcd's API, and clang's check of the public client's includes
 #   --long   everything, for hours: also the tests with the tag "long_tier", clang-tidy on unchanged
-#            files, the engine's tests on the locked RocksDB, the long tier of the client libraries,
-#            and tests/long, which adds its runs to the totals in FILE (default:
-#            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
+#            files, the address sanitizer on the parsers, the engine's tests on the locked RocksDB,
+#            the long tier of the client libraries, and tests/long, which adds its runs to the
+#            totals in FILE (default: tests/long/ledger/ledger.jsonl) and never uses a sanitizer
 #   --asan   builds everything with the address and undefined behaviour sanitizers
 #   --tsan   builds the targets without gRPC with the thread sanitizer
 #   --clang  builds each file alone with clang, which refuses missing and undeclared includes
@@ -78,7 +77,7 @@ while [[ $# -gt 0 ]]; do
 done
 whole=false  # No TARGET was given.
 [[ ${#targets[@]} -gt 0 ]] || { targets=(//...); whole=true; }
-full=false  # The client libraries, etcd's API, the parsers and the includes are checked too.
+full=false  # The client libraries, etcd's API and the includes are checked too.
 if $whole && [[ "$tier" != quick && ${#configs[@]} -eq 0 ]]; then full=true; fi
 ! $only_engine || $full || usage_error "--locked-engine takes no TARGET, --quick or sanitizer"
 
@@ -218,13 +217,15 @@ other_checks() {
   else
     skip includes "clang on the public client: it needs the packages of Debian 12 or 13"
   fi
-  # The run of these tests reports what does not build.
-  RASPUTIN_JOBS=1 phase "compiling with the sanitizer (in the background)" \
-    second_bazel build --keep_going --build_tests_only "${sanitized[@]}" || true
-  RASPUTIN_JOBS=1 phase "running the parsers under the sanitizer (in the background)" \
-    record sanitizer second_bazel test "${sanitized[@]}"
   linters
+  [[ "$tier" != long ]] ||
+    RASPUTIN_JOBS=1 phase "the parsers under the sanitizer (in the background)" sanitized_parsers
   ! $with_engine || phase "the engine on the locked RocksDB (in the background)" locked_engine
+}
+
+sanitized_parsers() {
+  record sanitizer second_bazel test --config=parsers "${beside[@]}" "${tools[@]}" \
+    --build_tests_only --test_tag_filters=-long_tier -- "${parser_tests[@]}"
 }
 
 # For so few files, optimising and precompiling would take longer than they save.
@@ -287,12 +288,13 @@ name_what_is_left_out() {
     leave_out "(./test.sh runs them) the linters on unchanged files"
   fi
   $full || leave_out "(./test.sh runs them) the client libraries, the light judges of etcd's" \
-    "API, the address sanitizer on the parsers, clang on the public client"
+    "API, clang on the public client"
   $with_engine || [[ "$RASPUTIN_TOOLCHAIN" == locked ]] ||
     leave_out "(./test.sh --locked-engine runs them) the engine's tests on the locked RocksDB"
   [[ "$tier" == long ]] || leave_out "(./test.sh --long runs them) the long tier of the client" \
     "libraries, tests/long with the other judges of etcd's API, clang-tidy on files that have" \
-    "passed before, and the build of programs that no test needs"
+    "passed before, the address sanitizer on the parsers, and the build of programs that no test" \
+    "needs"
 }
 
 RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)" || fail_early "there is no toolchain"
@@ -360,11 +362,7 @@ phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" 
   "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
 
 # The system tests and the clients often wait, which leaves time for other work.
-if $full; then
-  sanitized=(--config=parsers "${beside[@]}" "${tools[@]}" --test_tag_filters=-long_tier --
-    "${parser_tests[@]}")
-  in_background 19 other_checks
-fi
+if $full; then in_background 19 other_checks; fi
 
 # For the same reason, a whole run has one test more than it has cores.
 test_jobs="${RASPUTIN_JOBS:-}"

@@ -69,9 +69,10 @@ class TiersTest(unittest.TestCase):
     def test_the_default_leaves_out_only_the_long_tier_and_says_so(self):
         output, calls = self.run_script()
         self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "client/test.sh --events",
-                                  "lint.py --events", "sh test .*config=parsers",
-                                  "config=includes", "etcd/run.sh --light --events"],
-                          ["fetch.sh", "h2spec", "tests/long", "size_filters", "locked-engine"])
+                                  "lint.py --events", "config=includes",
+                                  "etcd/run.sh --light --events"],
+                          ["fetch.sh", "h2spec", "tests/long", "size_filters", "locked-engine",
+                           "config=parsers"])
         self.assertIn("(./test.sh --locked-engine runs them)", output)
         self.assertIn("(./test.sh --long runs them) tests tagged long_tier: //some:test", output)
         self.assertNotIn("(./test.sh runs them)", output)
@@ -99,8 +100,8 @@ class TiersTest(unittest.TestCase):
     def test_the_locked_toolchain_keeps_debians_tools_and_skips_nothing(self):
         output, calls = self.run_script("--toolchain", "locked")
         self.assert_calls(calls, ["locked: .*toolchain.sh install", "install.sh test",
-                                  "locked: .*sh test .*/tests.json", "locked: .*sh test .*parsers",
-                                  "locked: client/test.sh", "system: .*config=includes"],
+                                  "locked: .*sh test .*/tests.json", "locked: client/test.sh",
+                                  "system: .*config=includes"],
                           ["system: .*bazel.sh test", "--lock tests", "locked-engine"])
         self.assertNotIn("SKIPPED", output)
 
