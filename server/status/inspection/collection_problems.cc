@@ -39,8 +39,8 @@ void WarnOfOldValues(const std::set<uint64_t>& ids, Problems* problems) {
       absl::StrCat("Old values take more than half of the quota in ", NameIds("collection", ids),
                    "."),
       "Run `etcdctl compact`, or let the cluster compact by age with `rasputin collection update "
-      "NAME --retention 10m`. Old values also stay for --history, and while a backup runs. This "
-      "command shows the names:",
+      "NAME --retention 10m`. Old values also stay for --history, and for some minutes for a "
+      "backup, unless you run `rasputin collection end-holds NAME`. This command shows the names:",
       "rasputin collection ls"));
 }
 

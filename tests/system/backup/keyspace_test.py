@@ -98,6 +98,20 @@ class KeyspaceTest(harness.Test):
         self.cluster.run("collection", "create", name, "--type=etcd")
         return Keyspace(self, port)
 
+    def test_a_finished_backup_does_not_keep_a_keyspace_over_its_quota(self):
+        def is_full():
+            return bool(self.first.call("Maintenance", "Alarm").alarms)
+
+        self.cluster.run("backup", self.backup)
+        for _ in range(8):
+            revision = self.first.put(b"large", bytes(500_000))
+        self.cluster.run("collection", "update", "first", "--quota-bytes=2000000")
+        until(is_full)
+        self.first.call("KV", "Compact", revision=revision, physical=True)
+        self.assertTrue(is_full())
+        until(lambda: not is_full(), seconds=150)  # The hold would last for 300 s.
+        self.first.put(b"more")
+
     def test_a_restore_keeps_revisions_ends_watches_and_goes_on_above(self):
         before = [key for key in self.first.keys() if not key.lease]
         follower = self.cluster.start("backup", self.backup, "--follow")

@@ -9,9 +9,12 @@
 
 #include "absl/strings/cord.h"
 #include "api/wire/big_endian.h"
+#include "client/route/full_key.h"
 #include "range/types/formats.h"
+#include "rasputin/storage/v1/history.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/history/range_closer.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -96,6 +99,9 @@ Task<Duration> KeyspaceCompactor::SweepIfDue(uint64_t keyspace, storage::v1::Key
   }
   const uint64_t below = hurries ? state.compacted() : schedule.ripe;
   if (below <= state.sweep_from() || now().boot < schedule.rests_until) co_return kNextPeriod;
+  const bool is_stuck =
+      std::exchange(schedule.tried_from, state.sweep_from()) == state.sweep_from();
+  if (hurries && is_stuck) co_await EndReleasedHolds(keyspace);
   const bool more = co_await Sweep(keyspace, below, kSweepingPerVisit);
   if (more) co_return Duration::zero();
   schedules_[keyspace].rests_until = now().boot + kSweepRest;
@@ -108,6 +114,14 @@ Task<KeyspaceWriteReply> KeyspaceCompactor::SendCompaction(uint64_t keyspace, in
   compact.set_revision(revision);
   return keyspaces_->Write(keyspace, kv::Operation::kKeyspaceCompact,
                            absl::Cord(compact.SerializeAsString()), deadline);
+}
+
+Task<> KeyspaceCompactor::EndReleasedHolds(uint64_t keyspace) {
+  if (version_->in_force() < range::kIntegrityClusterVersion) co_return;
+  storage::v1::CloseCommand close;
+  close.set_end_released(true);
+  RangeCall call = CloseCall(close, client::KeyPrefix(keyspace), now().boot + kEtcdCallDuration);
+  co_await dispatcher_->Ask<storage::v1::CloseResult>(std::move(call));
 }
 
 Task<bool> KeyspaceCompactor::Sweep(uint64_t keyspace, uint64_t below, Duration duration) {

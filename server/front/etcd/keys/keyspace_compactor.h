@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
@@ -40,6 +41,7 @@ class KeyspaceCompactor : public FrontPart {
     uint64_t ripening = 0;  // This revision becomes the ripe one at `ripe_at`.
     Instant ripe_at = Instant::min();
     Instant rests_until = Instant::min();
+    std::optional<uint64_t> tried_from;  // The last sweep began at this revision.
   };
 
   Task<CallResult> CompactAndSweep(uint64_t keyspace, etcdserverpb::CompactionRequest request,
@@ -48,6 +50,8 @@ class KeyspaceCompactor : public FrontPart {
   Task<Duration> Visit(UpkeepRange range);
   Task<Duration> SweepIfDue(uint64_t keyspace, storage::v1::KeyspaceState state, bool hurries);
   Task<KeyspaceWriteReply> SendCompaction(uint64_t keyspace, int64_t revision, Instant deadline);
+  // [T-62] A failure is ignored, because the next visit tries again.
+  Task<> EndReleasedHolds(uint64_t keyspace);
   // Sends one sweep after the other, until none is needed, one fails or `duration` has passed.
   // Returns whether a further sweep would find work.
   Task<bool> Sweep(uint64_t keyspace, uint64_t below, Duration duration);
