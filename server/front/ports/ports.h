@@ -208,6 +208,8 @@ class StorePort {
   // Lists the ranges that the store leads with a valid lease, ordered by id.
   virtual std::vector<LedRange> ListLed(const ClockReading& now) const = 0;
   virtual range::Fitness OwnFitness() const { return range::Fitness::kWell; }
+  // See range::Store::health. Null means that the store knows of no trouble.
+  virtual const range::Health* Health() const { return nullptr; }
   // See range::Store::SetStores.
   virtual void SetStores(const std::vector<type::v1::StoreDescriptor>& /*stores*/) {}
   // See range::Store::ListSupporting.

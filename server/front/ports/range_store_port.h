@@ -39,6 +39,7 @@ class RangeStorePort final : public StorePort {
   uint64_t ShownDirectly(uint64_t id) const override { return store_->ShownDirectly(id); }
   std::vector<LedRange> ListLed(const ClockReading& now) const override;
   range::Fitness OwnFitness() const override;
+  const range::Health* Health() const override { return &store_->health(); }
   void SetStores(const std::vector<type::v1::StoreDescriptor>& stores) override {
     store_->SetStores(stores);
   }

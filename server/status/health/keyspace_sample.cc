@@ -11,6 +11,7 @@
 #include "kv/etcd/keyspace_type.h"
 #include "kv/range_state/range_scope.h"
 #include "range/types/descriptor.h"
+#include "server/front/etcd/cluster/disk_alarm.h"
 #include "server/front/etcd/cluster/imitation.h"
 #include "server/front/routing/node_stores.h"
 #include "server/os/clock/clock.h"
@@ -30,7 +31,7 @@ void ShowEtcdAlarms(const KeyspaceSample& sample, MetricText* text) {
     text->Gauge("etcd_debugging_server_alarms", "1 while this node reports the alarm.", is_raised,
                 absl::StrCat("alarm_type=\"", type, "\",", own));
   };
-  show_alarm("NOSPACE", sample.over_quota);
+  show_alarm("NOSPACE", sample.lacks_space);
   show_alarm("CORRUPT", sample.replica.has_value() && sample.replica->halted);
 }
 
@@ -121,13 +122,14 @@ KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
   const std::string* const name = router.CollectionName(keyspace);
   if (const auto* collection = name == nullptr ? nullptr : router.FindCollection(*name)) {
     sample.quota_bytes = collection->options().quota_bytes();
-    sample.over_quota = collection->over_quota();
+    sample.lacks_space = collection->over_quota();
   }
   for (KeyspaceReport& report : loop->front()->ListKeyspaces()) {
     if (report.keyspace == keyspace) sample.report = std::move(report);
   }
   const range::RangeDescriptor* const range = router.Locate(client::KeyPrefix(keyspace));
   if (range == nullptr || range->collection_id() != keyspace) return sample;
+  sample.lacks_space |= LacksRoomOnDisks(*range, sample.store, loop->store()->health());
   if (const StoreId holder = HolderOnNode(router, *range, sample.store);
       holder.IsSet() && holder != sample.store) {
     sample.sibling_address = router.FindStore(holder.value())->peer_address();

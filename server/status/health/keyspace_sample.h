@@ -26,7 +26,7 @@ struct KeyspaceSample {
   // A sibling with this peer address has the node's replica, unless this is empty.
   std::string sibling_address;
   uint64_t quota_bytes = 0;
-  bool over_quota = false;
+  bool lacks_space = false;  // The quota or the disks refuse writes.
   KeyspaceReport report;
   // A node without a replica has none of the rest.
   std::optional<range::ReplicaStatus> replica;

@@ -10,6 +10,7 @@
 #include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/etcd/cluster/disk_alarm.h"
 #include "server/front/etcd/cluster/imitation.h"
 #include "server/front/etcd/cluster/member_list.h"
 #include "server/front/etcd/link/etcd_errors.h"
@@ -128,7 +129,7 @@ Task<admin::v1::DescribeRangeResponse> ClusterService::DescribeLog(const Seen* s
   co_return told.ok() ? *told : report;
 }
 
-// Alarms follow the quota and the state of the replica. Nobody sets or clears them.
+// Alarms follow the quota, the disks and the state of the replica. Nobody sets or clears them.
 Task<CallResult> ClusterService::Alarm(KeyspaceCall call, etcdserverpb::AlarmRequest request) {
   using Request = etcdserverpb::AlarmRequest;
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
@@ -181,7 +182,11 @@ bool ClusterService::IsFull(uint64_t keyspace) const {
 // alarm, and the others are sound.
 std::vector<etcdserverpb::AlarmType> ClusterService::ListAlarms(const Seen& seen) const {
   std::vector<etcdserverpb::AlarmType> types;
-  if (IsFull(seen.keyspace)) types.push_back(etcdserverpb::NOSPACE);
+  const range::Health* const health = store_->Health();
+  if (IsFull(seen.keyspace) ||
+      (health != nullptr && LacksRoomOnDisks(seen.range, self_, *health))) {
+    types.push_back(etcdserverpb::NOSPACE);
+  }
   if (seen.local.has_value() && seen.local->halted) types.push_back(etcdserverpb::CORRUPT);
   return types;
 }
