@@ -151,13 +151,15 @@ std::string NameRanges(const std::set<uint64_t>& ranges) {
   return text;
 }
 
-// So that nothing is begun for a store that is none.
-absl::Status CheckIsListed(Admin* admin, uint64_t store) {
+// So that nothing is begun for a store that is none. Ids ascend, so one below a listed id has once
+// been in use, and passes if `may_have_left`.
+absl::Status CheckIsListed(Admin* admin, uint64_t store, bool may_have_left = false) {
   const auto response = admin->ListStores();
   if (!response.ok()) return response.status();
   const auto& all = response->statuses();
-  const bool listed = std::any_of(
-      all.begin(), all.end(), [store](const auto& one) { return one.store().store_id() == store; });
+  const bool listed = std::any_of(all.begin(), all.end(), [&](const auto& one) {
+    return one.store().store_id() == store || (may_have_left && one.store().store_id() > store);
+  });
   if (listed) return absl::OkStatus();
   return absl::NotFoundError(
       absl::StrCat("there is no store ", store, "; `rasputin store ls` shows all"));
@@ -270,7 +272,8 @@ int StoreReplace(const Context& context) {
     return context.FailUsage(absl::InvalidArgumentError("STORE and NEW must differ"));
   }
   Admin admin(context.options);
-  const absl::Status listed = CheckIsListed(&admin, *to);
+  absl::Status listed = CheckIsListed(&admin, *to);
+  if (listed.ok()) listed = CheckIsListed(&admin, *from, /*may_have_left=*/true);
   if (!listed.ok()) return context.Fail(listed, false);
   Replaced replaced;
   // Ranges that split meanwhile are found by looking again.

@@ -31,6 +31,8 @@ using type::v1::Decision;
 using type::v1::StoreState;
 
 constexpr auto kLookPeriod = std::chrono::milliseconds(500);
+// A wait that lasts this long says once what stands in its way.
+constexpr std::chrono::seconds kExplainAfter(20);
 // Without --timeout: a store with much on it takes long.
 constexpr auto kWaitMax = std::chrono::hours(24);
 
@@ -85,6 +87,7 @@ absl::Status Await(const Context& context, Admin* admin, const StoresMeant& mean
            : std::chrono::duration_cast<std::chrono::nanoseconds>(kWaitMax));
   const bool drains = state == type::v1::STORE_STATE_DRAINING;
   Progress progress(context, drains ? "leaderships handed over" : "replicas moved");
+  auto explain_at = std::chrono::steady_clock::now() + kExplainAfter;
   for (uint64_t total = 0;;) {
     const absl::StatusOr<StoresOnTheirWay> now = Look(admin, meant.ids);
     if (!now.ok()) return now.status();
@@ -103,6 +106,10 @@ absl::Status Await(const Context& context, Admin* admin, const StoresMeant& mean
     context.status_line->SetActivity(now->reachable && total != 0 ? "" : text);
     if (std::chrono::steady_clock::now() + kLookPeriod > end) {
       return absl::DeadlineExceededError(absl::StrCat(text, "; ", WhatStandsInTheWay(admin)));
+    }
+    if (std::chrono::steady_clock::now() >= explain_at) {
+      explain_at = std::chrono::steady_clock::time_point::max();
+      context.Note(absl::StrCat(text, "; ", WhatStandsInTheWay(admin)));
     }
     std::this_thread::sleep_for(kLookPeriod);
   }

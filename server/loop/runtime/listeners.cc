@@ -47,7 +47,8 @@ PortOptions ClientPortOptions(const Flags& flags, const ConnectionShares& shares
   options.name = "clients";
   options.connections_max = shares.clients;
   options.connections_advice =
-      "let clients share connections, or raise --connections-max and the limit of descriptors";
+      "let clients share connections, also those of etcd, which take the same places, or raise "
+      "--connections-max and the limit of descriptors";
   return options;
 }
 

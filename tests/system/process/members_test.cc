@@ -209,6 +209,10 @@ TEST_F(MembersTest, ADeadNodeIsReplacedUnderLoadByThreeCommands) {
     EXPECT_NE(output.find("2 ranges"), std::string::npos) << output;
   });
   Rasputin(absl::StrCat("store forget ", dead), witness);
+  Rasputin(absl::StrCat("store replace ", dead, " ", fresh), witness);
+  const std::string mistyped = absl::StrCat("client/rasputin store replace 33 ", fresh,
+                                            " --endpoints ", cluster_.ClientAddress(witness));
+  EXPECT_EQ(RunProgram(mistyped).code, 4);
   const std::vector<admin::v1::StoreStatus> stores = Stores();
   EXPECT_EQ(stores.size(), 3u);
   for (const admin::v1::StoreStatus& store : stores) {
