@@ -80,7 +80,11 @@ void SetTolerance(const ByFault& figures, admin::v1::FaultTolerance* tolerance) 
 
 void DescribeTolerance(const Survey& survey, admin::v1::ListProblemsResponse* response) {
   const std::map<uint64_t, ByFault> domains = NumberDomains(survey);
-  const std::vector<std::vector<uint64_t>> working = ListWorkingVoters(survey);
+  std::vector<std::vector<uint64_t>> working = ListWorkingVoters(survey);
+  for (const SurveyedStore& store : survey.stores) {
+    if (!store.answer.health().store().disk_full()) continue;
+    for (std::vector<uint64_t>& voters : working) std::erase(voters, store.id());
+  }
   std::map<uint64_t, ByFault> collections;
   for (size_t i = 0; i < survey.ranges.size(); ++i) {
     const SurveyedRange& range = survey.ranges[i];

@@ -31,6 +31,13 @@ TEST(FaultTolerance, CountsTheWorstChoiceAmongWhatStillWorks) {
   EXPECT_THAT(LossesOf(survey), ElementsAre(0, 0, 0));
 }
 
+TEST(FaultTolerance, AFullDiskDoesNotCount) {
+  Survey survey = SurveyOfHosts("abc");
+  survey.ranges = {{1, 3, {1, 2, 3}, 1}};
+  survey.stores[2].answer.mutable_health()->mutable_store()->set_disk_full(true);
+  EXPECT_THAT(LossesOf(survey), ElementsAre(0, 0, 0));
+}
+
 TEST(FaultTolerance, OneAddressIsOneHostUnlessALabelSaysOtherwise) {
   Survey survey = SurveyOfHosts("aaa");
   survey.ranges = {{1, 3, {1, 2, 3}, 1}};
