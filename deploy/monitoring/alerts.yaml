@@ -531,14 +531,14 @@ groups:
       - alert: RasputinTlsFolderRefused
         expr: max without (store_number) (rasputin_tls_folder_refused) > 0
         for: 15m
-        labels: {severity: warning}
+        labels: {id: tls-folder-refused, severity: warning}
         annotations:
           summary: >-
             {{ $labels.instance }} of {{ $labels.job }} refuses its new certificates.
           description: >-
             The node goes on with the old ones, but a restart would fail. Run `rasputin certs show
             FOLDER` on its --certs-dir, and mend the files.
-          runbook: docs/operate/security.md#renewal
+          runbook: docs/operate/troubleshooting.md#tls-folder-refused
 
       - alert: RasputinAccessLogFailing
         expr: max without (store_number) (rasputin_access_log_failing) > 0

@@ -274,6 +274,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
   departure_.Start(manifest.store_id());
   keyspace_ports_.Start();
   scrubber_.Start();
+  WatchStorageDir();
   clock_record_.Start();
   replacement_.Start(manifest.store_id());
 }
@@ -435,6 +436,15 @@ void Node::PollHealth() {
   slow_work_.AddAfter(kHealthPollPeriod, [this] { PollHealth(); });
 }
 
+void Node::WatchStorageDir() {
+  slow_work_.AddAfter(std::chrono::seconds(1), [this] {
+    if (slow_work_.shutting_down()) return;
+    const absl::Status status = store_.storage_dir()->CheckNothingHasVanished();
+    if (!status.ok()) return fatal_(status);
+    WatchStorageDir();
+  });
+}
+
 void Node::TrimMemory() {
   if (slow_work_.shutting_down()) return;
   free_pages_.Trim(FreePageBytesMax(flags_.memory_bytes));
@@ -454,6 +464,7 @@ NodeReporter::Ports Node::ReporterPorts() {
     return own.empty() ? runtime_.lease_thread()->DescribeRollback() : own;
   };
   ports.refuses_connections = [this] { return !listeners_.Trouble().empty(); };
+  ports.refuses_certificates = [this] { return tls_.RefusesFiles(); };
   ports.closed_keyspace_ports = [this] { return keyspace_ports_.ListClosed(); };
   ports.secured_keyspace_ports = [this] { return keyspace_ports_.ListSecured(); };
   ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };

@@ -106,6 +106,7 @@ class Node {
   void PollHealth();
   // Keeps the allocator's free memory within its share, until the node stops.
   void TrimMemory();
+  void WatchStorageDir();
   // Returns why the store that this node once had is gone, or an empty string.
   std::string LostText();
 

@@ -33,6 +33,7 @@ const TITLES = {
   'clients-suffer': () => 'calls keep failing or waiting',
   'token-expires': () => 'a token must be replaced',
   'certificate-expires': () => 'a certificate must be replaced',
+  'tls-folder-refused': (who) => `the new certificates of ${who} are unusable`,
   'collection-over-quota': () => 'a collection is over its quota',
   'collection-near-quota': () => 'a collection is near its quota',
   'backup-failing': () => 'a backup fails',

@@ -73,6 +73,10 @@ std::map<std::string, int64_t> NodeTls::Expiries() const {
   return expiries;
 }
 
+bool NodeTls::RefusesFiles() const {
+  return folder_.RefusesFiles() || (keyspaces_ != nullptr && keyspaces_->RefusesFiles());
+}
+
 std::string NodeTls::KeyId() const {
   const std::shared_ptr<const Credentials> credentials = trust_.credentials();
   return credentials == nullptr ? "" : credentials->key_id();

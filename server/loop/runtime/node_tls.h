@@ -45,6 +45,8 @@ class NodeTls {
   PeerCaller caller();
   // See Credentials::expiries. The map is empty without certificates.
   std::map<std::string, int64_t> Expiries() const;
+  // Returns whether older certificates are in use, because the present files would not work.
+  bool RefusesFiles() const;
   // Returns the key id of the certificate in use, or an empty string without one.
   std::string KeyId() const;
 

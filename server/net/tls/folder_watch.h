@@ -32,6 +32,8 @@ class FolderWatch {
   // Reads it again, and returns true if other files are in use now. It logs a fault once, and an
   // expiry once a day.
   bool Reload(int64_t now_seconds);
+  // Returns whether the last reading found files that would not work.
+  bool RefusesFiles() const { return refused_; }
 
  private:
   // Returns false if the folder holds the files that are in use.

@@ -75,10 +75,7 @@ absl::Status KeyspaceTls::Load(int64_t now_seconds) {
 // The page of metrics hides the names of a secured cluster, so the worst port stands for all.
 void KeyspaceTls::AddMetrics() {
   CertificateGauges gauges;
-  gauges.refused = [this] {
-    return std::any_of(ports_.begin(), ports_.end(),
-                       [](const auto& entry) { return entry.second.refused.load(); });
-  };
+  gauges.refused = [this] { return RefusesFiles(); };
   gauges.expires_at_seconds = [this](bool of_authorities) {
     int64_t first = INT64_MAX;
     for (const auto& [keyspace, port] : ports_) {
@@ -158,6 +155,11 @@ absl::StatusOr<bool> KeyspaceTls::Read(Port* port, int64_t now_seconds) const {
 const Trust* KeyspaceTls::Find(const std::string& keyspace) const {
   const auto found = ports_.find(keyspace);
   return found == ports_.end() ? nullptr : &found->second.trust;
+}
+
+bool KeyspaceTls::RefusesFiles() const {
+  return std::any_of(ports_.begin(), ports_.end(),
+                     [](const auto& entry) { return entry.second.refused.load(); });
 }
 
 std::map<std::string, int64_t> KeyspaceTls::Expiries() const {

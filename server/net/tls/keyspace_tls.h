@@ -41,6 +41,8 @@ class KeyspaceTls {
   Handshaker* handshaker() { return &handshaker_; }
   // See Credentials::expiries. Each path has a slash, unlike the names of the node's own files.
   std::map<std::string, int64_t> Expiries() const;
+  // Returns whether the last reading found files of any port that would not work.
+  bool RefusesFiles() const;
 
  private:
   struct Port {

@@ -42,14 +42,18 @@ absl::Status SyncDirectory(const std::string& path) {
   return error == 0 ? absl::OkStatus() : Unusable(path, strerror(error));
 }
 
-// Returns whether the folder exists and has an entry whose name begins with `prefix`.
-bool HoldsName(const std::string& folder, absl::string_view prefix) {
+// Returns whether the folder has an entry whose name begins with `prefix`, or `if_unreadable`.
+bool HoldsName(const std::string& folder, absl::string_view prefix, bool if_unreadable = false) {
   std::error_code error;
   std::filesystem::directory_iterator it(folder, error);
   for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
     if (absl::StartsWith(it->path().filename().string(), prefix)) return true;
   }
-  return false;
+  return error && if_unreadable;
+}
+
+bool IsMissing(const std::string& path) {
+  return access(path.c_str(), F_OK) != 0 && errno == ENOENT;
 }
 
 }  // namespace
@@ -78,7 +82,7 @@ StorageDir::~StorageDir() { close(lock_fd_); }
 
 absl::Status StorageDir::CheckManifestIsThere() const {
   const std::string manifest = log_path() + "/MANIFEST";
-  if (access(manifest.c_str(), F_OK) == 0 || errno != ENOENT) return absl::OkStatus();
+  if (!IsMissing(manifest)) return absl::OkStatus();
   std::string found;
   if (HoldsName(log_path(), "segment-")) {
     found = "segments of the log are";
@@ -99,6 +103,19 @@ absl::Status StorageDir::CheckStateIsThere() const {
   return absl::FailedPreconditionError(absl::StrCat(
       state_path(), " is missing or empty but segments of the log are there: mount or ",
       "restore it; if it is lost, make the file ", path_, "/DAMAGED to have the store replaced"));
+}
+
+absl::Status StorageDir::CheckNothingHasVanished() const {
+  const auto refuse = [](const std::string& what) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        what, " has vanished while the node ran, so further writes would be lost: put the files ",
+        "back if they were only moved, and otherwise replace the node as a dead one"));
+  };
+  for (const std::string& file : {log_path() + "/MANIFEST", state_path() + "/CURRENT"}) {
+    if (IsMissing(file)) return refuse(file);
+  }
+  if (HoldsName(log_path(), "segment-", /*if_unreadable=*/true)) return absl::OkStatus();
+  return refuse("every segment in " + log_path());
 }
 
 absl::Status StorageDir::PrepareState() const {

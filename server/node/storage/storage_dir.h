@@ -34,6 +34,10 @@ class StorageDir {
   // state_path() is created.
   absl::Status CheckStateIsThere() const;
 
+  // Returns FAILED_PRECONDITION if the log or the state of an open store was deleted or moved. Its
+  // open files would still take writes, which no restart finds. Any thread may call this.
+  absl::Status CheckNothingHasVanished() const;
+
   // Creates state_path() and makes it accessible to its owner only.
   absl::Status PrepareState() const;
 

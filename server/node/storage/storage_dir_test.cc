@@ -88,5 +88,15 @@ TEST_F(StorageDirTest, TheStateIsForItsOwnerAloneAlsoIfItWasNot) {
   EXPECT_EQ(mode(), 0700u);
 }
 
+TEST_F(StorageDirTest, NoticesEachPartOfAStoreThatVanishes) {
+  const auto names = {"log/MANIFEST", "log/segment-1", "state/CURRENT"};
+  for (const char* lost : names) {
+    for (const char* name : names) Touch(name);
+    EXPECT_TRUE(directory_->CheckNothingHasVanished().ok());
+    std::filesystem::remove(absl::StrCat(path_, "/", lost));
+    EXPECT_TRUE(absl::IsFailedPrecondition(directory_->CheckNothingHasVanished())) << lost;
+  }
+}
+
 }  // namespace
 }  // namespace rasputin::server

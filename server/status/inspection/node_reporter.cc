@@ -273,6 +273,7 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
   const admin::v1::StoreSecurity security = ports_.security();
   if (!PlaintextWarning(flags_).empty()) health.set_open_address(security.open_address());
   *health.mutable_expiring_certificates() = security.expiring_certificates();
+  health.set_refuses_certificates(ports_.refuses_certificates());
   health.set_too_few_files(ports_.refuses_connections()
                                ? "it has just refused some. Its log names the client with most: "
                                  "mend that client, or raise --connections-max"

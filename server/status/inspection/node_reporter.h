@@ -33,6 +33,7 @@ class NodeReporter {
     std::function<std::string()> not_ready;
     std::function<std::string()> damage;
     std::function<bool()> refuses_connections;
+    std::function<bool()> refuses_certificates;
     std::function<std::vector<ClosedKeyspacePort>()> closed_keyspace_ports;
     std::function<std::vector<SecuredKeyspacePort>()> secured_keyspace_ports;
     std::function<std::vector<std::string>()> quarantined_folders;

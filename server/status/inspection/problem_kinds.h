@@ -59,6 +59,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"flags-differ", false},
     {"clock-differs", false},
     {"certificate-expires", false},
+    {"tls-folder-refused", false},
     {"token-expires", false},
     {"open-to-network", false},
     {"etcd-open-elsewhere", false},

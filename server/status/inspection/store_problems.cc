@@ -125,6 +125,15 @@ void FindPortProblems(uint64_t id, const std::string& name, const Health& health
         "--renew` makes that of a node, and `rasputin certs rotate` a new authority.",
         "rasputin certs node --help"));
   }
+  if (health.refuses_certificates()) {
+    problems->push_back(MakeProblem(
+        "tls-folder-refused", id,
+        absl::StrCat(name, " refuses its new certificates. It goes on with the old ones, but may ",
+                     "not start again."),
+        "Mend the files in --certs-dir or --etcd-tls. The node's log names the fault, with "
+        "event=certificates-refused.",
+        "rasputin certs show --help"));
+  }
   if (!health.open_address().empty()) {
     problems->push_back(MakeProblem(
         "open-to-network", id,

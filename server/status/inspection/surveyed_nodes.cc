@@ -15,7 +15,8 @@ namespace rasputin::server {
 namespace {
 
 constexpr const char* kProblemsOfMachines[] = {"clock-unconfirmed", "clock-differs",
-                                               "certificate-expires", "open-to-network"};
+                                               "certificate-expires", "tls-folder-refused",
+                                               "open-to-network"};
 constexpr const char* kProblemsOfDisks[] = {"disk-full", "disk-nearly-full"};
 
 // The two have measured at different moments, between which something may have been written.

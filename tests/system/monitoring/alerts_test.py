@@ -76,6 +76,8 @@ def ones(minutes):
 
 def problem_cases():
     for id_ in PROBLEM_IDS:
+        if id_ == "tls-folder-refused":
+            continue  # Its alert names the node, so node_cases has it.
         wait = WAITS.get(id_, 1)
         firing = during(alert(id_.title().replace("-", "")), 2 + wait, 4 + wait)
         yield Case(f"{id_}, seen by all nodes, is one alert",

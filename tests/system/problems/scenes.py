@@ -333,6 +333,18 @@ def _certificate_expires(stage: Stage, watch: Watch) -> None:
     watch.see_end("certificate-expires")
 
 
+@scene("tls-folder-refused")
+def _tls_folder_refused(stage: Stage, watch: Watch) -> None:
+    key = pathlib.Path(stage.folder, "own/tls.key")
+    sound = key.read_bytes()
+    key.write_bytes(b"")
+    stage.process(2).send_signal(signal.SIGUSR1)
+    watch.see("tls-folder-refused", "Store 3 refuses its new certificates", store=3)
+    key.write_bytes(sound)
+    stage.process(2).send_signal(signal.SIGUSR1)
+    watch.see_end("tls-folder-refused")
+
+
 @scene("clients-suffer")
 def _clients_suffer(stage: Stage, watch: Watch) -> None:
     stage.restart(1, "--calls-max=8")
@@ -711,7 +723,8 @@ PLAYS = {
     "flags": Play(26300, _plain(),
                   ["flags-differ", "too-few-files", "open-to-network", "collection-over-quota"]),
     "tls": Play(26400, _with_tls,
-                ["certificate-expires", "placement-paused", "clock-differs", "versions-differ"]),
+                ["certificate-expires", "tls-folder-refused", "placement-paused", "clock-differs",
+                 "versions-differ"]),
     "clients": Play(26450, _with_tls, ["clients-suffer", "token-expires"]),
     "keyspaces": Play(26600, _with_etcd_ports,
                       ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted",
