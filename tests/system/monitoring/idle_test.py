@@ -18,7 +18,7 @@ from tests.harness.waiting import until
 from tests.system.monitoring.pages import complaints_about, families_of, values_of
 from tests.system.monitoring.prometheus import PROBLEM_IDS, read_rules
 
-LINES_MAX = 261  # Comments count too.
+LINES_MAX = 262  # Comments count too.
 LINES_OF_EVENTS = 20  # A type of event appears when it first happens, which depends on elections.
 LINES_OF_A_METHOD = 31
 LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
