@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "tests/sim/rollbacks.h"
 #include "tests/sim/shrink.h"
 #include "tests/sim/simulation.h"
 
@@ -32,6 +33,8 @@ bool Parse(absl::string_view flags, SimulationOptions* options) {
       options->keyspaces = true;
     } else if (flag == "--placement") {
       options->placement = true;
+    } else if (flag == "--rollbacks") {
+      options->adjust = DrawRollbacks;
     } else if (absl::ConsumePrefix(&flag, "--without=")) {
       for (const absl::string_view name : absl::StrSplit(flag, ',')) {
         options->without.insert(std::string(name));
