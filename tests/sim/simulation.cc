@@ -297,8 +297,12 @@ void SafetyRun::JudgeRepair() {
   }
   if (Failed()) return;
   // Where an operator moved replicas as well, the two may take one away that the other had counted.
-  const std::string problem = damage_->CheckMembers(plan_.changes ? kVotersMin - 1 : kVotersMin);
-  if (!problem.empty()) Violate("Repair", problem);
+  const auto find_problem = [this] {
+    return damage_->CheckMembers(plan_.changes ? kVotersMin - 1 : kVotersMin);
+  };
+  // After a restart, replicas show older members until a leader lets them replay their logs.
+  if (WaitUntil([&] { return find_problem().empty(); }, kSettleMax) || Failed()) return;
+  Violate("Repair", find_problem());
 }
 
 void SafetyRun::JudgeRollbacks() {
