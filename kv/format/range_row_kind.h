@@ -13,6 +13,8 @@ inline constexpr uint8_t kTombstoneRow = 0x00;
 // This byte follows kTombstoneRow in the key of the row which records that a merge absorbed the
 // range. Like the tombstone, that row outlives the range.
 inline constexpr uint8_t kAbsorbedSuffix = 0x01;
+// This one follows it in the key of the row which records how far a removed replica had come.
+inline constexpr uint8_t kLastAppliedSuffix = 0x02;
 inline constexpr uint8_t kAppliedRow = 0x01;
 inline constexpr uint8_t kDescriptorRow = 0x02;
 inline constexpr uint8_t kHighestAbsorbedRow = 0x03;

@@ -121,6 +121,10 @@ absl::StatusOr<std::vector<std::pair<uint64_t, uint64_t>>> ListTombstones(const 
   return tombstones;
 }
 
+std::string LastAppliedKey(uint64_t range_id) {
+  return TombstoneKey(range_id) + static_cast<char>(kLastAppliedSuffix);
+}
+
 std::string AbsorbedKey(uint64_t range_id) {
   std::string key = RangeRowKey(range_id, kTombstoneRow);
   key.push_back(static_cast<char>(kAbsorbedSuffix));

@@ -53,6 +53,9 @@ std::string EncodeTombstone(uint64_t replica_id);
 // Returns {range id, replica id} for every tombstone, or DATA_LOSS if one is damaged.
 absl::StatusOr<std::vector<std::pair<uint64_t, uint64_t>>> ListTombstones(const Engine& engine);
 
+// This row holds the applied state of the removed replica, and outlives the range too.
+std::string LastAppliedKey(uint64_t range_id);
+
 // The absorbed row records that a merge absorbed the range. Its value is opaque here. Like the
 // tombstone, it outlives the range.
 std::string AbsorbedKey(uint64_t range_id);
@@ -66,7 +69,7 @@ absl::StatusOr<bool> IsAbsorbedPersisted(uint64_t range_id, const Engine& engine
 absl::StatusOr<uint64_t> ReadHighestAbsorbed(uint64_t range_id, const IndexedBatch& batch);
 void WriteHighestAbsorbed(uint64_t range_id, uint64_t absorbed_range_id, IndexedBatch* batch);
 
-// Deletes the range-local rows of a range, except for the tombstone and the absorbed row.
+// Deletes the range-local rows of a range, except for those that outlive it.
 void DeleteRangeRows(uint64_t range_id, IndexedBatch* batch);
 // Deletes the range's sessions and all data between the full keys [start_key, end_key). An empty
 // `end_key` is unbounded.

@@ -18,9 +18,6 @@ namespace {
 using consensus::log::RangeAppend;
 using storage::v1::AbsorbedRange;
 
-// This row holds the applied state of the removed replica. It lies behind the absorbed row.
-std::string LastAppliedKey(RangeId range) { return kv::TombstoneKey(range.value()) + '\x02'; }
-
 }  // namespace
 
 Tombstones::Tombstones(kv::Engine* engine, kv::IndexedBatch* batch, consensus::log::SharedLog* log)
@@ -49,7 +46,7 @@ absl::Status Tombstones::DeleteState(const RangeDescriptor& descriptor, ReplicaI
     status = (*staged)->Put(kv::AbsorbedKey(range.value()), absorbed->SerializeAsString());
   }
   if (status.ok() && applied->has_value()) {
-    status = (*staged)->Put(LastAppliedKey(range), kv::EncodeAppliedState(**applied));
+    status = (*staged)->Put(kv::LastAppliedKey(range.value()), kv::EncodeAppliedState(**applied));
   }
   if (status.ok()) status = engine_->Ingest(staged->get());
   if (!status.ok()) return status;
@@ -62,7 +59,7 @@ absl::Status Tombstones::DeleteState(const RangeDescriptor& descriptor, ReplicaI
 
 // A log never begins after its replica's applied index. A later replica begins with a snapshot.
 absl::StatusOr<bool> Tombstones::IsOfLaterReplica(RangeId range, consensus::Index start) const {
-  const auto row = engine_->Get(LastAppliedKey(range));
+  const auto row = engine_->Get(kv::LastAppliedKey(range.value()));
   if (!row.ok()) return row.status();
   if (!row->has_value()) return false;
   const absl::StatusOr<kv::AppliedState> applied = kv::DecodeAppliedState(**row);
