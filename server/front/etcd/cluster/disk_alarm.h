@@ -9,8 +9,8 @@
 
 namespace rasputin::server {
 
-// Returns whether the store `self` knows of so many voters with full disks that the others are no
-// majority. The range then refuses writes that add data [C-34].
+// Returns whether the store `self` knows of so many voters with full disks that the other live
+// ones are no majority. The range then refuses writes that add data [C-34].
 bool LacksRoomOnDisks(const range::RangeDescriptor& range, consensus::StoreId self,
                       const range::Health& health);
 
