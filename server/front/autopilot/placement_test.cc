@@ -212,6 +212,7 @@ TEST_F(PlacementTest, PausedItSaysWhatItWouldDo) {
   EXPECT_THAT(plan.planned(0).reason(), HasSubstr("store 3 is being decommissioned"));
   pause.set_paused(false);
   ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterSetPlacement, pause).ok());
+  EXPECT_FALSE(Plan(4).paused());
   RunFor(seconds(10));
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 4));
 }

@@ -72,10 +72,16 @@ Task<CallResult> ClusterPlacementCalls::GetPlan(OpenCall call, admin::v1::GetPla
     const auto read = co_await meta_->Query(query, call.deadline);
     if (!read.ok()) co_return ToCallResult(read, *router_);
     const Instant deadline = std::min(call.deadline, now().boot + options_->attempt_wait);
-    const std::optional<RangeAnswer> plan = co_await AskController(deadline);
+    const std::optional<RangeAnswer> answer = co_await AskController(deadline);
     const bool is_last_attempt = now().boot + kRetryPause >= call.deadline;
-    if (plan.has_value() && (plan->ok() || is_last_attempt))
-      co_return ToCallResult(*plan, *router_);
+    if (answer.has_value() && (answer->ok() || is_last_attempt)) {
+      const auto decoded = DecodeAnswer<admin::v1::GetPlanResponse>(*answer);
+      if (!decoded.ok()) co_return ToCallResult(decoded, *router_);
+      admin::v1::GetPlanResponse plan = *decoded;
+      // The controller learns only in its next round that a pause has ended.
+      plan.set_paused(plan.paused() && read->placement().paused());
+      co_return OkResult(plan);
+    }
     if (is_last_attempt) {
       co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
                            rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
