@@ -70,6 +70,14 @@ class DevNodeTest(unittest.TestCase):
         self.assertEqual((self.folder / "log").read_text().count("stop-forced"), 2)
         self.assertEqual(self.stores(), [])
 
+    def test_a_node_ends_when_its_files_vanish(self):
+        node = self.start("rasputind", *THROWAWAY, "--logfile=log")
+        self.assertRegex(node.stdout.readline(), "^RASPUTIN_ENDPOINTS=")
+        for segment in self.stores()[0].glob("**/segment-*"):
+            segment.unlink()
+        self.assertEqual(node.wait(timeout=60), 1)
+        self.assertIn("has vanished while the node ran", (self.folder / "log").read_text())
+
     def test_the_node_of_the_guides_script_ends_when_that_is_killed(self):
         guide = pathlib.Path("docs/guide/testing.md").read_text()
         script = self.start("bash", "-ec", re.search(r"(?s)```sh\n(.*?)```", guide)[1] + "read")
