@@ -19,7 +19,10 @@ class SwarmTest(unittest.TestCase):
             result = swarm.play((plan, pathlib.Path(os.environ["TEST_TMPDIR"])))
         except NoRight as error:
             self.skipTest(str(error))
-        self.assertFalse(result.findings, f"\n{(result.folder / 'journal').read_text()}{result}")
+        findings = result.findings
+        if "ASAN_OPTIONS" in os.environ:  # The sanitizer keeps freed memory.
+            findings = [one for one in findings if one.judge != "memory"]
+        self.assertFalse(findings, f"\n{(result.folder / 'journal').read_text()}{result}")
         self.assertLessEqual({*LOADS, *(one.kind for one in plan.faults), "range verify"},
                              result.done)
 
