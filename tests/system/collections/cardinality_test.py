@@ -52,6 +52,10 @@ class SeriesCase(collections.ClusterCase):
     def ranges(self):
         return len(self.call("DirectoryService/ListRanges")[0].routes)
 
+    def describe_ranges(self):
+        return "".join(self.cluster.rasputin("range", "describe", route.range.range_id).decode()
+                       for route in self.call("DirectoryService/ListRanges")[0].routes)
+
 
 class DeletionTest(SeriesCase):
     FLAGS = (f"--metric-series-max={SERIES_MAX}",)
@@ -134,7 +138,7 @@ class SplittingTest(SeriesCase):
         until(lambda: not self.problems(), self.problems)
         self.assertEqual(self.total("other"), 200)
         self.delete("other", "--yes")
-        until(lambda: self.ranges() == 1, "the merges")
+        until(lambda: self.ranges() == 1, self.describe_ranges)
         self.assertEqual(self.record(metric, range(2000, 2100)), 0)
 
     def test_ranges_with_many_series_are_not_merged(self):
