@@ -409,7 +409,8 @@ WorkloadKind KeyspaceUsersWorkload() {
           GiveSecrets,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<KeyspaceGuests>(stage);
-          }};
+          },
+          /*has_splits=*/false};
 }
 
 }  // namespace rasputin::sim::collections

@@ -29,7 +29,8 @@ txn::v1::SnapshotRequest SnapshotOf(const std::string& collection, uint64_t hold
 Troupe::Troupe(const WorkloadKind& kind, const FaultPlan& plan, Stage* stage)
     : name_(kind.name), plan_(plan), stage_(stage), random_(stage->random) {
   for (const std::string& situation : kind.situations) stage->situations[situation] = 0;
-  for (const char* situation : {kSplit, kMerged, kMoved}) stage->situations[name_ + situation] = 0;
+  stage->situations[name_ + kMoved] = 0;
+  if (kind.has_splits) stage->situations[name_ + kSplit] = stage->situations[name_ + kMerged] = 0;
   const size_t before = stage->collections.size();
   workload_ = kind.make(stage);
   workload_->Prepare();

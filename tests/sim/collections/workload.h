@@ -78,6 +78,7 @@ struct WorkloadKind {
   // workload does not run, and may be null.
   void (*tune)(Random* random, ClusterOptions* cluster) = nullptr;
   std::unique_ptr<Workload> (*make)(Stage* stage) = nullptr;
+  bool has_splits = true;  // Otherwise no seed can split or merge the workload's ranges.
 };
 
 }  // namespace rasputin::sim::collections
