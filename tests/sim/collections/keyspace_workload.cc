@@ -138,6 +138,7 @@ class KeyspaceClients final : public Workload {
   void LookForSlices();
   int Leader();
   void KillLeader();
+  void KillBriefly(Node* node);
   void IsolateLeader();
 
   Stage* const stage_;
@@ -201,6 +202,13 @@ void KeyspaceClients::LookForSlices() {
     const kv::IndexedBatch rows(node.mutable_engine());
     if (kv::KeyspaceRows({0, stage_->keyspace}, rows).State().unfinished == 0) continue;
     stage_->Hit(node.alive() ? kBetweenSlices : kDownBetweenSlices);
+    if (!node.alive() || !random_.Chance(0.1)) continue;
+    // By chance alone, a store's last flush hardly ever falls between two slices.
+    stage_->After(0, [this, &node] {
+      if (stage_->ending || !node.alive() || !node.mutable_engine()->StartFlush().ok()) return;
+      node.mutable_engine()->CompleteFlush();
+      KillBriefly(&node);
+    });
   }
 }
 
@@ -449,7 +457,10 @@ void KeyspaceClients::IsolateLeader() {
 void KeyspaceClients::KillLeader() {
   const int leader = Leader();
   if (leader < 0 || stage_->ending) return;
-  Node* const node = &stage_->cluster.node(leader);
+  KillBriefly(&stage_->cluster.node(leader));
+}
+
+void KeyspaceClients::KillBriefly(Node* node) {
   node->Kill(random_.Chance(0.5) ? KillKind::kProcess : KillKind::kPowerLoss);
   stage_->After(random_.Between(10, 500) * kMillisecond, [node] {
     if (!node->alive()) node->Start();
