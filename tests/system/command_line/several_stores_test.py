@@ -95,8 +95,10 @@ class SeveralStoresTest(unittest.TestCase):
         rows = self.rows()
         self.assertCountEqual(rows, map(cluster.endpoint, range(3)))
         self.assertEqual(rows[cluster.endpoint(2)]["STORE"], f"{first},{second}")
-        until(lambda: cluster.cli("doctor").returncode == 0, lambda: str(cluster.cli("doctor")))
-        self.assertEqual(self.ask("doctor")["can_lose"]["nodes"], 1)
+        # The disk is that of the machine, which may be nearly full.
+        until(lambda: {one["id"] for one in self.ask("doctor", code=None)["problems"]}
+              <= {"disk-nearly-full"}, lambda: str(cluster.cli("doctor")))
+        self.assertEqual(self.ask("doctor", code=None)["can_lose"]["nodes"], 1)
 
         self.assertIn(b"fits several nodes",
                       cluster.check("store", "drain", cluster.host(2), code=2).stderr)

@@ -156,7 +156,8 @@ class DrillsTest(Drill):
         for host in FIRST_NODES:
             site.set_clock(host, 0)
         # A backup that has lost its history is a problem too.
-        until(lambda: site.problems() - {"backup-failing"} == {"range-in-the-future"},
+        until(lambda: site.problems() - {"backup-failing", "disk-nearly-full"}
+              == {"range-in-the-future"},
               lambda: f"the doctor, which says {site.ask('rasputin doctor')}")
         for one in (self.backup, self.subscriber, self.reader):
             one.kill()
