@@ -40,6 +40,8 @@ parser_tests=(
 users_of_long_tools="//tests/system/stubs/... //tests/system/connections:h2spec_test"
 public='attr(visibility, "//visibility:public", //client/...)'
 public_client="kind(cc_library, $public + deps(kind(alias, $public), 1))"
+# These compile with the toolchain alone, so they can do so while the other tools are installed.
+tests_without_tools=(//kv/... //range/... //server/front/...)
 # A long run on the system's toolchain repeats these on the locked RocksDB.
 engine_tests=(//kv/engine:all)
 
@@ -349,6 +351,8 @@ progress=(--show_progress)
 if $full; then
   phase "compiling the product" first_bazel build "${building[@]}" "${progress[@]}" \
     //server:rasputind //client:rasputin || true
+  phase "compiling the first tests" first_bazel build "${building[@]}" "${progress[@]}" \
+    "${choice[@]}" -- "${tests_without_tools[@]}" || true
 fi
 await_background || fail_early "the packages could not be installed"
 # A change of a variable would run all tests again, so the long tools are named only where needed.

@@ -9,6 +9,9 @@ import tempfile
 import unittest
 
 HERE = pathlib.Path("consensus/proof")
+SOURCES = sorted(path for path in HERE.rglob("*.v") if path.parent.name != "checker")
+EXAMPLES = [path for path in SOURCES if path.parent.name == "examples"]
+DEFINITIONS = [HERE / "Theorems.v", *sorted(HERE.glob("spec/*.v"))]
 CLOSED = "Closed under the global context"
 DEFINITION_LINES_MAX = 600
 # What the definitions state. README.md says why the other rules are left out.
@@ -24,17 +27,14 @@ def claims(path):
     return re.findall(r"^(?:Theorem|Example) (\w+)", code(path), flags=re.MULTILINE)
 
 
-class ProofTest(unittest.TestCase):
+class CoqTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.sources = sorted(path for path in HERE.rglob("*.v") if path.parent.name != "checker")
-        for path in cls.sources:
+        for path in SOURCES:
             shutil.copy(path, cls.work)
-        for name in cls.coq("coqdep", "-sort", *(path.name for path in cls.sources)).split():
+        for name in cls.coq("coqdep", "-sort", *(path.name for path in SOURCES)).split():
             cls.coq("coqc", name)
-        cls.examples = [path for path in cls.sources if path.parent.name == "examples"]
-        cls.definitions = [HERE / "Theorems.v", *sorted(HERE.glob("spec/*.v"))]
 
     @classmethod
     def coq(cls, tool, *arguments):
@@ -52,7 +52,7 @@ class ProofTest(unittest.TestCase):
         return answers
 
     def test_no_theorem_or_example_has_assumptions(self):
-        files = [HERE / "Theorems.v", *self.examples]
+        files = [HERE / "Theorems.v", *EXAMPLES]
         names = [f"{path.stem}.{name}" for path in files for name in claims(path)]
         answers = self.assumptions(f"Require {' '.join(path.stem for path in files)}.", names)
         for name, answer in zip(names, answers):
@@ -63,29 +63,31 @@ class ProofTest(unittest.TestCase):
         text = "Lemma gap : False. Admitted. Theorem on_gap : 0 = 1. destruct gap. Qed."
         self.assertIn("gap : False", self.assumptions(text, ["on_gap"])[0])
 
+
+class TextTest(unittest.TestCase):
     def test_nothing_is_admitted_and_no_check_is_switched_off(self):
-        for path in self.sources:
+        for path in SOURCES:
             self.assertNotRegex(code(path), r"\b(Admitted|admit|Axioms?|Parameters?|Conjecture|"
                                 r"Unset|bypass_check)\b", path)
 
     def test_each_theorem_has_an_example_that_meets_its_premises(self):
         theorems = claims(HERE / "Theorems.v")
-        examples = {name for path in self.examples for name in claims(path)}
+        examples = {name for path in EXAMPLES for name in claims(path)}
         self.assertGreaterEqual(len(theorems), 15)
         self.assertEqual([name for name in theorems if f"{name}_premises" not in examples], [])
 
     def test_the_definitions_are_short_and_cite_their_rules(self):
-        text = "".join(path.read_text() for path in self.definitions)
+        text = "".join(path.read_text() for path in DEFINITIONS)
         print(f"The definitions and theorems have {len(text.splitlines())} lines.")
         self.assertLessEqual(len(text.splitlines()), DEFINITION_LINES_MAX)
         self.assertEqual([rule for rule in RULES if f"[{rule}]" not in text], [])
 
     def test_the_definitions_need_no_other_file_and_no_line_is_long(self):
-        others = {path.stem for path in self.sources if path.parent.name != "spec"}
+        others = {path.stem for path in SOURCES if path.parent.name != "spec"}
         for path in HERE.glob("spec/*.v"):
             required = " ".join(re.findall(r"Require (.*?)\.\s", code(path))).split()
             self.assertEqual(others.intersection(required), set(), path)
-        for path in self.sources:
+        for path in SOURCES:
             self.assertLessEqual(max(map(len, path.read_text().splitlines())), 100, path)
 
 

@@ -136,9 +136,9 @@ class Suite:
 
     def _install(self, language):
         ways = {"from a file, with all samples": self._site.from_file,
-                "by the README's line for a clone": self._site.from_clone,
-                "by the README's line for a git URL": self._site.from_url}
+                "by the README's line for a clone": self._site.from_clone}
         if self._options.long:
+            ways["by the README's line for a git URL"] = self._site.from_url
             ways["from a release's tag, with the first sample"] = self._site.from_tag
         for way, action in ways.items():
             self._add_or_recall(f"{language.name} {way}", functools.partial(action, language),
@@ -275,7 +275,7 @@ def main():
             print(line)
     if not options.long:
         parts = [*(f"the step {step}" for step in _STEPS[:-1] if step not in options.steps),
-                 "the installs from tags", *sorted(suite.left_out)]
+                 "the installs from git URLs and tags", *sorted(suite.left_out)]
         print(f"left out: {'; '.join(parts)} (client/test.sh --long runs them)")
     passed, failed = (_count(suite.lines, word) for word in ("passed", "failed"))
     print(f"clients: {passed} passed, {failed} failed in {time.monotonic() - began:.0f} s, "
