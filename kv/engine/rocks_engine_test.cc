@@ -20,6 +20,7 @@
 #include <thread>
 
 #include "kv/engine/no_wait.h"
+#include "kv/engine/rocks_version.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/engine/transient_space.h"
 
@@ -299,7 +300,8 @@ TEST_F(RocksEngineTest, ALargeSpanIsStagedInSeveralFilesThatReplaceAllItsRows) {
       for (char& byte : value) byte = static_cast<char>(random());
       ASSERT_TRUE(staged->Put("a" + std::to_string(i), value).ok());
     }
-    EXPECT_GT(std::distance(std::filesystem::directory_iterator(options_.path + "/staged"), {}), 3);
+    const std::filesystem::directory_iterator files(options_.path + "/staged");
+    EXPECT_EQ(std::distance(files, {}) > 3, kRocksDbIngestsSeveralTables);
     ASSERT_TRUE(engine->Ingest(staged.get()).ok());
   }
   for (int i = 1000; i < 1200; ++i) {

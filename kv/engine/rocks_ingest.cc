@@ -67,6 +67,7 @@ bool LiesOverARow(const rocksdb::ExternalSstFileInfo& table, rocksdb::DB* db) {
 
 rocksdb::Status MoveIntoDatabase(const std::vector<rocksdb::ExternalSstFileInfo>& tables,
                                  rocksdb::DB* db) {
+  CHECK(kRocksDbIngestsSeveralTables || tables.size() == 1);
   // A table that overlaps no other gets a sequence number only while a snapshot exists. Other
   // ingests hold none, since it would keep the next compaction from dropping replaced rows.
   const uint64_t sequence = db->GetLatestSequenceNumber();
@@ -182,7 +183,12 @@ absl::Status RocksIngest::CheckSpace(uint64_t bytes) {
   return absl::OkStatus();
 }
 
-absl::Status RocksIngest::OpenSpan() { return OpenFile(spans_[spans_begun_++].begin); }
+absl::Status RocksIngest::OpenSpan() {
+  const std::string& begin = spans_[spans_begun_++].begin;
+  if (writer_ == nullptr) return OpenFile(begin);
+  file_begin_ = begin;
+  return absl::OkStatus();
+}
 
 absl::Status RocksIngest::OpenFile(absl::string_view begin) {
   file_begin_ = std::string(begin);
@@ -192,7 +198,10 @@ absl::Status RocksIngest::OpenFile(absl::string_view begin) {
 }
 
 absl::Status RocksIngest::CloseSpan() {
-  return writer_ == nullptr ? absl::OkStatus() : CloseFile(spans_[spans_begun_ - 1].end);
+  if (writer_ == nullptr) return absl::OkStatus();
+  const std::string& end = spans_[spans_begun_ - 1].end;
+  if (kRocksDbIngestsSeveralTables || spans_begun_ == spans_.size()) return CloseFile(end);
+  return NoteLoss(writer_->DeleteRange(file_begin_, end), "completing a staged span");
 }
 
 absl::Status RocksIngest::CloseFile(absl::string_view end) {
@@ -233,7 +242,8 @@ absl::Status RocksIngest::Put(absl::string_view key, absl::string_view value) {
   }
   CHECK(absl::string_view(spans_[spans_begun_ - 1].begin) <= key) << "a key outside of the spans";
   const uint64_t tables = files_.size() <= kSmallStagedFilesMax ? 1 : kTablesPerStagedFile;
-  if (writer_->FileSize() >= tables * options_.target_file_size_base && file_begin_ < previous) {
+  if (kRocksDbIngestsSeveralTables && file_begin_ < previous &&
+      writer_->FileSize() >= tables * options_.target_file_size_base) {
     // CompactFiles takes along each neighbour that shares a bound, so the files share none. The
     // last row needs no deletion beneath it.
     absl::Status status = CloseFile(previous);

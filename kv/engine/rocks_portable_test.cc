@@ -190,7 +190,8 @@ TEST_F(RocksPortableTest, TablesOfFlushesAndCopiesHaveTheOldFormatAndASequenceNu
   rocksdb::TablePropertiesCollection tables;
   ASSERT_TRUE(OpenDatabase({}, options_.path, &db, /*read_only=*/true).ok());
   ASSERT_TRUE(db->GetPropertiesOfAllTables(&tables).ok());
-  EXPECT_GE(db->GetLatestSequenceNumber(), kIsRocksDb7 ? 1u : 5u);
+  const uint64_t ingested = kRocksDbIngestsSeveralTables ? 5 : 3;
+  EXPECT_GE(db->GetLatestSequenceNumber(), kIsRocksDb7 ? 1u : ingested);
   ASSERT_FALSE(tables.empty());
   for (const auto& [path, properties] : tables) {
     EXPECT_EQ(properties->compression_name, "Snappy");

@@ -95,6 +95,7 @@ TEST_F(RocksPurgeTest, FreesScatteredRowsAndSpans) {
 }
 
 TEST_F(RocksPurgeTest, RewritesOnlyOneTableOfACopy) {
+  if (!kRocksDbIngestsSeveralTables) GTEST_SKIP() << "with this RocksDB, a copy is one table";
   RocksIngest copy(options_, path_ + "/copy", /*leave_free_bytes=*/0, {{Name(0), Name(kKeys)}});
   model_.clear();
   for (int i = 1; i < kKeys; i += 2) {

@@ -139,6 +139,23 @@ TEST_F(RocksSequenceTest, AViewOfTheOnlyTableOfAnOlderProgramLosesNoRow) {
   ExpectRowsAfterACompactionUnderAView();
 }
 
+// The rows of a range lie in distant spans, and those of other ranges lie between them.
+TEST_F(RocksSequenceTest, TheSpansOfACopyMayLieAroundARunningCompaction) {
+  std::mt19937_64 random(1);
+  for (uint64_t round = 0; round < 20 && !HasFailure(); ++round) {
+    for (int n = 1000; n < 3000; ++n) Put(n, std::to_string(random()) + std::string(200, 'v'));
+    Flush();
+    const uint64_t low = 100 - round, high = 5000 + round;
+    const auto staged =
+        engine_->NewIngest({{KeyOf(low), KeyOf(low) + "z"}, {KeyOf(high), KeyOf(high) + "z"}});
+    for (const uint64_t n : {low, high}) {
+      ASSERT_EQ(staged.value()->Put(KeyOf(n), model_[KeyOf(n)] = "copied"), absl::OkStatus());
+    }
+    ASSERT_EQ(engine_->Ingest(staged->get()), absl::OkStatus());
+  }
+  ExpectRows(*engine_, model_);
+}
+
 // --gtest_shuffle with --gtest_repeat tries other seeds.
 TEST_F(RocksSequenceTest, ViewsKeepTheirRowsAmidFlushesCopiesAndDeletedSpans) {
   std::mt19937_64 random(GTEST_FLAG_GET(shuffle) ? testing::UnitTest::GetInstance()->random_seed()

@@ -27,6 +27,9 @@ namespace rasputin::kv {
 inline constexpr bool kIsRocksDb7 = ROCKSDB_MAJOR == 7;
 // Whether opening a database compares the size of each table with the manifest.
 inline constexpr bool kRocksDbChecksTableSizes = ROCKSDB_MAJOR < 10;
+// Whether an ingest may have several tables. Debian 13's build has an assertion that wrongly fails
+// if two of them lie on both sides of a running compaction.
+inline constexpr bool kRocksDbIngestsSeveralTables = ROCKSDB_MAJOR != 9;
 
 inline rocksdb::Status OpenDatabase(const rocksdb::Options& options, const std::string& path,
                                     std::unique_ptr<rocksdb::DB>* db, bool read_only = false) {
