@@ -48,6 +48,7 @@ def _run_clients(library: str, endpoints: list[list[str]], staleness: Optional[f
                  seconds: float) -> list[Get]:
     """Runs a client for each list of endpoints. Together they make up to 100 gets a second."""
     sys.path.insert(0, library)
+    sys.path.append(str(builds.ROOT / "tests/system/examples/stand_ins"))  # For what Debian lacks.
     rasputin = importlib.import_module("rasputin")
     print(flush=True)
     start = time.monotonic() + _WARM_UP_SECONDS
