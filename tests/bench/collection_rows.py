@@ -16,7 +16,7 @@ _RIVALS = {
     "victoriametrics": "VictoriaMetrics (no sync, no replicas)",
     "quorum": "the same with a quorum",
     "alone": "the same alone",
-    "rasputin": "the same without the splits",
+    "rasputin": "the same without the splits or the backup",
 }
 
 
