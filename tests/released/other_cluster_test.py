@@ -15,8 +15,10 @@ import sys
 import tempfile
 import unittest
 
+import grpc
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
-from tests.harness import nodes
+from tests.harness import callers, nodes
 from tests.harness.programs import TODAY, Programs
 from tests.harness.waiting import until
 
@@ -48,6 +50,16 @@ def content(cluster):
 def flag_of(cluster):
     status = json.loads(cluster.check("cluster", "status", "--output=json").stdout)
     return "--cluster-id=" + status["cluster_id"]
+
+
+def set_in_cluster(cluster, flag):
+    """Returns the code of a set whose method has the name that demands a check of the id."""
+    path = f"/{callers.RPCS['KvService/Set'].service}/SetInCluster"
+    request = callers.request_of("KvService/Set", key=b"checked", value=b"1")
+    headers = [("rasputin-cluster", flag.partition("=")[2])] if flag else []
+    with grpc.insecure_channel(cluster.endpoint(0), [("grpc.enable_http_proxy", 0)]) as channel:
+        call = channel.unary_unary(path).future(request.SerializeToString(), 60, headers)
+        return call.code().name
 
 
 class TwoClusters(unittest.TestCase):
@@ -109,6 +121,14 @@ class TodayTest(TwoClusters):
                 self.assertIn(b"another cluster",
                               local.check(*command.split(), flag, code=4).stderr)
 
+    def test_the_longer_name_of_a_method_needs_the_right_id(self):
+        remote, local = self.start()
+        self.assertEqual(set_in_cluster(local, ""), "UNIMPLEMENTED")
+        self.assertEqual(set_in_cluster(local, flag_of(remote)), "OUT_OF_RANGE")
+        local.check("kv", "get", "checked", code=1)
+        self.assertEqual(set_in_cluster(local, flag_of(local)), "OK")
+        local.check("kv", "get", "checked")
+
     def test_a_get_with_the_right_id_skips_the_event_loop(self):
         remote, _ = self.start()
         flag = flag_of(remote)
@@ -128,6 +148,11 @@ class MixedTest(TwoClusters):
 
     def test_the_other_cluster_is_of_the_release(self):
         self.expect_commands_to_stay(*self.start(local_programs=self.old))
+
+    def test_the_release_refuses_the_longer_name_of_a_method(self):
+        remote, local = self.start(local_programs=self.old)
+        self.assertEqual(set_in_cluster(local, flag_of(remote)), "UNIMPLEMENTED")
+        local.check("kv", "get", "checked", code=1)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ const { lookup: lookUpName } = require('node:dns/promises');
 const { AVOID_MS } = require('./cluster');
 const { Endpoint } = require('./endpoint');
 const { ignore } = require('./errors');
-const { Routes, intervalOf, isBelow, leaderOf, ownAddresses } = require('./routes');
+const { Routes, intervalOf, isBelow, leaderOf } = require('./routes');
 const { startTimer } = require('./scope');
 const { service, toBigInt } = require('./wire');
 
@@ -30,8 +30,6 @@ const MS_PER_LOOKUP = 50;
 const LOOKUPS_AFTER_NEWS = 16;
 // They must do so within this time, or rare bursts would spend them all on their first key.
 const MS_AFTER_NEWS = 2000;
-// Names may change their addresses, so a node is compared with the endpoints again after this time.
-const COMPARE_AGAIN_MS = 60_000;
 
 /**
  * This also holds for two names of one IP address. A name that cannot be looked up has none.
@@ -58,10 +56,7 @@ class Leaders {
   #eagerLookups = 0;
   #eagerUntil = 0;
   #usesLeft = 0;
-  /** @type {Set<string>} */
-  #compared = new Set();
-  #comparedSince = 0;
-  #mayRoute;
+  #forced;
   #cluster;
   #files;
   #scope;
@@ -72,14 +67,14 @@ class Leaders {
    * @param {CredentialFiles} files
    * @param {Scope} scope is that of the client.
    * @param {Interceptor[]} interceptors
-   * @param {boolean} forced Leaders are called whatever the endpoints are.
+   * @param {boolean} forced Leaders are also called if they are not among the endpoints.
    */
   constructor(cluster, files, scope, interceptors, forced) {
     this.#cluster = cluster;
     this.#files = files;
     this.#scope = scope;
     this.#interceptors = interceptors;
-    this.#mayRoute = forced;
+    this.#forced = forced;
   }
 
   /**
@@ -129,11 +124,8 @@ class Leaders {
       const answer = await this.#ask(asked, question, scope);
       const [start, end] = intervalOf(answer);
       if (isBelow(question.key, start) || (end.length > 0 && !isBelow(question.key, end))) return;
-      this.#mayRoute ||= await scope.race(this.#namesAnEndpoint(answer));
       const cluster = toBigInt(answer.clusterId);
-      let leader = this.#mayRoute ? leaderOf(answer) : undefined;
-      // Without an id, nothing could prove where another address than an endpoint leads.
-      if (leader && !cluster && !this.#isEndpoint(leader)) leader = undefined;
+      const leader = leaderOf(answer);
       this.#dropLinks(cluster);
       const news = this.#routes.learn(question.collection, [start, end], leader?.text ?? '');
       this.#eagerLookups = news ? LOOKUPS_AFTER_NEWS : Math.max(this.#eagerLookups - 1, 0);
@@ -159,28 +151,12 @@ class Leaders {
     return link.unary(LookupRange, LookupRange.encode(question), credentials, LOOKUP_MS, scope);
   }
 
-  /** @param {Address} address */
-  #isEndpoint(address) {
-    return this.#cluster.addresses.some(({ text }) => text === address.text);
-  }
-
-  /**
-   * Says whether an endpoint is the own address of a store or its node, and so no proxy.
-   * @param {Message} answer
-   */
-  async #namesAnEndpoint(answer) {
-    /** @type {Address[]} */
-    const named = answer.stores.flatMap(ownAddresses);
-    if (named.some((own) => this.#isEndpoint(own))) return true;
-    if (performance.now() - this.#comparedSince >= COMPARE_AGAIN_MS) {
-      this.#compared.clear();
-      this.#comparedSince = performance.now();
-    }
-    for (const own of named.filter(({ text }) => !this.#compared.has(text))) {
-      this.#compared.add(own.text);
-      for (const endpoint of this.#cluster.addresses) {
-        if (!this.#scope.ended && (await shareAddress(own, endpoint))) return true;
-      }
+  /** @param {Address} leader */
+  async #isEndpoint(leader) {
+    const { addresses } = this.#cluster;
+    if (addresses.some(({ text }) => text === leader.text)) return true;
+    for (const endpoint of addresses) {
+      if (!this.#scope.ended && (await shareAddress(leader, endpoint))) return true;
     }
     return false;
   }
@@ -212,6 +188,9 @@ class Leaders {
   async #connect(leader, cluster, question, scope) {
     const endpoint = new Endpoint(leader, this.#scope, this.#interceptors);
     try {
+      const isEndpoint = await scope.race(this.#isEndpoint(leader));
+      // Without an id, nothing could prove where another address than an endpoint leads.
+      if (!isEndpoint && !(this.#forced && cluster)) return;
       const credentials = this.#files.current();
       await scope.race(endpoint.dial(credentials.tls));
       const link = endpoint.link(credentials.tls, false);
@@ -219,7 +198,7 @@ class Leaders {
       link.bind(cluster);
       const route = { endpoint, credentials, link, direct: true };
       const told = toBigInt((await this.#ask(route, question, scope)).clusterId);
-      const isOurs = told && cluster ? told === cluster : this.#isEndpoint(leader);
+      const isOurs = told && cluster ? told === cluster : isEndpoint;
       if (isOurs) this.#connected.set(leader.text, route);
     } finally {
       if (!this.#connected.has(leader.text)) {

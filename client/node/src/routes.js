@@ -2,8 +2,8 @@
 // network.
 'use strict';
 
-const { joinAddress, parseAddress } = require('./address');
-const { EMPTY, toBigInt, toBuffer, toTexts } = require('./wire');
+const { parseAddress } = require('./address');
+const { EMPTY, toBigInt, toBuffer } = require('./wire');
 
 /** @import { Address } from './address' */
 /** @import { Message } from './wire' */
@@ -118,19 +118,4 @@ function leaderOf({ route, stores }) {
   return addressOf(stores.find((/** @type {Message} */ each) => toBigInt(each.storeId) === id));
 }
 
-/**
- * Returns the address of a store, and that of its node's first store.
- * @param {Message} store
- * @returns {Address[]}
- */
-function ownAddresses(store) {
-  const own = addressOf(store);
-  if (own === undefined) return [];
-  const labels = toTexts(store.locality);
-  const number = Number(labels['rasputin/store-number']);
-  if (labels['rasputin/node'] === undefined || !(number > 1)) return [own];
-  const port = own.port - number + 1;
-  return [own, { host: own.host, port, text: joinAddress(own.host, port) }];
-}
-
-module.exports = { Routes, intervalOf, isBelow, leaderOf, ownAddresses };
+module.exports = { Routes, intervalOf, isBelow, leaderOf };

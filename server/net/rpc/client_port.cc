@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 #include "server/front/rpc_table.h"
 #include "server/net/gateway/gateway_route.h"
 #include "server/net/gateway/metrics_route.h"
@@ -32,6 +33,12 @@ constexpr size_t kEtcdOverheadBytes = 512 << 10;
 bool IsServedAt(const MethodTraits& method, const Remote& remote) {
   if (remote.door == nullptr) return !method.of_etcd;
   return method.of_etcd || absl::StartsWith(method.path, "/grpc.health.");
+}
+
+// [L-18] Nodes up to 0.3.0 ignore the cluster's id, but refuse a method's name with this suffix.
+absl::string_view PathOfMethod(const RequestHeaders& headers) {
+  if (headers.cluster_id == 0) return headers.path;
+  return absl::StripSuffix(headers.path, "InCluster");
 }
 
 // `method` is null if there is none with that path.
@@ -93,7 +100,7 @@ class Port final : public ClientPort, public ServerPort::Service {
 
   std::unique_ptr<StreamHandler> Open(size_t lane, ServerStream* stream) override {
     const RequestHeaders& headers = stream->headers();
-    if (headers.is_grpc) return OpenCall(lane, stream, headers.path, guards_[lane].get());
+    if (headers.is_grpc) return OpenCall(lane, stream, PathOfMethod(headers), guards_[lane].get());
     if (IsScrape(*stream)) {
       ExecutorGuard* const guard = guards_[lane].get();
       return MakeScrapeHandler(stream, guard == nullptr || guard->MayScrape(*stream));
@@ -117,8 +124,8 @@ class Port final : public ClientPort, public ServerPort::Service {
   }
 
  private:
-  std::unique_ptr<StreamHandler> OpenCall(size_t lane, ServerStream* stream,
-                                          const std::string& path, ExecutorGuard* guard) {
+  std::unique_ptr<StreamHandler> OpenCall(size_t lane, ServerStream* stream, absl::string_view path,
+                                          ExecutorGuard* guard) {
     const auto method = methods_.find(path);
     if (method != methods_.end() && IsServedAt(method->second, stream->remote())) {
       const KeyspaceDoor* door = stream->remote().door.get();

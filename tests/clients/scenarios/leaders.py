@@ -12,6 +12,9 @@ from tests.clients.scene import same, scenario, until
 LOOKUP = "Directory/LookupRange"
 UNTOLD = 0  # Nodes up to version 0.3.0 tell no id.
 OURS, THEIRS = 2**63 + 1, 2
+# No release of these libraries has called a node that was not among its endpoints.
+KEEP_TO_ENDPOINTS = ("python", "node", "ruby")
+OTHERS = ("go", "java", "c", "cpp")
 
 
 def name_leader(s, address, clusters, followers=()):
@@ -130,15 +133,30 @@ def a_pipeline_leaves_a_leader_that_refuses_the_clusters_id(s):
 def a_leader_is_checked_again_after_a_reconnect(s):
     endpoint, leader, stranger = s.nodes
     address = s.add_relay(leader.address)
+    stranger.released = True
     name_leader(s, address.address, {endpoint: OURS, leader: OURS, stranger: UNTOLD})
     s.connect([endpoint], routing=True)
     reach(s, leader)
     address.target_port = stranger.relay.port
     address.cut()
-    if s.language in ("python", "ruby"):
-        time.sleep(1)  # They can only ask before a call, so gRPC must have seen the break by then.
     use_until_the_next_lookups(s, endpoint)
     same(requests_at(s, stranger), [])
+
+
+# Python and Ruby can miss a new connection. A change of the node behind the old one looks the same.
+@scenario(without=("node", *OTHERS))
+def a_released_node_in_a_leaders_place_executes_nothing(s):
+    endpoint, leader = s.nodes[:2]
+    name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
+    for use in (write, write_in_a_pipeline):
+        leader.released = False
+        before = len(requests_at(s, leader))
+        s.connect([endpoint], routing=True)
+        until(lambda: write(s) or requests_at(s, leader)[before:], "a call at the leader")
+        leader.released = True
+        before = len(requests_at(s, leader))
+        use(s)
+        same(requests_at(s, leader)[before:], [])
 
 
 @scenario
@@ -151,7 +169,24 @@ def a_released_leader_is_used_if_it_is_an_endpoint(s):
     reach(s, leader)
 
 
-@scenario
+@scenario(without=OTHERS)
+def only_leaders_among_the_endpoints_are_called_by_default(s):
+    endpoint, leader = s.nodes[:2]
+    name_leader(s, leader.address, {endpoint: OURS, leader: OURS},
+                followers=[(endpoint.address, 1)])
+    s.connect([endpoint], usual_routing=True)
+    use_until_the_next_lookups(s, endpoint)
+    same(requests_at(s, leader) + requests_at(s, leader, [LOOKUP]), [])
+    for host, cluster in (("127.0.0.1", OURS), ("localhost", OURS), ("localhost", UNTOLD)):
+        s.always(LOOKUP, faults.refuse("NOT_FOUND"))
+        s.connect(usual_routing=True)
+        used = s.node_in_use()
+        leader = next(node for node in s.nodes if node is not used)
+        name_leader(s, f"{host}:{leader.relay.port}", dict.fromkeys(s.nodes, cluster))
+        until(lambda: write(s) or s.calls("Kv/Set")[-1].node is leader, "a call at the leader")
+
+
+@scenario(without=KEEP_TO_ENDPOINTS)
 def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
@@ -165,7 +200,7 @@ def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
         reach(s, leader)
 
 
-@scenario
+@scenario(without=KEEP_TO_ENDPOINTS)
 def the_node_of_a_further_store_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     port, clusters = endpoint.relay.port, dict.fromkeys(s.nodes, OURS)

@@ -28,6 +28,11 @@ def metadata(credentials: Credentials, cluster: int) -> tuple[tuple[str, str], .
     return (*(credentials.metadata or ()), ("rasputin-cluster", str(cluster)))
 
 
+def method_suffix(address: Address) -> str:
+    """Returns the end of each method's name. Nodes that ignore the id know no such name [L-18]."""
+    return "InCluster" if address.learned else ""
+
+
 def open_channel(module: Any, address: Address, credentials: Credentials, **more: Any) -> Any:
     """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
     # Without a scheme, gRPC would take a host named "unix" for one.

@@ -83,16 +83,3 @@ def leader_of(lookup: Message) -> str:
     """Returns the address of the leader, or nothing if the answer has none."""
     leaders = (one for one in lookup.stores if one.store_id == lookup.route.leader_store_id)
     return next(map(_client_address, leaders), "")
-
-
-def own_addresses(lookup: Message) -> set[str]:
-    """Returns the addresses of the stores, and those of their nodes' first stores."""
-    found = set()
-    for store in lookup.stores:
-        if address := _client_address(store):
-            found.add(address)
-            number = store.locality.get("rasputin/store-number", "")
-            if "rasputin/node" in store.locality and number.isdecimal() and int(number) > 1:
-                host, _, port = address.rpartition(":")
-                found.add(f"{host}:{int(port) - int(number) + 1}")
-    return found

@@ -52,7 +52,7 @@ module Rasputin
     # @param interceptors [Array<GRPC::ClientInterceptor>] they surround each attempt, or the
     #   beginning of a lasting stream; they may add metadata, but cannot change messages
     # @param routing [Boolean, nil] whether calls on single keys go straight to the node that leads
-    #   the key; by default they do if an endpoint is a node's own address, and not that of a proxy
+    #   the key; by default they do if that node's address is one of the endpoints
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
                    token_file: nil, logger: nil, interceptors: [], routing: nil)

@@ -30,16 +30,18 @@ _SECONDS_PER_LOOKUP = 0.05
 _LOOKUPS_AFTER_NEWS = 16
 # They must do so within this time, or rare bursts would spend them all on their first key.
 _SECONDS_AFTER_NEWS = 2.0
-# Names may change their addresses, so a node is compared with the endpoints again after this time.
-_COMPARE_AGAIN_SECONDS = 60.0
 
 
 class Leaders:
-    """The routes of a client in one process, and its links to leaders."""
+    """The routes of a client in one process, and its links to leaders.
+
+    Unless it is `forced`, it connects only to leaders that are among the endpoints.
+    """
 
     def __init__(self, nodes: Nodes, scope: Scope, *, forced: bool) -> None:
         self._nodes = nodes
         self._scope = scope
+        self._forced = forced
         self._routes = _routes.Routes()
         self._lock = runtime.Lock()
         self._worker: runtime.Worker | None = None
@@ -50,11 +52,8 @@ class Leaders:
         # Only the worker changes what follows.
         self._links: dict[str, Link] = {}
         self._avoided_until: dict[str, float] = {}
-        self._may_route = forced
         self._eager_lookups = 0
         self._eager_until = -math.inf
-        self._compared: set[str] = set()
-        self._compared_since = -math.inf
 
     def find(self, collection: str, key: bytes) -> Link | None:
         """Returns the link to the leader of a key, if any. `serves` must confirm it before use."""
@@ -119,11 +118,7 @@ class Leaders:
         start, end = _routes.interval_of(answer)
         if request.key < start or (end and request.key >= end):
             return
-        self._may_route = self._may_route or self._names_an_endpoint(answer)
         leader, cluster = _routes.leader_of(answer), answer.cluster_id
-        # Without an id, nothing could prove where another address than an endpoint leads.
-        if not self._may_route or not (cluster or leader in self._nodes.rotation.endpoints):
-            leader = ""
         self._drop_links(cluster)
         news = self._routes.learn(request.collection, start, end, leader, time.monotonic())
         if leader and leader not in self._links and leader not in self._avoided_until:
@@ -134,21 +129,20 @@ class Leaders:
         if self._eager_lookups and time.monotonic() < self._eager_until:
             self._calm, self._uses_left = False, 0
 
-    def _names_an_endpoint(self, answer: Message) -> bool:
-        """Tells whether an endpoint is the own address of a store or its node, and so no proxy."""
-        rotation, own = self._nodes.rotation, _routes.own_addresses(answer)
-        if not own.isdisjoint(rotation.endpoints):
-            return True
-        if time.monotonic() - self._compared_since >= _COMPARE_AGAIN_SECONDS:
-            self._compared, self._compared_since = set(), time.monotonic()
-        ports = {endpoint.rpartition(":")[2] for endpoint in rotation.endpoints}
-        for address in own - self._compared:
-            self._compared.add(address)
-            if address.rpartition(":")[2] in ports:
-                targets = {one.target for one in self._addresses_of(address)}
-                if any(one.target in targets for one in rotation.addresses):
-                    return True
-        return False
+    def _ways_to(self, leader: str, cluster: int) -> list[Address]:
+        """Returns the addresses at which a leader may be called, and prefers the endpoints'."""
+        rotation = self._nodes.rotation
+        if leader in rotation.endpoints:
+            return self._addresses_of(leader)
+        # Without an id, nothing could prove where another address than an endpoint leads.
+        may_learn = self._forced and cluster != 0
+        port = leader[leader.rindex(":") :]
+        if not may_learn and not any(one.endswith(port) for one in rotation.endpoints):
+            return []
+        found = self._addresses_of(leader)
+        targets = {one.target for one in found}
+        given = [one for one in rotation.addresses if one.target in targets]
+        return given + [one._replace(learned=True) for one in found if may_learn]
 
     def _addresses_of(self, endpoint: str) -> list[Address]:
         found, end = _endpoints.begin_lookup(endpoint), time.monotonic() + _LOOKUP_SECONDS
@@ -170,12 +164,11 @@ class Leaders:
     def _connect(self, leader: str, cluster: int, request: Message) -> None:
         """The leader must tell the same cluster id. An endpoint need not tell any."""
         try:
-            for address in self._addresses_of(leader):
+            for address in self._ways_to(leader, cluster):
                 link = self._nodes.open_direct(address, cluster)
                 try:
                     told = (self._ask(link, request)).cluster_id
-                    is_endpoint = leader in self._nodes.rotation.endpoints
-                    if told == cluster if told and cluster else is_endpoint:
+                    if told == cluster if told and cluster else not address.learned:
                         link.established = True
                         self._links[leader] = link
                         return

@@ -23,6 +23,8 @@ module Rasputin
         "grpc.primary_user_agent" => "rasputin-ruby/#{VERSION}"
       }.freeze
       PROBE = "/grpc.health.v1.Health/Check"
+      # Nodes that ignore the cluster's id know no method with this at the end of its name [L-18].
+      CHECKED_SUFFIX = "InCluster"
       HANDSHAKE = /(ssl|tls) handshake failed|peer certificate|verif(y|ication)|SSL_ERROR/i
       POLL_MAX = 0.02
       # A connection on which a call fails is replaced unless it is younger than this.
@@ -59,6 +61,7 @@ module Rasputin
       end
 
       def call(path, seconds, scope)
+        path += CHECKED_SUFFIX if address.learned && path != PROBE
         call = Call.new(@channel, path, seconds, @workers, scope)
         @streams[call] = call if @waiting && seconds.nil?
         call

@@ -30,13 +30,13 @@ module Rasputin
           raise ForkError.new(ADVICE, code: :failed_precondition, reason: :failed_precondition)
         end
 
+        def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
+
         private
 
         # The first channel waits for the gem's polling thread, and aborts the process if a signal
         # or a wakeup ends that wait. Neither reaches a thread that nobody else knows.
         def start(&) = Task.new("start", &).value.tap { @started = true }
-
-        def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
       end
     end
   end

@@ -17,16 +17,15 @@ module Rasputin
       LOOKUPS_AFTER_NEWS = 16
       # They must do so within this time, or rare bursts would spend them all on their first key.
       SECONDS_AFTER_NEWS = 2
-      # Names may change their addresses, so a node is compared with the endpoints again then.
-      COMPARE_AGAIN_SECONDS = 60
 
-      # With forced, it calls leaders whatever the endpoints are.
+      # Unless it is forced, it connects only to leaders that are among the endpoints.
       def initialize(endpoints, connections, credentials, interceptors, scope, forced:)
         @endpoints = endpoints
         @connections = connections
         @credentials = credentials
         @interceptors = interceptors
         @scope = scope
+        @forced = forced
         @routes = Routes.new
         @lock = Mutex.new
         @task = nil
@@ -36,8 +35,6 @@ module Rasputin
         # Only the task changes what follows.
         @connected = {}
         @avoided_until = {}
-        @compared_until = {}
-        @may_route = forced
         @eager_lookups = @eager_until = 0
       end
 
@@ -101,7 +98,7 @@ module Rasputin
         start, stop = Routes.interval_of(answer)
         return if question[:key] < start || Interval.empty?(question[:key], stop)
 
-        leader = usable_leader(answer)
+        leader = Routes.leader_of(answer)
         drop_connections(answer.cluster_id)
         news = @routes.learn(question[:collection], start, stop, leader)
         wanted = leader && !@connected.key?(leader) && !@avoided_until.key?(leader)
@@ -127,26 +124,19 @@ module Rasputin
         answer unless answer.is_a?(Failure)
       end
 
-      # Without an id, nothing could prove where another address than an endpoint leads.
-      def usable_leader(answer)
-        @may_route ||= names_an_endpoint?(Routes.own_addresses(answer))
-        leader = Routes.leader_of(answer)
-        leader if @may_route && (answer.cluster_id.nonzero? || @endpoints.given.include?(leader))
-      end
+      # Returns the addresses at which a leader may be called, and prefers those of the endpoints.
+      def ways_to(leader, cluster)
+        return Endpoints.addresses_of(leader) if @endpoints.given.include?(leader)
 
-      # Tells whether an endpoint is the own address of a store or its node, and so no proxy.
-      def names_an_endpoint?(own)
-        return true if own.intersect?(@endpoints.given)
+        # Without an id, nothing could prove where another address than an endpoint leads.
+        may_learn = @forced && cluster.nonzero?
+        port = leader[/:\d+\z/]
+        return [] unless may_learn || @endpoints.given.any? { |one| one.end_with?(port) }
 
-        @compared_until.delete_if { |_, time| Clock.now >= time }
-        ports = @endpoints.given.map { |endpoint| endpoint[/:\d+\z/] }
-        own.any? do |address|
-          next if @compared_until.key?(address) || !address.end_with?(*ports)
-
-          @compared_until[address] = Clock.now + COMPARE_AGAIN_SECONDS
-          targets = Endpoints.addresses_of(address).map(&:target)
-          targets.intersect?(@endpoints.addresses.map(&:target))
-        end
+        found = Endpoints.addresses_of(leader)
+        targets = found.map(&:target)
+        given = @endpoints.addresses.select { |one| targets.include?(one.target) }
+        may_learn ? given + found.map(&:as_learned) : given
       end
 
       # Drops those that have failed, and those of a cluster that the endpoints have left.
@@ -163,7 +153,7 @@ module Rasputin
       end
 
       def connect(leader, cluster, question)
-        Endpoints.addresses_of(leader).each do |address|
+        ways_to(leader, cluster).each do |address|
           connection = @connections.open_direct(address, @credentials.current.tls, cluster) or break
           break @connected[leader] = connection if ours?(connection, question)
         ensure
@@ -179,7 +169,7 @@ module Rasputin
         told = ask(connection, question)&.cluster_id or return false
         return told == connection.cluster if told.nonzero? && connection.cluster.nonzero?
 
-        @endpoints.given.include?(connection.address.endpoint)
+        !connection.address.learned
       end
     end
   end

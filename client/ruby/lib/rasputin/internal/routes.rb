@@ -32,17 +32,6 @@ module Rasputin
           store && address_of(store)
         end
 
-        # Returns the addresses of the stores, and those of their nodes' first stores.
-        def own_addresses(lookup)
-          lookup.stores.flat_map do |store|
-            address = address_of(store)
-            number = store.locality["rasputin/store-number"].to_i
-            next [*address] unless address && store.locality["rasputin/node"] && number > 1
-
-            [address, address.sub(/\d+\z/) { |port| port.to_i - number + 1 }]
-          end
-        end
-
         private
 
         def address_of(store)

@@ -21,7 +21,8 @@ module Rasputin
 
       def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:, logger:,
                      interceptors:, routing:)
-        @routing = routing
+        # GRPC.prefork needs all calls to have ended, so none may run in the background unasked.
+        @routing = routing.nil? && Forks.supported? ? false : routing
         @journal = Journal.new(addresses, logger)
         @interceptors = Interceptors.new(interceptors)
         @addresses = addresses
