@@ -18,5 +18,4 @@ Gem::Specification.new do |gem|
   gem.required_ruby_version = ">= 3.1"
   gem.add_dependency "google-protobuf", ">= 3.21", "< 5"
   gem.add_dependency "grpc", "~> 1.51"
-  gem.add_dependency "logger", "~> 1.5"
 end

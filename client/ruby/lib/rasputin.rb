@@ -5,7 +5,6 @@
 require "google/protobuf"
 require "google/protobuf/descriptor_pb"
 require "grpc"
-require "logger"
 require "securerandom"
 require "socket"
 require "stringio"

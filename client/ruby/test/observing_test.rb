@@ -2,6 +2,7 @@
 
 # Checks when the client logs, and what interceptors see and can do.
 
+require "logger"
 require_relative "node_case"
 
 module Rasputin

@@ -9,8 +9,19 @@ module Rasputin
       WARN_AFTER = 3
       WARN_AGAIN = 30
 
+      # The default. Newer Rubies have Logger only as a gem, which a program's bundle may lack.
+      module StandardErrorLog
+        def self.debug(_message) = nil
+        def self.info(message) = write("INFO", message)
+        def self.warn(message) = write("WARN", message)
+
+        def self.write(level, message)
+          $stderr.write("#{Time.now.strftime("%FT%T.%L%:z")} #{level} rasputin: #{message}\n")
+        end
+      end
+
       def initialize(addresses, logger)
-        @logger = logger || Logger.new($stderr, level: :info, progname: "rasputin")
+        @logger = logger || StandardErrorLog
         unless %i[debug info warn].all? { |level| @logger.respond_to?(level) }
           Arguments.wrong_type("logger", "a Logger", logger)
         end
