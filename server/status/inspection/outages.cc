@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_of_store.h"
 #include "range/types/descriptor.h"
@@ -151,6 +152,16 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
         absl::StrCat("Restart no other node. Wait if this one is starting, or replaces the store "
                      "by itself, as a pod of Kubernetes does. Otherwise give it its own disk back.",
                      if_lost),
+        "rasputin cluster status");
+  }
+  // Connections from before a change of certificates can last, so others may still hear the store.
+  if (absl::StrContains(store.failure, "certificate") || absl::StrContains(store.failure, "TLS")) {
+    return MakeProblem(
+        "store-silent", store.id(),
+        absl::StrCat(name, " runs, but has no TLS with store ", survey.own_store_id, ": ",
+                     store.failure, ".", DescribeLostMajorities(survey, outages, ids)),
+        "Compare what `rasputin certs show` says of the two nodes' --certs-dir. If one node has "
+        "missed a renewal or a step of `rasputin certs rotate`, copy its new files to it.",
         "rasputin cluster status");
   }
   for (const uint64_t id : ids) {

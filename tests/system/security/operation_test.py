@@ -134,6 +134,22 @@ class OperationTest(SecurityCase):
         self.roll()  # All connections are now made with the new files.
         self.judge(cluster.caller())
 
+    def test_doctor_names_a_node_that_has_missed_a_new_authority(self):
+        cluster = self.cluster
+        cluster.found()
+        for step in ("add", "switch", "finish"):
+            cluster.make_certs("rotate", step)
+            for node in (0, 1):
+                cluster.reload(node, lambda: cluster.copy_certs(node))
+
+        def report():
+            return cluster.rasputin("doctor", code=None, endpoints=cluster.endpoint(0))
+
+        until(lambda: "runs, but has no TLS with store" in report(), "the cause")
+        self.show("doctor", report())
+        cluster.reload(2, lambda: cluster.copy_certs(2))
+        until(lambda: "No problems" in report(), "the cure")
+
     def test_unusable_files_stop_nothing(self):
         cluster = self.cluster
         cluster.found()
