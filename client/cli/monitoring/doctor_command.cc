@@ -19,6 +19,7 @@
 #include "client/cli/monitoring/endpoint_race.h"
 #include "client/cli/monitoring/lost_keys.h"
 #include "client/cli/monitoring/problem_text.h"
+#include "client/cli/monitoring/unfinished_restores.h"
 #include "client/output/output.h"
 #include "client/status.h"
 
@@ -124,6 +125,7 @@ int Doctor(const Context& context) {
   const auto foreign = std::find_if(answers.begin(), answers.end(), is_foreign);
   if (!first.has_value() && foreign != answers.end()) return context.Fail(foreign->status(), false);
   if (!first.has_value()) return ReportEndpoints(context, answers);
+  AddUnfinishedRestores(context, options.endpoints[*first], &*answers[*first]);
   return ReportProblems(context, options.endpoints[*first], *answers[*first]);
 }
 

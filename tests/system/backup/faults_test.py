@@ -155,6 +155,7 @@ class FaultsTest(Test):
         empty = Cluster(self, flags=["--message-bytes-max=1MiB"])
         empty.fails(5, "the restore is unfinished", "restore", self.backup)
         self.assertIn(UNFINISHED, empty.rows())
+        self.assertRegex(empty.unfinished_restores()[0], "^default: restoring default of backup")
         empty.fails(4, "overwrites nothing", "restore", self.folder / "older")
         empty.fails(4, "of a later restore point", "restore", self.backup, "--at", first)
         self.cluster.call("KvService/Delete", key=b"0001")
@@ -162,6 +163,7 @@ class FaultsTest(Test):
         empty.restart(0, "--message-bytes-max=20MiB")
         empty.run("restore", self.backup)
         self.assertTrue(empty.rows() == self.cluster.rows())
+        self.assertEqual(empty.unfinished_restores(), [])
 
     def test_collections_that_come_and_go_are_followed(self):
         follower = self.follow()

@@ -86,6 +86,12 @@ class Cluster:
     def fails(self, code, message, *arguments):
         self._test.ends(self.start(*arguments), code, message)
 
+    def unfinished_restores(self):
+        """Returns the lines with which doctor names them."""
+        problems = json.loads(self.nodes.cli("doctor", "--output=json").stdout)["problems"]
+        return [line for one in problems if one["id"] == "restore-unfinished"
+                for line in one["details"]]
+
     def call(self, rpc, **fields):
         """Repeats the call until it is answered, and returns all responses."""
         return insist(self._callers, rpc, 20, **fields)

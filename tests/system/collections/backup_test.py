@@ -67,7 +67,9 @@ class BackupTest(cluster.ClusterCase):
         self.assertIn(b"is not empty", self.restore(copy, "--at", first_mark, code=REFUSED))
         for _ in range(2):
             self.note(copy, self.options(copy).restore_note.replace("restored", "restoring"))
+            self.assertIn(f"{copy}: restoring".encode(), self.cluster.cli("doctor").stdout)
             self.restore(copy)
+            self.assertNotIn(f"{copy}: restoring".encode(), self.cluster.cli("doctor").stdout)
             self.assertEqual(state_of(copy), after)
         options = self.options(copy)
         options.restore_note = ""
