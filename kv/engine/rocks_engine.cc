@@ -393,7 +393,32 @@ class RocksEngine : public Engine {
     return ToStatus(status, absl::StrCat("checking ", path));
   }
 
+  std::vector<std::string> ListMissing() const {
+    std::vector<std::string> missing = ListLivePaths();
+    std::erase_if(missing, [this](const std::string& path) {
+      return !db_->GetEnv()->FileExists(path).IsNotFound();
+    });
+    if (missing.empty()) return missing;
+    // A compaction may have removed a file in the meantime.
+    const std::vector<std::string> live = ListLivePaths();
+    std::erase_if(missing, [&live](const std::string& path) {
+      return !std::binary_search(live.begin(), live.end(), path);
+    });
+    return missing;
+  }
+
  private:
+  // Returns the tables and the manifest, sorted. The engine opens without its file of options.
+  std::vector<std::string> ListLivePaths() const {
+    std::vector<std::string> paths;
+    uint64_t manifest_bytes = 0;
+    if (!db_->GetLiveFiles(paths, &manifest_bytes, /*flush_memtable=*/false).ok()) return {};
+    std::erase_if(paths, [](const auto& name) { return absl::StartsWith(name, "/OPTIONS"); });
+    for (std::string& path : paths) path.insert(0, db_->GetName());
+    std::sort(paths.begin(), paths.end());
+    return paths;
+  }
+
   // Reports the batch's deletions, so that their disk space is reclaimed.
   void Reclaim(const EngineBatch& batch) {
     for (const EngineBatch::Edit& edit : batch.edits()) {
@@ -714,6 +739,10 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
 
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last) {
   return static_cast<const RocksEngine&>(engine).VerifyNext(last);
+}
+
+std::vector<std::string> ListMissingFiles(const Engine& engine) {
+  return static_cast<const RocksEngine&>(engine).ListMissing();
 }
 
 }  // namespace rasputin::kv

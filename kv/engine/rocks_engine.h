@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "kv/engine/engine.h"
@@ -69,6 +70,10 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenRocksEngine(const RocksOptions& opti
 // name of a damaged file. Any thread may call it at any time, and a call reads up to one whole
 // table. `engine` must come from OpenRocksEngine.
 absl::StatusOr<uint64_t> VerifyNextTable(const Engine& engine, std::string* last);
+
+// Returns the paths of the files that a restart of the engine would need, and that do not exist.
+// Any thread may call it at any time. `engine` must come from OpenRocksEngine.
+std::vector<std::string> ListMissingFiles(const Engine& engine);
 
 }  // namespace rasputin::kv
 

@@ -117,6 +117,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                    return values == nullptr ? 0 : values->VerifyNext(last);
                  },
                  fatal_}),
+      file_watch_(&slow_work_, FileWatchPorts()),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),
       metrics_page_(&registry_, &runtime_, /*shows_names=*/flags.certs_dir.empty()),
@@ -274,7 +275,7 @@ void Node::OnStoreOpened(const StoreManifest& manifest) {
   departure_.Start(manifest.store_id());
   keyspace_ports_.Start();
   scrubber_.Start();
-  WatchStorageDir();
+  file_watch_.Start();
   clock_record_.Start();
   replacement_.Start(manifest.store_id());
 }
@@ -290,6 +291,7 @@ void Node::Stop() {
   runtime_.Stop();
   audit_.Stop();
   scrubber_.Stop();
+  file_watch_.Stop();
   runtime_.CloseEngine();
   LOG(INFO) << "The node has stopped. event=node-stopped";
 }
@@ -436,19 +438,25 @@ void Node::PollHealth() {
   slow_work_.AddAfter(kHealthPollPeriod, [this] { PollHealth(); });
 }
 
-void Node::WatchStorageDir() {
-  slow_work_.AddAfter(std::chrono::seconds(1), [this] {
-    if (slow_work_.shutting_down()) return;
-    const absl::Status status = store_.storage_dir()->CheckNothingHasVanished();
-    if (!status.ok()) return fatal_(status);
-    WatchStorageDir();
-  });
-}
-
 void Node::TrimMemory() {
   if (slow_work_.shutting_down()) return;
   free_pages_.Trim(FreePageBytesMax(flags_.memory_bytes));
   slow_work_.AddAfter(std::chrono::milliseconds(500), [this] { TrimMemory(); });
+}
+
+FileWatch::Ports Node::FileWatchPorts() {
+  FileWatch::Ports ports;
+  ports.check_writes = [this] {
+    return store_.storage_dir()->CheckNothingHasVanished(store_.log_directory());
+  };
+  ports.list_missing = [this] {
+    std::vector<std::string> paths = kv::ListMissingFiles(*runtime_.disk()->tables);
+    const std::vector<std::string> segments = store_.log_directory().ListVanishedSegments();
+    paths.insert(paths.end(), segments.begin(), segments.end());
+    return paths;
+  };
+  ports.fatal = fatal_;
+  return ports;
 }
 
 NodeReporter::Ports Node::ReporterPorts() {
@@ -467,6 +475,7 @@ NodeReporter::Ports Node::ReporterPorts() {
   ports.refuses_certificates = [this] { return tls_.RefusesFiles(); };
   ports.closed_keyspace_ports = [this] { return keyspace_ports_.ListClosed(); };
   ports.secured_keyspace_ports = [this] { return keyspace_ports_.ListSecured(); };
+  ports.missing_files = [this] { return file_watch_.ListMissing(); };
   ports.quarantined_folders = [this] { return store_.quarantine().Kept(); };
   ports.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   ports.clients = [this](Duration wait) { return listeners_.ListClients(wait); };

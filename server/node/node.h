@@ -40,6 +40,7 @@
 #include "server/node/membership/store_list.h"
 #include "server/node/membership/version_recorder.h"
 #include "server/node/recovery/operator_service.h"
+#include "server/node/repair/file_watch.h"
 #include "server/node/repair/rejoiner.h"
 #include "server/node/repair/replacement_loop.h"
 #include "server/node/repair/scrubber.h"
@@ -95,6 +96,7 @@ class Node {
   OperatorService::Ports OperatorPorts();
   Readiness::Ports ReadinessPorts();
   Isolation::Ports IsolationPorts();
+  FileWatch::Ports FileWatchPorts();
   NodeReporter::Ports ReporterPorts();
   KeyspacePorts::Ports KeyspaceListeners();
   Listeners::Handlers PortHandlers();
@@ -106,7 +108,6 @@ class Node {
   void PollHealth();
   // Keeps the allocator's free memory within its share, until the node stops.
   void TrimMemory();
-  void WatchStorageDir();
   // Returns why the store that this node once had is gone, or an empty string.
   std::string LostText();
 
@@ -145,6 +146,7 @@ class Node {
   Rejoiner rejoiner_;
   ReplacementLoop replacement_;
   Scrubber scrubber_;
+  FileWatch file_watch_;
   OperatorService operator_service_;
   Readiness readiness_;
   MetricsPage metrics_page_;

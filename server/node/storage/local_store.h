@@ -82,6 +82,8 @@ class LocalStore {
   storage::v1::StoreBook ReadBook(const storage::v1::StoreManifest& manifest) const;
 
   StorageDir* storage_dir() const { return storage_dir_.get(); }
+  // The store must be open.
+  const PosixDirectory& log_directory() const { return *log_directory_; }
   const Quarantine& quarantine() const { return quarantine_; }
 
  private:

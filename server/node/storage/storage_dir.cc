@@ -11,12 +11,14 @@
 
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <sstream>
 #include <system_error>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "server/os/disk/posix_directory.h"
 
 namespace rasputin::server {
 namespace {
@@ -42,14 +44,14 @@ absl::Status SyncDirectory(const std::string& path) {
   return error == 0 ? absl::OkStatus() : Unusable(path, strerror(error));
 }
 
-// Returns whether the folder has an entry whose name begins with `prefix`, or `if_unreadable`.
-bool HoldsName(const std::string& folder, absl::string_view prefix, bool if_unreadable = false) {
+// Returns whether the folder exists and has an entry whose name begins with `prefix`.
+bool HoldsName(const std::string& folder, absl::string_view prefix) {
   std::error_code error;
   std::filesystem::directory_iterator it(folder, error);
   for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
     if (absl::StartsWith(it->path().filename().string(), prefix)) return true;
   }
-  return error && if_unreadable;
+  return false;
 }
 
 bool IsMissing(const std::string& path) {
@@ -105,17 +107,15 @@ absl::Status StorageDir::CheckStateIsThere() const {
       "restore it; if it is lost, make the file ", path_, "/DAMAGED to have the store replaced"));
 }
 
-absl::Status StorageDir::CheckNothingHasVanished() const {
-  const auto refuse = [](const std::string& what) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        what, " has vanished while the node ran, so further writes would be lost: put the files ",
-        "back if they were only moved, and otherwise replace the node as a dead one"));
-  };
+absl::Status StorageDir::CheckNothingHasVanished(const PosixDirectory& log) const {
+  std::optional<std::string> vanished = log.FindVanishedTail();
   for (const std::string& file : {log_path() + "/MANIFEST", state_path() + "/CURRENT"}) {
-    if (IsMissing(file)) return refuse(file);
+    if (IsMissing(file)) vanished = file;
   }
-  if (HoldsName(log_path(), "segment-", /*if_unreadable=*/true)) return absl::OkStatus();
-  return refuse("every segment in " + log_path());
+  if (!vanished.has_value()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      *vanished, " has vanished while the node ran, so further writes would be lost: put the ",
+      "files back if they were only moved, and otherwise replace the node as a dead one"));
 }
 
 absl::Status StorageDir::PrepareState() const {

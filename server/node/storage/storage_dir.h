@@ -16,6 +16,8 @@
 
 namespace rasputin::server {
 
+class PosixDirectory;
+
 class StorageDir {
  public:
   // Creates the directory if it is missing. Returns UNAVAILABLE if another process has locked it.
@@ -36,7 +38,7 @@ class StorageDir {
 
   // Returns FAILED_PRECONDITION if the log or the state of an open store was deleted or moved. Its
   // open files would still take writes, which no restart finds. Any thread may call this.
-  absl::Status CheckNothingHasVanished() const;
+  absl::Status CheckNothingHasVanished(const PosixDirectory& log) const;
 
   // Creates state_path() and makes it accessible to its owner only.
   absl::Status PrepareState() const;

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/os/disk/posix_directory.h"
 
 namespace rasputin::server {
 namespace {
@@ -88,13 +89,32 @@ TEST_F(StorageDirTest, TheStateIsForItsOwnerAloneAlsoIfItWasNot) {
   EXPECT_EQ(mode(), 0700u);
 }
 
+TEST_F(StorageDirTest, OnlySegmentsThatTheLogHasNotGivenUpCanVanish) {
+  Touch("log/MANIFEST");
+  Touch("state/CURRENT");
+  const auto log = PosixDirectory::At(directory_->log_path());
+  const auto name = [](int sequence) { return absl::StrCat("segment-000000000000000", sequence); };
+  for (int i = 1; i <= 4; ++i) ASSERT_TRUE((*log)->Create(name(i), 4096).ok());
+  ASSERT_TRUE((*log)->Remove(name(1)).ok());
+  ASSERT_TRUE((*log)->Rename(name(2), "spare-0000000000000001").ok());
+  const std::string lost = absl::StrCat(directory_->log_path(), "/", name(3));
+  std::filesystem::remove(lost);
+  EXPECT_THAT((*log)->ListVanishedSegments(), testing::ElementsAre(lost));
+  EXPECT_TRUE(directory_->CheckNothingHasVanished(**log).ok());
+}
+
 TEST_F(StorageDirTest, NoticesEachPartOfAStoreThatVanishes) {
-  const auto names = {"log/MANIFEST", "log/segment-1", "state/CURRENT"};
+  const auto names = {"log/MANIFEST", "log/segment-0000000000000002", "state/CURRENT"};
+  for (const char* name : names) Touch(name);
+  Touch("log/segment-0000000000000001");
+  const auto log = PosixDirectory::At(directory_->log_path());
+  ASSERT_TRUE((*log)->Open("segment-0000000000000001").ok());
+  ASSERT_TRUE((*log)->Open("segment-0000000000000002").ok());
   for (const char* lost : names) {
     for (const char* name : names) Touch(name);
-    EXPECT_TRUE(directory_->CheckNothingHasVanished().ok());
+    EXPECT_TRUE(directory_->CheckNothingHasVanished(**log).ok());
     std::filesystem::remove(absl::StrCat(path_, "/", lost));
-    EXPECT_TRUE(absl::IsFailedPrecondition(directory_->CheckNothingHasVanished())) << lost;
+    EXPECT_THAT(std::string(directory_->CheckNothingHasVanished(**log).message()), HasSubstr(lost));
   }
 }
 

@@ -20,6 +20,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "consensus/log/segment_set.h"
 #include "kv/engine/reread.h"
 #include "server/os/disk/blank_file.h"
 
@@ -272,6 +273,10 @@ absl::StatusOr<std::unique_ptr<SegmentFile>> PosixDirectory::Open(const std::str
     close(descriptor);
     return ErrnoStatus(error, absl::StrCat("open ", path));
   }
+  if (uint64_t sequence = 0; consensus::log::ParseSegmentName(name, &sequence)) {
+    const std::lock_guard<std::mutex> lock(segments_mutex_);
+    segments_.insert(name);
+  }
   return {std::make_unique<PosixFile>(path, descriptor, static_cast<uint64_t>(about.st_size),
                                       writes_are_large_)};
 }
@@ -335,6 +340,7 @@ void PosixDirectory::PrepareCreate(uint64_t size_bytes) {
 absl::Status PosixDirectory::Rename(const std::string& from, const std::string& to) {
   CheckName(from);
   CheckName(to);
+  ForgetSegment(from);
   if (renameat(descriptor_, from.c_str(), descriptor_, to.c_str()) != 0) {
     return ErrnoStatus(errno, absl::StrCat("rename ", path_, "/", from, " to ", to));
   }
@@ -343,6 +349,7 @@ absl::Status PosixDirectory::Rename(const std::string& from, const std::string& 
 
 absl::Status PosixDirectory::Remove(const std::string& name) {
   CheckName(name);
+  ForgetSegment(name);
   if (unlinkat(descriptor_, name.c_str(), 0) != 0) {
     return ErrnoStatus(errno, absl::StrCat("remove ", path_, "/", name));
   }
@@ -368,6 +375,37 @@ absl::StatusOr<uint64_t> PosixDirectory::FreeBytes() {
     return ErrnoStatus(errno, absl::StrCat("ask for the free space of ", path_));
   }
   return uint64_t{about.f_bavail} * about.f_frsize;
+}
+
+void PosixDirectory::ForgetSegment(const std::string& name) {
+  const std::lock_guard<std::mutex> lock(segments_mutex_);
+  segments_.erase(name);
+}
+
+// The log forgets a segment before it gives the name up, and never uses that name again.
+bool PosixDirectory::HasVanished(const std::string& name) const {
+  if (faccessat(descriptor_, name.c_str(), F_OK, 0) == 0 || errno != ENOENT) return false;
+  const std::lock_guard<std::mutex> lock(segments_mutex_);
+  return segments_.count(name) > 0;
+}
+
+std::vector<std::string> PosixDirectory::ListVanishedSegments() const {
+  std::unique_lock<std::mutex> lock(segments_mutex_);
+  const std::set<std::string> names = segments_;
+  lock.unlock();
+  std::vector<std::string> paths;
+  for (const std::string& name : names) {
+    if (HasVanished(name)) paths.push_back(absl::StrCat(path_, "/", name));
+  }
+  return paths;
+}
+
+std::optional<std::string> PosixDirectory::FindVanishedTail() const {
+  std::unique_lock<std::mutex> lock(segments_mutex_);
+  if (segments_.empty()) return std::nullopt;
+  const std::string name = *segments_.rbegin();
+  lock.unlock();
+  return HasVanished(name) ? std::optional(absl::StrCat(path_, "/", name)) : std::nullopt;
 }
 
 }  // namespace rasputin::server

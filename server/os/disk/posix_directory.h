@@ -8,6 +8,9 @@
 #define RASPUTIN_SERVER_OS_DISK_POSIX_DIRECTORY_H_
 
 #include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -46,7 +49,14 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   // What an unprivileged process may still use.
   absl::StatusOr<uint64_t> FreeBytes() override;
 
+  // These tell of segments that were opened, and whose names somebody else has then taken away.
+  // The first returns their paths, and the second that of the newest segment if it is one of them.
+  std::vector<std::string> ListVanishedSegments() const;
+  std::optional<std::string> FindVanishedTail() const;
+
  private:
+  bool HasVanished(const std::string& name) const;
+  void ForgetSegment(const std::string& name);
   PosixDirectory(std::string path, int descriptor);
   absl::Status SyncNames();
   // Writes a new file under `name` with a suffix, syncs it, then gives it its name.
@@ -57,6 +67,8 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   std::unique_ptr<BlankFile> blank_;  // Is kept for the next Create, or null.
   // Says whether most bytes of the file that was written last came in large writes.
   const std::shared_ptr<bool> writes_are_large_ = std::make_shared<bool>(false);
+  mutable std::mutex segments_mutex_;  // It is never held during a system call.
+  std::set<std::string> segments_;
 };
 
 }  // namespace rasputin::server

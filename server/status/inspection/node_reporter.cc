@@ -255,6 +255,7 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
     *health.mutable_store() = DescribeStoreHealth(now, loop);
   });
   health.set_damage(ToUtf8(ports_.damage()));
+  for (const std::string& file : ports_.missing_files()) health.add_missing_files(ToUtf8(file));
   health.set_disk_stalled(!runtime_->disk_watch().Trouble(Now()).empty());
   health.set_shard_hung(!runtime_->turn_watch().Trouble(Now()).empty());
   // Reading the folder would hang with the disk.

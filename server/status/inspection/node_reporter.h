@@ -36,6 +36,7 @@ class NodeReporter {
     std::function<bool()> refuses_certificates;
     std::function<std::vector<ClosedKeyspacePort>()> closed_keyspace_ports;
     std::function<std::vector<SecuredKeyspacePort>()> secured_keyspace_ports;
+    std::function<std::vector<std::string>()> missing_files;
     std::function<std::vector<std::string>()> quarantined_folders;
     std::function<admin::v1::StoreSecurity()> security;
     std::function<std::vector<ClientTally::Group>(Duration wait)> clients;

@@ -69,6 +69,37 @@ class IntegrityTest(unittest.TestCase):
         self.assertEqual(stage.do("range verify 2 --trust-store 2")[0]["outvoted_store_ids"], [1])
         self.expect_under_each_leader("balance=100")
 
+    def test_files_that_vanish_at_all_nodes_are_named_and_cost_no_data(self):
+        stage = self.begin()
+        stage.do("kv set account balance=100")
+        self.expect_under_each_leader("balance=100")
+        for node in range(stage.count):
+            stage.restart(node)  # It writes a table as it stops.
+        self.expect_under_each_leader("balance=100")
+        for node in range(stage.count):
+            for table in stage.storage(node).glob("state/*.sst"):
+                table.unlink()
+
+        def list_damaged():
+            said = json.loads(stage.attempt("doctor --output json").stdout or "{}")
+            return [one["store_id"] for one in said.get("problems", [])
+                    if one["id"] == "replica-damaged" and ".sst" in one["text"]]
+
+        def list_voters():
+            return [{one["store_id"] for one in listed["replicas"] if one["role"] == "voter"}
+                    for listed in stage.do("range ls")]
+        until(lambda: list_damaged() == [1, 2, 3], list_damaged)
+        self.expect_under_each_leader("balance=100")
+        stage.do(f"backup {stage.storage(0).parent / 'backup'}")
+        for node in range(stage.count):
+            stage.stop(node)
+            (stage.storage(node) / "DAMAGED").touch()
+            stage.restart(node)
+            wanted = {node + 2, node + 3, node + 4}
+            until(lambda: list_voters() == [wanted] * 2, list_voters)
+        self.assertEqual(stage.do("kv get account")["value"], "balance=100")
+        self.assertEqual(list_damaged(), [])
+
     def survive_poison(self, count):
         stage = self.begin(count=count)
         stage.do("collection create other")
