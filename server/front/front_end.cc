@@ -280,6 +280,9 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
   const StoreId self = impl_->dispatcher.self();
   impl_->heat.OnDescriptor(descriptor, leads);
   impl_->router.Learn(descriptor);
+  // The directory is read only now and then, and the name may pass to a new collection before that.
+  if (descriptor.dropped() && !descriptor.vacant())
+    impl_->router.ForgetCollectionById(descriptor.collection_id());
   if (leads) impl_->router.LearnLeader(range.value(), self.value());
   for (FrontPart* part : impl_->parts) {
     part->OnDescriptor(descriptor, leads);

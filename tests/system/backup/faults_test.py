@@ -165,6 +165,15 @@ class FaultsTest(Test):
         self.assertTrue(empty.rows() == self.cluster.rows())
         self.assertEqual(empty.unfinished_restores(), [])
 
+    def test_a_name_passes_to_a_new_collection_at_all_nodes(self):
+        three = Cluster(self, size=3)
+        for _ in range(3):
+            three.nodes.check("collection", "create", "orders", endpoints=three.endpoints[0])
+            for endpoint in three.endpoints:
+                three.nodes.check("kv", "set", "k", "v", "--collection=orders", endpoints=endpoint)
+            three.nodes.check("collection", "drop", "orders", "--yes", endpoints=three.endpoints[0])
+            time.sleep(0.3)  # A follower applies the drop a little later than the leader.
+
     def test_collections_that_come_and_go_are_followed(self):
         follower = self.follow()
         versions = []
