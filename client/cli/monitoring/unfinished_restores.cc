@@ -46,7 +46,8 @@ struct RestoreMark {
 };
 
 // Asks for the rights first, because each refused read would be an entry of the audit log.
-absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const ClientOptions& options) {
+absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context,
+                                                          const ClientOptions& options) {
   const auto listed = Admin(options).ListCollections();
   if (!listed.ok()) return listed.status();
   std::optional<auth::v1::WhoAmIResponse> me;
@@ -56,14 +57,20 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const ClientOptions& o
     me = *answer;
   }
   std::vector<RestoreMark> marks;
+  size_t unreadable = 0;
   for (const type::v1::Collection& one : listed->collections()) {
     const auto allows = [&](const auto& grant) { return AllowsReadingMark(grant, one.name()); };
-    const bool is_in_key =
-        one.type() == type::v1::COLLECTION_TYPE_KV && one.ready() &&
-        (!me.has_value() || std::any_of(me->grants().begin(), me->grants().end(), allows));
-    if (is_in_key || !one.options().restore_note().empty()) {
-      marks.push_back({one.name(), is_in_key, one.options().restore_note()});
+    if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready()) {
+      marks.push_back({one.name(), /*is_in_key=*/false, one.options().restore_note()});
+    } else if (!me.has_value() || std::any_of(me->grants().begin(), me->grants().end(), allows)) {
+      marks.push_back({one.name(), /*is_in_key=*/true, ""});
+    } else {
+      ++unreadable;
     }
+  }
+  if (unreadable > 0) {
+    context.Note(absl::StrCat("an unfinished restore would not be noticed in ",
+                              Counted(unreadable, "collection"), " that you may not read"));
   }
   return marks;
 }
@@ -96,7 +103,7 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
   options.look_up_leaders = false;
   options.ends_at =
       std::min(options.ends_at, std::chrono::steady_clock::now() + kRestoreSearchTime);
-  absl::StatusOr<std::vector<RestoreMark>> marks = ListRestoreMarks(options);
+  absl::StatusOr<std::vector<RestoreMark>> marks = ListRestoreMarks(context, options);
   const absl::Status status = marks.ok() ? ReadRestoreMarks(options, &*marks) : marks.status();
   if (!status.ok()) {
     context.Note(absl::StrCat("not all collections were checked for unfinished restores (",
