@@ -451,8 +451,10 @@ FileWatch::Ports Node::FileWatchPorts() {
   };
   ports.list_missing = [this] {
     std::vector<std::string> paths = kv::ListMissingFiles(*runtime_.disk()->tables);
-    const std::vector<std::string> segments = store_.log_directory().ListVanishedSegments();
-    paths.insert(paths.end(), segments.begin(), segments.end());
+    for (const std::vector<std::string>& more :
+         {store_.log_directory().ListVanishedSegments(), runtime_.disk()->files->ListVanished()}) {
+      paths.insert(paths.end(), more.begin(), more.end());
+    }
     return paths;
   };
   ports.fatal = fatal_;

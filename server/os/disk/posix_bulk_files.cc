@@ -27,6 +27,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -211,6 +212,7 @@ class Files final : public PosixBulkFiles {
     const Lock lock(loaded_mutex_);
     loaded_ = std::move(loaded);
   }
+  std::vector<std::string> ListVanished() override;
 
  private:
   struct OpenFile {
@@ -263,6 +265,8 @@ class Files final : public PosixBulkFiles {
 
   std::mutex mutex_;  // It guards the fields below, and is taken after the others.
   std::map<BulkFileId, OpenFile> open_;
+  std::set<BulkFileId> existing_;  // A file leaves this set before it is removed.
+  std::map<BulkFileId, SharedDescriptor> vanished_;
   uint64_t uses_ = 0;
   uint64_t closes_ = 0;
   std::map<std::string, Unsynced> unsynced_;  // The key is the path of a file or a folder.
@@ -298,7 +302,25 @@ absl::StatusOr<std::map<BulkFileId, uint64_t>> Files::List() {
       lengths[{collection_id, number}] = static_cast<uint64_t>(about.st_size);
     }
   }
+  const Lock lock(mutex_);
+  for (const auto& [file, length] : lengths) existing_.insert(file);
   return lengths;
+}
+
+std::vector<std::string> Files::ListVanished() {
+  std::unique_lock<std::mutex> lock(mutex_);
+  const std::set<BulkFileId> files = existing_;
+  lock.unlock();
+  std::vector<std::string> paths;
+  for (const BulkFileId file : files) {
+    if (access(PathOf(file).c_str(), F_OK) == 0 || errno != ENOENT) continue;
+    const Lock again(mutex_);
+    if (existing_.count(file) == 0) continue;
+    paths.push_back(PathOf(file));
+    if (const auto open = open_.find(file); open != open_.end())
+      vanished_.insert({file, open->second.descriptor});
+  }
+  return paths;
 }
 
 void Files::CheckHoles() {
@@ -319,6 +341,7 @@ SharedDescriptor Files::Open(BulkFileId file) {
     known->second.last_use = ++uses_;
     return known->second.descriptor;
   }
+  if (const auto kept = vanished_.find(file); kept != vanished_.end()) return kept->second;
   const uint64_t closes = closes_;
   lock.unlock();
   auto descriptor = std::make_shared<const Descriptor>(PathOf(file), O_RDWR);
@@ -340,6 +363,7 @@ void Files::Close(BulkFileId file) {
   std::unique_lock<std::mutex> lock(mutex_);
   ++closes_;
   const auto open = open_.extract(file);
+  const auto vanished = vanished_.extract(file);
   const auto unsynced = unsynced_.extract(PathOf(file));
   if (!unsynced.empty()) unsynced_bytes_ -= unsynced.mapped().bytes;
   lock.unlock();
@@ -356,6 +380,7 @@ int Files::Create(BulkFileId file) {
   const Descriptor made(PathOf(file), O_RDWR | O_CREAT | O_EXCL);
   const Lock lock(mutex_);
   for (auto& [path, descriptor] : folders) unsynced_[path].descriptor = std::move(descriptor);
+  if (made.cause == 0) existing_.insert(file);
   return made.cause;
 }
 
@@ -467,9 +492,9 @@ absl::StatusOr<std::string> Files::Read(const Extent& extent, Source source) {
     return *std::move(queued);
   }
   std::string bytes;
-  // EINVAL also comes from file systems without direct reads.
+  // EINVAL also comes from file systems without direct reads. A vanished file may still be open.
   int cause = source == Source::kDisk ? ReadDirectly(PathOf(extent.file), extent, &bytes) : EINVAL;
-  if (cause == EINVAL) {
+  if (cause == EINVAL || cause == ENOENT) {
     const SharedDescriptor file = Open(extent.file);
     bytes.resize(extent.size);
     const auto read = [&](int flags) {
@@ -518,6 +543,9 @@ void Files::PunchAll(BulkFileId file) {
 
 // The removal need not be durable: the next start removes the files that hold no values.
 void Files::Remove(BulkFileId file) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  existing_.erase(file);
+  lock.unlock();
   freer_.Add([this, file] {
     const std::string path = PathOf(file);
     const int cause = unlink(path.c_str()) == 0 ? 0 : errno;
@@ -525,7 +553,7 @@ void Files::Remove(BulkFileId file) {
         << "The file " << path << " keeps its space until the next start (" << strerror(cause)
         << "). event=space-not-freed";
     Close(file);
-    const Lock lock(folder_mutex_);
+    const Lock folder_lock(folder_mutex_);
     rmdir(FolderOf(file.collection_id).c_str());  // This fails unless the folder is empty.
   });
 }

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "kv/bulk/bulk_files.h"
 
@@ -28,6 +29,9 @@ class PosixBulkFiles : public kv::BulkFiles {
   // Has `loaded` called in `bulk-load` when IsLoading has become false. Waits for a call of the
   // former function. Null ends the calls.
   virtual void OnLoaded(std::function<void()> loaded) = 0;
+  // Returns the paths of files that somebody else has deleted or moved. Those that are open stay
+  // so, because they may be the last copies. Any thread may call it.
+  virtual std::vector<std::string> ListVanished() = 0;
 };
 
 }  // namespace rasputin::server

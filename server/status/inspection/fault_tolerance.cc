@@ -82,7 +82,10 @@ void DescribeTolerance(const Survey& survey, admin::v1::ListProblemsResponse* re
   const std::map<uint64_t, ByFault> domains = NumberDomains(survey);
   std::vector<std::vector<uint64_t>> working = ListWorkingVoters(survey);
   for (const SurveyedStore& store : survey.stores) {
-    if (!store.answer.health().store().disk_full()) continue;
+    // These take no writes, would not survive a restart, or could not connect again.
+    const inspection::v1::Health& health = store.answer.health();
+    if (!health.store().disk_full() && health.missing_files().empty() && !store.lacks_tls())
+      continue;
     for (std::vector<uint64_t>& voters : working) std::erase(voters, store.id());
   }
   std::map<uint64_t, ByFault> collections;

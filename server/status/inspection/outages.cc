@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_of_store.h"
 #include "range/types/descriptor.h"
@@ -155,7 +154,7 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
         "rasputin cluster status");
   }
   // Connections from before a change of certificates can last, so others may still hear the store.
-  if (absl::StrContains(store.failure, "certificate") || absl::StrContains(store.failure, "TLS")) {
+  if (store.lacks_tls()) {
     return MakeProblem(
         "store-silent", store.id(),
         absl::StrCat(name, " runs, but has no TLS with store ", survey.own_store_id, ": ",

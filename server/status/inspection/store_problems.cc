@@ -95,7 +95,7 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
         absl::StrCat(name, " has large values that are damaged at every replica (", lost,
                      "). Their readers get DATA_LOSS."),
         "The node's log names the ranges in its lines with event=value-lost. Write those values "
-        "anew, or restore them from a backup."));
+        "anew, or restore their collection from a backup, under another name or after a drop."));
   } else if (const uint64_t damaged = health.store().damaged_values(); damaged > 0) {
     problems->push_back(MakeProblem(
         "replica-damaged", id,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "absl/strings/match.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/type/v1/range.pb.h"
@@ -28,6 +29,9 @@ struct SurveyedStore {
 
   uint64_t id() const { return descriptor.store_id(); }
   bool answered() const { return contact == Contact::kAnswered; }
+  bool lacks_tls() const {
+    return absl::StrContains(failure, "certificate") || absl::StrContains(failure, "TLS");
+  }
 
   type::v1::StoreDescriptor descriptor;
   bool declared_lost = false;  // An operator has recovered ranges without it.

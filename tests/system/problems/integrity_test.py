@@ -69,26 +69,31 @@ class IntegrityTest(unittest.TestCase):
         self.assertEqual(stage.do("range verify 2 --trust-store 2")[0]["outvoted_store_ids"], [1])
         self.expect_under_each_leader("balance=100")
 
-    def test_files_that_vanish_at_all_nodes_are_named_and_cost_no_data(self):
+    def survive_deleting_everywhere(self, pattern, word):
         stage = self.begin()
         stage.do("kv set account balance=100")
         self.expect_under_each_leader("balance=100")
         for node in range(stage.count):
             stage.restart(node)  # It writes a table as it stops.
         self.expect_under_each_leader("balance=100")
+        large = os.urandom(1 << 19).hex().encode()
+        stage.check("kv", "set", "large", "-", data=large)
+        until(lambda: all(list(stage.storage(node).glob("state/bulk/*/*")) for node in range(3)))
+        self.expect_under_each_leader("balance=100")
         for node in range(stage.count):
-            for table in stage.storage(node).glob("state/*.sst"):
-                table.unlink()
+            for file in stage.storage(node).glob(pattern):
+                file.unlink()
 
         def list_damaged():
             said = json.loads(stage.attempt("doctor --output json").stdout or "{}")
             return [one["store_id"] for one in said.get("problems", [])
-                    if one["id"] == "replica-damaged" and ".sst" in one["text"]]
+                    if one["id"] == "replica-damaged" and word in one["text"]]
 
         def list_voters():
             return [{one["store_id"] for one in listed["replicas"] if one["role"] == "voter"}
                     for listed in stage.do("range ls")]
         until(lambda: list_damaged() == [1, 2, 3], list_damaged)
+        self.assertIn(b"can lose 0 nodes", stage.attempt("doctor").stdout)
         self.expect_under_each_leader("balance=100")
         stage.do(f"backup {stage.storage(0).parent / 'backup'}")
         for node in range(stage.count):
@@ -98,7 +103,14 @@ class IntegrityTest(unittest.TestCase):
             wanted = {node + 2, node + 3, node + 4}
             until(lambda: list_voters() == [wanted] * 2, list_voters)
         self.assertEqual(stage.do("kv get account")["value"], "balance=100")
+        self.assertTrue(stage.do("kv get large")["value"].encode() == large)
         self.assertEqual(list_damaged(), [])
+
+    def test_bulk_files_that_vanish_everywhere_are_named_and_cost_no_data(self):
+        self.survive_deleting_everywhere("state/bulk/*/*", "/bulk/")
+
+    def test_tables_that_vanish_everywhere_are_named_and_cost_no_data(self):
+        self.survive_deleting_everywhere("state/*.sst", ".sst")
 
     def survive_poison(self, count):
         stage = self.begin(count=count)

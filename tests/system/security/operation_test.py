@@ -146,7 +146,7 @@ class OperationTest(SecurityCase):
             return cluster.rasputin("doctor", code=None, endpoints=cluster.endpoint(0))
 
         until(lambda: "runs, but has no TLS with store" in report(), "the cause")
-        self.show("doctor", report())
+        self.assertIn("can lose 0 nodes", report())
         cluster.reload(2, lambda: cluster.copy_certs(2))
         until(lambda: "No problems" in report(), "the cure")
 
