@@ -136,7 +136,7 @@ class Leaders:
             return self._addresses_of(leader)
         # Without an id, nothing could prove where another address than an endpoint leads.
         may_learn = self._forced and cluster != 0
-        port = leader[leader.rindex(":") :]
+        port = ":" + leader.rpartition(":")[2]
         if not may_learn and not any(one.endswith(port) for one in rotation.endpoints):
             return []
         found = self._addresses_of(leader)
