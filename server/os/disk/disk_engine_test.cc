@@ -13,11 +13,13 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
+#include "server/os/disk/posix_bulk_files.h"
 
 namespace rasputin::server {
 namespace {
@@ -157,6 +159,23 @@ TEST_F(DiskEngineTest, ServesOtherThreadsWhileItFreesWhatTheyRead) {
   done = true;
   reader.join();
   EXPECT_EQ(disk_->engine->bulk()->damaged_total(), 0u);
+}
+
+TEST(PosixBulkFiles, AVanishedFileIsNamedAndItsOpenCopyIsKept) {
+  const std::string folder = ::testing::TempDir() + "/vanishing";
+  const std::shared_ptr<PosixBulkFiles> files = PosixBulkFiles::At(folder);
+  const kv::BulkFileId kept = {2, 1};
+  const kv::BulkFileId freed = {2, 2};
+  for (const kv::BulkFileId file : {kept, freed})
+    ASSERT_TRUE(files->Append(file, 0, "a", "b").ok());
+  ASSERT_TRUE(files->Sync().ok());
+  files->Remove(freed);
+  std::filesystem::remove(folder + "/2/1");
+  const auto read = [&] { return files->Read({kept, 0, 2}, kv::BulkFiles::Source::kDisk); };
+  EXPECT_EQ(read().value_or(""), "ab");
+  EXPECT_EQ(files->ListVanished(), std::vector<std::string>{folder + "/2/1"});
+  files->Reopen(kept);
+  EXPECT_EQ(read().value_or(""), "ab");
 }
 
 }  // namespace

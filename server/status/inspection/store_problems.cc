@@ -85,9 +85,8 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
         absl::StrCat(name, " has lost files while it ran, such as ",
                      absl::StrJoin(health.missing_files(), " and "),
                      ". It may still serve, but its data would not survive a restart."),
-        "Restart no node yet. Stop whatever deletes files there, and put them back if they were "
-        "only moved. Otherwise take a backup at once, and follow \"replica-damaged\" in "
-        "docs/operate/troubleshooting.md."));
+        "Restart no node yet. Stop whatever deletes files there, and take a backup at once. Then "
+        "follow \"replica-damaged\" in docs/operate/troubleshooting.md."));
   }
   if (const uint64_t lost = health.store().lost_values(); lost > 0) {
     problems->push_back(MakeProblem(
