@@ -1,5 +1,5 @@
-// Tests the commands and rows of the rights. server/front/calls/auth_calls_test.cc covers what
-// users see.
+// Tests the commands and rows of the rights. server/front/services/users/auth_calls_test.cc covers
+// what users see.
 
 #include "range/meta/meta_access.h"
 

@@ -3,11 +3,11 @@
 #
 #   tests/etcd/run.sh [--light | --only NAME [ARGUMENT...]] [--events FILE]
 #
-#   --light   runs only those of ./test.sh: requests, etcdctl, aetcd, etcd3, etcd3gw and reports
-#   --only    runs one of these, or programs, suites, production, alerts, robustness, kubernetes
-#             or move, with the arguments
+#   --light   runs only those of ./test.sh: aetcd, etcd3, etcd3gw and reports, on Rasputin alone
+#   --only    runs one of these, or requests, etcdctl, programs, suites, production, alerts,
+#             robustness, kubernetes or move, with the arguments
 #   --events  writes a line for each judge that begins with passed, failed or skipped
-#   --build   only builds etcd and the light judges
+#   --build   only builds etcd and the judges that are written in Go
 #   --vet     only runs go vet
 #
 # Rasputin's programs come from $RASPUTIN_BIN, or else from bazel-bin. The exit code is that of the
@@ -23,7 +23,7 @@ source "$root/third_party/test_tools.sh"
 python="$RASPUTIN_TEST_PYTHON"
 
 readonly skipped=77
-light=(requests etcdctl aetcd etcd3 etcd3gw reports)
+light=(aetcd etcd3 etcd3gw reports)
 all=(requests etcdctl reports programs suites production alerts robustness kubernetes move)
 
 usage_error() { echo "run.sh: $* (see --help)" >&2; exit 2; }
@@ -40,11 +40,15 @@ find_obstacle() {
 
 # A Go that is new enough keeps its flags, and so shares compiled packages with the build of etcd.
 choose_go() {
-  if ! command -v go >/dev/null || (cd "$here" && go list -m >/dev/null 2>&1); then return; fi
+  command -v go >/dev/null || return 0
   # shellcheck source=client/go/toolchain.sh
   source "$root/client/go/toolchain.sh"
-  # The benchmarks take the same etcd from the cache, so it must be optimised.
-  RASPUTIN_CLIENT_LONG=true use_go
+  if [[ $task == vet ]]; then
+    use_go  # It does not optimise, and shares compiled packages with the tests of the Go library.
+  elif ! (cd "$here" && go list -m >/dev/null 2>&1); then
+    # The benchmarks take the same etcd from the cache, so it must be optimised.
+    RASPUTIN_CLIENT_LONG=true use_go
+  fi
 }
 
 build() {  # Sets `etcd`.
@@ -58,7 +62,7 @@ judge() {  # NAME ARGUMENT...
     requests | etcdctl)
       build && "$here/bin/answers" --only="$1" --etcd="$etcd" --etcdctl="$here/bin/etcdctl" \
         --rasputind="$RASPUTIN_BIN/server/rasputind" \
-        --error-table="$root/server/front/etcd/link/etcd_errors.cc" "${@:2}"
+        --error-table="$root/server/front/services/etcd/link/etcd_errors.cc" "${@:2}"
       ;;
     production)
       build && (cd "$here" && go build -buildvcs=false -o bin/etcdutl go.etcd.io/etcd/etcdutl/v3) &&
@@ -90,7 +94,7 @@ while [[ $# -gt 0 ]]; do
       events="$2"
       shift
       ;;
-    --light) judges=("${light[@]}") ;;
+    --light) judges=("${light[@]}") arguments=(--without-etcd) ;;
     --build | --vet) task="${1#--}" ;;
     -h | --help) sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"; exit 0 ;;
     *)
@@ -101,8 +105,11 @@ while [[ $# -gt 0 ]]; do
   shift
 done
 
-choose_go
-obstacle="$(find_obstacle)"
+obstacle=""
+if [[ $task != judge || " ${arguments[*]} " != *" --without-etcd "* ]]; then
+  choose_go
+  obstacle="$(find_obstacle)"
+fi
 [[ $task == judge || -z "$obstacle" ]] || { echo "SKIPPED: $obstacle"; exit $skipped; }
 case $task in
   vet) cd "$here" && exec go vet ./... ;;

@@ -28,9 +28,9 @@
 #include "server/front/access/key_set.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/pipeline_message.h"
-#include "server/front/calls/txn_request.h"
 #include "server/front/ports/otlp_envelope.h"
+#include "server/front/services/keys/pipeline_message.h"
+#include "server/front/services/transactions/txn_request.h"
 
 namespace rasputin::server {
 namespace {

@@ -66,7 +66,7 @@ struct TimeseriesCounters {
   uint64_t journal_bytes = 0;  // So much waits at present in the lanes that this store leads.
 };
 
-// Counts what this node did for objects; see server/front/calls/object/README.md.
+// Counts what this node did for objects; see server/front/services/objects/README.md.
 struct ObjectCounters {
   uint64_t bytes_put = 0;
   uint64_t bytes_got = 0;

@@ -7,9 +7,9 @@
 
 #include "range/types/formats.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/calls/backup_list_calls.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/services/backups/backup_list_calls.h"
 
 namespace rasputin::server {
 

@@ -24,9 +24,9 @@
 #include "server/front/autopilot/decision_log.h"
 #include "server/front/autopilot/meta_leader_part.h"
 #include "server/front/autopilot/placement_view.h"
-#include "server/front/calls/cluster_lease_calls.h"
-#include "server/front/calls/cluster_replica_calls.h"
 #include "server/front/range_changes/range_splitter.h"
+#include "server/front/services/admin/cluster_lease_calls.h"
+#include "server/front/services/admin/cluster_replica_calls.h"
 #include "server/front/tasks/condition.h"
 
 namespace rasputin::server {

@@ -2,7 +2,7 @@
 //
 // It reads the counters of the rights, sends the command, and then asks each store until that
 // confirms the change. The first question also makes the store read the rights. The class does not
-// check what it sends (server/front/calls/auth_requests.h), and is not thread-safe.
+// check what it sends (server/front/services/users/auth_requests.h), and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_RIGHTS_CHANGER_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_RIGHTS_CHANGER_H_

@@ -1,8 +1,8 @@
 // Chooses the next step of a change of a range's members [H-14].
 //
 // The step depends only on the range's descriptor and the goal, so any node can continue after a
-// crash. range/ executes the step, and server/front/calls/cluster_replica_calls.h drives the loop.
-// The functions are pure and thread-safe.
+// crash. range/ executes the step, and server/front/services/admin/cluster_replica_calls.h drives
+// the loop. The functions are pure and thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_RANGE_CHANGES_MEMBER_CHANGE_H_
 #define RASPUTIN_SERVER_FRONT_RANGE_CHANGES_MEMBER_CHANGE_H_

@@ -125,7 +125,7 @@ struct RecordLogOptions {
   Duration stall_duration = std::chrono::minutes(5);
 };
 
-// Settings for objects; see server/front/calls/object/README.md.
+// Settings for objects; see server/front/services/objects/README.md.
 struct ObjectOptions {
   // The size of the pieces of new uploads, at most 1 MiB. An object up to this size needs none.
   uint32_t piece_bytes = 1 << 20;
@@ -139,7 +139,7 @@ struct ObjectOptions {
   uint64_t keep_free_bytes_min = 0;
 };
 
-// Settings for time series; see server/front/calls/timeseries/README.md.
+// Settings for time series; see server/front/services/timeseries/README.md.
 struct TimeseriesOptions {
   // A metric gets no new series while it has so many live ones. Before cluster version 7, the
   // limit is that of a range.

@@ -1,8 +1,8 @@
 // Carries out transactions: as one command if their keys lie in one range, and else as a Job.
 //
 // README.md has the protocol. The class is not responsible for names of collections, the limits of
-// requests or the cluster version (server/front/calls/txn_calls.h), nor for the attempts of other
-// nodes (finisher.h). It is not thread-safe.
+// requests or the cluster version (server/front/services/transactions/txn_calls.h), nor for the
+// attempts of other nodes (finisher.h). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_COORDINATOR_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_COORDINATOR_H_

@@ -17,7 +17,7 @@
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "server/front/admission/answer_gauge.h"
-#include "server/front/calls/pipeline_message.h"
+#include "server/front/services/keys/pipeline_message.h"
 #include "server/loop/direct/plain_get.h"
 #include "server/loop/direct/plain_range.h"
 #include "server/loop/direct/plain_scan.h"

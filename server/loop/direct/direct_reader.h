@@ -21,7 +21,7 @@
 #include "absl/strings/string_view.h"
 #include "kv/pairs/limits.h"
 #include "range/types/ports.h"
-#include "server/front/calls/pipeline_message.h"
+#include "server/front/services/keys/pipeline_message.h"
 #include "server/loop/direct/permit_table.h"
 #include "server/net/rpc/server_call.h"
 

@@ -14,7 +14,7 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "rasputin/kv/v1/kv.pb.h"
-#include "server/front/calls/pipeline_message.h"
+#include "server/front/services/keys/pipeline_message.h"
 
 namespace rasputin::server {
 namespace {

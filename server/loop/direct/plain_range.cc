@@ -8,7 +8,7 @@
 #include "kv/etcd/keyspace_rows.h"
 #include "kv/format/wire.h"
 #include "kv/range_state/range_scope.h"
-#include "server/front/etcd/link/keyspace_link.h"
+#include "server/front/services/etcd/link/keyspace_link.h"
 
 namespace rasputin::server {
 

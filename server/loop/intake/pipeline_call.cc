@@ -6,8 +6,8 @@
 #include <chrono>
 #include <utility>
 
-#include "server/front/calls/pipeline_message.h"
-#include "server/front/calls/pipeline_results.h"
+#include "server/front/services/keys/pipeline_message.h"
+#include "server/front/services/keys/pipeline_results.h"
 
 namespace rasputin::server {
 

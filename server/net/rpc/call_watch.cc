@@ -13,8 +13,8 @@
 #include "api/wire/cord_fields.h"
 #include "api/wire/flat_fields.h"
 #include "rasputin/v1/error.pb.h"
-#include "server/front/calls/pipeline_message.h"
 #include "server/front/ports/otlp_envelope.h"
+#include "server/front/services/keys/pipeline_message.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {

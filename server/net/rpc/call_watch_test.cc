@@ -12,8 +12,8 @@
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/etcd/link/etcd_errors.h"
 #include "server/front/ports/otlp_envelope.h"
+#include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/front/access/request_check.h"
-#include "server/front/etcd/link/etcd_errors.h"
+#include "server/front/services/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
 namespace {

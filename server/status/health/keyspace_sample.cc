@@ -11,9 +11,9 @@
 #include "kv/etcd/keyspace_type.h"
 #include "kv/range_state/range_scope.h"
 #include "range/types/descriptor.h"
-#include "server/front/etcd/cluster/disk_alarm.h"
-#include "server/front/etcd/cluster/imitation.h"
 #include "server/front/routing/node_stores.h"
+#include "server/front/services/etcd/cluster/disk_alarm.h"
+#include "server/front/services/etcd/cluster/imitation.h"
 #include "server/os/clock/clock.h"
 #include "server/telemetry/metrics/metric_text.h"
 

@@ -10,7 +10,7 @@
 #include "api/timeseries/series.h"
 #include "kv/timeseries/running_total.h"
 #include "otlp/otlp.pb.h"
-#include "server/front/calls/timeseries/otlp_reader.h"
+#include "server/front/services/timeseries/otlp_reader.h"
 #include "tests/system/fuzz/inputs.h"
 #include "tests/system/fuzz/trial.h"
 

@@ -21,10 +21,11 @@ ORDER = {
              "review|leases lifecycle startup|snapshot repair|turn garbage|integrity . offline",
     "server": "front|os telemetry net loop status node",
     "server/front": "ports|tasks admission|heat routing directory "
-                    "history|transactions|client_leases changes|range_changes calls etcd "
+                    "history|transactions|client_leases changes|range_changes calls services "
                     "access|autopilot",
-    "server/front/calls": ". log|object|timeseries prometheus",
-    "server/front/etcd": "link keys|watch|leases|cluster|users locks|transfer|snapshots",
+    "server/front/services": "admin|changes|directory|etcd|objects|timeseries|users "
+                             "backups|leases|prometheus locks|logs transactions keys",
+    "server/front/services/etcd": "link keys|watch|leases|cluster|users locks|transfer|snapshots",
     "server/os": "clock disk|processor|flags|background|memory",
     "server/telemetry": "metrics logging|audit|troubles",
     "server/net": "accept|transport tls|gateway rpc services|peer",

@@ -16,9 +16,9 @@ class FoldersTest(unittest.TestCase):
 
     def test_allows_includes_of_earlier_parts_and_any_of_a_test(self):
         for path, header in (("kv/format/x.cc", "kv/format/x.h"), ("kv/log/x.h", "kv/x.h"),
-                             ("server/net/rpc/x.h", "server/front/calls/log/x.h"),
+                             ("server/net/rpc/x.h", "server/front/services/logs/x.h"),
                              ("server/node/x.h", "server/node/repair/x.h"),
-                             ("server/front/calls/log/x.h", "server/front/calls/x.h"),
+                             ("server/front/services/logs/x.h", "server/front/calls/x.h"),
                              ("client/internal/x.h", "client/status.h"),
                              ("kv/format/x_test.cc", "kv/engine/testing/x.h")):
             self.assertEqual(self.rules(path, f'#include "{header}"'), [], path)
@@ -28,7 +28,7 @@ class FoldersTest(unittest.TestCase):
                              ("server/front/x.h", "server/os/clock/x.h"),
                              ("server/net/peer/x.h", "server/loop/direct/x.h"),
                              ("server/node/repair/x.h", "server/node/x.h"),
-                             ("server/front/calls/x.h", "server/front/calls/log/x.h"),
+                             ("server/front/calls/x.h", "server/front/services/logs/x.h"),
                              ("client/internal/x.h", "client/client.h"),
                              ("client/x.h", "client/console/x.h"),
                              ("kv/types/x.h", "kv/new/x.h"),

@@ -1,0 +1,24 @@
+// Serves ListLoads of ClusterService, which shows the busiest ranges of the cluster.
+//
+// It asks every store that this node knows. Each has a time limit, so the call also succeeds while
+// stores are down. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_LOAD_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_LOAD_CALLS_H_
+
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/routing/front_part.h"
+
+namespace rasputin::server {
+
+class ClusterLoadCalls : public FrontPart {
+ public:
+  using FrontPart::FrontPart;
+
+  Task<CallResult> ListLoads(OpenCall call, admin::v1::ListLoadsRequest request);
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_LOAD_CALLS_H_

@@ -1,0 +1,38 @@
+// Serves DescribeRange, SplitRange and MergeRanges of ClusterService.
+//
+// The steps of splits and merges are in server/front/range_changes. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_RANGE_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_RANGE_CALLS_H_
+
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/range_changes/range_merger.h"
+#include "server/front/range_changes/range_splitter.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/routing/leader_finder.h"
+
+namespace rasputin::server {
+
+class ClusterRangeCalls : public FrontPart {
+ public:
+  ClusterRangeCalls(const FrontContext& context, LeaderFinder* leaders, RangeSplitter* splitter,
+                    RangeMerger* merger)
+      : FrontPart(context), leaders_(leaders), splitter_(splitter), merger_(merger) {}
+
+  Task<CallResult> DescribeRange(OpenCall call, admin::v1::DescribeRangeRequest request);
+  Task<CallResult> SplitRange(OpenCall call, admin::v1::SplitRangeRequest request);
+  Task<CallResult> MergeRanges(OpenCall call, admin::v1::MergeRangesRequest request);
+
+ private:
+  // Adds the placement controller's decisions about the range, if the controller answers.
+  Task<> AddPlacement(admin::v1::DescribeRangeResponse* report, Instant deadline);
+
+  LeaderFinder* const leaders_;
+  RangeSplitter* const splitter_;
+  RangeMerger* const merger_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_RANGE_CALLS_H_

@@ -1,0 +1,30 @@
+// Serves FinishUpgrade and HoldUpgrade of ClusterService.
+//
+// The steps are in server/front/directory/upgrader.h and upgrade_hold.h. The class is not
+// thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_UPGRADE_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_UPGRADE_CALLS_H_
+
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/directory/upgrader.h"
+#include "server/front/routing/front_part.h"
+
+namespace rasputin::server {
+
+class ClusterUpgradeCalls : public FrontPart {
+ public:
+  ClusterUpgradeCalls(const FrontContext& context, Upgrader* upgrader)
+      : FrontPart(context), upgrader_(upgrader) {}
+
+  Task<CallResult> FinishUpgrade(OpenCall call, admin::v1::FinishUpgradeRequest request);
+  Task<CallResult> HoldUpgrade(OpenCall call, admin::v1::HoldUpgradeRequest request);
+
+ private:
+  Upgrader* const upgrader_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_UPGRADE_CALLS_H_

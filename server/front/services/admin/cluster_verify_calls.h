@@ -1,0 +1,24 @@
+// Serves VerifyRange of ClusterService.
+//
+// The range's leader runs the comparison, and each call only asks it once. The class is not
+// thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_VERIFY_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_VERIFY_CALLS_H_
+
+#include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/routing/front_part.h"
+
+namespace rasputin::server {
+
+class ClusterVerifyCalls : public FrontPart {
+ public:
+  using FrontPart::FrontPart;
+
+  Task<CallResult> VerifyRange(OpenCall call, admin::v1::VerifyRangeRequest request);
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_VERIFY_CALLS_H_

@@ -1,0 +1,309 @@
+// See collection_calls.h.
+//
+// Each step reads what it needs from the meta range, so any node can finish what another has begun.
+
+#include "server/front/services/admin/collection_calls.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "client/route/full_key.h"
+#include "kv/client_leases/lease_keys.h"
+#include "kv/types/options.h"
+#include "kv/types/table.h"
+#include "range/types/formats.h"
+#include "server/front/calls/admin_message.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/history/version_time.h"
+#include "server/front/tasks/waits.h"
+
+namespace rasputin::server {
+
+using range::Outcome;
+
+namespace {
+
+constexpr size_t kNameBytesMax = 128;
+constexpr uint32_t kCollectionsListed = 1000;
+// A creation continues this long after its call has ended. A split that was already sent may still
+// happen, and its range must be emptied if the collection was dropped meanwhile.
+constexpr Duration kAfterDeadline = std::chrono::seconds(20);
+// A backup counts as running for at least this long after a report, which is time for three more.
+constexpr Duration kBackupSilenceMin = std::chrono::seconds(30);
+
+uint32_t ClusterVersionFor(type::v1::CollectionType type,
+                           const type::v1::CollectionOptions& options) {
+  if (!options.placement().leader_labels().empty()) return range::kBackupsClusterVersion;
+  if (kv::AllowsLargeRequests(options.keyspace())) return range::kKeyspaceUsersClusterVersion;
+  if (!options.resource_attributes().empty()) return range::kSeriesClusterVersion;
+  if (type == type::v1::COLLECTION_TYPE_ETCD) return range::kKeyspacesClusterVersion;
+  if (kv::HasItems(type) || options.quota_bytes() != 0 ||
+      options.durability() != type::v1::DURABILITY_UNSPECIFIED) {
+    return range::kCollectionsClusterVersion;
+  }
+  const bool uses_history = options.history_retention_ms() != 0 || options.real_time_order();
+  return uses_history ? range::kTransactionsClusterVersion : range::kFirstClusterVersion;
+}
+
+std::set<std::string> ResourceAttributesOf(const type::v1::CollectionOptions& options) {
+  if (options.resource_attributes().empty()) return {"default"};
+  return {options.resource_attributes().begin(), options.resource_attributes().end()};
+}
+
+absl::Status CheckName(const std::string& name) {
+  constexpr char kAllowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+  if (name.empty()) return absl::InvalidArgumentError("the name of the collection is empty");
+  if (name == kv::kClientLeaseCollection) {
+    return absl::InvalidArgumentError(
+        "this collection belongs to the cluster, and cannot be created or dropped");
+  }
+  if (name.size() > kNameBytesMax) {
+    return absl::InvalidArgumentError("the name of the collection has " +
+                                      std::to_string(name.size()) +
+                                      " bytes; at most 128 are allowed");
+  }
+  if (name.find_first_not_of(kAllowed) != std::string::npos) {
+    return absl::InvalidArgumentError(
+        "the name of a collection consists of a-z, A-Z, 0-9, '-', '_' and '.'");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+Task<CallResult> CollectionCalls::CreateCollection(OpenCall call,
+                                                   admin::v1::CreateCollectionRequest request) {
+  return Shield(&tasks_, Create(std::move(request), call.deadline));
+}
+
+Task<CallResult> CollectionCalls::Create(admin::v1::CreateCollectionRequest request,
+                                         Instant deadline) {
+  if (const absl::Status name = CheckName(request.name()); !name.ok())
+    co_return RefuseInvalid(name);
+  if (!IsOfUsers(request.type())) {
+    co_return RefuseInvalid(absl::InvalidArgumentError(
+        "the type of the collection is missing or unknown; choose kv, log, object, timeseries or "
+        "etcd"));
+  }
+  Collection wanted;
+  wanted.set_name(request.name());
+  wanted.set_type(request.type());
+  *wanted.mutable_options() = request.options();
+  const absl::Status valid = kv::SettleOptions(wanted.type(), nullptr, wanted.mutable_options());
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  const RangeAnswer allowed =
+      co_await version_->Require(ClusterVersionFor(wanted.type(), wanted.options()), deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+
+  const AnswerOr<Collection> registered = co_await Register(wanted, deadline);
+  if (!registered.ok()) co_return ToCallResult(registered, *router_);
+  if (registered->type() != wanted.type() || registered->id() == 0) {
+    co_return RefuseCall(absl::StatusCode::kAlreadyExists,
+                         rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
+                         "a collection of this name and another type exists");
+  }
+  if (registered->dropping()) {
+    co_return RefuseCall(
+        absl::StatusCode::kAlreadyExists, rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
+        "a collection of this name is being dropped: drop it again to finish that, then create it");
+  }
+  if (registered->ready()) co_return AnswerCreated(*registered);
+
+  Task<CallResult> rest = Shield(&tasks_, MakeReady(*registered, deadline + kAfterDeadline));
+  const auto result = co_await WithDeadline(scheduler_, deadline, std::move(rest));
+  if (result.has_value()) co_return *result;
+  co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
+                       rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
+                       "the collection is not ready yet: create it again to see it so");
+}
+
+Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(Collection wanted,
+                                                                      Instant deadline) {
+  storage::v1::MetaCommand command;
+  *command.mutable_create_collection()->mutable_collection() = wanted;
+  const auto created = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (created.ok()) co_return created->collection();
+  if (created.outcome() != Outcome::kAlreadyExists) co_return created;
+  storage::v1::MetaQuery query;
+  query.set_collection_name(wanted.name());
+  const auto found = co_await meta_->Query(std::move(query), deadline);
+  if (!found.ok() || found->collections().empty()) co_return found;
+  co_return found->collections(0);
+}
+
+Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadline) {
+  const RangeAnswer founded = co_await founder_->Found(collection, deadline);
+  if (!founded.ok()) co_return ToCallResult(founded, *router_);
+  if (collection.options().history_retention_ms() != 0) {
+    const RangeAnswer applied = co_await retention_->Apply(collection, deadline);
+    // The next step also cleans up after a drop.
+    if (!applied.ok() && applied.outcome() != Outcome::kNotFound)
+      co_return ToCallResult(applied, *router_);
+  }
+  const auto marked = co_await MarkReady(collection.id(), deadline);
+  if (marked.ok()) co_return AnswerCreated(marked->collection());
+  if (marked.outcome() == Outcome::kNotFound) {
+    // The collection was dropped during its creation, and nobody else would empty its new range.
+    co_await dispatcher_->Send(
+        EmptyRangeCall(collection.id(), client::KeyPrefix(collection.id()), deadline));
+  }
+  co_return ToCallResult(marked, *router_);
+}
+
+Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(uint64_t collection,
+                                                                   Instant deadline) {
+  const Duration lasts = options_->history.subscription_hold;
+  storage::v1::MetaCommand command;
+  storage::v1::CollectionReady& ready = *command.mutable_collection_ready();
+  ready.set_collection_id(collection);
+  if (version_->in_force() >= range::kBackupsClusterVersion) {
+    const uint64_t now_ms = now().wall_us / 1000;
+    const uint64_t silence_ms = WholeMs(std::max(lasts, kBackupSilenceMin));
+    ready.set_unless_backup_since_ms(now_ms > silence_ms ? now_ms - silence_ms : 1);
+  }
+  const auto marked = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (!marked.ok() || marked->collection().ready()) co_return marked;
+
+  const auto held = co_await holds_->Poll(collection, 0, 0, lasts, deadline);
+  if (!held.ok()) co_return held;
+  ready.clear_unless_backup_since_ms();
+  ready.set_created_version(held->floor);
+  co_return co_await meta_->Command(command, /*repeatable=*/true, deadline);
+}
+
+CallResult CollectionCalls::AnswerCreated(const Collection& collection) {
+  router_->LearnCollection(collection);
+  admin::v1::CreateCollectionResponse response;
+  *response.mutable_collection() = collection;
+  return OkResult(response);
+}
+
+Task<CallResult> CollectionCalls::GetCollection(OpenCall call,
+                                                admin::v1::GetCollectionRequest request) {
+  const auto found = co_await meta_->ReadCollection(request.name(), call.deadline);
+  // A collection that is being created or dropped is shown too.
+  if (!found.ok() && found->id() == 0) co_return ToCallResult(found, *router_);
+  admin::v1::GetCollectionResponse response;
+  *response.mutable_collection() = *found;
+  co_return OkResult(response);
+}
+
+Task<CallResult> CollectionCalls::ListCollections(OpenCall call,
+                                                  admin::v1::ListCollectionsRequest request) {
+  const Caller* caller = calls_->CallerOf(call.id);
+  const Sight* sight = caller == nullptr ? nullptr : caller->sight;
+  admin::v1::ListCollectionsResponse response;
+  storage::v1::MetaQuery query;
+  query.set_collections(true);
+  query.set_limit(kCollectionsListed);
+  // Collections that the caller does not see do not count against the limit.
+  uint64_t last_id = request.after_id();
+  while (last_id != UINT64_MAX && !response.more()) {
+    query.set_from_id(last_id + 1);
+    auto page = co_await meta_->Query(query, call.deadline);
+    if (!page.ok()) co_return ToCallResult(page, *router_);
+    for (Collection& collection : *page->mutable_collections()) {
+      // A store of an older version answers with the first page whatever it is asked for.
+      if (collection.id() <= last_id) continue;
+      last_id = collection.id();
+      if (sight != nullptr && !sight->ShowsCollection(collection.name())) continue;
+      response.set_more(response.collections_size() == int{kCollectionsListed});
+      if (response.more()) break;
+      *response.add_collections() = std::move(collection);
+    }
+    if (!page->more() || last_id < query.from_id()) break;
+    if (sight == nullptr) response.set_more(true);
+  }
+  co_return OkResult(response);
+}
+
+Task<CallResult> CollectionCalls::UpdateCollection(OpenCall call,
+                                                   admin::v1::UpdateCollectionRequest request) {
+  return Shield(&tasks_, Update(std::move(request), call.deadline));
+}
+
+Task<CallResult> CollectionCalls::Update(admin::v1::UpdateCollectionRequest request,
+                                         Instant deadline) {
+  const AnswerOr<Collection> before = co_await meta_->ReadCollection(request.name(), deadline);
+  // A collection may be updated while it is being created.
+  const bool there = before->id() != 0 && !before->dropping();
+  if (!before.ok() && !there) co_return ToCallResult(before, *router_);
+  type::v1::CollectionOptions options = request.options();
+  const absl::Status valid = kv::SettleOptions(before->type(), &before->options(), &options);
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  if (ResourceAttributesOf(options) != ResourceAttributesOf(before->options()))
+    options.set_resource_attributes_changed_ms(now().wall_us / 1000);
+  const RangeAnswer allowed =
+      co_await version_->Require(ClusterVersionFor(before->type(), options), deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+
+  storage::v1::MetaCommand command;
+  command.mutable_update_collection()->set_collection_id(before->id());
+  *command.mutable_update_collection()->mutable_options() = options;
+  const auto stored = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (!stored.ok()) co_return ToCallResult(stored, *router_);
+  const Collection& after = stored->collection();
+  if (after.ready()) {
+    router_->LearnCollection(after);
+    const RangeAnswer spread = co_await Spread(before->options(), after, deadline);
+    if (!spread.ok()) co_return ToCallResult(spread, *router_);
+  }
+  admin::v1::UpdateCollectionResponse response;
+  *response.mutable_collection() = after;
+  co_return OkResult(response);
+}
+
+Task<RangeAnswer> CollectionCalls::Spread(type::v1::CollectionOptions before, Collection after,
+                                          Instant deadline) {
+  // An unchanged retention is applied too, because this call may repeat one that was interrupted.
+  if (before.history_retention_ms() != 0 || after.options().history_retention_ms() != 0) {
+    RangeAnswer applied = co_await retention_->Apply(after, deadline);
+    if (applied.outcome() == Outcome::kNotFound) co_return applied;
+    if (!applied.ok()) {
+      applied.response.outcome = Outcome::kOutcomeUnknown;
+      applied.response.message = absl::StrCat(
+          "the options are stored, but some ranges get their retention only when they serve "
+          "again: ",
+          applied.response.message);
+      co_return applied;
+    }
+  }
+  if (before.real_time_order() || after.options().real_time_order())
+    co_await order_->Announce(after, deadline);
+  co_return RangeAnswer();
+}
+
+Task<CallResult> CollectionCalls::DropCollection(OpenCall call,
+                                                 admin::v1::DropCollectionRequest request) {
+  return Shield(&tasks_, Drop(std::move(request), call.deadline));
+}
+
+Task<CallResult> CollectionCalls::Drop(admin::v1::DropCollectionRequest request, Instant deadline) {
+  if (const absl::Status name = CheckName(request.name()); !name.ok())
+    co_return RefuseInvalid(name);
+  AnswerOr<uint64_t> emptied = co_await dropper_->Drop(request.name(), deadline);
+  if (emptied.ok()) {
+    admin::v1::DropCollectionResponse response;
+    response.set_ranges_emptied(*emptied);
+    co_return OkResult(response);
+  }
+  std::string& message = emptied.response.message;
+  const bool locked = emptied.outcome() == Outcome::kLocked;
+  if (locked) message = "the drop has begun, but must wait for a transaction that is unfinished";
+  if (*emptied > 0 || locked) {
+    absl::StrAppend(&message, " (", *emptied, *emptied == 1 ? " range was" : " ranges were",
+                    " emptied; repeat the call for the rest, which whoever leads the meta range "
+                    "also goes on with in minutes)");
+  }
+  co_return ToCallResult(emptied, *router_);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,152 @@
+// See change_calls.h.
+
+#include "server/front/services/changes/change_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "range/types/formats.h"
+#include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/ports/history_name.h"
+#include "server/front/ports/keyspace_rows.h"
+
+namespace rasputin::server {
+namespace {
+
+using type::v1::Collection;
+
+absl::Status CheckChangeBounds(const std::string& start, const std::string& end, uint64_t limit) {
+  // The end may be the successor of the longest key.
+  if (start.size() > limit || end.size() > limit + 1) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the key has ", std::max(start.size(), end.size()), " bytes; the limit is ", limit));
+  }
+  if (!end.empty() && end <= start) {
+    return absl::InvalidArgumentError("the interval is empty: `end` must lie after its first key");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckWatchBounds(const change::v1::WatchRequest& request, uint64_t limit) {
+  if (request.to_end() && !request.end().empty()) {
+    return absl::InvalidArgumentError("`end` and `to_end` are both set: set only one");
+  }
+  if (!request.to_end() && request.end().empty() && request.key().empty()) {
+    return absl::InvalidArgumentError(
+        "the key is empty: name a key, or set `to_end` to watch the whole collection");
+  }
+  return CheckChangeBounds(request.key(), request.end(), limit);
+}
+
+}  // namespace
+
+ChangeCalls::ChangeCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order)
+    : FrontPart(context),
+      holds_(holds),
+      subscriptions_(
+          ChangeContext(context, holds, order),
+          [this](CallId id, absl::Cord page) { return calls_->Page(id, std::move(page)); },
+          [this](CallId id, const RangeAnswer& failure) {
+            calls_->Finish(id, ToCallResult(failure, *router_));
+          }),
+      watches_(ChangeContext(context, holds, order)) {}
+
+Task<CallResult> ChangeCalls::Subscribe(OpenCall call, change::v1::SubscribeRequest request) {
+  const absl::Cleanup leave = [this, id = call.id] { subscriptions_.Remove(id); };
+  const CallResult begun = co_await BeginSubscription(call.id, std::move(request), call.deadline);
+  if (begun.code != absl::StatusCode::kOk) co_return begun;
+  // From here on, the subscriptions write the responses and finish the call.
+  while (true) {
+    co_await calls_->AwaitResume(call.id);
+    subscriptions_.OnReady(call.id);
+  }
+}
+
+Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::SubscribeRequest request,
+                                                Instant deadline) {
+  absl::Status valid =
+      CheckChangeBounds(request.start(), request.end(), options_->limits.key_bytes_max);
+  const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
+  valid.Update(origin.status());
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  // The other cluster may lack the collection, which must not look like a drop.
+  if (const auto why = origin->WhyForeignTo(holds_->NameOf(0))) co_return RefuseOtherHistory(*why);
+  const auto collection = co_await FindCollection(id, request.collection(), deadline);
+  if (!collection.ok()) co_return collection.refusal;
+  const HistoryName present = holds_->NameOf(collection->id());
+  if (const auto why = origin->WhyForeignTo(present)) co_return RefuseOtherHistory(*why);
+
+  Subscriptions::Request wanted;
+  wanted.interval = IntervalOf(*collection, request.start(), request.end());
+  wanted.also_held = JournalIntervalOf(*collection);
+  wanted.after = request.after();
+  wanted.by_key = request.by_key();
+  wanted.keys_only = request.keys_only();
+  wanted.late_samples = request.late_samples();
+  wanted.retention_ms = collection->options().history_retention_ms();
+  if (holds_->GivesNames()) wanted.history = present.ToString();
+  RangeAnswer answer = co_await CheckPosition(wanted.interval, wanted.after, deadline);
+  if (answer.ok()) answer = co_await subscriptions_.Add(id, std::move(wanted), deadline);
+  co_return ToCallResult(answer, *router_);
+}
+
+Task<CallResult> ChangeCalls::Watch(OpenCall call, change::v1::WatchRequest request) {
+  const uint64_t after = request.after();
+  RefusalOr<WatchTarget> target = co_await FindTarget(call.id, std::move(request), call.deadline);
+  if (!target.ok()) co_return target.refusal;
+  const Task<RangeAnswer> watch =
+      target->is_foreign
+          ? watches_.AnswerForeign(std::move(target->interval), call.deadline)
+          : watches_.Await(call.id, std::move(target->interval), after, call.deadline);
+  const RangeAnswer answer = co_await watch;
+  co_return ToCallResult(answer, *router_);
+}
+
+Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
+                                                                  change::v1::WatchRequest request,
+                                                                  Instant deadline) {
+  absl::Status valid = CheckWatchBounds(request, options_->limits.key_bytes_max);
+  const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
+  valid.Update(origin.status());
+  if (!valid.ok()) co_return RefuseInvalid(valid);
+  if (request.end().empty() && !request.to_end()) request.set_end(request.key() + '\0');
+  const auto collection = co_await FindCollection(id, request.collection(), deadline);
+  if (!collection.ok()) co_return collection.refusal;
+  WatchTarget target;
+  target.interval = IntervalOf(*collection, request.key(), request.end());
+  target.is_foreign = origin->WhyForeignTo(holds_->NameOf(collection->id())).has_value();
+  if (target.is_foreign) co_return target;
+  const RangeAnswer reached = co_await CheckPosition(target.interval, request.after(), deadline);
+  if (!reached.ok()) co_return ToCallResult(reached, *router_);
+  co_return target;
+}
+
+Task<RefusalOr<Collection>> ChangeCalls::FindCollection(CallId id, std::string name,
+                                                        Instant deadline) {
+  const RangeAnswer allowed =
+      co_await version_->Require(range::kTransactionsClusterVersion, deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+  AnswerOr<Collection> collection = co_await meta_->FindCollection(std::move(name), deadline);
+  if (!collection.ok()) co_return ToCallResult(collection, *router_);
+  if (!IsOfUsers(collection->type())) {
+    co_return RefuseOtherType(*collection, type::v1::COLLECTION_TYPE_KV);
+  }
+  if (!MaySeeRows(calls_->CallerOf(id), *collection)) {
+    co_return RefuseCall(absl::StatusCode::kPermissionDenied,
+                         rasputin::v1::ERROR_REASON_PERMISSION_DENIED, kKeyspaceRowsDenied);
+  }
+  co_return std::move(*collection);
+}
+
+Task<RangeAnswer> ChangeCalls::CheckPosition(CollectionInterval interval, uint64_t after,
+                                             Instant deadline) {
+  deadline = std::min(deadline, now().boot + options_->subscriptions.unavailable_after);
+  return holds_->CheckPosition(std::move(interval), after, deadline);
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,142 @@
+// See keyspaces.h.
+
+#include "server/front/services/etcd/link/keyspaces.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+
+namespace rasputin::server {
+namespace {
+
+using storage::v1::KeyspaceInterval;
+
+// As in etcd, an empty interval counts as its first key.
+bool IsGranted(const google::protobuf::RepeatedPtrField<KeyspaceInterval>& granted,
+               const KeyspaceInterval& keys) {
+  const auto above = std::partition_point(
+      granted.begin(), granted.end(), [&](const auto& one) { return one.start() <= keys.start(); });
+  if (above == granted.begin()) return false;
+  const std::string& end = std::prev(above)->end();
+  return end.empty() || (keys.start() < end && !keys.end().empty() && keys.end() <= end);
+}
+
+bool PutsWithLease(const etcdserverpb::TxnRequest& txn) {
+  const auto has_lease = [](const etcdserverpb::RequestOp& operation) {
+    return operation.has_request_txn() ? PutsWithLease(operation.request_txn())
+                                       : operation.request_put().lease() != 0;
+  };
+  return std::any_of(txn.success().begin(), txn.success().end(), has_lease) ||
+         std::any_of(txn.failure().begin(), txn.failure().end(), has_lease);
+}
+
+void DescribeVisitor(const VisitorVerdict& verdict, storage::v1::KeyspaceVisitor* visitor) {
+  if (!verdict.name.empty()) visitor->set_name(verdict.name);
+  visitor->set_users_revision(verdict.stamp);
+}
+
+}  // namespace
+
+const Caller* Keyspaces::ClusterUserOf(CallId id) const {
+  const Caller* const caller = calls_->CallerOf(id);
+  const bool is_anonymous = caller == nullptr || (caller->user.empty() && caller->sight == nullptr);
+  return is_anonymous ? nullptr : caller;
+}
+
+// A call that has gone has no caller either, and must not pass for an anonymous one.
+bool Keyspaces::HasAllRights(CallId id) const {
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) return verdict->has_all_rights();
+  const Caller* const caller = calls_->CallerOf(id);
+  return caller == nullptr ? calls_->Contains(id) : caller->sight == nullptr;
+}
+
+bool Keyspaces::MayRead(CallId id, const Collection& collection,
+                        const KeyspaceInterval& keys) const {
+  if (HasAllRights(id)) return true;
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->rights.readable(), keys);
+  }
+  const Caller* const caller = calls_->CallerOf(id);
+  return caller != nullptr && caller->sight->MayRead(collection.name(), keys.start(), keys.end());
+}
+
+bool Keyspaces::MayWrite(CallId id, const Collection& collection,
+                         const KeyspaceInterval& keys) const {
+  if (HasAllRights(id)) return true;
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->rights.writable(), keys);
+  }
+  const Caller* const caller = calls_->CallerOf(id);
+  return caller != nullptr && caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
+}
+
+EtcdError Keyspaces::DenialOf(CallId id) const {
+  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  return verdict != nullptr && verdict->refusal.has_value() ? *verdict->refusal
+                                                            : EtcdError::kPermissionDenied;
+}
+
+std::optional<EtcdError> Keyspaces::CheckAdministrator(CallId id, const Collection& collection,
+                                                       ClusterRight right) const {
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    if (verdict->has_all_rights()) return std::nullopt;
+    if (verdict->refusal.has_value()) return verdict->refusal;
+    return verdict->user == nullptr ? EtcdError::kUserNotFound : EtcdError::kPermissionDenied;
+  }
+  const Caller* const user = ClusterUserOf(id);
+  const KeyspaceInterval& all = KeyspaceInterval::default_instance();
+  bool may = calls_->Contains(id);
+  if (right == ClusterRight::kReadAll) may = MayRead(id, collection, all);
+  if (right == ClusterRight::kWriteAll) may = MayWrite(id, collection, all);
+  if (user != nullptr && right == ClusterRight::kOperate) may = user->operates || user->is_admin;
+  if (user != nullptr && right == ClusterRight::kAdmin) may = user->is_admin;
+  if (may) return std::nullopt;
+  return EtcdError::kPermissionDenied;
+}
+
+storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& collection) const {
+  return DescribeCaller(id, collection, nullptr);
+}
+
+storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& collection,
+                                                const etcdserverpb::TxnRequest& txn) const {
+  return DescribeCaller(id, collection, &txn);
+}
+
+storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collection& collection,
+                                                      const etcdserverpb::TxnRequest* txn) const {
+  storage::v1::KeyspaceCaller result;
+  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
+    DescribeVisitor(*verdict, result.mutable_visitor());
+    result.set_any_user(verdict->has_all_rights());
+    return result;
+  }
+  result.set_any_user(MayWrite(id, collection, KeyspaceInterval::default_instance()));
+  const Caller* const caller = calls_->CallerOf(id);
+  // A replica of an older program would not see the later fields, and so decide otherwise.
+  const bool is_new = version_->in_force() >= range::kKeyspaceUsersClusterVersion;
+  // A call that has gone may have had an old verdict, so its command must be refused.
+  if (is_new && !calls_->Contains(id)) result.mutable_visitor()->set_users_revision(UINT64_MAX);
+  if (caller == nullptr) return result;
+  result.set_user(caller->user);
+  if (is_new && !result.any_user() && (txn == nullptr || PutsWithLease(*txn))) {
+    for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
+      KeyspaceInterval* const keys = result.add_writable();
+      keys->set_start(std::move(start));
+      keys->set_end(std::move(end));
+    }
+  }
+  return result;
+}
+
+void Keyspaces::NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const {
+  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  if (verdict == nullptr || read->page().continued()) return;
+  DescribeVisitor(*verdict, read->mutable_visitor());
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,72 @@
+// What the services of etcd's API share: the way to a keyspace, and the rights of their callers.
+//
+// A user of the cluster is judged by its grants alone, and a visitor by the keyspace's own users.
+// An anonymous caller at Rasputin's own port may do everything, and the caller of a call that has
+// gone may do nothing. The class is deterministic and not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_KEYSPACES_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_KEYSPACES_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "etcd/rpc.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/calls/items.h"
+#include "server/front/ports/ports.h"
+#include "server/front/services/etcd/link/etcd_errors.h"
+#include "server/front/services/etcd/link/keyspace_link.h"
+#include "server/front/services/etcd/link/leader_checks.h"
+#include "server/front/services/etcd/link/visitor_judge.h"
+
+namespace rasputin::server {
+
+// What a user of the cluster needs for a call for which etcd demands the role root.
+enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kAdmin };
+
+class Keyspaces : public KeyspaceLink {
+ public:
+  Keyspaces(const FrontContext& context, Items* items)
+      : KeyspaceLink(context, items), visitors_(context, this), leader_checks_(context) {}
+
+  // After false from these, end the call with EtcdError::kPermissionDenied. A visitor then gets
+  // etcd's error for his case, unless a newer state of the users lets him in [E-31].
+  bool MayRead(CallId id, const Collection& collection,
+               const storage::v1::KeyspaceInterval& keys) const;
+  bool MayWrite(CallId id, const Collection& collection,
+                const storage::v1::KeyspaceInterval& keys) const;
+  // With true, the two above need not be asked.
+  bool HasAllRights(CallId id) const;
+  // Returns the error for a denial that does not end the call.
+  EtcdError DenialOf(CallId id) const;
+  // Returns the error unless the caller may administer the keyspace. A visitor needs the role root
+  // while authentication is enabled, and a user of the cluster needs `right`.
+  std::optional<EtcdError> CheckAdministrator(CallId id, const Collection& collection,
+                                              ClusterRight right) const;
+
+  // Every command and lease read of a client must carry this. With it the keyspace refuses, as
+  // EtcdError::kOldAuthRevision, what an old state of its users has allowed.
+  storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection) const;
+  // This form leaves out what only a put with a lease needs.
+  storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection,
+                                       const etcdserverpb::TxnRequest& txn) const;
+  // Does the same for a read. One that continues an accepted read or write stays as it is.
+  void NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const;
+
+  // Returns the caller if he is a user of the cluster, or else null.
+  const Caller* ClusterUserOf(CallId id) const;
+  VisitorJudge& visitors() { return visitors_; }
+  const VisitorJudge& visitors() const { return visitors_; }
+  LeaderChecks& leader_checks() { return leader_checks_; }
+
+ private:
+  storage::v1::KeyspaceCaller DescribeCaller(CallId id, const Collection& collection,
+                                             const etcdserverpb::TxnRequest* txn) const;
+
+  VisitorJudge visitors_;
+  LeaderChecks leader_checks_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_KEYSPACES_H_

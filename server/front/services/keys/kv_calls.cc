@@ -1,0 +1,176 @@
+// See kv_calls.h.
+
+#include "server/front/services/keys/kv_calls.h"
+
+#include <glog/logging.h>
+
+#include <string>
+#include <utility>
+
+#include "kv/format/wire.h"
+#include "kv/pairs/limits.h"
+#include "kv/pairs/pairs_type.h"
+#include "range/types/formats.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/services/keys/kv_batch.h"
+#include "server/front/services/keys/kv_scan.h"
+#include "server/front/services/transactions/txn_calls.h"
+
+namespace rasputin::server {
+namespace {
+
+// Even a 0 counts. Older replicas do not know the field, so it must never reach the log.
+bool HasLeaseField(const absl::Cord& cas) {
+  for (kv::WireReader reader(cas); reader.Next();) {
+    if (reader.field() == kv::v1::CasRequest::kLeaseIdFieldNumber) return true;
+  }
+  return false;
+}
+
+kv::Operation OperationOf(Rpc rpc) {
+  switch (rpc) {
+    case Rpc::kKvGet:
+      return kv::Operation::kGet;
+    case Rpc::kKvSet:
+      return kv::Operation::kSet;
+    case Rpc::kKvCas:
+      return kv::Operation::kCas;
+    case Rpc::kKvDelete:
+      return kv::Operation::kDelete;
+    case Rpc::kKvScan:
+      return kv::Operation::kScan;
+    case Rpc::kKvBatch:
+      return kv::Operation::kBatch;
+    default:
+      LOG(FATAL) << "not a method of KvService: " << static_cast<int>(rpc);
+  }
+}
+
+const type::v1::Collection* CachedCollectionOf(const kv::RequestFields& fields,
+                                               const client::Router& router) {
+  return router.FindCollection(fields.collection.empty() ? absl::string_view("default")
+                                                         : fields.collection);
+}
+
+}  // namespace
+
+void KvCalls::Start(const ClockReading& now, OpenCall call) {
+  const CallId id = call.id;
+  if (call.rpc == Rpc::kKvSet && combiner_->Add(id, &call.request, call.deadline)) return;
+  absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(OperationOf(call.rpc), call.request);
+  if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
+  const absl::Status within = kv::CheckLimits(*fields, options_->limits);
+  if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
+  if (call.rpc == Rpc::kKvCas && fields->needs_version_3 && HasLeaseField(call.request))
+    return calls_->Serve(id, txn_calls_->Cas(std::move(call)));
+  if (fields->needs_version_4) {
+    if (version_->in_force() < range::kCollectionsClusterVersion)
+      return StartAfterUpgrade(range::kCollectionsClusterVersion, std::move(call));
+    const absl::Status reached = holds_->CheckNotAhead(now, fields->at_least_version);
+    if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
+  }
+  if (fields->needs_version_3) {
+    if (call.rpc == Rpc::kKvSet && fields->lease_id != 0)
+      return calls_->Serve(id, txn_calls_->Set(std::move(call)));
+    if (version_->in_force() < range::kTransactionsClusterVersion)
+      return StartAfterUpgrade(range::kTransactionsClusterVersion, std::move(call));
+    const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
+    if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
+  }
+  // Ranges take the id from the header of the command, so the body stays as it is.
+  if (fields->request_id.has_value()) calls_->MaskClientId(id, &*fields->request_id);
+
+  const type::v1::Collection* known = CachedCollectionOf(*fields, *router_);
+  if (known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV)
+    return Begin(now, std::move(call), *std::move(fields), *known);
+  calls_->Spawn(id, AwaitCollection(std::move(call), *std::move(fields)));
+}
+
+void KvCalls::StartAfterUpgrade(uint32_t version, OpenCall call) {
+  const CallId id = call.id;
+  calls_->Spawn(id, AwaitUpgrade(version, std::move(call)));
+}
+
+Task<> KvCalls::AwaitUpgrade(uint32_t version, OpenCall call) {
+  const RangeAnswer upgraded = co_await version_->Require(version, WaitUntil(call));
+  if (!upgraded.ok()) co_return calls_->Finish(call.id, ToCallResult(upgraded, *router_));
+  Start(now(), std::move(call));
+}
+
+Task<> KvCalls::AwaitCollection(OpenCall call, kv::RequestFields fields) {
+  const type::v1::Collection* known = CachedCollectionOf(fields, *router_);
+  // A cached name of another type may just have passed to a new collection.
+  const bool is_doubtful = known != nullptr && known->type() != type::v1::COLLECTION_TYPE_KV;
+  AnswerOr<type::v1::Collection> found;
+  if (is_doubtful) {
+    found = co_await meta_->ReadCollection(fields.collection, WaitUntil(call));
+  } else {
+    found = co_await meta_->FindCollection(fields.collection, WaitUntil(call));
+  }
+  if (!found.ok()) co_return calls_->Finish(call.id, ToCallResult(found, *router_));
+  if (found->type() != type::v1::COLLECTION_TYPE_KV)
+    co_return calls_->Finish(call.id, RefuseOtherType(*found, type::v1::COLLECTION_TYPE_KV));
+  Begin(now(), std::move(call), std::move(fields), *found);
+}
+
+Instant KvCalls::WaitUntil(const OpenCall& call) const {
+  return call.deadline == Instant::max() ? now().boot + options_->call_duration_max : call.deadline;
+}
+
+void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&& fields,
+                    const type::v1::Collection& collection) {
+  const CallId id = call.id;
+  const kv::Operation operation = OperationOf(call.rpc);
+  if (collection.over_quota() &&
+      kv::PairsType().GrowthOf(operation, call.request) != kv::Growth::kNone) {
+    return calls_->Finish(id, RefuseOverQuota(collection));
+  }
+  if (call.rpc == Rpc::kKvScan)
+    return BeginScan(std::move(call), collection.id(), fields.read_index);
+  fields.may_be_early &= collection.options().durability() == type::v1::DURABILITY_ASYNC;
+  if (call.rpc == Rpc::kKvBatch)
+    return calls_->Serve(id, Batch(std::move(call), std::move(fields), collection.id()));
+
+  Dispatcher::Done done = [this, id](const ClockReading&, RangeAnswer answer) {
+    calls_->Finish(id, ToCallResult(answer, *router_));
+  };
+  // A third capture costs an allocation, so only the reads of the past have it.
+  if (fields.at != 0) {
+    done = [this, id, at = fields.at](const ClockReading& when, RangeAnswer answer) {
+      holds_->Explain(when, nullptr, at, &answer);
+      calls_->Finish(id, ToCallResult(answer, *router_));
+    };
+  }
+  sender_->Send(
+      now, KvRangeCall(operation, std::move(call.request), fields, collection.id(), call.deadline),
+      sender_->IsOrdered(collection), std::move(done));
+}
+
+void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {
+  const CallId id = call.id;
+  kv::v1::ScanRequest request;
+  if (!request.ParseFromString(std::string(call.request))) {
+    return calls_->Finish(
+        id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded ScanRequest")));
+  }
+  if (request.reverse() && version_->in_force() < range::kIntegrityClusterVersion)
+    return StartAfterUpgrade(range::kIntegrityClusterVersion, std::move(call));
+  call.request.Clear();
+  calls_->Serve(id, Scan(std::move(call), std::move(request), collection, read_index));
+}
+
+Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
+                               bool read_index) {
+  KvScan scan(*this, sender_, holds_, call, std::move(request), collection, read_index);
+  co_return co_await scan.Run();
+}
+
+Task<CallResult> KvCalls::Batch(OpenCall call, kv::RequestFields fields, uint64_t collection) {
+  KvBatch batch(*this, sender_, std::move(call), std::move(fields), collection);
+  co_return co_await batch.Run();
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,63 @@
+// Serves KvService: single keys, scans and batches.
+//
+// It reads only the fields that routing needs, checks the limits, and sends the request verbatim to
+// its range. Small sets go through SetCombiner, scans through KvScan and batches through KvBatch. A
+// call of a single key becomes a task only if it must wait for its collection or for an upgrade.
+// The class is not responsible for the meaning of operations (kv/) or for retries
+// (server/front/routing). It is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_CALLS_H_
+
+#include <cstdint>
+
+#include "kv/pairs/fields.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/history/holds.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/services/keys/kv_sender.h"
+#include "server/front/services/keys/set_combiner.h"
+
+namespace rasputin::server {
+
+class TxnCalls;
+
+class KvCalls : public FrontPart {
+ public:
+  KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner, Holds* holds,
+          TxnCalls* txn_calls)
+      : FrontPart(context),
+        sender_(sender),
+        combiner_(combiner),
+        holds_(holds),
+        txn_calls_(txn_calls) {}
+
+  // Serves Get, Set, Cas, Delete, Scan and Batch. Only a scan may have the deadline Instant::max().
+  void Start(const ClockReading& now, OpenCall call);
+
+ private:
+  // Starts the call again once the cluster version is known to be in force.
+  void StartAfterUpgrade(uint32_t version, OpenCall call);
+  Task<> AwaitUpgrade(uint32_t version, OpenCall call);
+  // Begins the call once its collection is found.
+  Task<> AwaitCollection(OpenCall call, kv::RequestFields fields);
+  // Returns the deadline for a single answer that a call needs.
+  Instant WaitUntil(const OpenCall& call) const;
+
+  void Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&& fields,
+             const type::v1::Collection& collection);
+  void BeginScan(OpenCall call, uint64_t collection, bool read_index);
+  Task<CallResult> Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
+                        bool read_index);
+  Task<CallResult> Batch(OpenCall call, kv::RequestFields fields, uint64_t collection);
+
+  KvSender* const sender_;
+  SetCombiner* const combiner_;
+  Holds* const holds_;
+  TxnCalls* const txn_calls_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_CALLS_H_

@@ -1,0 +1,62 @@
+// Serves one call of KvService.Scan, from range to range and one page at a time.
+//
+// It reads the next page only when the client is ready for it. The class is not responsible for
+// checking the request (kv_calls.h), and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_SCAN_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_SCAN_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "kv/pairs/scan_page.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/history/holds.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/services/keys/kv_sender.h"
+
+namespace rasputin::server {
+
+class KvScan : public FrontContext {
+ public:
+  // With the deadline Instant::max(), the scan lasts while pages arrive.
+  KvScan(const FrontContext& context, KvSender* sender, Holds* holds, const OpenCall& call,
+         kv::v1::ScanRequest request, uint64_t collection, bool read_index);
+
+  Task<CallResult> Run();
+
+ private:
+  // Reads from the range that has the next keys.
+  Task<RangeAnswer> ReadPage();
+  RangeCall CallForPage(std::string full_key) const;
+  // Takes the page's keys out of the scan's bounds. Returns false if no keys are left.
+  bool Advance(const kv::ScanPageSummary& read, const range::RangeDescriptor& range,
+               absl::Cord* page);
+  Task<> AwaitClient();
+
+  // Begins to hold the rest of the scan at its version, if that is needed.
+  void HoldRest();
+  void NewHold();
+  // Without a version in the request, this takes a snapshot.
+  Task<AnswerOr<uint64_t>> TakeHold();
+  Task<> TakeHoldMeanwhile();
+
+  KvSender* const sender_;
+  Holds* const holds_;
+  const CallId id_;
+  const Instant deadline_;
+  const uint64_t collection_;
+  const bool read_index_;
+  kv::v1::ScanRequest request_;  // Its bounds and its limit describe what is left.
+  const bool without_waiters_;
+  std::optional<Holds::Hold> hold_;  // It keeps `request_.at` readable.
+  bool hold_refused_ = false;        // Another try would not help.
+  TaskGroup holding_{scheduler_};
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_KEYS_KV_SCAN_H_

@@ -1,0 +1,189 @@
+// See log_groups.h.
+
+#include "server/front/services/logs/log_groups.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "client/route/full_key.h"
+#include "kv/format/key.h"
+#include "kv/log/log_keys.h"
+#include "range/types/formats.h"
+#include "server/front/calls/admin_message.h"
+#include "server/front/client_leases/lease_attachment.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/services/leases/client_lease_calls.h"
+#include "server/front/transactions/coordinator.h"
+#include "server/front/transactions/log_positions.h"
+
+namespace rasputin::server {
+namespace {
+
+using kv::LogRow;
+using storage::v1::Transaction;
+using storage::v1::TxnOperation;
+using txn::v1::CommitResponse;
+
+// The gets of a branch have these places among its results.
+constexpr int kPositionResult = 0;
+constexpr int kClaimResult = 1;
+
+template <typename Request>
+std::string KeyOf(const LogCall& call, const Request& request, LogRow row) {
+  const std::string partition = kv::LogPartitionKey(request.stream(), request.partition());
+  return client::FullKey(call.collection, kv::LogGroupKey(partition, request.group(), row));
+}
+
+TxnOperation Step(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 0) {
+  TxnOperation step;
+  step.set_kind(kind);
+  step.set_key(std::move(key));
+  step.set_lease_id(lease_id);
+  return step;
+}
+
+template <typename Request>
+void OtherwiseGetRows(const LogCall& call, const Request& request, Transaction* transaction) {
+  for (const LogRow row : {LogRow::kPosition, LogRow::kClaim}) {
+    *transaction->add_otherwise() = Step(TxnOperation::KIND_GET, KeyOf(call, request, row));
+  }
+}
+
+// A result can only be missing if the client has used its request id for another call.
+const kv::v1::GetResponse& RowIn(const CommitResponse& response, int result) {
+  return result < response.results_size() ? response.results(result).get()
+                                          : kv::v1::GetResponse::default_instance();
+}
+
+}  // namespace
+
+Task<CallResult> LogGroups::SetPosition(OpenCall open) {
+  log::v1::SetPositionRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  txn::v1::LogPosition position;
+  position.set_stream(request.stream());
+  position.set_partition(request.partition());
+  position.set_group(request.group());
+  position.set_next_offset(request.next_offset());
+  position.set_claim(request.claim());
+  if (request.has_expected_offset()) position.set_expected_offset(request.expected_offset());
+  Transaction transaction;
+  AddLogPosition(call->collection, position, &transaction);
+  if (request.next_offset() == 0 && HasSuspicions()) {
+    TxnOperation& forget = *transaction.add_operations();
+    forget = Step(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
+    forget.set_hidden(true);
+  }
+  OtherwiseGetRows(*call, request, &transaction);
+  const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  log::v1::SetPositionResponse response;
+  response.set_success(commit->success());
+  response.set_next_offset(commit->success()
+                               ? position.next_offset()
+                               : kv::DecodeLogOffset(RowIn(*commit, kPositionResult).value()));
+  response.set_claim(commit->success() ? position.claim() : RowIn(*commit, kClaimResult).version());
+  response.set_version(commit->version());
+  co_return OkResult(response);
+}
+
+Task<CallResult> LogGroups::Join(OpenCall open) {
+  log::v1::JoinRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  std::string key =
+      kv::LogGroupKey(kv::LogPartitionKey(request.stream(), 0), request.group(), LogRow::kMember);
+  kv::AppendFixed64(request.lease_id(), &key);
+  Transaction transaction;
+  *transaction.add_operations() =
+      Step(TxnOperation::KIND_SET, client::FullKey(call->collection, key), request.lease_id());
+  co_return co_await CommitSilently(*call, std::move(transaction));
+}
+
+Task<CallResult> LogGroups::Claim(OpenCall open) {
+  log::v1::ClaimRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  const std::string key = KeyOf(*call, request, LogRow::kClaim);
+  const uint64_t lease_id = request.lease_id();
+  Transaction transaction;
+  CompareClaim(key, 0, &transaction);
+  *transaction.add_operations() =
+      Step(TxnOperation::KIND_GET, KeyOf(*call, request, LogRow::kPosition));
+  *transaction.add_operations() = Step(TxnOperation::KIND_SET, key, lease_id);
+  OtherwiseGetRows(*call, request, &transaction);
+  const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  log::v1::ClaimResponse response;
+  response.set_next_offset(kv::DecodeLogOffset(RowIn(*commit, kPositionResult).value()));
+  response.set_claim(commit->success() ? commit->version()
+                                       : RowIn(*commit, kClaimResult).version());
+  response.set_lease_id(commit->success() ? lease_id : RowIn(*commit, kClaimResult).lease_id());
+  response.set_success(response.lease_id() == lease_id);
+  co_return OkResult(response);
+}
+
+Task<CallResult> LogGroups::Release(OpenCall open) {
+  log::v1::ReleaseRequest request;
+  const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
+  if (!call.ok()) co_return call.refusal;
+  const std::string key = KeyOf(*call, request, LogRow::kClaim);
+  Transaction transaction;
+  CompareClaim(key, request.claim(), &transaction);
+  *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, key);
+  co_return co_await CommitSilently(*call, std::move(transaction));
+}
+
+Task<CallResult> LogGroups::ChangePartitions(const LogCall& call,
+                                             const log::v1::PollRequest& member,
+                                             const Changes& changes) {
+  Transaction transaction;
+  for (const auto& [partition, change] : changes) {
+    const std::string prefix =
+        client::FullKey(call.collection, kv::LogPartitionKey(member.stream(), partition));
+    const std::string claim = kv::LogGroupKey(prefix, member.group(), LogRow::kClaim);
+    const std::string suspicion = kv::LogGroupKey(prefix, member.group(), LogRow::kSuspicion);
+    CompareClaim(claim, change.claim, &transaction);
+    if (change.claim == 0)
+      *transaction.add_operations() = Step(TxnOperation::KIND_SET, claim, member.lease_id());
+    if (change.releases) *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, claim);
+    // A row proves the cluster version, even if this node has not heard of it yet.
+    if (change.suspicion.has_value() && (change.had_suspicion || HasSuspicions())) {
+      TxnOperation& note = *transaction.add_operations();
+      note = Step(TxnOperation::KIND_SET, suspicion);
+      note.set_value(change.suspicion->SerializeAsString());
+    } else if (change.had_suspicion) {
+      *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, suspicion);
+    }
+  }
+  return CommitSilently(call, std::move(transaction));
+}
+
+bool LogGroups::HasSuspicions() const {
+  return version_->in_force() >= range::kIntegrityClusterVersion;
+}
+
+Task<RefusalOr<CommitResponse>> LogGroups::Commit(LogCall call, Transaction transaction) {
+  if (NamesClientLeases(transaction)) {
+    const AttachAnswer attached =
+        co_await AttachKeys(leases_, calls_->CallerOf(call.id), &transaction, call.deadline);
+    if (attached.is_foreign) co_return RefuseForeignLease();
+    if (!attached.ok()) co_return ToCallResult(attached, *router_);
+  }
+  CommitCall commit{std::make_shared<Transaction>(std::move(transaction)), call.request_id,
+                    call.deadline};
+  RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  auto response = DecodeAnswer<CommitResponse>(std::move(answer), /*mutates=*/true);
+  if (!response.ok()) co_return ToCallResult(response, *router_);
+  co_return std::move(*response);
+}
+
+Task<CallResult> LogGroups::CommitSilently(LogCall call, Transaction transaction) {
+  const RefusalOr<CommitResponse> commit = co_await Commit(std::move(call), std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  co_return CallResult();
+}
+
+}  // namespace rasputin::server

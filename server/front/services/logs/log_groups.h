@@ -1,0 +1,62 @@
+// Serves the calls that change groups of readers. Each is one transaction [T-8].
+//
+// A claim and a membership are rows with a client lease [T-25], so they end with it. The number of
+// a claim is the version of its row. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_GROUPS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_GROUPS_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "rasputin/log/v1/log.pb.h"
+#include "rasputin/storage/v1/log.pb.h"
+#include "rasputin/storage/v1/txn.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "server/front/calls/items.h"
+#include "server/front/services/logs/log_requests.h"
+
+namespace rasputin::server {
+
+class Coordinator;
+class LeaseRanges;
+
+class LogGroups : public FrontPart {
+ public:
+  // What a poll does with one partition.
+  struct Change {
+    uint64_t claim = 0;  // The member's claim has this number. With 0, it takes the partition.
+    bool releases = false;
+    bool had_suspicion = false;
+    std::optional<storage::v1::LogSuspicion> suspicion;  // This replaces the row.
+  };
+  using Changes = std::map<uint32_t, Change>;
+
+  LogGroups(const FrontContext& context, Items* items, Coordinator* coordinator,
+            LeaseRanges* leases)
+      : FrontPart(context), items_(items), coordinator_(coordinator), leases_(leases) {}
+
+  Task<CallResult> SetPosition(OpenCall open);
+  Task<CallResult> Join(OpenCall open);
+  Task<CallResult> Claim(OpenCall open);
+  Task<CallResult> Release(OpenCall open);
+  // Makes all changes, or none if a claim is not as expected. The result does not say which.
+  Task<CallResult> ChangePartitions(const LogCall& call, const log::v1::PollRequest& member,
+                                    const Changes& changes);
+
+ private:
+  bool HasSuspicions() const;
+  Task<RefusalOr<txn::v1::CommitResponse>> Commit(LogCall call,
+                                                  storage::v1::Transaction transaction);
+  // The result has no body.
+  Task<CallResult> CommitSilently(LogCall call, storage::v1::Transaction transaction);
+
+  Items* const items_;
+  Coordinator* const coordinator_;
+  LeaseRanges* const leases_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_GROUPS_H_

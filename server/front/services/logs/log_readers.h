@@ -1,0 +1,40 @@
+// Serves LogService.Read: finds where a read begins, and then sends page after page.
+//
+// The head says which offsets exist, and so makes the read linearizable. Records never change, so
+// any replica that has them may supply them. A call has one request under way, and none while its
+// client takes nothing. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_READERS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_READERS_H_
+
+#include <map>
+
+#include "server/front/calls/items.h"
+#include "server/front/services/logs/log_ranges.h"
+
+namespace rasputin::server {
+
+class Holds;
+
+class LogReaders : public FrontPart {
+ public:
+  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges, const Holds* holds)
+      : FrontPart(context), items_(items), ranges_(ranges), holds_(holds) {}
+
+  // The call need not have a deadline.
+  Task<CallResult> Read(OpenCall open);
+
+  void CountWaits(const ClockReading& now, WaitTally* tally) const override;
+
+ private:
+  class Reader;
+
+  Items* const items_;
+  LogRanges* const ranges_;
+  const Holds* const holds_;
+  std::map<CallId, const Reader*> readers_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_READERS_H_

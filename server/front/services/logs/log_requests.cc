@@ -1,0 +1,109 @@
+// See log_requests.h.
+
+#include "server/front/services/logs/log_requests.h"
+
+#include <initializer_list>
+#include <set>
+#include <string>
+
+#include "kv/log/log_keys.h"
+#include "server/front/transactions/log_positions.h"
+
+namespace rasputin::server {
+namespace {
+
+absl::Status Require(bool holds, absl::string_view message) {
+  return holds ? absl::OkStatus() : absl::InvalidArgumentError(message);
+}
+
+absl::Status FirstError(std::initializer_list<absl::Status> checks) {
+  absl::Status first;
+  for (const absl::Status& check : checks) first.Update(check);
+  return first;
+}
+
+template <typename Request>
+absl::Status CheckPlace(const Request& request, uint32_t partitions) {
+  return FirstError(
+      {CheckItemName("stream", request.stream()), CheckPartition(request.partition(), partitions)});
+}
+
+absl::Status CheckLease(uint64_t lease_id) {
+  return Require(lease_id != 0, "lease_id is 0: get a client lease from LeaseService.Grant");
+}
+
+}  // namespace
+
+absl::Status CheckLogRequest(const log::v1::ReadRequest& read, uint32_t partitions) {
+  const int states =
+      (read.at() != 0) + (read.staleness_max_ms() != 0) + (read.at_least_version() != 0);
+  return FirstError({
+      CheckPlace(read, partitions),
+      read.has_from_group() ? CheckGroupName(read.from_group()) : absl::OkStatus(),
+      Require(read.has_from_end() == read.from_end(), "from_end is false: leave it out instead"),
+      Require(states <= 1, "give only one of at, staleness_max_ms and at_least_version"),
+      Require(read.at() == 0 || !read.follow(), "give either at or follow"),
+  });
+}
+
+absl::Status CheckLogRequest(const log::v1::TrimRequest& trim, uint32_t partitions) {
+  return FirstError(
+      {CheckPlace(trim, partitions),
+       Require(!trim.beyond_end() || trim.before() <= kLogOffsetMax,
+               absl::StrCat("before is ", trim.before(), "; the limit is ", kLogOffsetMax))});
+}
+
+absl::Status CheckLogRequest(const log::v1::DescribeRequest& describe, uint32_t partitions) {
+  const kv::LogKeyParts token = kv::ParseLogPosition(describe.page_token());
+  const bool is_token = token.offset == kv::kLogTailOffset && token.partition < partitions;
+  return FirstError({
+      CheckItemName("stream", describe.stream()),
+      describe.group().empty() ? absl::OkStatus() : CheckGroupName(describe.group()),
+      Require(describe.page_token().empty() || is_token,
+              "page_token is not the next_page_token of a description"),
+  });
+}
+
+absl::Status CheckLogRequest(const log::v1::ListRequest& list, uint32_t /*partitions*/) {
+  const std::string& longer =
+      list.prefix().size() > list.after().size() ? list.prefix() : list.after();
+  return longer.empty() ? absl::OkStatus() : CheckItemName("stream", longer);
+}
+
+absl::Status CheckLogRequest(const log::v1::SetPositionRequest& set, uint32_t partitions) {
+  return FirstError({CheckPlace(set, partitions), CheckGroupName(set.group())});
+}
+
+absl::Status CheckLogRequest(const log::v1::JoinRequest& join, uint32_t /*partitions*/) {
+  return FirstError({CheckItemName("stream", join.stream()), CheckGroupName(join.group()),
+                     CheckLease(join.lease_id())});
+}
+
+absl::Status CheckLogRequest(const log::v1::ClaimRequest& claim, uint32_t partitions) {
+  return FirstError(
+      {CheckPlace(claim, partitions), CheckGroupName(claim.group()), CheckLease(claim.lease_id())});
+}
+
+absl::Status CheckLogRequest(const log::v1::ReleaseRequest& release, uint32_t partitions) {
+  return FirstError(
+      {CheckPlace(release, partitions), CheckGroupName(release.group()),
+       Require(release.claim() != 0, "claim is 0: give the number that Claim has answered")});
+}
+
+absl::Status CheckLogRequest(const log::v1::PollRequest& poll, uint32_t partitions) {
+  absl::Status status = FirstError({CheckItemName("stream", poll.stream()),
+                                    CheckGroupName(poll.group()), CheckLease(poll.lease_id())});
+  std::set<uint32_t> seen;
+  for (const log::v1::Progress& one : poll.processed()) {
+    status.Update(FirstError({
+        CheckPartition(one.partition(), partitions),
+        Require(one.claim() != 0 && one.next_offset() > one.expected_offset(),
+                "`processed` has an entry that no delivery had: pass its `progress` unchanged"),
+        Require(seen.insert(one.partition()).second,
+                "`processed` names a partition twice: pass only the deliveries of the last poll"),
+    }));
+  }
+  return status;
+}
+
+}  // namespace rasputin::server

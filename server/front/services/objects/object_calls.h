@@ -1,0 +1,61 @@
+// Answers the calls of ObjectService, and has unused pieces collected.
+//
+// A step of an upload goes on if its client goes. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_OBJECTS_OBJECT_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_OBJECTS_OBJECT_CALLS_H_
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "rasputin/storage/v1/object.pb.h"
+#include "server/front/calls/items.h"
+#include "server/front/calls/upkeep.h"
+#include "server/front/history/holds.h"
+#include "server/front/services/objects/object_requests.h"
+#include "server/front/services/objects/object_streams.h"
+#include "server/front/services/objects/piece_collector.h"
+#include "server/front/services/objects/uploads.h"
+
+namespace rasputin::server {
+
+class ObjectCalls : public FrontPart {
+ public:
+  ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep, const Holds* holds);
+
+  // If the client has set no deadline, these two last for as long as they get on.
+  Task<CallResult> Put(OpenCall call);
+  Task<CallResult> Get(OpenCall call);
+
+  Task<CallResult> Stat(OpenCall call);
+  Task<CallResult> List(OpenCall call);
+  Task<CallResult> Delete(OpenCall call);
+  Task<CallResult> BeginUpload(OpenCall call);
+  Task<CallResult> PutPiece(OpenCall call);
+  Task<CallResult> ProlongUpload(OpenCall call);
+  Task<CallResult> Publish(OpenCall call);
+  Task<CallResult> AbortUpload(OpenCall call);
+
+ private:
+  // Takes the request out of the call as ParseObjectRequest does, and finds its collection.
+  template <typename Request>
+  Task<RefusalOr<ObjectTarget>> Open(OpenCall* call, Request* request,
+                                     AddsData adds = AddsData::kNo, absl::Cord* data = nullptr);
+  template <typename Request>
+  absl::Status TakeRequestId(CallId id, const Request& request, ObjectTarget* target) const;
+  // Reads heads in the state that the request names. The refusal is that of an invalid request.
+  template <typename Request>
+  Task<RefusalOr<RangeAnswer>> Read(const Request* request, ObjectTarget target,
+                                    storage::v1::ObjectQuery query);
+  // Returns the result of a step of an upload whose response is empty.
+  CallResult Confirm(const RangeAnswer& answer) const;
+
+  Items* const items_;
+  const Holds* const holds_;
+  Uploads uploads_{*this};
+  ObjectStreams streams_{*this, items_, &uploads_};
+  PieceCollector collector_{*this};
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_OBJECTS_OBJECT_CALLS_H_

@@ -1,0 +1,32 @@
+// Answers the remote reads of Prometheus.
+//
+// For each query it lists the metrics that may match, and reads their cells page by page.
+// query_result.h makes series of them, and read_answer.h their bytes. Over HTTP, the call goes on
+// only as fast as its client takes these. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_REMOTE_READS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_REMOTE_READS_H_
+
+#include <cstdint>
+
+#include "server/front/calls/items.h"
+
+namespace rasputin::server {
+
+class RemoteReads : public FrontPart {
+ public:
+  RemoteReads(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
+
+  // The request is that of server/front/ports/otlp_envelope.h.
+  Task<CallResult> ReadPrometheus(OpenCall call);
+
+ private:
+  class Reading;
+
+  Items* const items_;
+  uint64_t bytes_ = 0;  // All readings together hold so much memory.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_REMOTE_READS_H_

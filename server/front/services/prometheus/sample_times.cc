@@ -1,0 +1,126 @@
+// See sample_times.h.
+
+#include "server/front/services/prometheus/sample_times.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "absl/types/span.h"
+
+namespace rasputin::server {
+namespace {
+
+// Prometheus looks back so far for the newest sample.
+constexpr uint64_t kPromqlLookBackMs = 300'000;
+// OpenTelemetry exports so often by default.
+constexpr uint64_t kUsualExportMs = 60'000;
+constexpr uint64_t kSpacingMinMs = 1000;
+// The brackets of a query hold so many samples of a pause, unless they are short.
+constexpr uint64_t kPauseSamples = 20;
+
+class TimeChooser {
+ public:
+  TimeChooser(Course course, const SampleWindow& window, size_t times_max)
+      : course_(course),
+        window_(window),
+        times_max_(times_max),
+        spacing_ms_(std::max(kSpacingMinMs,
+                             (window.range_ms == 0 ? kPromqlLookBackMs : window.range_ms) / 2)),
+        pause_spacing_ms_(
+            std::max(std::min(kUsualExportMs, spacing_ms_), window.range_ms / kPauseSamples)),
+        pause_samples_(std::max(kPromqlLookBackMs, window.range_ms) / pause_spacing_ms_) {}
+
+  void AddCell(size_t index, const CellTimes& cell) {
+    const bool is_coarse = cell.interval_ms > spacing_ms_;
+    uint64_t from_ms = newest_ms_;
+    if (index == 0 || has_ended_ || cell.start_ms > newest_ms_ + kSeriesPauseMs) {
+      // A long cell has many points, whose growth would be missing without a sample before them.
+      const bool has_growth = course_ == Course::kCumulative && cell.interval_ms > kUsualExportMs;
+      from_ms = is_coarse || has_growth ? cell.start_ms : cell.newest_ms;
+      if (course_ == Course::kDeltas) {
+        from_ms =
+            std::min(cell.start_ms, std::max(cell.newest_ms, kUsualExportMs) - kUsualExportMs);
+      }
+      if (has_ended_) from_ms = std::max(from_ms, newest_ms_ + 1);
+      if (course_ == Course::kDeltas) {
+        if (index > 0) StandStillAfter(index - 1, from_ms);
+        StandStillBefore(index, from_ms);
+      }
+      Add({from_ms, index, 0});
+    }
+    if (is_coarse || course_ != Course::kGauge) Spread(index, from_ms, cell.newest_ms);
+    Add({cell.newest_ms, index, 1});
+    has_ended_ = cell.ended_ms != 0;
+    if (has_ended_) Add({cell.ended_ms, index, 1, /*is_end=*/true});
+    newest_ms_ = has_ended_ ? cell.ended_ms : cell.newest_ms;
+  }
+
+  std::vector<SampleTime> Finish(size_t last, uint64_t now_ms) {
+    const uint64_t known_ms = std::min(now_ms, window_.last_ms + kSeriesPauseMs);
+    if (course_ == Course::kDeltas && known_ms > newest_ms_ + kSeriesPauseMs)
+      StandStillAfter(last, known_ms);
+    return std::move(times_);
+  }
+
+ private:
+  // Of two samples with one time, the later holds.
+  void Add(SampleTime time) {
+    if (!window_.Contains(time.time_ms) || times_.size() > times_max_) return;
+    if (!times_.empty() && times_.back().time_ms == time.time_ms) times_.pop_back();
+    if (times_.empty() || times_.back().time_ms < time.time_ms) times_.push_back(time);
+  }
+
+  void StandStillAfter(size_t index, uint64_t end_ms) {
+    if (has_ended_) return;
+    for (uint64_t i = 1; i <= pause_samples_ && newest_ms_ + i * pause_spacing_ms_ < end_ms; ++i)
+      Add({newest_ms_ + i * pause_spacing_ms_, index, 1});
+  }
+
+  void StandStillBefore(size_t index, uint64_t end_ms) {
+    const uint64_t room = (end_ms - newest_ms_) / pause_spacing_ms_;
+    for (uint64_t i = std::min(pause_samples_, room); i > 0; --i) {
+      const uint64_t time_ms = end_ms - i * pause_spacing_ms_;
+      if (time_ms > newest_ms_) Add({time_ms, index, 0});
+    }
+  }
+
+  // Divides the time into equal parts, so that the samples do not depend on the window.
+  void Spread(size_t index, uint64_t from_ms, uint64_t to_ms) {
+    const uint64_t length_ms = to_ms - from_ms;
+    if (length_ms <= spacing_ms_) return;
+    const uint64_t parts = (length_ms + spacing_ms_ - 1) / spacing_ms_;
+    const uint64_t part_ms = (length_ms + parts - 1) / parts;
+    const uint64_t passed = (std::max(window_.first_ms, from_ms) - from_ms) / part_ms;
+    for (uint64_t at_ms = std::max<uint64_t>(passed, 1) * part_ms;
+         at_ms < length_ms && from_ms + at_ms <= window_.last_ms && times_.size() <= times_max_;
+         at_ms += part_ms) {
+      Add({from_ms + at_ms, index, static_cast<double>(at_ms) / static_cast<double>(length_ms)});
+    }
+  }
+
+  const Course course_;
+  const SampleWindow& window_;
+  const size_t times_max_;
+  const uint64_t spacing_ms_;
+  const uint64_t pause_spacing_ms_;
+  const uint64_t pause_samples_;  // A pause has at most so many at each of its ends.
+  uint64_t newest_ms_ = 0;        // That of the cell before, or of its end.
+  bool has_ended_ = false;
+  std::vector<SampleTime> times_;
+};
+
+}  // namespace
+
+std::vector<SampleTime> ChooseSampleTimes(absl::Span<const CellTimes> cells, Course course,
+                                          const SampleWindow& window, uint64_t now_ms,
+                                          size_t times_max) {
+  if (cells.empty()) return {};
+  TimeChooser chooser(course, window, times_max);
+  for (size_t i = 0; i < cells.size(); ++i) chooser.AddCell(i, cells[i]);
+  return chooser.Finish(cells.size() - 1, now_ms);
+}
+
+}  // namespace rasputin::server

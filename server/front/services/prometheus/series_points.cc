@@ -1,0 +1,179 @@
+// See series_points.h.
+
+#include "server/front/services/prometheus/series_points.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/base/casts.h"
+#include "absl/status/statusor.h"
+#include "api/wire/flat_fields.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
+
+namespace rasputin::server {
+namespace {
+
+// After a longer time without a histogram, PromQL takes a series for ended.
+constexpr uint64_t kNativePauseMs = 300'000;
+// A longer cell is too coarse for PromQL, even if it is of the first level.
+constexpr uint64_t kExactIntervalMaxMs = 60'000;
+constexpr uint64_t kLineSpacingMinMs = 1000;
+constexpr uint64_t kLinePartsMax = 4096;
+
+}  // namespace
+
+prometheus::Histogram SeriesPoint::ToHistogram() const {
+  prometheus::Histogram message;
+  if (native->exact.empty()) {
+    // In this form, rounding cannot lower a bucket that stands still, which would be a reset.
+    NativeBuckets between = native->from;
+    NativeBuckets growth = native->to;
+    const auto share = absl::bit_cast<double>(bits);
+    if (between.is_gauge) {
+      between.Add(native->from, -share);
+    } else {
+      growth.Add(native->from, -1);
+    }
+    between.Add(growth, share);
+    message = between.ToMessage();
+  } else {
+    static_cast<void>(message.ParseFromString(native->exact));
+  }
+  message.set_timestamp(static_cast<int64_t>(time_ms));
+  return message;
+}
+
+absl::string_view NativeOfMark(const api::Mark& mark) {
+  return api::FindBytes(mark.state, storage::v1::RunningTotal::kNativeFieldNumber);
+}
+
+CellPoints::CellPoints(std::vector<HeldCell> cells, const SampleWindow* window, Report* report)
+    : cells_(std::move(cells)), window_(window), report_(report) {
+  const auto is_earlier = [](const HeldCell& a, const HeldCell& b) {
+    return a.start_ms < b.start_ms;
+  };
+  if (!std::is_sorted(cells_.begin(), cells_.end(), is_earlier))
+    std::stable_sort(cells_.begin(), cells_.end(), is_earlier);
+}
+
+// Of two points with one time, that of the earlier cell holds.
+void CellPoints::Settle() {
+  const auto is_earlier = [](const SeriesPoint& a, const SeriesPoint& b) {
+    return a.time_ms < b.time_ms;
+  };
+  if (settled_ > 0) open_ms_ = points_[settled_ - 1].time_ms + 1;
+  points_.erase(points_.begin(), points_.begin() + static_cast<ptrdiff_t>(settled_));
+  next_ = settled_ = 0;
+  while (settled_ == 0 && next_cell_ < cells_.size()) {
+    Decode(cells_[next_cell_++]);
+    if (!std::is_sorted(points_.begin(), points_.end(), is_earlier))
+      std::stable_sort(points_.begin(), points_.end(), is_earlier);
+    points_.erase(std::unique(points_.begin(), points_.end(),
+                              [](const auto& a, const auto& b) { return a.time_ms == b.time_ms; }),
+                  points_.end());
+    const SeriesPoint limit{next_cell_ < cells_.size() ? cells_[next_cell_].start_ms : UINT64_MAX};
+    settled_ =
+        std::lower_bound(points_.begin(), points_.end(), limit, is_earlier) - points_.begin();
+  }
+}
+
+void CellPoints::Decode(const HeldCell& cell) {
+  cell_.Clear();
+  if (!cell_.AddEncoded(cell.bytes)) {
+    report_->is_damaged = true;
+    return;
+  }
+  for (const api::Sample& sample : cell_.samples()) Add({sample.time_ms, sample.bits});
+  for (const api::Mark& mark : cell_.marks()) AddNative(cell, mark);
+}
+
+// A restored mark may have any bytes.
+void CellPoints::AddNative(const HeldCell& cell, const api::Mark& mark) {
+  std::string exact(NativeOfMark(mark));
+  prometheus::Histogram message;
+  if (exact.empty() || !message.ParseFromString(exact)) return;
+  absl::StatusOr<NativeBuckets> buckets = NativeBuckets::FromMessage(message);
+  if (!buckets.ok()) return;
+  Native native{mark.time_ns / 1'000'000, *std::move(buckets)};
+  if (last_native_.has_value() && native.time_ms <= last_native_->time_ms) last_native_.reset();
+  const bool has_lost_some = cell.is_rolled_up || cell.interval_ms > kExactIntervalMaxMs;
+  if (has_lost_some && native.time_ms >= cell.start_ms) LeadUpTo(cell.start_ms, native);
+  if (window_->Contains(native.time_ms)) Add({native.time_ms, 0, Keep({std::move(exact), {}, {}})});
+  last_native_ = std::move(native);
+}
+
+// The cell has counted all that happened since the histogram before, also across resets.
+void CellPoints::LeadUpTo(uint64_t start_ms, const Native& end) {
+  const NativeBuckets& last = end.buckets;
+  const bool goes_on = last_native_.has_value() &&
+                       last_native_->time_ms + kNativePauseMs >= start_ms &&
+                       last_native_->buckets.is_gauge == last.is_gauge;
+  const std::optional<NativeBuckets> growth = NativeBuckets::FromCell(cell_, last);
+  if (!goes_on) {
+    NativeBuckets first = last;
+    if (growth.has_value() && growth->count <= last.count) first.Add(*growth, -1);
+    return AddLine(std::max<uint64_t>(start_ms, 1) - 1, std::move(first), end.time_ms, last);
+  }
+  const auto& [from_ms, before] = *last_native_;
+  // A cell counts only the whole part of each bucket of floats.
+  const auto slack = static_cast<double>(last.positive.size() + last.negative.size() + 1);
+  const auto counted = static_cast<double>(cell_.summary().count);
+  const bool is_reset =
+      !last.is_gauge && (last.count < before.count || counted > last.count - before.count + slack);
+  if (!is_reset && last.CanTake(before)) {
+    NativeBuckets first = last.Emptied();
+    first.Add(before, 1);
+    return AddLine(from_ms, std::move(first), end.time_ms, last);
+  }
+  if (!is_reset) return AddLine(from_ms, before, end.time_ms, before);
+  // The reset gets the time at which the rate is even.
+  NativeBuckets peak = before;
+  uint64_t reset_ms = from_ms;
+  if (growth.has_value() && growth->count > last.count && before.CanTake(last)) {
+    NativeBuckets earlier = *growth;
+    earlier.Add(last, -1);
+    peak.Add(earlier, 1);
+    const auto length_ms = static_cast<double>(end.time_ms - from_ms);
+    reset_ms += static_cast<uint64_t>(length_ms * (earlier.count / growth->count));
+    reset_ms = std::max(from_ms + 2, std::min(reset_ms, end.time_ms - 1)) - 1;
+    AddLine(from_ms, before, reset_ms, peak);
+    Add({reset_ms, 0, Keep({"", peak, peak})});
+  }
+  if (reset_ms + 1 >= end.time_ms) return;
+  Add({reset_ms + 1, 0, Keep({"", last.Emptied(), last.Emptied()})});
+  AddLine(reset_ms + 1, last.Emptied(), end.time_ms, last);
+}
+
+// The parts are equal, so the points do not depend on the window.
+void CellPoints::AddLine(uint64_t from_ms, NativeBuckets from, uint64_t to_ms, NativeBuckets to) {
+  if (to_ms <= from_ms || to_ms < window_->first_ms || from_ms > window_->last_ms) return;
+  const uint64_t length_ms = to_ms - from_ms;
+  const uint64_t spacing_ms = std::max(
+      kLineSpacingMinMs, (window_->range_ms == 0 ? kNativePauseMs : window_->range_ms) / 2);
+  const uint64_t parts = std::min(kLinePartsMax, (length_ms + spacing_ms - 1) / spacing_ms);
+  if (parts < 2) return;
+  const NativeLine* const line = Keep({"", std::move(from), std::move(to)});
+  for (uint64_t part = 1; part < parts; ++part) {
+    const uint64_t passed_ms = length_ms * part / parts;
+    const double share = static_cast<double>(passed_ms) / static_cast<double>(length_ms);
+    Add({from_ms + passed_ms, absl::bit_cast<uint64_t>(share), line});
+  }
+}
+
+const NativeLine* CellPoints::Keep(NativeLine line) {
+  report_->bytes +=
+      sizeof(line) + line.exact.size() + line.from.MemoryBytes() + line.to.MemoryBytes();
+  return &lines_.emplace_back(std::move(line));
+}
+
+void CellPoints::Add(SeriesPoint point) {
+  goes_on_ |= point.time_ms > window_->last_ms;
+  if (point.time_ms >= open_ms_ && window_->Contains(point.time_ms)) points_.push_back(point);
+}
+
+}  // namespace rasputin::server

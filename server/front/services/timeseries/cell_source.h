@@ -1,0 +1,122 @@
+// What a protocol of metrics gives to the ingestion: the cells of one message, in portions.
+//
+// A source only reads its message and words its answer. ingestion.h finds the collection, delivers
+// the cells and tallies the refusals. A source serves one call, and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_CELL_SOURCE_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_CELL_SOURCE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
+#include "api/timeseries/cell_parts.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
+#include "rasputin/type/v1/collection.pb.h"
+#include "server/front/ports/ports.h"
+#include "server/front/services/timeseries/known_series.h"
+
+namespace rasputin::server {
+
+// Points that were left out. The texts may be any bytes, and sender and metric may be empty.
+struct RefusedPoints {
+  std::string sender;
+  std::string metric;
+  std::string reason;  // It says what to do.
+  size_t points = 1;
+};
+
+// A cumulative point whose start is its own time. That is right only for the first of a stream.
+struct StartlessPoint {
+  uint64_t identity = 0;  // A hash of all that makes its stream, except for the start.
+  uint64_t time_ms = 0;
+  std::string sender;
+  std::string metric;
+};
+
+// A sample that needs no cell, because its series is known.
+struct KnownSample {
+  SeriesHash hash;
+  KnownSeries::Entry entry;    // It may be out of date by the time that the sample is sent.
+  absl::string_view spelling;  // It is valid as long as its source.
+  api::Sample sample;
+};
+
+// Says which samples may go to the journal.
+struct JournalGate {
+  bool Admits(uint64_t time_ms) const { return time_ms >= first_ms && time_ms <= last_ms; }
+
+  const KnownSeries* known = nullptr;  // If this is null, none may.
+  uint64_t seed = 0;                   // It is for SeriesHash.
+  uint64_t first_ms = 0;
+  uint64_t last_ms = 0;
+};
+
+struct CellPortion {
+  // A portion has at most api::kRecordCellsMax cells, and about so many bytes.
+  static constexpr size_t kBytes = 1 << 20;
+
+  struct Sender {
+    size_t first_cell;
+    std::string name;
+  };
+
+  // The ingestion sets their places.
+  std::vector<storage::v1::RecordedCell> cells;
+  // So many of the last cells stand for no point, and so are neither counted nor reported.
+  size_t implied = 0;
+  std::vector<KnownSample> samples;
+  // Each series becomes known if the cell at that place is accepted.
+  std::vector<std::pair<size_t, SeriesHash>> unknown;
+  std::vector<RefusedPoints> refused;
+  std::vector<StartlessPoint> startless;  // These have cells too.
+  // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
+  // its sender.
+  std::vector<Sender> senders;
+};
+
+struct IngestTarget {
+  type::v1::CollectionOptions options;
+  // Cluster version 7 is in force.
+  bool new_format = false;
+  // Cluster version 11 is in force.
+  bool packs = false;
+  JournalGate gate{};
+};
+
+struct IngestResult {
+  size_t recorded = 0;  // Cells, including repeats.
+  size_t refused = 0;   // Points and cells.
+  std::string reasons;  // The first few different ones.
+};
+
+class CellSource {
+ public:
+  virtual ~CellSource() = default;
+
+  // If this is true, the call is refused until cluster version 7 is in force.
+  virtual bool NeedsNewFormat() const = 0;
+  // This is called once, before the functions below. The error is INVALID_ARGUMENT. If the call
+  // fails early, or here, one portion is still read unless AtEnd, to learn who sent what.
+  virtual absl::Status Open(absl::Cord message, IngestTarget target) = 0;
+  // Returns a hash of the message, by which a repeat counts once if it gives the same portions.
+  // Cells that never count twice, such as samples, need none.
+  virtual std::optional<uint64_t> Fingerprint() const = 0;
+  virtual bool AtEnd() const = 0;
+  // Its work must be bounded, also if it finds no cell.
+  virtual CellPortion Next() = 0;
+  // Returns the key of the series of a KnownSample.
+  virtual std::string KeyOf(absl::string_view /*spelling*/) { return ""; }
+  // This is called once all portions are delivered. A failed delivery is UNAVAILABLE instead.
+  virtual CallResult Answer(const IngestResult& result) const = 0;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_CELL_SOURCE_H_

@@ -1,0 +1,194 @@
+// See delivery.h.
+
+#include "server/front/services/timeseries/delivery.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "client/route/full_key.h"
+#include "kv/format/wire.h"
+#include "kv/timeseries/receipt.h"
+#include "server/front/services/timeseries/series_requests.h"
+
+namespace rasputin::server {
+namespace {
+
+using storage::v1::RecordCommand;
+using storage::v1::RecordedCell;
+using timeseries::v1::RecordResponse;
+
+std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
+  if (fate == kv::CellFate::kTooOld) {
+    return "the time is older than what the collection keeps: check its unit, or keep the last "
+           "level for longer";
+  }
+  if (fate == kv::CellFate::kInFuture) {
+    return "the time is more than 10 minutes ahead of the cluster: check its unit, and set the "
+           "sender's clock, or that of the nodes if it is wrong";
+  }
+  return absl::StrCat("the series is new, and its ", command.new_format() ? "metric" : "range",
+                      " has ", command.series_max(),
+                      " live series already (--metric-series-max): `rasputin doctor` names the "
+                      "label with too many values; drop it at the sender, and remove its series "
+                      "with `rasputin metrics delete`");
+}
+
+class Delivery : public FrontContext {
+ public:
+  Delivery(const FrontContext& context, const Items::Collection& collection, Shipment shipment,
+           Instant deadline)
+      : FrontContext(context),
+        collection_(collection.id()),
+        id_(shipment.id),
+        is_idempotent_(shipment.is_idempotent),
+        deadline_(deadline),
+        early_(collection.options().durability() == type::v1::DURABILITY_ASYNC &&
+               !shipment.wants_quorum && !shipment.replace),
+        cells_(std::move(shipment.cells)),
+        fates_(cells_.size(), kv::CellFate::kUnseen) {
+    *command_.mutable_levels() = LevelsOf(collection);
+    command_.set_replace(shipment.replace);
+    command_.set_series_max(options_->timeseries.metric_series_max);
+    command_.set_new_format(shipment.new_format);
+    command_.set_packs(shipment.packs);
+    command_.set_keeps_samples(shipment.keeps_samples);
+    if (shipment.handover.has_value()) *command_.mutable_handover() = *shipment.handover;
+    command_.mutable_drained()->Add(shipment.drained.begin(), shipment.drained.end());
+    sorted_.reserve(cells_.size());
+    for (RecordedCell& cell : cells_) {
+      cell.set_place(static_cast<uint32_t>(sorted_.size()));
+      sorted_.push_back(&cell);
+    }
+    std::stable_sort(
+        sorted_.begin(), sorted_.end(),
+        [](const RecordedCell* a, const RecordedCell* b) { return a->series() < b->series(); });
+  }
+
+  Task<Delivered> Run() {
+    Divide(0, sorted_.size());
+    co_await parts_.Join();
+    Delivered delivered{Conclude(), {}};
+    delivered.cells = std::move(cells_);
+    co_return std::move(delivered);
+  }
+
+ private:
+  std::string KeyAt(size_t index) const {
+    return client::FullKey(collection_, sorted_[index]->series());
+  }
+
+  // Cells without a known range go together, and the dispatcher finds out whether that is right.
+  void Divide(size_t begin, size_t end) {
+    while (begin < end) {
+      const range::RangeDescriptor* const range = router_->Locate(KeyAt(begin));
+      const auto is_there = [&](const RecordedCell* cell) {
+        return router_->Locate(client::FullKey(collection_, cell->series())) == range;
+      };
+      const RecordedCell* const* const cells = sorted_.data();
+      const size_t next =
+          (range == nullptr ? std::find_if_not(cells + begin + 1, cells + end, is_there)
+                            : std::partition_point(cells + begin + 1, cells + end, is_there)) -
+          cells;
+      parts_.Spawn(Send(begin, next));
+      begin = next;
+    }
+  }
+
+  RangeCall CallFor(size_t begin, size_t end) const {
+    std::string body = command_.SerializeAsString();
+    size_t bytes = body.size();
+    for (size_t i = begin; i < end; ++i) bytes += 4 + sorted_[i]->ByteSizeLong();
+    body.reserve(bytes);
+    for (size_t i = begin; i < end; ++i) {
+      kv::AppendBytesHeader(RecordCommand::kCellsFieldNumber, sorted_[i]->GetCachedSize(), &body);
+      const size_t offset = body.size();
+      body.resize(offset + sorted_[i]->GetCachedSize());
+      (void)sorted_[i]->SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(&body[offset]));
+    }
+    RangeCall call = ItemWrite(kv::Operation::kRecord, collection_, sorted_[begin]->series(),
+                               absl::Cord(std::move(body)), id_, deadline_);
+    call.last_key = KeyAt(end - 1);
+    call.early = early_;
+    call.repeatable |= is_idempotent_;
+    return call;
+  }
+
+  Task<> Send(size_t begin, size_t end) {
+    const auto result = co_await dispatcher_->Ask<storage::v1::RecordResult>(CallFor(begin, end));
+    maybe_executed_ |= result.maybe_executed || result.ok() ||
+                       result.outcome() == range::Outcome::kOutcomeUnknown ||
+                       result.outcome() == range::Outcome::kSessionExpired;
+    if (result.must_split && now().boot < deadline_) {
+      ++counters_->timeseries.records_divided_again;
+      Divide(begin, end);
+    } else if (result.ok()) {
+      response_.set_version(std::max(response_.version(), result->version()));
+      response_.set_early(response_.early() || result->early());
+      for (size_t i = begin; i < end; ++i)
+        fates_[sorted_[i]->place()] = kv::FateAt(result->receipt(), sorted_[i]->place());
+    } else if (!failure_.has_value()) {
+      failure_ = result;
+    }
+  }
+
+  AnswerOr<RecordResponse> Conclude() {
+    if (failure_.has_value()) {
+      range::Response& response = failure_->response;
+      if (maybe_executed_ && response.outcome != range::Outcome::kSessionExpired) {
+        response.outcome = range::Outcome::kOutcomeUnknown;
+        response.message = absl::StrCat(
+            "some cells may have been recorded: repeat the request with the same request_id; a "
+            "range said: ",
+            response.message);
+      }
+      return *failure_;
+    }
+    size_t refused = 0;
+    for (const kv::CellFate fate :
+         {kv::CellFate::kTooOld, kv::CellFate::kInFuture, kv::CellFate::kTooManySeries}) {
+      timeseries::v1::Refusal refusal;
+      for (size_t place = 0; place < fates_.size(); ++place) {
+        if (fates_[place] == fate) refusal.add_cells(static_cast<uint32_t>(place));
+      }
+      if (refusal.cells().empty()) continue;
+      refused += refusal.cells_size();
+      refusal.set_reason(static_cast<timeseries::v1::RefusalReason>(fate));
+      refusal.set_message(ExplainFate(fate, command_));
+      *response_.add_refusals() = std::move(refusal);
+    }
+    if (!command_.has_handover()) counters_->timeseries.cells_recorded += cells_.size() - refused;
+    counters_->timeseries.cells_refused += refused;
+    return std::move(response_);
+  }
+
+  const uint64_t collection_;
+  const std::optional<kv::RequestId> id_;
+  const bool is_idempotent_;
+  const Instant deadline_;
+  const bool early_;
+  RecordedCells cells_;
+  std::vector<kv::CellFate> fates_;          // They are in the order of `cells_`.
+  std::vector<const RecordedCell*> sorted_;  // A part is an interval of these.
+  RecordCommand command_;                    // It has what all parts share.
+  bool maybe_executed_ = false;
+  std::optional<RangeAnswer> failure_;
+  RecordResponse response_;
+  TaskGroup parts_{scheduler_};
+};
+
+}  // namespace
+
+Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
+                             Instant deadline) {
+  Delivery delivery(context, collection, std::move(shipment), deadline);
+  co_return co_await delivery.Run();
+}
+
+}  // namespace rasputin::server

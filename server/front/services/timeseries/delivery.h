@@ -1,0 +1,44 @@
+// Brings the cells of one request to their ranges.
+//
+// It divides the cells among the ranges, and again after a split. All parts carry the request's id
+// [C-13]. The function is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
+
+#include <optional>
+#include <vector>
+
+#include "rasputin/storage/v1/timeseries.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
+#include "server/front/calls/items.h"
+
+namespace rasputin::server {
+
+struct Shipment {
+  // There are from 1 to api::kRecordCellsMax. The delivery sets their places.
+  std::vector<storage::v1::RecordedCell> cells;
+  std::optional<kv::RequestId> id;
+  bool is_idempotent = false;  // The cells may be sent again even without an id.
+  bool wants_quorum = false;
+  bool replace = false;
+  bool new_format = false;  // Cluster version 7 is in force.
+  // These are the fields of storage::v1::RecordCommand that need cluster version 11.
+  bool packs = false;
+  bool keeps_samples = false;
+  std::optional<storage::v1::LaneRun> handover;
+  std::vector<storage::v1::LaneRun> drained;
+};
+
+struct Delivered {
+  AnswerOr<timeseries::v1::RecordResponse> response;
+  std::vector<storage::v1::RecordedCell> cells;  // These are the shipment's.
+};
+
+// Run it in the group of a part, so that all ranges get their cells even if the client goes.
+Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
+                             Instant deadline);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_

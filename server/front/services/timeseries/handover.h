@@ -1,0 +1,38 @@
+// Hands a sealed run of the journal over to its series, page by page [C-53].
+//
+// Each step may be repeated, also by a former leader. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_HANDOVER_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_HANDOVER_H_
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "rasputin/storage/v1/timeseries.pb.h"
+#include "server/front/calls/items.h"
+
+namespace rasputin::server {
+
+class Handover : public FrontContext {
+ public:
+  Handover(const FrontContext& context, storage::v1::LaneRun run)
+      : FrontContext(context), run_(std::move(run)) {}
+
+  uint64_t run() const { return run_.run(); }
+  bool is_finished() const { return is_finished_; }
+
+  // Delivers the next page, and finishes the run behind the last. Returns false after a failure,
+  // and the next call then tries the same again.
+  Task<bool> Step(Items::Collection collection);
+
+ private:
+  const storage::v1::LaneRun run_;
+  std::string next_;      // The pieces before this key are delivered.
+  uint64_t version_ = 0;  // No command that has delivered them had a higher one.
+  bool is_finished_ = false;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_HANDOVER_H_

@@ -1,0 +1,317 @@
+// See ingestion.h.
+
+#include "server/front/services/timeseries/ingestion.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "api/timeseries/cell_writer.h"
+#include "api/timeseries/packed_samples.h"
+#include "api/timeseries/series.h"
+#include "range/types/formats.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/ports/otlp_envelope.h"
+#include "server/front/services/timeseries/delivery.h"
+#include "server/front/tasks/waits.h"
+
+namespace rasputin::server {
+namespace {
+
+// So many portions of a call are under way at a time. Their order does not matter [C-13] [C-21].
+constexpr size_t kPortionsInFlight = 4;
+constexpr size_t kAnsweredReasonBytes = 1024;
+// During an upgrade, writes wait at most so long for the cluster version, and ask at most so often.
+constexpr Duration kFormatWait = std::chrono::seconds(1);
+constexpr Duration kFormatAskedEvery = std::chrono::seconds(5);
+
+bool IsCollectionName(absl::string_view name) {
+  return std::all_of(name.begin(), name.end(), [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+  });
+}
+
+absl::string_view WithoutClosing(absl::string_view escaped) {
+  return escaped.substr(0, escaped.size() - 2);
+}
+
+RefusedPoints DescribeRefusedCell(const std::vector<CellPortion::Sender>& senders, size_t place,
+                                  absl::string_view series, const std::string& reason) {
+  RefusedPoints refused{"", api::Unescaped(api::TakeEscaped(&series)), reason};
+  const auto after = std::partition_point(
+      senders.begin(), senders.end(), [place](const auto& one) { return one.first_cell <= place; });
+  if (after != senders.begin()) {
+    refused.sender = std::prev(after)->name;
+    return refused;
+  }
+  api::LabelViews labels;
+  api::ForEachLabel(series, [&labels](absl::string_view name, absl::string_view value) {
+    labels.emplace_back(WithoutClosing(name), WithoutClosing(value));
+  });
+  refused.sender = NameSender(labels);
+  return refused;
+}
+
+}  // namespace
+
+// Serves one call. If the source has a fingerprint, the portions have the sequences 1, 2 and so on
+// of a client with that id, so a retry is a repeat for the session tables.
+class Ingestion::Job : public FrontContext {
+ public:
+  Job(Ingestion* owner, const OpenCall& call, std::unique_ptr<CellSource> source)
+      : FrontContext(*owner),
+        owner_(owner),
+        call_(call.id),
+        deadline_(call.deadline),
+        name_(OtlpCollection(call.request)),
+        address_(OtlpSender(call.request)),
+        port_refusal_(OtlpRefusal(call.request)),
+        message_(OtlpMessage(call.request)),
+        source_(std::move(source)) {}
+
+  Task<> Run() {
+    if (!port_refusal_.empty())
+      co_return RefuseUnopened(RefuseInvalid(absl::InvalidArgumentError(port_refusal_)));
+    new_format_ = co_await owner_->FindFormat(deadline_);
+    if (!IsCollectionName(name_)) {
+      co_return RefuseUnopened(
+          RefuseInvalid(absl::InvalidArgumentError("the header rasputin-collection must hold just "
+                                                   "the name of a collection, without quotes")));
+    }
+    // Senders keep their data, and try again, only after UNAVAILABLE.
+    if (!new_format_ && source_->NeedsNewFormat()) {
+      co_return RefuseUnopened(
+          RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
+                     "this needs cluster version 7: upgrade all nodes, then run `rasputin "
+                     "cluster upgrade --finish`"));
+    }
+    auto found = co_await owner_->items_->Resolve(name_, type::v1::COLLECTION_TYPE_TIMESERIES,
+                                                  AddsData::kYes, deadline_);
+    if (!found.ok()) co_return RefuseUnresolved(std::move(found.refusal));
+    // The client id below needs the caller, whom only an open call has.
+    if (!calls_->Contains(call_)) co_return;
+    collection_ = std::move(*found);
+    IngestTarget target{collection_.options(), new_format_};
+    target.packs = packs_ = version_->in_force() >= range::kJournalClusterVersion;
+    if (packs_) target.gate = owner_->journal_.GateOf(collection_);
+    is_bypassing_ = packs_ && target.gate.known == nullptr;
+    const absl::Status opened = source_->Open(std::move(message_), std::move(target));
+    if (!opened.ok()) co_return RefuseOpened(RefuseInvalid(opened));
+    if (const std::optional<uint64_t> fingerprint = source_->Fingerprint()) {
+      // The first range of a collection may have inherited the sessions of another collection.
+      id_.emplace().client_id = (*fingerprint ^ collection_.id() << 1) | 1;
+      calls_->MaskClientId(call_, &*id_);
+    }
+    co_await DeliverAll();
+  }
+
+ private:
+  // The first portion tells who sent what.
+  void RefuseUnopened(CallResult result) {
+    IngestTarget target;
+    target.new_format = target.packs = true;
+    static_cast<void>(source_->Open(std::move(message_), target));
+    RefuseOpened(std::move(result));
+  }
+
+  void RefuseOpened(CallResult result) {
+    CellPortion portion = source_->AtEnd() ? CellPortion() : source_->Next();
+    for (size_t i = 0; i + portion.implied < portion.cells.size(); ++i) {
+      portion.refused.push_back(
+          DescribeRefusedCell(portion.senders, i, portion.cells[i].series(), ""));
+    }
+    if (portion.refused.empty()) portion.refused.push_back({"", "", "", 0});
+    for (RefusedPoints& refused : portion.refused) {
+      refused.reason = result.message;
+      Refuse(refused);
+    }
+    calls_->Finish(call_, std::move(result));
+  }
+
+  void RefuseUnresolved(CallResult result) {
+    if (result.code == absl::StatusCode::kUnavailable ||
+        result.code == absl::StatusCode::kDeadlineExceeded) {
+      return calls_->Finish(call_, std::move(result));
+    }
+    if (result.code == absl::StatusCode::kNotFound) {
+      result = RefuseCall(result.code, rasputin::v1::ERROR_REASON_NOT_FOUND,
+                          absl::StrCat("there is no collection '", name_,
+                                       "': run `rasputin collection create ", name_,
+                                       " --type timeseries`, or name another in the header "
+                                       "rasputin-collection"));
+    }
+    blames_collection_ = true;
+    RefuseUnopened(std::move(result));
+  }
+
+  // Each turn reads one portion, so that other calls do not wait long.
+  Task<> DeliverAll() {
+    while (!source_->AtEnd() && IsWanted()) {
+      Ship(source_->Next());
+      if (source_->AtEnd()) break;
+      co_await deliveries_.AwaitAtMost(kPortionsInFlight - 1);
+      co_await Sleep(Duration(1));
+    }
+    co_await deliveries_.Join();
+    if (IsWanted()) calls_->Finish(call_, source_->Answer(result_));
+  }
+
+  bool IsWanted() const { return !failed_ && calls_->Contains(call_); }
+
+  void Ship(CellPortion portion) {
+    for (const RefusedPoints& refused : portion.refused) Refuse(refused);
+    for (const StartlessPoint& point : portion.startless)
+      owner_->refusals_.AddStartless(now().boot, name_, address_, point);
+    if (!portion.samples.empty()) deliveries_.Spawn(Append(std::move(portion.samples)));
+    if (portion.cells.empty()) return;
+    if (id_.has_value()) {
+      ++id_->sequence;
+      id_->issued_at_ms = store_->ClockVersion(now()) >> 16;
+    }
+    Shipment shipment;
+    shipment.cells = std::move(portion.cells);
+    shipment.id = id_;
+    shipment.is_idempotent = !id_.has_value();
+    shipment.new_format = new_format_;
+    shipment.packs = packs_;
+    // The points of OTLP have no journal to bypass.
+    if (is_bypassing_ && !id_.has_value()) {
+      counters_->timeseries.samples_bypassed += shipment.cells.size();
+      owner_->bypasses_.Add(now().boot, collection_.name(), shipment.cells.size());
+    }
+    deliveries_.Spawn(Deliver(std::move(shipment), std::move(portion)));
+  }
+
+  Task<> Append(std::vector<KnownSample> samples) {
+    const size_t count = samples.size();
+    const auto left = co_await owner_->journal_.Append(&collection_, std::move(samples),
+                                                       source_.get(), deadline_);
+    if (!left.ok()) co_return Fail(left);
+    result_.recorded += count - left->size();
+    counters_->timeseries.cells_recorded += count - left->size();
+    is_bypassing_ |= !left->empty();
+    Bypass(*left);
+  }
+
+  void Bypass(const std::vector<KnownSample>& samples) {
+    CellPortion portion;
+    for (const KnownSample& one : samples) {
+      if (portion.cells.size() == api::kRecordCellsMax) Ship(std::exchange(portion, {}));
+      storage::v1::RecordedCell& cell = portion.cells.emplace_back();
+      cell.set_series(source_->KeyOf(one.spelling));
+      cell.set_time_ms(one.sample.time_ms);
+      cell.set_histogram(api::CellOfPacked(api::PackSamples({one.sample})));
+    }
+    Ship(std::move(portion));
+  }
+
+  // The portion has given its cells to the shipment.
+  Task<> Deliver(Shipment shipment, CellPortion portion) {
+    const Delivered delivered =
+        co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);
+    if (!delivered.response.ok()) co_return Fail(delivered.response);
+    const size_t sent = delivered.cells.size() - portion.implied;
+    result_.recorded += sent;
+    std::vector<bool> is_refused(delivered.cells.size());
+    for (const timeseries::v1::Refusal& refusal : delivered.response->refusals()) {
+      for (const uint32_t place : refusal.cells()) {
+        is_refused[place] = true;
+        if (place >= sent) continue;
+        --result_.recorded;
+        Note(DescribeRefusedCell(portion.senders, place, delivered.cells[place].series(),
+                                 refusal.message()));
+      }
+    }
+    for (const auto& [place, hash] : portion.unknown) {
+      if (!is_refused[place]) owner_->journal_.Learn(hash);
+    }
+  }
+
+  // Exporters drop their data after UNKNOWN and RESOURCE_EXHAUSTED, but retry after UNAVAILABLE.
+  void Fail(const RangeAnswer& answer) {
+    if (std::exchange(failed_, true)) return;
+    const std::string cause = ToCallResult(answer, *router_).message;
+    calls_->Finish(
+        call_,
+        RefuseCall(
+            absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN,
+            absl::StrCat("send the same export again, and each point counts once: ", cause)));
+  }
+
+  // A delivery counts the cells that ranges refuse by itself.
+  void Refuse(const RefusedPoints& refused) {
+    counters_->timeseries.cells_refused += refused.points;
+    Note(refused);
+  }
+
+  void Note(const RefusedPoints& refused) {
+    owner_->refusals_.Add(now().boot, name_, address_, refused, blames_collection_);
+    result_.refused += refused.points;
+    std::string& reasons = result_.reasons;
+    if (reasons.size() >= kAnsweredReasonBytes || absl::StrContains(reasons, refused.reason))
+      return;
+    absl::StrAppend(&reasons, reasons.empty() ? "" : "; ", refused.reason);
+  }
+
+  Ingestion* const owner_;
+  const CallId call_;
+  const Instant deadline_;
+  const std::string name_;
+  const std::string address_;
+  const std::string port_refusal_;
+  absl::Cord message_;
+  const std::unique_ptr<CellSource> source_;
+  bool new_format_ = false;
+  bool packs_ = false;
+  bool is_bypassing_ = false;
+  Items::Collection collection_;
+  std::optional<kv::RequestId> id_;
+  bool failed_ = false;
+  bool blames_collection_ = false;
+  IngestResult result_;
+  TaskGroup deliveries_{scheduler_};
+};
+
+void Ingestion::Start(OpenCall call, std::unique_ptr<CellSource> source) {
+  tasks_.Spawn(Ingest(std::move(call), std::move(source)));
+}
+
+Task<> Ingestion::Ingest(OpenCall call, std::unique_ptr<CellSource> source) {
+  Job job(this, call, std::move(source));
+  call.request.Clear();
+  co_await job.Run();
+}
+
+std::vector<inspection::v1::RefusedMetrics> Ingestion::ListRefusals(const ClockReading& now) const {
+  return refusals_.List(now.boot, [this](absl::string_view name) {
+    return items_->Cached(name, type::v1::COLLECTION_TYPE_TIMESERIES, AddsData::kYes) != nullptr;
+  });
+}
+
+Task<bool> Ingestion::FindFormat(Instant deadline) {
+  if (version_->in_force() >= range::kSeriesClusterVersion) co_return true;
+  if (old_format_until_.has_value() && now().boot < *old_format_until_) co_return false;
+  co_return co_await Shield(&tasks_, AskForFormat(std::min(deadline, now().boot + kFormatWait)));
+}
+
+Task<bool> Ingestion::AskForFormat(Instant deadline) {
+  const RangeAnswer in_force = co_await version_->Require(range::kSeriesClusterVersion, deadline);
+  if (!in_force.ok()) old_format_until_ = now().boot + kFormatAskedEvery;
+  co_return in_force.ok();
+}
+
+}  // namespace rasputin::server

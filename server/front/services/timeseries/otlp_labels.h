@@ -1,0 +1,75 @@
+// Turns the attributes of OTLP into labels, and into the hashes that tell streams apart [C-21].
+//
+// The hashes are stored, so they must never change. They do not depend on the order of attributes.
+// Errors are INVALID_ARGUMENT. The classes are not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_OTLP_LABELS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_OTLP_LABELS_H_
+
+#include <cstdint>
+#include <list>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "api/timeseries/series.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::server {
+
+// An UpDownCounter is stored with this unit instead of `1`, which would make it a ratio.
+inline constexpr char kCountedUnit[] = "{1}";
+
+uint64_t MixIntoHash(uint64_t hash, uint64_t number);
+uint64_t MixIntoHash(uint64_t hash, absl::string_view bytes);
+
+bool HasEarlierName(const api::LabelViews::value_type& a, const api::LabelViews::value_type& b);
+// Labels with one name keep their order.
+void SortByName(api::LabelViews* labels);
+
+// Says which attributes of a resource become labels.
+class ResourceChoice {
+ public:
+  // Before cluster version 7, all nodes choose the same four attributes.
+  ResourceChoice(const type::v1::CollectionOptions& options, bool new_format);
+
+  bool Has(absl::string_view name) const;
+
+ private:
+  std::vector<std::string> patterns_;
+};
+
+// The attributes of a resource, a scope or a point. They point into the bytes that were read.
+class OtlpAttributes {
+ public:
+  // Says how values are written that are no strings. Prometheus writes lists and maps as JSON.
+  enum class Texts : uint8_t { kPlain, kJson };
+
+  OtlpAttributes() = default;
+  explicit OtlpAttributes(Texts form) : form_(form) {}
+
+  void Clear();
+  // Takes an encoded KeyValue. Returns false if it is malformed.
+  [[nodiscard]] bool Add(absl::string_view key_value);
+  // Takes those in one field of a message, after Clear.
+  absl::Status Read(absl::string_view message, uint32_t field);
+
+  // They are in the order of the message.
+  const api::LabelViews& labels() const { return labels_; }
+  uint64_t hash() const { return hash_; }
+
+ private:
+  Texts form_ = Texts::kPlain;
+  api::LabelViews labels_;
+  std::list<std::string> texts_;  // The values that were no strings.
+  uint64_t hash_ = 0;
+};
+
+// Parsing a point or a resource can take fifty times its size.
+inline constexpr size_t kOtlpPartBytesMax = 256 << 10;
+absl::Status MalformedOtlpPart();
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_OTLP_LABELS_H_

@@ -1,0 +1,293 @@
+// Checks what becomes of the points of OTLP, and the tally of refusals.
+
+#include "server/front/services/timeseries/otlp_reader.h"
+
+#include <chrono>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "api/timeseries/histogram.h"
+#include "api/timeseries/series.h"
+#include "google/protobuf/text_format.h"
+#include "gtest/gtest.h"
+#include "kv/timeseries/running_total.h"
+#include "kv/timeseries/series_end.h"
+#include "otlp/otlp.pb.h"
+#include "server/front/services/timeseries/refusal_tally.h"
+
+namespace rasputin::server {
+namespace {
+
+using Export = opentelemetry::proto::collector::metrics::v1::ExportMetricsServiceRequest;
+
+std::string Attribute(const std::string& key, const std::string& text) {
+  return absl::StrCat("attributes { key: '", key, "' value { string_value: '", text, "' } } ");
+}
+
+// The point has the time 9 s and 7 ns.
+std::string CounterOf(const std::string& point = "") {
+  return absl::StrCat("name: 'hits' unit: '1' sum { aggregation_temporality: 2 is_monotonic: true ",
+                      "data_points { time_unix_nano: 9000000007 as_int: 5 ", point, " } }");
+}
+
+CellPortion ReadExport(const std::string& resource, const std::string& metric,
+                       const IngestTarget& target = {{}, true}, const std::string& scope = "",
+                       KnownResources* known = nullptr) {
+  Export request;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(
+      absl::StrCat("resource_metrics { resource { ", resource, " } scope_metrics { scope { ", scope,
+                   " } metrics { ", metric, " } } }"),
+      &request));
+  OtlpReader reader(known);
+  EXPECT_TRUE(reader.Open(absl::Cord(request.SerializeAsString()), target).ok());
+  CellPortion portion = reader.Next();
+  EXPECT_TRUE(reader.AtEnd());
+  reader.Answer({});
+  return portion;
+}
+
+std::string LabelsOfCell(const storage::v1::RecordedCell& cell) {
+  absl::string_view series = cell.series();
+  std::vector<std::string> parts = {api::Unescaped(api::TakeEscaped(&series))};
+  api::ForEachLabel(series, [&parts](absl::string_view name, absl::string_view value) {
+    parts.push_back(api::Unescaped(name) + "=" + api::Unescaped(value));
+  });
+  return absl::StrJoin(parts, " ");
+}
+
+TEST(OtlpReader, KeepsTheResourceAttributesThatTheCollectionChooses) {
+  const std::string resource = Attribute("team", "a") + Attribute("k8s.pod.name", "p") +
+                               Attribute("k8s.pod.uid", "u") + Attribute("service.name", "shop") +
+                               Attribute("deployment.environment.name", "staging");
+  const std::pair<std::vector<std::string>, std::string> cases[] = {
+      {{}, "hits deployment.environment.name=staging k8s.pod.name=p service.name=shop"},
+      {{"default", "team"},
+       "hits deployment.environment.name=staging k8s.pod.name=p service.name=shop team=a"},
+      {{"k8s.*"}, "hits k8s.pod.name=p k8s.pod.uid=u"},
+      {{"none"}, "hits"}};
+  for (const auto& [chosen, labels] : cases) {
+    IngestTarget target{{}, true};
+    for (const std::string& name : chosen) target.options.add_resource_attributes(name);
+    EXPECT_EQ(LabelsOfCell(ReadExport(resource, CounterOf(), target).cells.at(0)), labels);
+  }
+  const std::string own = Attribute("service.name", "first") + Attribute("service.name", "own");
+  EXPECT_EQ(LabelsOfCell(ReadExport(Attribute("service.name", "shop"), CounterOf(own)).cells.at(0)),
+            "hits service.name=own");
+}
+
+TEST(OtlpReader, AStreamDependsOnAllThatTellsSendersApartButNotOnOrder) {
+  const std::string a = Attribute("a", "1");
+  const std::string b = Attribute("b", "2");
+  const auto stream = [](const std::string& resource, const std::string& point,
+                         const std::string& scope = "") {
+    return ReadExport(resource, CounterOf(point), {{}, true}, scope).cells.at(0).stream();
+  };
+  EXPECT_EQ(stream(a + b, a + b), stream(b + a, b + a));
+  const std::set<uint64_t> streams = {stream("", ""),
+                                      stream(a, ""),
+                                      stream("", a),
+                                      stream("", "", a),
+                                      stream("", "", "name: 'library'"),
+                                      stream("", "", "version: 'library'"),
+                                      stream("", "attributes { key: 'a' value { int_value: 1 } }"),
+                                      stream("", "start_time_unix_nano: 1")};
+  EXPECT_EQ(streams.size(), 8u);
+  // With another hash, each live sender would count anew after an upgrade.
+  EXPECT_EQ(stream(a, b + "start_time_unix_nano: 1", "name: 'library'"), 0x2e6a4eb603ea5df2u);
+}
+
+TEST(OtlpReader, AStreamThatBeganBeforeItsLabelsChangedMayBeCounted) {
+  IngestTarget target{{}, true};
+  target.options.set_resource_attributes_changed_ms(5000);
+  for (const uint64_t start_ms : {4999, 5000}) {
+    const std::string start = absl::StrCat("start_time_unix_nano: ", start_ms * 1'000'000);
+    EXPECT_EQ(ReadExport("", CounterOf(start), target).cells.at(0).may_be_counted(),
+              start_ms < 5000);
+  }
+}
+
+TEST(OtlpReader, APointWithoutDurationMayBeCountedUnlessAnSdkSendsIt) {
+  const std::string counter = CounterOf("start_time_unix_nano: 9000000007");
+  EXPECT_TRUE(ReadExport("", counter).cells.at(0).may_be_counted());
+  EXPECT_FALSE(
+      ReadExport(Attribute("telemetry.sdk.name", "x"), counter).cells.at(0).may_be_counted());
+}
+
+TEST(OtlpReader, AnOldStreamCountsInFullOnlyIfItsSenderHasReportedWithoutIt) {
+  KnownResources known;
+  const auto has_past = [&known](const std::string& resource, uint64_t minute,
+                                 const std::string& scope = "") {
+    const std::string point = absl::StrCat(
+        "name: 'hits' sum { aggregation_temporality: 2 is_monotonic: true data_points "
+        "{ as_int: 5 start_time_unix_nano: 1 time_unix_nano: ",
+        minute * 60'000'000'000, " } }");
+    return ReadExport(resource, point, {{}, true}, scope, &known).cells.at(0).may_be_counted();
+  };
+  const std::string sdk = Attribute("telemetry.sdk.name", "x");
+  EXPECT_FALSE(has_past(Attribute("a", "young"), 5));
+  EXPECT_FALSE(has_past(sdk + Attribute("a", "job"), 60));
+  EXPECT_TRUE(has_past(sdk, 61));
+  EXPECT_TRUE(has_past("", 6));
+  EXPECT_TRUE(has_past("", 6));
+  EXPECT_FALSE(has_past("", 7));
+  EXPECT_TRUE(has_past("", 8, "name: 'otelcol/hostmetricsreceiver/cpu'"));
+  EXPECT_TRUE(ReadExport(sdk, CounterOf()).cells.at(0).may_be_counted());
+}
+
+TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
+  const auto lineage = [](const std::string& resource, const std::string& scope,
+                          const std::string& start = "1", bool packs = true) {
+    const CellPortion portion =
+        ReadExport(resource, CounterOf("start_time_unix_nano: " + start), {{}, true, packs}, scope);
+    storage::v1::RunningTotal total;
+    EXPECT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
+    return total.lineage();
+  };
+  EXPECT_EQ(lineage("", ""), lineage(Attribute("os.type", "linux"), "version: '2'"));
+  const std::set<uint32_t> lineages = {0, lineage("", ""), lineage("", "", "2"),
+                                       lineage("", "name: 'library'"),
+                                       lineage(Attribute("process.pid", "7"), "")};
+  EXPECT_EQ(lineages.size(), 5u);
+  EXPECT_EQ(lineage("", "", "0"), 0u);
+  EXPECT_EQ(lineage("", "", "1", /*packs=*/false), 0u);
+}
+
+TEST(OtlpReader, AnUpDownCounterIsAShareIfItsLabelsDoNotNameItsProcess) {
+  const auto process = [](const std::string& resource, int start = 1, bool packs = true) {
+    const std::string metric =
+        absl::StrCat("name: 'open' sum { aggregation_temporality: 2 data_points { as_int: 5 ",
+                     "time_unix_nano: 9000000000 start_time_unix_nano: ", start, " } }");
+    return ReadExport(resource, metric, {{}, true, packs}).cells.at(0).stream();
+  };
+  const std::string sdk = Attribute("telemetry.sdk.name", "x");
+  const std::string pid = Attribute("process.pid", "7");
+  const std::set<uint64_t> processes = {0, process(sdk), process(sdk, 2), process(pid),
+                                        process(Attribute("process.pid", "8"))};
+  EXPECT_EQ(processes.size(), 5u);
+  EXPECT_EQ(process(pid), process(pid + Attribute("os.type", "linux"), 2));
+  EXPECT_EQ(process(""), 0u);
+  EXPECT_EQ(process(sdk + Attribute("service.instance.id", "a")), 0u);
+  EXPECT_EQ(process(pid, 1, /*packs=*/false), 0u);
+}
+
+TEST(OtlpReader, APointWithoutAValueEndsItsSeriesAfterTheUpgrade) {
+  const std::string summary =
+      "name: 'gc' summary { data_points { time_unix_nano: 9000000000 flags: 1 "
+      "quantile_values { quantile: 0.9999999 } } }";
+  const CellPortion portion = ReadExport("", summary, {{}, true, true});
+  ASSERT_EQ(portion.cells.size(), 2u);
+  for (const storage::v1::RecordedCell& cell : portion.cells)
+    EXPECT_EQ(kv::EndInCell(cell.histogram()), 9000u);
+  EXPECT_EQ(LabelsOfCell(portion.cells[1]), "gc.quantile quantile=0.9999999");
+  EXPECT_TRUE(ReadExport("", summary).cells.empty());
+}
+
+TEST(OtlpReader, TargetInfoHasTheAttributesThatFitIfTheSenderHasAName) {
+  const std::string name = Attribute("service.namespace", "eu") + Attribute("service.name", "shop");
+  const std::string others =
+      Attribute("long", std::string(3000, 'x')) +
+      "attributes { key: 'args' value { array_value { values { string_value: 'a\"b' } values { "
+      "int_value: 1 } } } }";
+  IngestTarget target{{}, true, true};
+  const CellPortion portion = ReadExport(name + others, CounterOf(), target);
+  EXPECT_EQ(portion.implied, 1u);
+  EXPECT_EQ(LabelsOfCell(portion.cells.at(1)), R"(target_info args=["a\"b",1] job=eu/shop)");
+  EXPECT_EQ(ReadExport(name, CounterOf(), target).cells.size(), 1u);
+  EXPECT_EQ(ReadExport(others, CounterOf(), target).cells.size(), 1u);
+  EXPECT_EQ(ReadExport(name + others, CounterOf()).cells.size(), 1u);
+  target.options.add_resource_attributes("args");
+  EXPECT_EQ(ReadExport(name + others, CounterOf(), target).cells.size(), 1u);
+}
+
+TEST(KnownResources, KeepsThoseThatGoOnReportingAndForgetsOthers) {
+  KnownResources known;
+  for (uint64_t other = 1; other < 3 * KnownResources::kResourcesMin; ++other) {
+    if (other % 50'000 == 1) known.Note(0, other);
+    known.Note(other, 1);
+  }
+  EXPECT_TRUE(known.HasReportedBefore(0, 1 + KnownResources::kExportSpreadMs));
+  EXPECT_FALSE(known.HasReportedBefore(1, 1 + KnownResources::kExportSpreadMs));
+}
+
+TEST(OtlpReader, ASummaryIsAHistogramAndGaugesOfItsQuantiles) {
+  const CellPortion portion = ReadExport(
+      "",
+      "name: 'gc' summary { data_points { time_unix_nano: 9000000000 count: 4 sum: 10 "
+      "quantile_values { quantile: 0.5 value: 2 } quantile_values { quantile: 1 value: nan } } }");
+  ASSERT_EQ(portion.cells.size(), 2u);
+  storage::v1::RunningTotal total;
+  ASSERT_TRUE(kv::DecodeTotal(portion.cells[0].total(), &total));
+  EXPECT_EQ(std::pair(total.count(), total.sum()), std::pair(uint64_t{4}, 10.0));
+  EXPECT_EQ(LabelsOfCell(portion.cells[1]), "gc.quantile quantile=0.5");
+  EXPECT_EQ(api::Histogram::Inspect(portion.cells[1].histogram())->last, 2);
+}
+
+TEST(OtlpReader, TakesTheOddHistogramsOfRealSenders) {
+  for (const char* point : {"count: 0 min: inf max: -inf explicit_bounds: [1]", "count: 2 sum: 3",
+                            "count: 2 explicit_bounds: [1, inf] bucket_counts: [1, 1, 0]",
+                            "count: 2 explicit_bounds: [1, inf] bucket_counts: [1, 1]",
+                            "count: 3 explicit_bounds: [1, 2] bucket_counts: [1, 1]"}) {
+    const CellPortion portion = ReadExport(
+        "", absl::StrCat("name: 'h' histogram { aggregation_temporality: 2 data_points { "
+                         "time_unix_nano: 9000000000 ",
+                         point, " } }"));
+    EXPECT_EQ(portion.cells.size(), 1u) << point;
+  }
+}
+
+TEST(OtlpReader, BeforeTheUpgradeItWritesOldCellsAndRefusesCumulativePoints) {
+  const std::string resource = Attribute("service.name", "shop") + Attribute("k8s.pod.name", "p");
+  const CellPortion gauge = ReadExport(
+      resource, "name: 'g' gauge { data_points { time_unix_nano: 9000000000 as_int: 1 } }", {});
+  EXPECT_EQ(LabelsOfCell(gauge.cells.at(0)), "g service.name=shop");
+  EXPECT_EQ(api::Histogram::Inspect(gauge.cells[0].histogram())->format, api::CellFormat::kShifted);
+  const RefusedPoints refused = ReadExport(resource, CounterOf(), {}).refused.at(0);
+  EXPECT_EQ(refused.sender + " " + refused.metric, "shop (p) hits");
+  EXPECT_NE(refused.reason.find("cluster upgrade"), std::string::npos);
+}
+
+TEST(RefusalTally, ListsAStreamThatKeepsBeginningAnewButNoFirstPoints) {
+  EXPECT_TRUE(ReadExport("", CounterOf("start_time_unix_nano: 1")).startless.empty());
+  const auto point_of = [](int host) {
+    const std::string point = "start_time_unix_nano: 9000000007 ";
+    return ReadExport("", CounterOf(point + Attribute("host", absl::StrCat(host)))).startless.at(0);
+  };
+  const auto takes_data = [](absl::string_view) { return true; };
+  RefusalTally tally;
+  const Instant now;
+  for (int i = 0; i < 30; ++i) tally.AddStartless(now, "c", "", point_of(i % 10));
+  StartlessPoint later = point_of(0);
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_TRUE(tally.List(now, takes_data).empty());
+    ++later.time_ms;
+    tally.AddStartless(now, "c", "", later);
+  }
+  EXPECT_EQ(tally.List(now, takes_data).at(0).metrics(0), "hits");
+}
+
+TEST(RefusalTally, StaysSmallKeepsTextValidAndForgets) {
+  RefusalTally tally;
+  Instant now;
+  for (int i = 0; i < 1000; ++i) {
+    now = now + std::chrono::milliseconds(1);
+    tally.Add(now, "c", "", {absl::StrCat("flood ", i), "m", "why"});
+    tally.Add(now, "c", "", {"a\xff", absl::StrCat("m", i), absl::StrCat("it has ", i, " bytes")});
+  }
+  const auto takes_data = [](absl::string_view) { return true; };
+  const std::vector<inspection::v1::RefusedMetrics> list = tally.List(now, takes_data);
+  ASSERT_EQ(list.size(), RefusalTally::kEntriesMax);
+  EXPECT_EQ(list[0].sender(), "a?");
+  EXPECT_EQ(list[0].points(), 1000u);
+  EXPECT_EQ(list[0].metrics_size(), RefusalTally::kMetricsMax);
+  EXPECT_TRUE(list[0].has_more_metrics());
+  EXPECT_TRUE(tally.List(now + RefusalTally::kShownFor, takes_data).empty());
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,122 @@
+// See record_calls.h.
+
+#include "server/front/services/timeseries/record_calls.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kv/timeseries/series_rows.h"
+#include "range/types/formats.h"
+#include "server/front/calls/admin_message.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/services/timeseries/delivery.h"
+#include "server/front/services/timeseries/journal_access.h"
+#include "server/front/services/timeseries/otlp_reader.h"
+#include "server/front/services/timeseries/series_requests.h"
+#include "server/front/tasks/waits.h"
+
+namespace rasputin::server {
+namespace {
+
+// Returns a read that covers the cells of the last level from which samples would be taken away.
+std::optional<storage::v1::TimeseriesRead> ReadOfReplaced(const Items::Collection& collection,
+                                                          const RecordedCells& cells,
+                                                          bool keeps_samples, uint32_t steps_max) {
+  storage::v1::TimeseriesRead read;
+  timeseries::v1::QueryRequest span;
+  *read.mutable_levels() = LevelsOf(collection);
+  const kv::CellLevels levels(read.levels());
+  for (const storage::v1::RecordedCell& cell : cells) {
+    if (static_cast<int>(cell.level()) != levels.last() ||
+        (keeps_samples && !cell.histogram().empty()))
+      continue;
+    const bool is_first = read.end().empty();
+    if (is_first || cell.series() < read.start()) read.set_start(cell.series());
+    if (is_first || cell.time_ms() < span.from_ms()) span.set_from_ms(cell.time_ms());
+    read.set_end(std::max(read.end(), kv::SeriesEnd(cell.series())));
+    // The journal adds the length of a block to this.
+    span.set_to_ms(std::max<uint64_t>({span.to_ms(), cell.time_ms(), 1}));
+  }
+  if (read.end().empty()) return std::nullopt;
+  read.set_kind(storage::v1::TimeseriesRead::KIND_SERIES_CELLS);
+  read.set_query(span.SerializeAsString());
+  read.set_steps_max(steps_max);
+  return read;
+}
+
+}  // namespace
+
+Task<CallResult> RecordCalls::Record(OpenCall call) {
+  Shipment shipment;
+  shipment.new_format = co_await ingestion_->FindFormat(call.deadline);
+  absl::StatusOr<ParsedRecord> record = ParseRecord(std::move(call.request), shipment.new_format);
+  if (!record.ok()) co_return RefuseInvalid(record.status());
+  if (record->request_id.has_value()) {
+    const absl::StatusOr<kv::RequestId> id = items_->TakeRequestId(call.id, *record->request_id);
+    if (!id.ok()) co_return RefuseInvalid(id.status());
+    shipment.id = *id;
+  }
+  const bool has_values = std::any_of(record->cells.begin(), record->cells.end(),
+                                      [](const auto& cell) { return !cell.histogram().empty(); });
+  const AddsData adds = has_values ? AddsData::kYes : AddsData::kNo;
+  auto collection = co_await items_->Resolve(
+      record->collection, type::v1::COLLECTION_TYPE_TIMESERIES, adds, call.deadline);
+  if (!collection.ok()) co_return collection.refusal;
+  const absl::Status fits = CheckReplacements(*record, kv::CellLevels(LevelsOf(*collection)));
+  if (!fits.ok()) co_return RefuseInvalid(fits);
+  shipment.cells = std::move(record->cells);
+  shipment.wants_quorum = record->wants_quorum;
+  shipment.replace = record->replace;
+  shipment.keeps_samples = record->keeps_samples;
+  if (record->replace || record->has_packed) {
+    const RangeAnswer ready =
+        co_await MindSamples(&*collection, record->has_packed, &shipment, call.deadline);
+    if (!ready.ok()) co_return ToCallResult(ready, *router_);
+  }
+  const Delivered delivered = co_await Shield(
+      &tasks_, DeliverCells(*this, std::move(*collection), std::move(shipment), call.deadline));
+  if (!delivered.response.ok()) co_return ToCallResult(delivered.response, *router_);
+  co_return OkResult(*delivered.response);
+}
+
+Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, bool has_packed,
+                                           Shipment* shipment, Instant deadline) {
+  if (has_packed) {
+    const RangeAnswer in_force =
+        co_await version_->Require(range::kJournalClusterVersion, deadline);
+    if (!in_force.ok()) co_return in_force;
+    shipment->new_format = shipment->packs = true;
+  }
+  if (!shipment->replace) co_return RangeAnswer();
+  // Only a packed cell keeps samples, and older nodes must not see the field.
+  const bool keeps_samples =
+      std::exchange(shipment->keeps_samples, shipment->keeps_samples && has_packed);
+  // [C-55] A scan shows the samples of the journal in cells, so those must be stored first.
+  const std::optional<storage::v1::TimeseriesRead> read =
+      ReadOfReplaced(*collection, shipment->cells, keeps_samples, options_->timeseries.page_steps);
+  if (!read.has_value()) co_return RangeAnswer();
+  JournalAccess journal(*this, collection->id());
+  const AnswerOr<uint64_t> sealed = co_await journal.SealFor(*read, deadline);
+  if (!sealed.ok() || *sealed == 0) co_return sealed;
+  const auto drained = co_await journal.AwaitHandover(*sealed, deadline, deadline);
+  if (!drained.ok()) co_return drained;
+  if (!drained->has_value()) {
+    co_return RefusedAnswer(range::Outcome::kOverloaded,
+                            "the cells have recent samples, which are being moved into them: "
+                            "repeat the request; not executed");
+  }
+  shipment->drained = (*drained)->runs;
+  co_return RangeAnswer();
+}
+
+void RecordCalls::Export(const ClockReading& /*now*/, OpenCall call) {
+  ingestion_->Start(std::move(call), std::make_unique<OtlpReader>(&known_resources_));
+}
+
+}  // namespace rasputin::server

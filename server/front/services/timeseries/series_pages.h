@@ -1,0 +1,43 @@
+// Reads pages of series together with the samples that still wait in the journal [C-54].
+//
+// It reads the journal first, and gives its pieces to the ranges of their series. It keeps the
+// pieces for later pages, so an object serves one call. The class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_SERIES_PAGES_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_SERIES_PAGES_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "rasputin/storage/v1/journal.pb.h"
+#include "rasputin/storage/v1/timeseries.pb.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/services/timeseries/journal_access.h"
+
+namespace rasputin::server {
+
+class SeriesPages : public FrontContext {
+ public:
+  SeriesPages(const FrontContext& context, uint64_t collection)
+      : FrontContext(context), collection_(collection), journal_(context, collection) {}
+
+  // Only one read may be under way. A page may have a resume key, and yet no row.
+  Task<AnswerOr<storage::v1::TimeseriesPage>> Read(storage::v1::TimeseriesRead read,
+                                                   Instant deadline);
+
+ private:
+  bool HasPiecesFor(const storage::v1::TimeseriesRead& read) const;
+  // Lowers the read's end to where its pieces end.
+  void AddPieces(storage::v1::TimeseriesRead* read);
+
+  const uint64_t collection_;
+  JournalAccess journal_;
+  std::optional<storage::v1::TimeseriesRead> asked_;  // The pieces are for this read.
+  storage::v1::JournalPage fetched_;
+  int next_piece_ = 0;  // The earlier ones lie before the start of `asked_`.
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_SERIES_PAGES_H_

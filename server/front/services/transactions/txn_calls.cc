@@ -1,0 +1,262 @@
+// See txn_calls.h.
+
+#include "server/front/services/transactions/txn_calls.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "client/route/full_key.h"
+#include "kv/format/waiter_key.h"
+#include "kv/format/wire.h"
+#include "kv/txn/answer.h"
+#include "range/types/formats.h"
+#include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
+#include "server/front/calls/collection_checks.h"
+#include "server/front/client_leases/lease_attachment.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/services/leases/client_lease_calls.h"
+#include "server/front/services/transactions/turn_calls.h"
+#include "server/front/services/transactions/txn_appends.h"
+#include "server/front/transactions/log_positions.h"
+
+namespace rasputin::server {
+namespace {
+
+uint64_t NumberInResponse(const absl::Cord& response, uint32_t field) {
+  for (kv::WireReader reader(response); reader.Next();) {
+    if (reader.field() == field) return reader.number();
+  }
+  return 0;
+}
+
+uint64_t VersionIn(const absl::Cord& response) {
+  return NumberInResponse(response, txn::v1::CommitResponse::kVersionFieldNumber);
+}
+
+// `write` is a SetRequest or a CasRequest, whose condition is left out.
+template <typename Write>
+txn::v1::CommitRequest CommitOfWrite(const Write& write) {
+  txn::v1::CommitRequest commit;
+  if (write.has_request_id()) *commit.mutable_request_id() = write.request_id();
+  commit.add_operations()->set_collection(write.collection());
+  kv::v1::SetOperation* set = commit.mutable_operations(0)->mutable_set();
+  set->set_key(write.key());
+  set->set_value(write.value());
+  set->set_expires_after_ms(write.expires_after_ms());
+  set->set_lease_id(write.lease_id());
+  return commit;
+}
+
+// These two turn an encoded request into a CommitRequest. They return false if it is malformed.
+bool RewriteSetAsCommit(absl::Cord* request) {
+  kv::v1::SetRequest set;
+  if (!set.ParseFromString(std::string(*request))) return false;
+  *request = CommitOfWrite(set).SerializeAsString();
+  return true;
+}
+
+bool RewriteCasAsCommit(absl::Cord* request, std::string* new_value) {
+  kv::v1::CasRequest cas;
+  if (!cas.ParseFromString(std::string(*request))) return false;
+  txn::v1::CommitRequest commit = CommitOfWrite(cas);
+  txn::v1::Comparison* condition = commit.add_comparisons();
+  condition->set_collection(cas.collection());
+  condition->set_key(cas.key());
+  if (cas.has_expected_value()) condition->set_value(cas.expected_value());
+  if (cas.has_expected_version()) condition->set_version(cas.expected_version());
+  if (cas.has_expected_absent()) condition->set_absent(true);
+  commit.add_otherwise()->set_collection(cas.collection());
+  commit.mutable_otherwise(0)->mutable_get()->set_key(cas.key());
+  *request = commit.SerializeAsString();
+  *new_value = std::move(*cas.mutable_value());
+  return true;
+}
+
+// A result can only be missing if the client has used its request id for another call.
+std::string CasResponseOf(const absl::Cord& committed, const std::string& new_value) {
+  txn::v1::CommitResponse commit;
+  kv::v1::CasResponse response;
+  if (commit.ParseFromString(std::string(committed)) && commit.success()) {
+    response.set_success(true);
+    response.set_found(true);
+    response.set_version(commit.version());
+    response.set_value(new_value);
+  } else if (!commit.results().empty()) {
+    const kv::v1::GetResponse& row = commit.results(0).get();
+    response.set_found(row.found());
+    response.set_version(row.version());
+    response.set_value(row.value());
+    response.set_value_omitted(row.value_omitted());
+  }
+  return response.SerializeAsString();
+}
+
+// The lists differ in length only if the client has used its request id for another call.
+void NameAppended(const std::vector<txn::v1::LogAppended>& places, absl::Cord* encoded) {
+  txn::v1::CommitResponse response;
+  if (places.empty() || !response.ParseFromString(std::string(*encoded))) return;
+  if (static_cast<size_t>(response.appended_size()) != places.size()) return;
+  for (int i = 0; i < response.appended_size(); ++i)
+    response.mutable_appended(i)->MergeFrom(places[i]);
+  *encoded = response.SerializeAsString();
+}
+
+// [T-29] Scans leave the waiters of locks out, so the comparisons of their intervals do too.
+void LeaveWaitersOut(storage::v1::Transaction* transaction) {
+  for (storage::v1::TxnComparison& one : *transaction->mutable_comparisons()) {
+    if (!one.has_interval()) continue;
+    one.mutable_interval()->set_without_waiters(!kv::IsQueue(one.key(), one.interval().end()));
+  }
+}
+
+// See TxnRequest::comparison_numbers.
+void RenumberFailedComparison(const std::vector<uint32_t>& numbers, absl::Cord* encoded) {
+  txn::v1::CommitResponse response;
+  if (numbers.empty() || !response.ParseFromString(std::string(*encoded))) return;
+  if (response.failed_comparison() >= numbers.size()) return;
+  response.set_failed_comparison(numbers[response.failed_comparison()]);
+  *encoded = response.SerializeAsString();
+}
+
+// Returns the key whose comparison has failed if the transaction would write it, and else nothing.
+std::string KeyLostBy(const storage::v1::Transaction& transaction, const absl::Cord& response) {
+  using Response = txn::v1::CommitResponse;
+  if (NumberInResponse(response, Response::kSuccessFieldNumber) != 0) return "";
+  const uint64_t failed = NumberInResponse(response, Response::kFailedComparisonFieldNumber);
+  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return "";
+  const std::string& key = transaction.comparisons(static_cast<int>(failed)).key();
+  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
+    if (kv::Writes(operation) && !operation.hidden() && operation.key() == key) return key;
+  }
+  return "";
+}
+
+bool Fits(const type::v1::Collection& collection, const TxnRequest::Collection& use) {
+  if (use.has_keys) return collection.type() == type::v1::COLLECTION_TYPE_KV;
+  return !use.highest_partition.has_value() ||
+         *use.highest_partition < collection.options().partitions();
+}
+
+std::optional<CallResult> RefusalOfUse(const type::v1::Collection& collection,
+                                       const TxnRequest::Collection& use) {
+  if (use.highest_partition.has_value()) {
+    if (collection.type() != type::v1::COLLECTION_TYPE_LOG)
+      return RefuseOtherType(collection, type::v1::COLLECTION_TYPE_LOG);
+    const absl::Status exists =
+        CheckPartition(*use.highest_partition, collection.options().partitions());
+    if (!exists.ok()) return RefuseInvalid(exists);
+  }
+  if (use.has_keys && collection.type() != type::v1::COLLECTION_TYPE_KV)
+    return RefuseOtherType(collection, type::v1::COLLECTION_TYPE_KV);
+  if (collection.over_quota() && use.grows) return RefuseOverQuota(collection);
+  return std::nullopt;
+}
+
+uint32_t VersionForCommit(const TxnRequest& request) {
+  return request.has_adds || !request.appends.empty() ? range::kIntegrityClusterVersion
+                                                      : range::kTransactionsClusterVersion;
+}
+
+}  // namespace
+
+Task<CallResult> TxnCalls::Commit(OpenCall call) {
+  TxnRequest request;
+  const absl::Status parsed = ParseTxnRequest(call.request, options_->limits, &request);
+  if (!parsed.ok()) co_return RefuseInvalid(parsed);
+  call.request.Clear();
+  if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
+  std::string lost_key;
+  absl::Cleanup end_turn = [&] {
+    if (!request.turn.empty()) turns_->End(request.turn, lost_key);
+  };
+
+  if (const uint32_t needed = VersionForCommit(request); version_->in_force() < needed) {
+    const RangeAnswer upgraded = co_await version_->Require(needed, call.deadline);
+    if (!upgraded.ok()) co_return ToCallResult(upgraded, *router_);
+  }
+  const RefusalOr<bool> ordered_by_time = co_await FindCollections(&request, call.deadline);
+  if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
+  storage::v1::Transaction* const transaction = request.transaction.get();
+  if (version_->in_force() >= range::kIntegrityClusterVersion) LeaveWaitersOut(transaction);
+  const auto appended = PlaceAppends(options_->logs.pack_bytes, &request);
+  if (!appended.ok()) co_return RefuseInvalid(appended.status());
+  if (NamesClientLeases(*transaction)) {
+    const AttachAnswer attached =
+        co_await AttachKeys(leases_, calls_->CallerOf(call.id), transaction, call.deadline);
+    if (attached.is_foreign) co_return RefuseForeignLease();
+    if (!attached.ok()) co_return ToCallResult(attached, *router_);
+  }
+
+  CommitCall commit{request.transaction, request.id, call.deadline, !request.turn.empty()};
+  const RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  CallResult result = ToCallResult(answer, *router_);
+  if (!answer.ok()) co_return result;
+  lost_key = KeyLostBy(*transaction, result.body);
+  std::move(end_turn).Invoke();
+  if (!lost_key.empty()) OfferQueue(request, lost_key, &result.body);
+  NameAppended(*appended, &result.body);
+  RenumberFailedComparison(request.comparison_numbers, &result.body);
+  if (*ordered_by_time) co_await order_->WhenPast(VersionIn(answer.response.body));
+  co_return result;
+}
+
+Task<CallResult> TxnCalls::Set(OpenCall call) {
+  if (!RewriteSetAsCommit(&call.request))
+    co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest"));
+  CallResult result = co_await Commit(std::move(call));
+  if (result.code != absl::StatusCode::kOk) co_return result;
+  kv::v1::SetResponse response;
+  response.set_version(VersionIn(result.body));
+  result.body = response.SerializeAsString();
+  co_return result;
+}
+
+Task<CallResult> TxnCalls::Cas(OpenCall call) {
+  std::string new_value;
+  if (!RewriteCasAsCommit(&call.request, &new_value))
+    co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded CasRequest"));
+  CallResult result = co_await Commit(std::move(call));
+  if (result.code == absl::StatusCode::kOk) result.body = CasResponseOf(result.body, new_value);
+  co_return result;
+}
+
+Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant deadline) {
+  bool ordered_by_time = false;
+  for (TxnRequest::Collection& use : request->collections) {
+    const type::v1::Collection* collection = router_->FindCollection(use.name);
+    std::optional<AnswerOr<type::v1::Collection>> found;
+    if (collection == nullptr) {
+      found = co_await meta_->FindCollection(use.name, deadline);
+    } else if (!Fits(*collection, use)) {
+      // A cached name that does not fit may just have passed to a new collection.
+      found = co_await meta_->ReadCollection(use.name, deadline);
+    }
+    if (found.has_value()) {
+      if (!found->ok()) co_return ToCallResult(*found, *router_);
+      collection = &found->value;
+    }
+    if (auto refusal = RefusalOfUse(*collection, use)) co_return *std::move(refusal);
+    use.id = collection->id();
+    use.partitions = collection->options().partitions();
+    ordered_by_time |= order_->AppliesTo(*collection);
+  }
+  request->BindCollections();
+  co_return ordered_by_time;
+}
+
+void TxnCalls::OfferQueue(const TxnRequest& request, const std::string& key,
+                          absl::Cord* response) const {
+  txn::v1::CommitResponse offer;
+  for (const TxnRequest::Collection& collection : request.collections) {
+    if (collection.id == client::CollectionOf(key))
+      offer.set_queue(turns_->QueueOf(collection.name, client::UserKeyOf(key)));
+  }
+  response->Append(offer.SerializeAsString());
+}
+
+}  // namespace rasputin::server

@@ -1,0 +1,54 @@
+// Serves TxnService.Commit: it checks the request, finds its collections and hands it to the
+// coordinator.
+//
+// A cancelled call begins no further attempt, but the running one is decided and cleaned up. The
+// class is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TXN_CALLS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TXN_CALLS_H_
+
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "server/front/calls/call_status.h"
+#include "server/front/calls/call_table.h"
+#include "server/front/history/real_time_order.h"
+#include "server/front/routing/front_part.h"
+#include "server/front/services/transactions/txn_request.h"
+#include "server/front/transactions/coordinator.h"
+
+namespace rasputin::server {
+
+class LeaseRanges;
+class TurnCalls;
+
+class TxnCalls : public FrontPart {
+ public:
+  TxnCalls(const FrontContext& context, Coordinator* coordinator, RealTimeOrder* order,
+           LeaseRanges* leases, TurnCalls* turns)
+      : FrontPart(context),
+        coordinator_(coordinator),
+        order_(order),
+        leases_(leases),
+        turns_(turns) {}
+
+  Task<CallResult> Commit(OpenCall call);
+  // These carry out a valid request as a commit, because it names a client lease [T-25].
+  Task<CallResult> Set(OpenCall call);
+  Task<CallResult> Cas(OpenCall call);
+
+ private:
+  // Finds the ids of the collections. The value says whether one has real-time order [T-26].
+  Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
+  // Adds the `queue` of a full key to an encoded CommitResponse [T-67].
+  void OfferQueue(const TxnRequest& request, const std::string& key, absl::Cord* response) const;
+
+  Coordinator* const coordinator_;
+  RealTimeOrder* const order_;
+  LeaseRanges* const leases_;
+  TurnCalls* const turns_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TXN_CALLS_H_
