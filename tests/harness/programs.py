@@ -36,7 +36,10 @@ def bin_folder() -> str:
 
 @functools.cache
 def released(commit: str = "055c51e") -> Programs:
-    """Returns those of a release, by default of the last one. The first use builds them."""
+    """Returns those of a release. The first use builds them.
+
+    The default is the last release with an older cluster version, whose upgrade can be finished.
+    """
     script = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../released/programs.sh")
     done = subprocess.run([script, commit], stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == 77:

@@ -180,13 +180,14 @@ STEPS = (
                     r"not noticed, (\d+) not repaired",
          also=(("operations", r"^  history of (\d+) operations"),)),
     *_from_release("fef9d64", ""), *_from_release("8a8308a", "-from-0.2.0"),
-    *_from_release("055c51e", "-from-0.3.0"),
+    *_from_release("055c51e", "-from-0.3.0"), *_from_release("56288b8", "-from-0.4.0"),
     Step("rollback", "replacements", 2, (*_PROGRAMS, "//tests/released:upgrade_load"),
          ["tests/released/rollback.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
           "{amount}"], alone=True, amounts=r"^(\d+) replacements, ",
          violations=r"^\d+ replacements, (\d+) wrong", seconds_max=3600, release="055c51e"),
     *(_released_drivers(commit, libraries, suffix)
-      for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"))
+      for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"),
+                             ("56288b8", "-from-0.4.0"))
       for libraries in ("released", "today")),
     Step("released-examples", "released-scenarios", 1, _PROGRAMS,
          ["tests/released/manual_tools.py"], alone=True, amounts=r"^Ran (\d+) tests",

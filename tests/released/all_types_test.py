@@ -26,14 +26,17 @@ from tests.system.collections.prometheus_server import post_write
 RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
 SHIM = os.path.join(bin_folder(), "tests/system/problems/fault_shim.so")
 EDIT_ROWS = os.path.join(bin_folder(), "tests/system/problems/edit_rows")
-BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400}  # The directories name their addresses.
+# The directories name their addresses.
+BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400, "56288b8": 27600}
+SPAN = ("--from=2026-12-01T00:00:00Z", "--to=2027-02-01T00:00:00Z")  # It covers all recordings.
 SAMPLED = b"node_load"
 FIRST = "8a8308a"  # This release has no keyspaces, no relative buckets and no Prometheus samples.
+UNPACKED = (FIRST, "055c51e")  # Later releases pack samples as they arrive.
 
 
 class AllTypesTest(unittest.TestCase):
-    def begin(self, recording):
-        """Returns three nodes that have not started, ten minutes after the recording."""
+    def begin(self, recording, count=3):
+        """Returns nodes that have not started, ten minutes after the recording."""
         folder = pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         self.recorded = (int((recording / "snapshot.txt").read_text()) >> 16) // 1000
@@ -46,7 +49,7 @@ class AllTypesTest(unittest.TestCase):
         self.rasputin.chmod(0o755)
         base = BASE_PORTS[recording.parent.name]
         self.etcd_port = base + 30
-        return nodes.Nodes(str(folder), base)
+        return nodes.Nodes(str(folder), base, count)
 
     def start(self, cluster):
         for node in range(cluster.count):
@@ -72,12 +75,23 @@ class AllTypesTest(unittest.TestCase):
             self.output(recording / "show.sh", self.rasputin, cluster.endpoints(), *arguments),
             (recording / name).read_text())
         self.expect_quantiles(cluster, is_first)
+        if "--user" in (recording / "show.sh").read_text():
+            self.expect_rights(arguments[0])
+
+    def expect_rights(self, endpoint):
+        """The keyspace still refuses all that its users were not granted."""
+        for words, refusal in ((["/app/1"], "user name is empty"),
+                               (["/app/1", "--user=app:wrong"], "authentication failed"),
+                               (["/leased", "--user=app:sample"], "permission denied")):
+            done = subprocess.run(["etcdctl", "--endpoints", endpoint, "get", *words],
+                                  capture_output=True, text=True, check=False)
+            self.assertIn(refusal, done.stderr)
 
     def expect_quantiles(self, cluster, is_first):
         """The estimates are those of the release. Only the error, now relative, may be wider."""
         answer = json.loads(self.do(
-            cluster, "metrics", "query", "rtt", "--from=2026-12-01T00:00:00Z", "--label=zone=a",
-            "--to=2027-01-01T00:00:00Z", "--quantile=0.005,0.5,0.99", "--output=json"))
+            cluster, "metrics", "query", "rtt", *SPAN, "--label=zone=a",
+            "--quantile=0.005,0.5,0.99", "--output=json"))
         (point,) = answer["points"]
         for quantile, estimate in point["quantiles"].items():
             true = float(quantile) * 1000  # The values are 1 to 1,000.
@@ -91,10 +105,12 @@ class AllTypesTest(unittest.TestCase):
         self.assertAlmostEqual(point["error"], math.expm1(0.005) * (6 / 5 if is_first else 1), 4)
 
     def finish_upgrade(self, cluster):
-        end = time.monotonic() + 60
-        while (done := cluster.run(TODAY, ["cluster", "upgrade", "--finish"])).returncode != 0:
-            self.assertLess(time.monotonic(), end, done.stderr)
-            time.sleep(0.2)
+        """Returns whether the cluster version has risen."""
+        def version(*flags):
+            done = cluster.cli("cluster", "upgrade", "--output=json", *flags)
+            return done.returncode == 0 and json.loads(done.stdout)["cluster_version"]
+        before = until(version, cluster.log_tails)
+        return until(lambda: version("--finish"), cluster.log_tails) > before
 
     def test_directories_hold_the_same_before_and_after_the_upgrade_is_finished(self):
         self.assertTrue(RECORDINGS)
@@ -104,19 +120,20 @@ class AllTypesTest(unittest.TestCase):
                     nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
                 self.start(cluster)
                 self.expect(cluster, recording, "content.txt")
-                self.finish_upgrade(cluster)
-                self.start(cluster)
-                self.expect(cluster, recording, "content.txt")
+                if self.finish_upgrade(cluster):
+                    self.start(cluster)
+                    self.expect(cluster, recording, "content.txt")
                 self.verify(cluster)
                 self.assertEqual(self.halted(cluster), set(), "an upgrade raises no false alarm")
+                if recording.parent.name not in UNPACKED:  # The others need an unfinished upgrade.
+                    self.pack(cluster, recording)
 
     def sums(self, cluster, collection):
         """Returns what no roll-up may change, for each metric."""
         def ask(*words):
             return self.do(cluster, "metrics", *words, "--collection", collection).splitlines()
-        span = ("--from=2026-12-01T00:00:00Z", "--to=2027-01-01T00:00:00Z")
         metrics = [line.split()[0] for line in ask("series")[1:]]
-        return {metric: ask("query", metric, *span)[1].split()[:5] for metric in metrics}
+        return {metric: ask("query", metric, *SPAN)[1].split()[:5] for metric in metrics}
 
     def pack(self, cluster, recording):
         """The recordings have only one level, so a copy with two shows the roll-up too."""
@@ -140,7 +157,8 @@ class AllTypesTest(unittest.TestCase):
         before = self.sums(cluster, "metrics"), samples("metrics")
         self.assertIn("rtt", before[0])
         self.assertEqual(bool(before[1]), recording.parent.name != FIRST)
-        self.assertEqual(packed("metrics"), set())
+        self.assertEqual(packed("metrics"),
+                         set() if recording.parent.name in UNPACKED else {SAMPLED.decode()})
         level = caller.ok("CollectionService/GetCollection", name="metrics").collection.options
         first = f"{level.levels[0].interval_ms}ms"
         self.do(cluster, "collection", "create", "ageing", "--type=timeseries",
@@ -165,7 +183,7 @@ class AllTypesTest(unittest.TestCase):
         self.verify(cluster)
 
     def test_series_read_the_same_after_they_were_packed(self):
-        for recording in RECORDINGS:
+        for recording in (one for one in RECORDINGS if one.parent.name in UNPACKED):
             with self.subTest(recording.parent.name), self.begin(recording) as cluster:
                 for node in range(cluster.count):
                     nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
@@ -182,7 +200,11 @@ class AllTypesTest(unittest.TestCase):
                 for file in cluster.storage(node).glob("evidence/*")}
 
     def test_a_changed_added_or_removed_row_of_each_type_is_found_and_healed(self):
-        (recording,) = [one for one in RECORDINGS if one.parent.name == "055c51e"]
+        for recording in (one for one in RECORDINGS if one.parent.name != FIRST):
+            with self.subTest(recording.parent.name):
+                self.damage_and_heal(recording)
+
+    def damage_and_heal(self, recording):
         with self.begin(recording) as cluster:
             for node in range(cluster.count):
                 nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
@@ -215,6 +237,21 @@ class AllTypesTest(unittest.TestCase):
                 self.do(cluster, "restore", backup)
                 self.expect(cluster, recording, "restored.txt", "restored")
                 self.pack(cluster, recording)
+
+    def test_the_encrypted_continuous_backup_is_restored_only_with_its_key(self):
+        recordings = [one for one in RECORDINGS if (one / "window.tar.xz").exists()]
+        self.assertTrue(recordings)
+        for recording in recordings:
+            with self.subTest(recording.parent.name), self.begin(recording, count=1) as cluster:
+                nodes.unpack(recording / "window.tar.xz", cluster.folder)
+                window = os.path.join(cluster.folder, "window")
+                key = f"--key-file={recording}/window_key.txt"
+                self.start(cluster)
+                self.do(cluster, "cluster", "init")
+                self.assertIn(b"--key-file", cluster.check("restore", window, code=4).stderr)
+                self.do(cluster, "verify-backup", window, key)
+                self.do(cluster, "restore", window, key)
+                self.expect(cluster, recording, "window.txt", "restored")
 
 
 if __name__ == "__main__":

@@ -20,17 +20,19 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import nodes
+from tests.harness.waiting import until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", default=".")
-CLUSTER_VERSIONS = {"fef9d64": 1, "8a8308a": 4, "055c51e": 7}
+CLUSTER_VERSIONS = {"fef9d64": 1, "8a8308a": 4, "055c51e": 7, "56288b8": 11}
 PARSER.add_argument("--commit", choices=CLUSTER_VERSIONS)
 ARGUMENTS, REST = PARSER.parse_known_args()
 TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
                        os.path.join(ARGUMENTS.bin, "client/rasputin"))
 NEW = 11  # The newest cluster version.
 OLD = CLUSTER_VERSIONS.get(ARGUMENTS.commit)
+NEEDS_NEWER = unittest.skipIf(OLD == NEW, "the release has today's cluster version")
 HOLD = ["--finish-upgrade-after-seconds=0"]
 SOON = ["--finish-upgrade-after-seconds=1"]
 
@@ -69,11 +71,7 @@ class ClusterTest(unittest.TestCase):
         return json.loads(done.stdout)
 
     def until(self, condition):
-        end = time.monotonic() + 90
-        while not (result := condition()):
-            self.assertLess(time.monotonic(), end, [self.log(node)[-1500:] for node in range(3)])
-            time.sleep(0.2)
-        return result
+        return until(condition, self.cluster.log_tails)
 
     def state(self, known, node=0):
         """Returns the state of the upgrade, once the stores are seen to know these versions."""
@@ -216,6 +214,7 @@ class MixedTest(ClusterTest):
         self.assertEqual(self.until(lambda: self.cluster.ended(node)), 1)
         self.assertIn(f"format {NEW}; this version reads up to {OLD}", self.log(node))
 
+    @NEEDS_NEWER
     def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
         for node in range(3):
             self.data(node).mkdir()
@@ -247,6 +246,7 @@ class MixedTest(ClusterTest):
         self.start(self.old, [2])
         self.state([OLD, OLD, None, OLD])
 
+    @NEEDS_NEWER
     def test_the_old_program_has_no_way_into_a_finished_cluster(self):
         self.unpack(ARGUMENTS.commit)
         copy = shutil.copytree(self.data(2), self.data(9))

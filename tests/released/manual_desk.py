@@ -28,17 +28,20 @@ rasputind() {
   local host=${ON:-127.0.0.1}
   [[ $* =~ --advertise-host=([a-z0-9]+) ]] && host=${BASH_REMATCH[1]}
   mkdir -p $host/disk
-  if [[ $1 == recover ]]; then env -C $host rasputind "$@"; return; fi
+  if [[ $1 =~ ^(recover|verify)$ ]]; then env -C $host rasputind "$@"; return; fi
   env -C $host rasputind --listen-host=$host --advertise-host=$host "$@" &>>$host/log &
   echo $! >$host/pid
   until curl -so /dev/null $host:9090/healthz; do
     kill -0 $! || { cat $host/log; return 1; }
-    sleep 0.1
+    sleep 0.02
   done
 }
 crash() { for host; do kill -9 $(<$host/pid); wait $(<$host/pid) || true; done; }
 scp() { local to=${*: -1}; to=${to/:/\/}; mkdir -p ${to%/*}; cp "${@:1:$#-1}" $to; }
-await() { for _ in {1..300}; do eval "$1" && return; sleep 0.2; done; false; }
+await() {
+  local end=$((SECONDS + 120))
+  until eval "$1"; do ((SECONDS < end)) || return; sleep 0.05; done
+}
 """
 _PYTHON = f"""
 import pathlib, sys, traceback
@@ -122,6 +125,14 @@ class Desk(contextlib.ExitStack):
                 text = text.replace(old, new)
             self._judge(example, text, shows)
 
+    def play_transcript(self, example: Example, *placeholders: tuple[str, str]) -> None:
+        """Plays commands whose output varies. The titles of their tables must come."""
+        text = "".join(re.findall(r"(?m)^\$ (.*\n)", example.text)) or example.text
+        for old, new in placeholders:
+            text = text.replace(old, new)
+        titles = " ".join(re.findall(r"(?m)^[A-Z/ ]+$", example.text)).split()
+        self._judge(example, text, *titles)
+
     def play_file(self, pattern: str, command: str, around: str = "%s", shows: str = "") -> None:
         """Saves such an example within `around`, under the last word of a command that runs it."""
         for example in self.find(pattern):
@@ -140,11 +151,11 @@ class Desk(contextlib.ExitStack):
             is_right = _words(output) == _words(prompt.sub("", example.text))
         self._note(example, is_right, output)
 
-    def _judge(self, example: Example, script: str, shows: str) -> None:
+    def _judge(self, example: Example, script: str, *shows: str) -> None:
         refusals = re.findall(r"# refused: (.*)", script)
         failures, output = self._type(script)
         self._note(example, failures == len(refusals) and
-                   all(part in output for part in (shows, *refusals)), output)
+                   all(part in output for part in (*shows, *refusals)), output)
 
     def _note(self, example: Example, is_right: bool, output: str) -> None:
         if not self._results.get(example):

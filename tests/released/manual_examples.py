@@ -19,10 +19,12 @@ WITH_TOOLS = {
     "credentials": r"^client/\w+/(?s:.*)node1(?s:.*)certs/|^api/\S+ (go|js) (?s:.*)node1",
     "etcd": r"kube-apiserver|etcdutl|--from https://etcd1",
     "metrics": r"OTEL_|remote_write:|prometheus --",
+    "s3": r"rasputin backup s3://|credential_process",
     "tarball": r"tar -xf",
+    "fixtures": r"rasputin\.testing|rasputintest\.",
 }
 # tests/packaging/kubernetes/overlays_test.py runs each block with only the first of these patterns.
-FOR_KUBERNETES = r"kubectl |^(resources|components):"
+FOR_KUBERNETES = r"kubectl |^(resources|components|patches):"
 BEYOND_CONTROL_PLANE = r"buildah push|kubectl .*\b(exec|logs|port-forward) |cert_manager"
 _PAGE = re.compile(r"(?!ARCHITECTURE|STYLE|CONTRIBUTING)\w+\.md|(docs|deploy)/.*\.md|"
                    r"(api|client(/(c|go|java|node|python|ruby))?)/README\.md")

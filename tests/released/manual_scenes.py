@@ -6,6 +6,7 @@ A scene finds examples by their text, so it serves every release that has them.
 import re
 
 from tests.released.manual_desk import Desk
+from tests.released.manual_examples import Example
 
 _SEEDS = "--seed-peers=node1:7770,node2:7770,node3:7770 --storage-dir=disk/data"
 _SINGLE = "rasputind --single-node --storage-dir=disk/data"
@@ -27,11 +28,16 @@ def _found(desk: Desk, stores: int = 3) -> None:
         _await_store(desk, store)
 
 
+def is_of_guide(example: Example) -> bool:
+    return bool(re.fullmatch(r"\w+\.md|docs/guide/.*", example.page) and
+                example.language in ("console", "python") and
+                not re.search(r"stub\.|pytest", example.text))
+
+
 def guides(desk: Desk) -> None:
     desk.do(f"{_SINGLE}; {_SERVES}")
     for example in sorted(desk.examples, key=lambda one: (one.page, one.language)):
-        if (re.fullmatch(r"\w+\.md|docs/guide/.*", example.page) and
-                example.language in ("console", "python") and "stub." not in example.text):
+        if is_of_guide(example):
             desk.play_with_output(example)
 
 
@@ -49,7 +55,27 @@ def one_node(desk: Desk) -> None:
         printf 'id;name\n7;Ada\n' >people.csv""")
     desk.play(r"^rasputin kv set greeting", shows="hello")
     desk.play(r"^rasputin (kv export|collection update photos|cluster upgrade|bench)")
-    desk.play(r"^rasputin --help")
+    desk.play(r"^rasputin (--help|collection holds)")
+    desk.do("kill $!; wait $!")
+    desk.play(r"^rasputind verify")
+
+
+def throwaway_node(desk: Desk) -> None:
+    desk.do("unset -f rasputind; export TMPDIR=$HOME")
+    desk.play(r"^coproc rasputind", shows="version")
+
+
+def tutorial(desk: Desk) -> None:
+    desk.do("unset -f rasputind")
+    first_range = "$(rasputin range ls --collection book | awk 'NR == 2 {print $1}')"
+    for example in desk.examples:
+        if example.page == "docs/tutorial.md":
+            verdict = "store-silent" if "CRITICAL" in example.text else "can lose 1 node"
+            desk.play_transcript(
+                example, ("transfer 3", f"transfer {first_range}"),
+                ("rasputin doctor", f"await 'rasputin doctor | grep \"{verdict}\"'"),
+                ("rasputin plan", "await 'rasputin plan | grep STATE'"),
+                ("start_node 4", "start_node 4; await 'curl -fs 127.0.0.1:9094/readyz'"))
 
 
 def keyspace(desk: Desk) -> None:
@@ -59,6 +85,24 @@ def keyspace(desk: Desk) -> None:
     desk.play_with_output(*desk.find("etcdctl put"))
     desk.do("rasputin backup monday")
     desk.play(r"^rasputin (collection create events --type etcd|collection drop k8s|etcd export)")
+
+
+def keyspace_security(desk: Desk) -> None:
+    if not desk.find("--etcd-tls"):
+        return
+    desk.do(f"{_SINGLE} --etcd-keyspace=k8s; await 'etcdctl get greeting'")
+    desk.play(r"^etcdctl user add", ("user add", "user add --new-user-password=secret"),
+              ("auth enable", "auth enable\netcdctl --user=app:secret put /app/a 1"))
+    folder = ("/etc/kubernetes/pki/etcd", "../certs/$ON")
+    answers = ("await 'etcdctl --endpoints=https://$ON:2379 --cacert=certs/root/ca.crt "
+               "--cert=certs/root/tls.crt --key=certs/root/tls.key get greeting'")
+    desk.do("rasputin certs create --nodes=node1,node2,node3,new1; ON=new1")
+    desk.play(r"--etcd-tls.*--single-node", folder)
+    desk.do(answers)
+    for node in ("node1", "node2", "node3"):
+        desk.do(f"ON={node}")
+        desk.play(r"--etcd-tls.*--seed-peers", folder)
+    desk.do(f"rasputin --endpoints node1:8880 --timeout 1m cluster init; {answers}")
 
 
 def backups(desk: Desk) -> None:
@@ -74,7 +118,9 @@ def backups(desk: Desk) -> None:
         moment=$(date -u +%FT%T.%3NZ)
         rasputin kv set eu/2 late --collection orders
         await 'rasputin restore week-12 --at $moment --collection orders --into trial'
-        kill $!; wait $! || rasputin verify-backup week-12"""))
+        kill $!; wait $! || rasputin verify-backup week-12"""), ("--window 7d", """--window 7d &
+        await 'rasputin verify-backup continuous'; kill $!; wait $!"""))
+    desk.play(r"rasputin backup tuesday|--overdue-after", ("NAME", "$(realpath nightly)"))
     desk.do("export RASPUTIN_ENDPOINTS=new1:8880")
     # The lines are alternatives, so each gets an empty cluster.
     desk.play(r"^rasputin restore week-12 +#", ("rasputin restore", empty + "rasputin restore"),
@@ -101,7 +147,7 @@ def maintenance(desk: Desk) -> None:
         return
     desk.do(f"for n in 2 3; do ON=node$n rasputind {_SEEDS}; done")
     desk.play(first)
-    desk.play(r"^until curl|^rasputin store drain")
+    desk.play(r"^until curl|^rasputin store drain 3")
     desk.do("rasputin collection create orders; rasputin plan pause")
     desk.play(r"^rasputind --advertise-host=node4.*\nrasputin store ls")
     desk.do(f"[ -e node4 ] || ON=node4 rasputind {_SEEDS}")
@@ -117,6 +163,31 @@ def retirement(desk: Desk) -> None:
         _found(desk, stores=4)
         desk.do("rasputin plan resume")
         desk.play("^rasputin store decommission")
+
+
+def retirement_by_name(desk: Desk) -> None:
+    if desk.find("decommission node3"):
+        _found(desk, stores=4)
+        desk.do("rasputin collection create orders")
+        desk.play("RANGE remove STORE", ("NAME", "orders"), ("STORE", "2"),
+                  ("RANGE", "$(rasputin range ls --collection orders | awk 'NR == 2 {print $1}')"))
+        desk.do("rasputin plan resume")
+        desk.play("decommission node3")
+
+
+def zones(desk: Desk) -> None:
+    if not desk.find("--prefer-leaders"):
+        return
+    for node, zone in enumerate("abcab", 1):
+        desk.do(f"ON=node{node} rasputind {_SEEDS} --locality=region=eu,zone={zone}")
+    desk.do("export RASPUTIN_ENDPOINTS=node1:8880; rasputin --timeout 1m cluster init")
+    _await_store(desk, 5)
+    desk.play("create orders --replicas 5")
+    desk.do("rasputin collection drop orders --yes")
+    desk.play("--prefer-leaders")
+    desk.do("""rasputin kv set users/7 Ada --collection orders
+        await 'rasputin kv get users/7 --collection orders --stale 5s'""")
+    desk.play(r"^rasputin kv get users/7", shows="Ada")
 
 
 def dead_node(desk: Desk) -> None:
@@ -230,5 +301,16 @@ def flag_file(desk: Desk) -> None:
     desk.play_file(r"^seed-peers =", f"ON=node1 rasputind --config {desk.home}/flags")
 
 
-ALL = (guides, python_library, one_node, keyspace, backups, loopback_cluster, maintenance,
-       retirement, dead_node, lost_majority, lost_zone, security, stubs, flag_file)
+def several_stores(desk: Desk) -> None:
+    # The lines are alternatives, so each gets a node.
+    desk.do(f"""with_line() {{
+          sed -n "s|/mnt|$HOME|g; $1p" $3 >line$1; mkdir -p disk{{2,3}}/rasputin
+          ON=node$1 {_SINGLE} --config $HOME/line$1 &&
+            await "rasputin --endpoints node$1:8880 store ls | grep '^$2 '"
+        }}""")
+    desk.play_file(r"^stores =", "with_line 1 4 lines; with_line 2 3 lines")
+
+
+ALL = (guides, python_library, one_node, throwaway_node, tutorial, keyspace, keyspace_security,
+       backups, loopback_cluster, maintenance, retirement, retirement_by_name, zones, dead_node,
+       lost_majority, lost_zone, security, stubs, flag_file, several_stores)

@@ -6,6 +6,8 @@ Usage: [RASPUTIN_BIN=FOLDER] tests/released/manual_tools.py [-k CASE]...
 All is fetched first, because the examples run in a network of their own.
 """
 
+import contextlib
+import json
 import os
 import pathlib
 import re
@@ -17,7 +19,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.getcwd())
 
 from tests.etcd.programs import supplies
-from tests.harness import control_plane, downloads, network
+from tests.harness import control_plane, downloads, network, s3
 from tests.released import manual_examples
 from tests.released.manual_desk import MACHINES, Desk
 
@@ -33,6 +35,9 @@ if err != nil { panic(err) }
 entry, err := client.Get(context.Background(), "greeting")
 fmt.Println(string(entry.Value), err)
 }"""
+_GO_TEST = """package main
+import ("context"; "testing"; "rasputin.example/rasputin.git/client/go/rasputintest")
+%s"""
 _JAVA = """import java.nio.file.Path; import java.time.Duration; import java.util.Optional;
 import java.util.concurrent.CompletableFuture; import rasputin.client.*;
 class Main { public static void main(String[] arguments) {
@@ -57,7 +62,11 @@ def setUpModule() -> None:
     for language in ("go", "java", "node"):
         downloads.run(f"tests/clients/{language}/run.sh", "prepare")
     downloads.run("third_party/install.sh", "deploy")
+    with contextlib.suppress(unittest.SkipTest):  # Only test_s3 is skipped then.
+        s3.install()
+    library_tools = subprocess.check_output(["tests/clients/python/run.sh", "tools"], text=True)
     _TOOLS.update(
+        library_python=pathlib.Path(library_tools.strip(), "python"),
         etcd=supplies.etcd(), etcdutl=supplies.etcdutl(), kubernetes=control_plane.install(),
         python=downloads.python_with("otel-python", _ROOT / "tests/senders/requirements.txt"))
     network.require_own_names([*MACHINES.items(), *((f"etcd{n}", f"127.0.0.3{n}") for n in "123")])
@@ -70,9 +79,9 @@ class ToolsTest(unittest.TestCase):
     def setUp(self) -> None:
         pattern = _PATTERNS[self._testMethodName.removeprefix("test_")]
         self.results: dict[manual_examples.Example, str] = {}
-        self.desk = self.enterContext(Desk(
-            [one for commit in manual_examples.RELEASES for one in manual_examples.load(commit)
-             if re.search(pattern, one.labelled())], self.results))
+        by_text = {one.text: one for commit in manual_examples.RELEASES
+                   for one in manual_examples.load(commit) if re.search(pattern, one.labelled())}
+        self.desk = self.enterContext(Desk(list(by_text.values()), self.results))
 
     def tearDown(self) -> None:
         self.assertTrue(self.desk.examples)
@@ -90,11 +99,11 @@ class ToolsTest(unittest.TestCase):
             export RASPUTIN_ENDPOINTS=node1:8880 RASPUTIN_CERTS_DIR=certs/root
             rasputin --timeout 1m cluster init; {_SERVES}""")
 
-    def build_go(self, name: str, text: str) -> None:
+    def build_go(self, name: str, text: str, verb: str = "build") -> None:
         source = self.desk.home / f"{name}.go"
         source.write_text(text)
         subprocess.run(["bash", "-ec", 'source client/go/toolchain.sh; use_go; '
-                        'cd tests/clients/go; go build -o "${0%.go}" "$0"', source], check=True)
+                        'cd tests/clients/go; go $1 -o "${0%.go}" "$0"', source, verb], check=True)
 
     def test_credentials(self) -> None:
         desk = self.desk
@@ -134,7 +143,13 @@ class ToolsTest(unittest.TestCase):
             tls="--cacert=ca.crt --cert=client.crt --key=client.key"
             await 'etcdctl --endpoints=https://etcd1:2379 $tls put moved yes'
             await 'etcdctl --endpoints=https://node1:2379 $tls get moved'""")
-        desk.play("etcd import")
+        desk.play("etcd import k8s --follow", ("client.key", """client.key &>import.log &
+            await 'grep "caught up" import.log'; kill -USR1 $!; wait $!"""))
+        self.assertIn("yes", desk.do("etcdctl --endpoints=https://node1:2379 $tls get moved"))
+        desk.do("""rasputin collection drop k8s --yes
+            await 'rasputin collection create k8s --type etcd'
+            await 'etcdctl --endpoints=https://node1:2379 $tls get moved'""")
+        desk.play("etcd import(?! k8s --follow)")
         self.assertIn("yes", desk.do("etcdctl --endpoints=https://node1:2379 $tls get moved"))
         desk.do("rasputin etcd export k8s k8s.db")
         desk.play("^etcdutl", ("/var/lib/etcd", "restored"))
@@ -147,7 +162,7 @@ class ToolsTest(unittest.TestCase):
                 --service-account-{{,signing-}}key-file=accounts.key &>api.log &
               until curl -fsk https://127.0.0.1:6443/readyz; do
                 kill -0 $! || {{ tail api.log; return 1; }}
-                sleep 1
+                sleep 0.1
               done
             }}""")
         desk.play("kube-apiserver", shows="ok")
@@ -162,13 +177,47 @@ class ToolsTest(unittest.TestCase):
             both_ways() {{
               prometheus --config.file=$1 --web.listen-address=127.0.0.1:9099 &>log &
               rasputin metrics record sent 7 --label by=hand --collection web && ask sent hand &&
-                await 'rasputin metrics query up --collection web'
+                await 'rasputin metrics query up --collection web' && kill $! && wait $! &&
+                rasputin metrics delete up --yes --collection web
             }}""")
         desk.play_file("OTLP_ENDPOINT", "send metrics variables", shows="4217")
         desk.play_file("OTLP_METRICS_ENDPOINT", "send web variables", shows="4217")
         desk.play("^prometheus", ("\n", " &>log &\nask rasputin_replicas node1; kill $!; wait $!"))
-        desk.play_file("^remote_write", "both_ways remote.yaml", "%sscrape_configs: [{job_name: a,"
+        desk.play_file("remote_write:", "both_ways remote.yaml", "%sscrape_configs: [{job_name: a,"
                        " scrape_interval: 1s, static_configs: [{targets: ['node1:9090']}]}]")
+
+    def test_s3(self) -> None:
+        desk = self.desk
+        try:
+            server = self.enterContext(s3.Server(desk.home))
+        except unittest.SkipTest:
+            self.results.update(dict.fromkeys(desk.examples, ""))
+            raise
+        keys = {"Version": 1, "AccessKeyId": s3.KEY_ID, "SecretAccessKey": s3.SECRET}
+        (desk.home / "bin/aws").write_text(f"#!/bin/sh\necho '{json.dumps(keys)}'\n")
+        desk.do(f"""{_SINGLE}; {_SERVES}; export AWS_ENDPOINT_URL={server.endpoint}
+            chmod +x bin/aws; openssl rand -hex 32 >backup.key
+            with_profile() {{
+              AWS_PROFILE=rasputin AWS_CONFIG_FILE=$1 rasputin backup {server.url('once')}
+            }}
+            until_saved() {{
+              rasputin backup "$@" &
+              await "rasputin verify-backup $1 ${{*:4}}" && kill $! && wait $!
+            }}""")
+        desk.play_file("credential_process", "with_profile config")
+        for pattern in ("^export AWS", "^rasputin backup"):
+            desk.play(pattern, ("ID=...", f"ID={s3.KEY_ID}"), ("KEY=...", f"KEY={s3.SECRET}"),
+                      ("example-backups", s3.BUCKET), ("rasputin backup", "until_saved"))
+
+    def test_fixtures(self) -> None:
+        desk = self.desk
+        pytest = (f"PYTHONPATH={_ROOT}/client/python/src {_TOOLS['library_python']} -B -m pytest "
+                  "order_test.py")
+        desk.play_file("^pytest_plugins", pytest, shows="1 passed")
+        desk.play_file("^import pytest", pytest, "%s" + desk.find("^pytest_plugins")[0].text,
+                       shows="1 passed")
+        self.build_go("order_test", _GO_TEST % desk.find("^func Test")[0].text, "test -c")
+        desk.play_file("^func Test", "./order_test -test.v unused", shows="--- PASS")
 
     def test_tarball(self) -> None:
         home = self.desk.home

@@ -28,7 +28,11 @@ NOT_RUN = (
     (r"^client/\w+/(?s:.*)(install|go get)",
      "It installs a library, which tests/clients does with the commands of today's README."),
     (r"ofMillis\(200\)", "Its first call has 200 ms, so it depends on the machine's speed."),
-    (r"event=|^\S+ json |^\S+  \[3 s\]", "It shows output, and has nothing to run."),
+    (r"pip install rasputin_server-", "It installs that release's own server by its version."),
+    (r"arn:aws:|DESTINATION=s3:", "It holds settings for an account at Amazon."),
+    (r"event=|^\S+ (json|text) |^\S+  (\[3 s\]|The cluster can lose|at store 1,)",
+     "It shows output, and has nothing to run."),
+    (r"toolchain\.sh install", "It builds that release's sources."),
     (manual_examples.BEYOND_CONTROL_PLANE, "A line needs a kubelet, a registry or cert-manager."),
     (r"^\S+ cpp |@rasputin//",
      "It needs a Bazel workspace of its own; the release's program.cc makes the same calls."),
@@ -49,6 +53,8 @@ CHANGED = {
         "Standard error may carry a note that the span was widened.",
         ("--quantile 0.5\n", "--quantile 0.5 2>/dev/null\n")),
 }
+# This block of a guide waits through the pauses of a partition, so only the long tier plays it.
+SLOW = "def ship_or_set_aside"
 
 
 def setUpModule():
@@ -77,9 +83,9 @@ def why_not_run(example):
 
 class ManualsTest(unittest.TestCase):
 
-    def play(self, commit, scenes):
+    def play(self, commit, examples, scenes):
         """Returns the examples that ran, and the others."""
-        examples, results, changed = manual_examples.load(commit), {}, {}
+        examples, results, changed = list(examples), {}, {}
         for index, example in enumerate(examples):
             if change := CHANGED.get(f"{commit} {example}"):
                 for old, new in change[1:]:
@@ -98,15 +104,24 @@ class ManualsTest(unittest.TestCase):
         return list(results), [one for one in examples if one not in results]
 
     def test_the_guides_print_what_they_show(self):
-        pages = {one.page for commit in RELEASES
-                 for one in self.play(commit, [manual_scenes.guides])[0]}
+        """The blocks of a page build on each other, so it is played whole if any is new."""
+        texts, pages = set(), set()
+        guides = {commit: [one for one in manual_examples.load(commit)
+                           if manual_scenes.is_of_guide(one) and SLOW not in one.text]
+                  for commit in RELEASES}
+        for commit, examples in sorted(guides.items(), key=lambda pair: -len(pair[1])):
+            if new := {one.page for one in examples if one.text not in texts}:
+                ran, _ = self.play(commit, [one for one in examples if one.page in new],
+                                   [manual_scenes.guides])
+                texts.update(one.text for one in ran)
+                pages.update(one.page for one in ran)
         self.assertLessEqual({"LOGS.md", "docs/guide/logs.md"}, pages)
 
     def test_each_example_passes_or_has_a_reason(self):
-        self.assertGreaterEqual(len(RELEASES), 3)
+        self.assertGreaterEqual(len(RELEASES), 4)
         for commit in RELEASES:
             others, exceptions = collections.defaultdict(list), collections.defaultdict(list)
-            for example in self.play(commit, manual_scenes.ALL)[1]:
+            for example in self.play(commit, manual_examples.load(commit), manual_scenes.ALL)[1]:
                 if test := other_test(example):
                     others[test].append(str(example))
                 else:

@@ -190,14 +190,43 @@ collection create space --type etcd --slot 1 --request-bytes-max 1MiB --output j
 collection update space --operations-max 256 --client-url http://127.0.0.1:26030 --output json
 etcd export space FILE.db --output json
 etcd delete space /app --yes --output json
+kv add visits 5 --ttl 1h
+kv add visits -7 --output json
+kv add key001 1
+kv get key001 --cluster-id 1
+txn --file FILE.sums --output json
+log append spread value --collection events --spread --output json
+log append lines --collection events --split-at-cr
+collection create near --prefer-leaders zone=a --output json
+collection update near --prefer-leaders none --output json
+snapshot --collection near --hold 5min --output json
+collection holds
+collection holds near --output json
+collection end-holds near
+collection end-holds near --yes --output json
+range verify 2 --trust-store 1
+range verify --collection near --output json
+etcd import space FILE.db --skip-hash-check --without-users --output json
+backup FILE.sealed --collection space --key-file FILE.key --name nightly --overdue-after 26h \
+ --output json
+verify-backup FILE.sealed
+verify-backup FILE.sealed --key-file FILE.key --output json
+collection drop space --yes
+restore FILE.sealed --key-file FILE.key --into space-again --with-leases --without-keyspace-users \
+ --output json
+backups ls
+backups ls --output json
+backups forget nightly --output json
 """
 
 _NUMBER = re.compile(r"\d+")
 
 
-# What the files hold whose paths stand for FILE, FILE.csv and FILE.txn in a command.
+# What the files hold whose paths stand for FILE, FILE.csv and so on in a command.
 _FILES = {"": "of a file", ".csv": "key;value\na;1\nb;2\n",
-          ".txn": "if once absent\nset once 1\nget key002\nelse\nget once\n"}
+          ".txn": "if once absent\nset once 1\nget key002\nelse\nget once\n",
+          ".sums": "add visits 1\ncollection events\nappend clicks fourth --key a\n",
+          ".key": "5a" * 32}
 
 
 def write_files(folder: str) -> str:

@@ -34,6 +34,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 # pylint: disable=wrong-import-position
 import stubs
 from tests.harness import nodes
+from tests.harness.waiting import until
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _ROOT = os.path.join(_HERE, "../..")
@@ -49,9 +50,13 @@ _HELD_SECONDS = 25  # The meta range's leader looks at an unfinished upgrade eve
 _REPEATS_MAX = 3
 
 
+def _build_of(programs: nodes.Programs) -> str:
+    """Returns the version and the commit, which the doctor compares."""
+    return subprocess.check_output([programs.rasputind, "--version"], text=True).split(";")[0]
+
+
 def _version_of(programs: nodes.Programs) -> str:
-    said = subprocess.check_output([programs.rasputind, "--version"], text=True)
-    return re.findall(r"\d+\.\d+\.\d+", said)[0]
+    return re.findall(r"\d+\.\d+\.\d+", _build_of(programs))[0]
 
 
 def _gave_up_early(words: Sequence[str], done: subprocess.CompletedProcess) -> bool:
@@ -139,7 +144,8 @@ class Upgrade:
         self._check_held()
         done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--finish"])
         print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
-        if b"older programs cannot run" not in done.stdout:
+        wanted = b"older programs cannot run" if self._can_rise(0) else b" already"
+        if wanted not in done.stdout:
             self._fail("the upgrade was not finished")
         self._use_both(0)
         self._await("the doctor still speaks of versions", lambda: not self._version_problems(0))
@@ -158,6 +164,14 @@ class Upgrade:
                 return
             time.sleep(0.5)
 
+    def _can_rise(self, node: int) -> bool:
+        """Returns whether today's program, which the node runs, has a newer cluster version."""
+        def known() -> List[int]:
+            stores = self._ask(node, "cluster", "upgrade").get("stores", [])
+            return [one["known_version"] for one in stores
+                    if str(one["store_id"]) == self._stores[node] and one["known_version"]]
+        return until(known, self._cluster.log_tails)[0] > self._first_version
+
     def _holders(self, node: int) -> List[str]:
         upgrade = self._ask(node, "cluster", "upgrade")
         return sorted(str(store) for store in upgrade.get("holding_store_ids", []))
@@ -170,6 +184,8 @@ class Upgrade:
 
     def _check_held(self) -> None:
         """All nodes run today's program, and would long have finished without the hold."""
+        if not self._can_rise(0):
+            return
         time.sleep(_HELD_SECONDS)
         self._await("not all stores hold", lambda: self._holders(0) == sorted(self._stores))
         upgrade = self._ask(0, "cluster", "upgrade")
@@ -187,9 +203,11 @@ class Upgrade:
         if self._today not in self._runs:
             return
         node = self._runs.index(self._today)
-        problem = "versions-differ" if self._released in self._runs else "upgrade-not-finished"
-        self._await("the doctor does not say just " + problem,
-                    lambda: self._version_problems(node) == [problem])
+        problems = ["upgrade-not-finished"] if self._can_rise(node) else []
+        if len(set(map(_build_of, self._runs))) > 1:
+            problems = ["versions-differ"]
+        self._await("the doctor does not say just %s" % problems,
+                    lambda: self._version_problems(node) == problems)
         wanted = {store: self._versions[programs]
                   for store, programs in zip(self._stores, self._runs)}
 

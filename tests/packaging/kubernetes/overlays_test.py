@@ -39,13 +39,18 @@ class Overlays(Scenario):
     def add_to_overlay(self, pattern):
         self.write_overlay(**yaml.safe_load(self.take(pattern)))
 
+    def try_overlay(self, pattern):
+        """Returns the objects that the API server would keep, and starts no pod."""
+        self.add_to_overlay(pattern)
+        return self.kubectl("apply", "-k", "deploy/shop", "--dry-run=server", "--output=yaml")
+
     def back_up(self):
         self.type("create job")
         self.kubectl("wait", "--for=condition=complete", "job/backup-now", "--timeout=240s")
 
     def move_to_tls(self):
         self.add_to_overlay("^components:")
-        self.type("create secret")
+        self.type("create secret .*=certs/")
         self.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=server", "--force",
                      "--wait=false")
         self.settle()
@@ -75,21 +80,25 @@ class Overlays(Scenario):
         self.assertRegex(self.pods[0].container["image"], "^registry.example/")
         self.expect_all_played()
 
-    def test_that_of_0_3_0_takes_a_new_image_at_any_time(self):
-        self.begin("055c51e")
+    def test_those_since_0_3_0_take_a_new_image_at_any_time(self):
+        self.begin("055c51e", "56288b8")
         self.add_to_overlay("^resources:")
         for tag in (pods.BAD_TAG, pods.BAD_TAG, "new"):
             self.apply_image(tag)
         self.kubectl("delete", "pod", "--all", "--force", "--wait=false")
         self.settle()
         self.assertNotIn("created", self.apply())
-        self.type("buildah push")
+        self.type("buildah push rasputin:0.3.0")
+        self.type("buildah push rasputin:0.4.0")
         self.back_up()
         self.type("patch pvc")
         self.move_to_tls()
         self.assertEqual(self.pods[0].container["image"], "registry.example/rasputin:new")
         self.type("patch configmap")
         self.assertNotIn("data", self.machine.get("configmaps/rasputin-founder"))
+        self.assertIn("--stores=4", self.try_overlay("--stores=4"))
+        self.write_overlay(resources=["../base"], components=[])
+        self.assertNotIn("kind: Job", self.try_overlay("patch: delete"))
         self.expect_all_played()
 
 
