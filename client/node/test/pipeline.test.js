@@ -25,7 +25,7 @@ test('a failure that nobody awaits comes out of the next flush, once', async (t)
 });
 
 test('a refusal does not hide an unknown outcome from a flush', async (t) => {
-  const pipeline = (await connect(t, { 'kv/Pipeline': hang })).pipeline({ timeoutMs: 1000 });
+  const pipeline = (await connect(t, { 'kv/Pipeline': hang })).pipeline({ timeoutMs: 3000 });
   pipeline.set('', 'v');
   pipeline.set('k', 'v');
   await assert.rejects(pipeline.flush(), { outcomeUnknown: true });

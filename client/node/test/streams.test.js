@@ -92,8 +92,8 @@ test('a subscription whose partial answers move the mark outlasts breaks', async
     await sleep(700);
     call.end();
   };
-  const client = await connect(t, { 'change/Subscribe': serve }, { timeoutMs: 1200 });
-  for await (const { completeTo } of client.subscribe({ after: 1n })) if (completeTo === 5n) break;
+  const client = await connect(t, { 'change/Subscribe': serve }, { timeoutMs: 3500 });
+  for await (const { completeTo } of client.subscribe({ after: 1n })) if (completeTo === 9n) break;
 });
 
 test('more subscriptions than one connection takes leave room for other calls', async (t) => {

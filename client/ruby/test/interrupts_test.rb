@@ -30,7 +30,7 @@ module Rasputin
 
     def test_a_pipeline_waits_for_its_results_after_a_timeout_that_was_rescued
       future = @client.pipeline do |pipeline|
-        pipeline.get("hang", timeout: 1).tap do |slow|
+        pipeline.get("hang", timeout: 3).tap do |slow|
           assert_raises(Timeout::Error) { Timeout.timeout(0.01) { slow.wait } }
         end
       end

@@ -55,7 +55,10 @@ module Rasputin
       assert_equal "trapped\ninterrupted\nworks\n", run_program(<<~RUBY)
         trap(:INT, "DEFAULT") # A shell lets its background jobs ignore it.
         trap(:USR1) { puts "trapped" }
-        Thread.new { %i[USR1 INT].each { |name| sleep 0.2; Process.kill(name, Process.pid) } }
+        Thread.new do
+          sleep 0.01 until client.get("count/hung").value.to_i > #{count("hung")}
+          %i[USR1 INT].each { |name| sleep 0.2; Process.kill(name, Process.pid) }
+        end
         begin; client.get("hang"); rescue Interrupt; puts "interrupted"; end
         GC.start
         puts "works" if client.set("k", "v")

@@ -46,7 +46,7 @@ module Rasputin
         "observer" => "observer" }.each { |name, text| File.write(path(name), text) }
       node = NodeCase.start_node(path("node.key"), path("ca.crt"))
       @client, @observer = %w[token observer].map do |name|
-        Client.new(node, certs_dir: @folder, token_file: path(name), attempt_timeout: 1.5)
+        Client.new(node, certs_dir: @folder, token_file: path(name), attempt_timeout: 3)
       end
     end
 

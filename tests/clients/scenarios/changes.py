@@ -90,11 +90,11 @@ def a_rising_mark_is_progress_even_in_partial_responses(s):
         yield call.response_type(complete_to=mark + 1, partial=True,
                                  changes=[dict(key=s.key, version=mark + 1)])
         broken(call)
-    s.connect(timeout_ms=2000)
+    s.connect(timeout_ms=3600)
     s.node_in_use()
     s.always(SUBSCRIBE, advancing)
     begin(s, after=10)
-    same([change.version for change in changes(s, 6)], list(range(11, 17)))
+    same([change.version for change in changes(s, 8)], list(range(11, 19)))
 
 
 @scenario

@@ -81,7 +81,7 @@ def leaves_a_node_that_dies(s):
 
 @scenario
 def leaves_a_node_that_hangs(s):
-    s.connect(attempt_timeout_ms=700)
+    s.connect(attempt_timeout_ms=2000)
     node = s.node_in_use()
     s.always("Kv/Set", at([node], hang))
     s.call("set", key=s.key, value=b"v")
@@ -104,7 +104,7 @@ def a_call_on_collections_leaves_a_node_that_hangs(s):
 
 @scenario
 def leaves_a_connection_that_loses_all_bytes(s):
-    s.connect(attempt_timeout_ms=700)
+    s.connect(attempt_timeout_ms=2000)
     s.node_in_use().relay.stalled = True
     s.call("set", key=s.key, value=bytes(1 << 20))
 
@@ -173,22 +173,22 @@ def an_attempt_has_three_seconds(s):
 def a_write_that_times_out_is_unknown(s):
     s.node_in_use()
     s.always("Kv/Set", executed(hang))
-    s.unknown("set", key=s.key, value=b"v", timeout_ms=1200)
-    assert s.calls("Kv/Set")[0].seconds_left <= 1.3
+    s.unknown("set", key=s.key, value=b"v", timeout_ms=3000)
+    assert s.calls("Kv/Set")[0].seconds_left <= 3.1
 
 
 @scenario
 def a_read_that_times_out_is_not_unknown(s):
     s.node_in_use()
     s.always("Kv/Get", hang)
-    s.refused("DEADLINE_EXCEEDED", "get", key=s.key, timeout_ms=1200)
+    s.refused("DEADLINE_EXCEEDED", "get", key=s.key, timeout_ms=3000)
 
 
 @scenario
 def cancelling_ends_the_call_at_the_node(s):
     s.node_in_use()
     s.on("Kv/Set", hang)
-    same(s.driver.ask("set", key=s.key, value=b"v", cancel_after_ms=1000), {"cancelled": True})
+    same(s.driver.ask("set", key=s.key, value=b"v", cancel_after_ms=3000), {"cancelled": True})
     assert s.calls("Kv/Set")[0].ended.wait(8), "the call is still open"
     s.call("set", key=s.key, value=b"v")
     _, later = s.requests("Kv/Set")

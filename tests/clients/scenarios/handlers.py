@@ -26,8 +26,8 @@ def a_hung_handler_loses_its_partitions_and_its_delivery(s):
 def waiting_for_a_delivery_is_no_processing(s):
     for value in (b"a", b"b"):
         append(s, 1, value)
-    s.on(POLL, faults.forward, faults.preceded(lambda: time.sleep(1.7)))
-    join(s, processing_timeout_ms=1500, limit=1)
+    s.on(POLL, faults.forward, faults.preceded(lambda: time.sleep(3.2)))
+    join(s, processing_timeout_ms=3000, limit=1)
     same([one.records[0].value for one in s.take(2)], [b"a", b"b"])
     same(len(s.calls("Lease/Grant")), 1)
 

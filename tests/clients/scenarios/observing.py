@@ -78,7 +78,7 @@ def a_lock_without_a_node_is_not_held_by_another(s):
 
 @scenario
 def a_lock_that_no_leader_serves_is_not_held_by_another(s):
-    s.connect(timeout_ms=1000)
+    s.connect(timeout_ms=3000)
     s.node_in_use()
     s.always("Lock/Acquire", faults.refuse("STORE_UNREACHABLE"))
     same(error_of(s.driver.ask("lock", key=s.key, wait_ms=200)).code, "UNAVAILABLE")

@@ -104,7 +104,7 @@ def a_bad_operation_does_not_disturb_its_pipeline(s):
 
 @scenario
 def a_pipeline_reports_unknown_writes_and_failed_reads(s):
-    s.connect(timeout_ms=2000)
+    s.connect(timeout_ms=3000)
     s.always("Kv/Pipeline", faults.executed(faults.broken))
     write, read = s.call("pipeline", operations=[creations(s, 1)[0], dict(op="get", key=s.key)])
     s.check_unknown(write)

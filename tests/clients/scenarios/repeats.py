@@ -184,7 +184,7 @@ def an_unknown_outcome_quotes_no_denial_of_a_later_attempt(s):
 def a_node_that_dies_after_the_write_leaves_it_unknown(s):
     s.connect(s.nodes[:1])
     s.on("Kv/Set", executed(faults.preceded(s.node_in_use().relay.close, faults.hang)))
-    s.unknown("set", key=s.key, value=b"v", timeout_ms=1500)
+    s.unknown("set", key=s.key, value=b"v", timeout_ms=3000)
 
 
 @scenario

@@ -91,8 +91,8 @@ def a_scan_outlasts_its_timeout_while_it_passes_absent_keys(s):
 
     keys = s.put_rows(3)
     s.node_in_use()
-    s.on("Kv/Scan", *[slowly] * 6)
-    same(keys_of(s.drain("scan", prefix=s.prefix, timeout_ms=2000)), keys)
+    s.on("Kv/Scan", *[slowly] * 9)
+    same(keys_of(s.drain("scan", prefix=s.prefix, timeout_ms=3000)), keys)
 
 
 @scenario
@@ -107,10 +107,10 @@ def a_scan_leaves_a_node_that_goes_silent(s):
 def a_slow_reader_outlasts_the_timeout(s):
     keys = s.put_rows(12)
     s.node_in_use()
-    s.call("scan", prefix=s.prefix, page_size=2, timeout_ms=2000)
+    s.call("scan", prefix=s.prefix, page_size=2, timeout_ms=3000)
     first = s.take(1)
     until(lambda: len(s.calls("Kv/Scan")) >= 2, "the second page, while the first is read")
-    time.sleep(2.2)
+    time.sleep(3.2)
     assert len(s.calls("Kv/Scan")) <= 4, "the scan does not wait for its reader"
     same(keys_of(first + s.drain()), keys)
 

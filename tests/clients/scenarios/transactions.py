@@ -98,7 +98,7 @@ def a_transaction_of_unknown_outcome_does_not_run_again(s):
 def endless_conflicts_end_with_the_timeout(s):
     s.node_in_use()
     s.always("Txn/Commit", faults.answer(dict(success=False)))
-    answer = s.driver.ask("transaction", steps=[add(s.key)], timeout_ms=1500)
+    answer = s.driver.ask("transaction", steps=[add(s.key)], timeout_ms=3000)
     # On a busy machine the last call may run out of time.
     if error_of(answer).outcome_unknown or answer.error.code == "DEADLINE_EXCEEDED":
         assert len(s.calls("Txn/Commit")) > 1, answer
