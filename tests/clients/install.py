@@ -6,8 +6,6 @@ import re
 import shutil
 import tempfile
 
-import clusters
-
 from tests.clients import servers
 from tests.clients.languages import ROOT, run
 
@@ -58,15 +56,15 @@ def _install_lines(language):
 
 
 class Site:
-    """A folder with a repository of the working tree. Threads may share it."""
+    """A folder for projects, which threads may share. Clones and tags need its repository."""
 
-    def __init__(self, with_tags):
-        self._with_tags = with_tags
+    def __init__(self, with_repository):
+        self._with_repository = with_repository
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
             self._folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            self._git = self._release()
+            self._git = self._release() if self._with_repository else None
             self._stack = stack.pop_all()
         return self
 
@@ -91,8 +89,7 @@ class Site:
             variables |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
         run("bash", "-ec", "git init -q -b main; git add .; git commit -qm Release",
             cwd=copy, environment=variables)
-        if self._with_tags:
-            run("client/tag.sh", cwd=copy, environment=variables)
+        run("client/tag.sh", cwd=copy, environment=variables)
         return variables
 
     def _new_folder(self, language, name):
@@ -157,7 +154,7 @@ class Site:
     def _run_samples(self, language, project, pages, samples, times=1, environment=None):
         """A program that stands on several pages runs once."""
         verb = ("sample", project) if project else ("try",)
-        with clusters.Rasputin(servers.programs(), self._folder, nodes=1) as node:
+        with servers.Cluster(self._folder, nodes=1) as node:
             for heading, expected in samples.items():
                 for name, text in dict.fromkeys(
                         sample for page in pages for sample in _samples(page, heading)):

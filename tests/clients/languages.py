@@ -3,6 +3,11 @@
 import os
 import pathlib
 import subprocess
+import tempfile
+import threading
+import time
+
+from tests.clients import costs
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NAMES = ("python", "go", "java", "node", "ruby", "c", "cpp")
@@ -21,21 +26,40 @@ class ToolMissing(StepFailed):
     """A script has ended with 77, because this machine lacks a tool that it cannot install."""
 
 
-def run(*command, environment=None, seconds=1800, **options):
-    """Returns the standard output of a command that must succeed."""
-    words = [str(word) for word in command]
+def _await(process, seconds):
+    """Unlike Popen.wait, it learns the processor time of the process and its children."""
+    limit = threading.Timer(seconds, process.kill)
+    limit.start()
     try:
-        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              errors="replace", env={**os.environ, **(environment or {})},
-                              timeout=seconds, check=False, **options)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise StepFailed(str(error)) from error
-    if done.returncode == 77:
-        raise ToolMissing(" ".join(done.stderr.split()))
-    if done.returncode != 0:
-        raise StepFailed(f"{' '.join(words)} ended with {done.returncode}:\n"
-                         f"{done.stdout[-4000:]}{done.stderr[-4000:]}")
-    return done.stdout
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        costs.charge(usage.ru_utime + usage.ru_stime)
+    finally:
+        limit.cancel()
+        process.kill()
+
+
+def run(*command, environment=None, seconds=1800, **options):
+    """Returns the standard output of a command that must succeed. After `seconds` it is killed."""
+    words, began = [str(word) for word in command], time.monotonic()
+    with tempfile.TemporaryFile("a+", errors="replace") as out, \
+            tempfile.TemporaryFile("a+", errors="replace") as err:
+        try:
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=out, stderr=err,
+                                       env={**os.environ, **(environment or {})}, **options)
+        except OSError as error:
+            raise StepFailed(str(error)) from error
+        _await(process, seconds)
+        out.seek(0)
+        err.seek(0)
+        output, complaints = out.read(), err.read()
+    if process.returncode == 77:
+        raise ToolMissing(" ".join(complaints.split()))
+    if process.returncode != 0:
+        raise StepFailed(f"{' '.join(words)} ended with {process.returncode} after "
+                         f"{time.monotonic() - began:.0f} of at most {seconds} s:\n"
+                         f"{output[-4000:]}{complaints[-4000:]}")
+    return output
 
 
 # Each run.sh has these verbs:

@@ -3,12 +3,14 @@
 import concurrent.futures
 import importlib
 import multiprocessing
+import os
 import pathlib
 import re
+import threading
 import time
 import traceback
 
-from tests.clients import proxy
+from tests.clients import costs, proxy
 from tests.clients.driver import Driver
 from tests.clients.languages import Language
 from tests.clients.scene import SCENARIOS, NotApplicable, NotPermitted, Scene
@@ -70,13 +72,37 @@ def _play(language_name, driver_name, chosen, servers):
     return runtime, outcomes
 
 
+def _play_and_measure(*job):
+    before = costs.of_process()
+    return *_play(*job), costs.of_process() - before
+
+
+def _enter_own_session():
+    """Linux shares the processors among sessions first, and that of the suite has the compilers."""
+    def end_with_the_suite():
+        multiprocessing.parent_process().join()
+        os._exit(1)
+    os.setsid()
+    threading.Thread(target=end_with_the_suite, daemon=True).start()
+
+
+def interrupt(number, _):
+    """Handles SIGINT, which the terminal does not send to the sessions of the players."""
+    for player in multiprocessing.active_children():
+        os.kill(player.pid, number)
+    raise KeyboardInterrupt
+
+
 def play(jobs, servers):
     """Takes (language, driver, scenarios), and yields (driver, runtime, outcomes) in that order."""
     context = multiprocessing.get_context("spawn")
-    with concurrent.futures.ProcessPoolExecutor(_DRIVERS_AT_ONCE, context) as pool:
-        futures = [(job[1], pool.submit(_play, *job, servers)) for job in jobs]
+    with concurrent.futures.ProcessPoolExecutor(_DRIVERS_AT_ONCE, context,
+                                                _enter_own_session) as pool:
+        futures = [(job[1], pool.submit(_play_and_measure, *job, servers)) for job in jobs]
         for driver, future in futures:
-            yield (driver, *future.result())
+            runtime, outcomes, seconds = future.result()
+            costs.charge(seconds)
+            yield driver, runtime, outcomes
 
 
 def table(columns):

@@ -124,8 +124,8 @@ class Contest:
 
     def __init__(self, drivers, stack):
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self._cluster = cluster = stack.enter_context(clusters.Rasputin(
-            servers.programs(), folder, flags=["--autopilot=false"]))
+        self._cluster = cluster = stack.enter_context(servers.Cluster(
+            folder, flags=["--autopilot=false"]))
         cluster.cli("collection", "create", "log", "--type=log", "--partitions", 2 * len(drivers))
         cluster.cli("collection", "update", "default", "--history", "1h")
         cluster.cli("range", "split", "h")  # Guarded writes then span two ranges.

@@ -2,6 +2,7 @@
 
 import contextlib
 import pathlib
+import socket
 import tempfile
 from typing import NamedTuple
 
@@ -13,6 +14,27 @@ PARTITIONS = 4
 
 def programs():
     return pathlib.Path(bin_folder())
+
+
+class Cluster(clusters.Rasputin):
+    """Nodes that can run beside other tests, in the machine's network, which downloads need."""
+
+    def __init__(self, folder, **options):
+        super().__init__(programs(), folder, **options)
+        for ports in (self.client_ports, self.peer_ports, self.http_ports):
+            ports[:] = sorted(self._reserve_port() for _ in ports)
+        self.endpoints = [self._servers.endpoint(node) for node in self.nodes]
+
+    def _reserve_port(self):
+        """A node can listen on the port. The kernel gives it to nobody else, even after a kill."""
+        holder = self._fixtures.enter_context(socket.socket())
+        holder.bind((clusters.HOST, 0))
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        return holder.getsockname()[1]
+
+    def _command(self, node):
+        # In the suite's session, it would divide one share of the processors with the compilers.
+        return ["setsid", *super()._command(node)]
 
 
 class Servers(NamedTuple):
@@ -38,10 +60,10 @@ def start():
             clusters.run(RASPUTIN, "certs", "create", "--dir", one,
                          "--nodes=localhost+127.0.0.1+nodes.test+127.0.0.8")
         clusters.run(RASPUTIN, "certs", "user", "web", "--dir", certs)
-        plain = stack.enter_context(clusters.Rasputin(programs(), folder, nodes=1, flags=[
+        plain = stack.enter_context(Cluster(folder, nodes=1, flags=[
             "--object-upload-seconds=12", "--autopilot=false"]))
-        secure = stack.enter_context(clusters.Rasputin(
-            programs(), folder, nodes=1, flags=[f"--certs-dir={certs / 'localhost'}"]))
+        secure = stack.enter_context(Cluster(
+            folder, nodes=1, flags=[f"--certs-dir={certs / 'localhost'}"]))
         plain.cli("collection", "create", "other")
         plain.cli("collection", "create", "log", "--type=log", "--partitions", PARTITIONS)
         plain.cli("collection", "create", "object", "--type=object")

@@ -7,12 +7,14 @@ import functools
 import os
 import pathlib
 import re
+import signal
 import sys
 import threading
 import time
 import traceback
 
-from tests.clients import backlog, bench, contention, install, kills, matrix, recipes, servers
+from tests.clients import (backlog, bench, contention, costs, install, kills, matrix, recipes,
+                           servers)
 from tests.clients.languages import NAMES, ROOT, Language, StepFailed, ToolMissing, run
 from tests.clients.memory import Memory
 
@@ -73,6 +75,7 @@ class Suite:
 
     def __init__(self, options, stack):
         self._options, self._steps = options, options.steps
+        self.costs = costs.Costs()
         self._memory = Memory(options.fresh or options.matrix)
         self._cores = stack.enter_context(concurrent.futures.ThreadPoolExecutor(_JOBS))
         self._seats = threading.Semaphore(_DRIVERS_AT_ONCE)
@@ -82,11 +85,12 @@ class Suite:
         if {"scenarios", "variants"} & self._steps:
             self._servers = stack.enter_context(servers.start())
         if "install" in self._steps:
-            self._site = stack.enter_context(install.Site(with_tags=options.long))
+            self._site = stack.enter_context(install.Site(with_repository=options.long))
         self.lines, self.columns, self.remembered, self.left_out = [], {}, [], []
 
-    def _add(self, name, action):
-        lines = _attempt(name, action)
+    def _add(self, name, action, clock=costs.of_thread):
+        with self.costs.step(name, clock):
+            lines = _attempt(name, action)
         self.lines += lines
         return _count(lines, "passed") == len(lines)
 
@@ -99,7 +103,8 @@ class Suite:
             _say(f"remembered {name}: it has passed with the same inputs")
         else:
             self._memory.forget(before)
-            lines = _attempt(name, action)
+            with self.costs.step(name):
+                lines = _attempt(name, action)
             # A file may have been edited meanwhile.
             if _count(lines, "passed") and not _count(lines, "failed") and key() == before:
                 self._memory.keep(before, lines)
@@ -135,9 +140,9 @@ class Suite:
         return lines
 
     def _install(self, language):
-        ways = {"from a file, with all samples": self._site.from_file,
-                "by the README's line for a clone": self._site.from_clone}
+        ways = {"from a file, with all samples": self._site.from_file}
         if self._options.long:
+            ways["by the README's line for a clone"] = self._site.from_clone
             ways["by the README's line for a git URL"] = self._site.from_url
             ways["from a release's tag, with the first sample"] = self._site.from_tag
         for way, action in ways.items():
@@ -184,7 +189,7 @@ class Suite:
     def _recipes(self, languages):
         count = self._options.kills or (30 if self._options.long else 6)
         self._add(f"a lock and a group under {count} kills and pauses",
-                  lambda: recipes.run(self._contestants(languages), count))
+                  lambda: recipes.run(self._contestants(languages), count), costs.of_process)
 
     def _kills(self, languages):
         chosen, count = self._contestants(languages), self._options.kills or 4
@@ -223,12 +228,12 @@ class Suite:
             if "contention" in self._steps:
                 for language, driver in self._contestants(ready):
                     self._add(f"{driver} with many transactions on one key",
-                              functools.partial(contention.run, language, driver))
+                              functools.partial(contention.run, language, driver), costs.of_process)
             if "backlog" in self._steps:
                 self._add("workers through a backlog, an outage, a hang and a poison record",
-                          lambda: backlog.run(self._contestants(ready)))
+                          lambda: backlog.run(self._contestants(ready)), costs.of_process)
             if "kills" in self._steps:
-                self._add("kills", lambda: self._kills(ready))
+                self._add("kills", lambda: self._kills(ready), costs.of_process)
         if ready and "bench" in self._steps:
             self._bench(ready)
 
@@ -263,11 +268,13 @@ def _parse():
 def main():
     options, began = _parse(), time.monotonic()
     os.environ["RASPUTIN_CLIENT_LONG"] = "true" if options.long else "false"
+    signal.signal(signal.SIGINT, matrix.interrupt)
     with contextlib.ExitStack() as stack:
         suite = Suite(options, stack)
         suite.run()
     if options.matrix and suite.columns:
         print(matrix.table(dict(sorted(suite.columns.items()))))
+    print(suite.costs.table())
     if options.events:
         options.events.write_text("".join(line + "\n" for line in suite.lines))
     for line in suite.lines:
@@ -275,7 +282,7 @@ def main():
             print(line)
     if not options.long:
         parts = [*(f"the step {step}" for step in _STEPS[:-1] if step not in options.steps),
-                 "the installs from git URLs and tags", *sorted(suite.left_out)]
+                 "the installs from clones, git URLs and tags", *sorted(suite.left_out)]
         print(f"left out: {'; '.join(parts)} (client/test.sh --long runs them)")
     passed, failed = (_count(suite.lines, word) for word in ("passed", "failed"))
     print(f"clients: {passed} passed, {failed} failed in {time.monotonic() - began:.0f} s, "

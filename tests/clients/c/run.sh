@@ -30,9 +30,13 @@ fi
 
 # Copies stay usable while Bazel builds something else.
 prepare_with_bazel() {
-  local programs=(driver sample_host "${unit_tests[@]}") built="bazel-bin/tests/clients/c"
+  local programs=(driver sample_host "${unit_tests[@]}")
+  local built="${RASPUTIN_CLIENT_BUILT:-}/tests/clients/c"
   cd "$root"
-  third_party/bazel.sh build //tests/clients/c:interface "${programs[@]/#///tests/clients/c:}"
+  if [[ -z "${RASPUTIN_CLIENT_BUILT:-}" || ! -e "$built/driver" ]]; then
+    third_party/bazel.sh build //tests/clients/c:programs
+    built=bazel-bin/tests/clients/c
+  fi
   install -D -t "$cache/linked" "${programs[@]/#/$built/}"
   # This object is only inspected, so the symbols of the C++ client may stay undefined.
   g++ -shared -o "$shared" -Wl,-soname,librasputin.so.0 \

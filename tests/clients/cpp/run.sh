@@ -15,7 +15,12 @@ build() {
 
 case "${1:-} ${2:-}" in
   "prepare ")
-    build driver
+    built="${RASPUTIN_CLIENT_BUILT:-}/tests/clients/cpp/driver"
+    if [[ -n "${RASPUTIN_CLIENT_BUILT:-}" && -e "$built" ]]; then
+      install -D "$built" "$cache/driver"
+    else
+      build driver
+    fi
     printf '%s\n' "driver c++" "input $cache/driver"
     ;;
   "driver c++") exec "$cache/driver" ;;

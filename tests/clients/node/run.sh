@@ -46,9 +46,11 @@ lint() {
   cd "$cache/newest/linted"
   PATH="$cache/newest/node_modules/.bin:$PATH"
   cp "$here/../../released/shapes/doubles.mts" test
-  npm run --silent lint
+  # For so short a run, V8's optimiser costs more than it saves.
+  node --no-opt --{min,max}-semi-space-size=64 --single-threaded-gc "$(command -v tsc)" \
+    --skipDefaultLibCheck
   cp -r ../{driver,bench.js} test
-  biome ci --error-on-warnings test
+  biome ci --error-on-warnings
 }
 
 unit() {

@@ -40,7 +40,7 @@ def waiting_calls_leave_room_for_renewals(s):
 @scenario
 def more_calls_wait_than_a_connection_takes(s):
     flags, count = ["--connection-streams-max=500", "--autopilot=false"], 520
-    with clusters.Rasputin(servers.programs(), s.folder, nodes=1, flags=flags) as node:
+    with servers.Cluster(s.folder, nodes=1, flags=flags) as node:
         def all_wait():
             page = clusters.read_page(node.http_ports[0], "/metrics") or ""
             return re.search(rf"^rasputin_watches {count}$", page, re.MULTILINE)
