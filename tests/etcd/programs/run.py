@@ -86,14 +86,24 @@ def _passes(name: str, supply: object, etcd: pathlib.Path) -> bool:
     return passed
 
 
+def _passes_alone(name: str, supply: object) -> bool:
+    ours = outcomes(JUDGES[name], supply, Rasputin)
+    failed = [case for case, outcome in ours.items() if outcome is not Outcome.PASSED]
+    print(f"{name}: Rasputin passes {len(ours) - len(failed)} of {len(ours)} cases",
+          *(f"  Rasputin fails {case}" for case in failed), sep="\n", flush=True)
+    return not failed
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", nargs="+", action="extend", choices=JUDGES)
-    names = parser.parse_args().only or list(JUDGES)
+    parser.add_argument("--without-etcd", action="store_true", help="runs only Rasputin's side")
+    options = parser.parse_args()
+    names = options.only or list(JUDGES)
     fetched = {}
     for name in names:
         try:
-            etcd = supplies.etcd()
+            etcd = None if options.without_etcd else supplies.etcd()
             fetched[name] = JUDGES[name].fetch()
         except supplies.Unavailable as error:
             print(f"SKIPPED: {name}: {error}", flush=True)
@@ -102,7 +112,8 @@ def main() -> int:
     for variable in list(os.environ):
         if variable.startswith(("ETCD", "TRAEFIK")) or variable.lower().endswith("_proxy"):
             del os.environ[variable]
-    if not all([_passes(name, supply, etcd) for name, supply in fetched.items()]):
+    if not all([_passes(name, supply, etcd) if etcd else _passes_alone(name, supply)
+                for name, supply in fetched.items()]):
         return 1
     return 0 if fetched.keys() == set(names) else 77
 

@@ -104,7 +104,7 @@ def waiter_whose_lease_has_ended_gets_no_lock(store):
 def leader_that_was_stuck_ends_no_renewed_lease(store):
     leader, follower, _ = store.roles()
     client = store.connect(follower)
-    lease = client.grant(6)
+    lease = client.grant(10)
     client.put(b"15247/", lease=lease)
 
     def renew_for(seconds):
@@ -113,7 +113,7 @@ def leader_that_was_stuck_ends_no_renewed_lease(store):
             assert client.renew(lease) != 0, "the lease has ended"
             time.sleep(0.2)
     with store.paused(leader):
-        renew_for(7)
+        renew_for(11)
     renew_for(2)
     assert client.count(b"15247/") == 1
     client.call("Lease/LeaseRevoke", ID=lease)

@@ -17,6 +17,7 @@ sys.path[:0] = [str(ROOT), str(ROOT / "tests/bench")]
 import builds
 from tests.etcd import score
 from tests.etcd.reports import bad_input, overlaps, replays, stores
+from tests.harness import network
 from tests.harness.waiting import until
 
 
@@ -85,6 +86,7 @@ def main():
         except builds.Failure as error:
             print(f"SKIPPED: {error}")
             return 77
+    network.enter_own_network()
     passed = True
     for part in [options.part] if options.part else PARTS:
         judge, nodes = PARTS[part]

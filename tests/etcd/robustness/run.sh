@@ -15,7 +15,7 @@ skip() {
 
 pushd "$here" >/dev/null
 command -v go >/dev/null || skip "there is no Go compiler: run third_party/install.sh go"
-if ! go list -m >/dev/null 2>&1; then
+if [[ "${1:-}" == --vet ]] || ! go list -m >/dev/null 2>&1; then
   # shellcheck source=client/go/toolchain.sh
   source "$root/client/go/toolchain.sh"
   use_go
