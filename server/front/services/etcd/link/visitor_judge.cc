@@ -174,7 +174,7 @@ bool VisitorJudge::JudgeFromMemory(const ClockReading& now, Visit* visit) {
 std::optional<KeyspaceToken> VisitorJudge::ClaimOf(const Visit& visit) const {
   const std::string& text = visit.visitor.token;
   if (text.empty()) return std::nullopt;
-  const TokenUses::Use* const use = tokens_.Find(visit.call.keyspace, text);
+  const AcceptedTokens::Use* const use = tokens_.Find(visit.call.keyspace, text);
   if (use != nullptr) return use->token;
   return KeyspaceToken::Parse(text);
 }
@@ -215,7 +215,7 @@ bool VisitorJudge::IsTokenValid(const ClockReading& now, const Visit& visit,
                                 uint64_t used_ms) {
   const std::string& text = visit.visitor.token;
   const uint64_t stamp = UsersStampOf(found.state);
-  const TokenUses::Use* const use = tokens_.Find(visit.call.keyspace, text);
+  const AcceptedTokens::Use* const use = tokens_.Find(visit.call.keyspace, text);
   if (use == nullptr || use->stamp != stamp) {
     const storage::v1::KeyspaceRights& rights = found.rights;
     const std::string genuine = token.Sign(rights.secret(), rights.account().password_changed());

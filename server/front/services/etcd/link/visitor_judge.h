@@ -15,10 +15,10 @@
 
 #include "server/front/calls/call_table.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/etcd/link/accepted_tokens.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/front/services/etcd/link/keyspace_link.h"
 #include "server/front/services/etcd/link/keyspace_token.h"
-#include "server/front/services/etcd/link/token_uses.h"
 #include "server/front/services/etcd/link/user_lookups.h"
 
 namespace rasputin::server {
@@ -84,7 +84,7 @@ class VisitorJudge : public FrontPart {
 
   KeyspaceLink* const link_;
   UserLookups lookups_;
-  TokenUses tokens_;
+  AcceptedTokens tokens_;
 };
 
 }  // namespace rasputin::server

@@ -3,8 +3,8 @@
 // Twice a minute it tells each keyspace which of its tokens are in use, so that they stay valid at
 // the other nodes and after a restart. The class is deterministic and not thread-safe.
 
-#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_TOKEN_USES_H_
-#define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_TOKEN_USES_H_
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_ACCEPTED_TOKENS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_ACCEPTED_TOKENS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace rasputin::server {
 
-class TokenUses : public FrontPart {
+class AcceptedTokens : public FrontPart {
  public:
   // Times are those of the store's clock, in milliseconds.
   struct Use {
@@ -29,7 +29,8 @@ class TokenUses : public FrontPart {
     uint64_t noted_ms = 0;  // The other nodes know of a use at this time, or will soon.
   };
 
-  TokenUses(const FrontContext& context, KeyspaceLink* link) : FrontPart(context), link_(link) {}
+  AcceptedTokens(const FrontContext& context, KeyspaceLink* link)
+      : FrontPart(context), link_(link) {}
 
   // Returns null if the token is not remembered. Do not keep the pointer.
   const Use* Find(uint64_t keyspace, const std::string& text) const;
@@ -56,4 +57,4 @@ class TokenUses : public FrontPart {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_TOKEN_USES_H_
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_ACCEPTED_TOKENS_H_

@@ -1,6 +1,6 @@
-// See token_uses.h.
+// See accepted_tokens.h.
 
-#include "server/front/services/etcd/link/token_uses.h"
+#include "server/front/services/etcd/link/accepted_tokens.h"
 
 #include <algorithm>
 #include <chrono>
@@ -22,15 +22,15 @@ constexpr size_t kTokensPerNote = 1000;
 
 }  // namespace
 
-const TokenUses::Use* TokenUses::Find(uint64_t keyspace, const std::string& text) const {
+const AcceptedTokens::Use* AcceptedTokens::Find(uint64_t keyspace, const std::string& text) const {
   const auto tokens = keyspaces_.find(keyspace);
   if (tokens == keyspaces_.end()) return nullptr;
   const auto use = tokens->second.uses.find(text);
   return use == tokens->second.uses.end() ? nullptr : &use->second;
 }
 
-bool TokenUses::Renew(const ClockReading& now, uint64_t keyspace, const std::string& text,
-                      const KeyspaceToken& token, uint64_t stamp, uint64_t known_ms) {
+bool AcceptedTokens::Renew(const ClockReading& now, uint64_t keyspace, const std::string& text,
+                           const KeyspaceToken& token, uint64_t stamp, uint64_t known_ms) {
   const uint64_t now_ms = store_->ClockVersion(now) >> 16;
   OfKeyspace& tokens = keyspaces_[keyspace];
   if (!std::exchange(is_tended_, true)) tasks_.Spawn(Tend());
@@ -53,7 +53,7 @@ bool TokenUses::Renew(const ClockReading& now, uint64_t keyspace, const std::str
   return true;
 }
 
-Task<> TokenUses::Tend() {
+Task<> AcceptedTokens::Tend() {
   while (!keyspaces_.empty()) {
     co_await Sleep(std::chrono::milliseconds(kTokenNoteMs));
     const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
@@ -72,7 +72,7 @@ Task<> TokenUses::Tend() {
 }
 
 // A failure does little harm, because each token that stays in use is noted again.
-Task<> TokenUses::Note(uint64_t keyspace, std::vector<uint64_t> ids) {
+Task<> AcceptedTokens::Note(uint64_t keyspace, std::vector<uint64_t> ids) {
   for (size_t first = 0; first < ids.size(); first += kTokensPerNote) {
     storage::v1::KeyspaceUsersChange change;
     change.set_kind(storage::v1::KeyspaceUsersChange::KIND_USE_TOKENS);
