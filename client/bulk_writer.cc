@@ -20,12 +20,12 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kWaitMin(20);
 constexpr std::chrono::milliseconds kWaitMax(1000);
 
-const std::string& KeyOf(const kv::v1::BatchOperation& operation) {
+const std::string& KeyOfWrite(const kv::v1::BatchOperation& operation) {
   return operation.has_set() ? operation.set().key() : operation.delete_().key();
 }
 
 size_t HashOf(const kv::v1::BatchOperation& operation) {
-  return std::hash<std::string>()(KeyOf(operation));
+  return std::hash<std::string>()(KeyOfWrite(operation));
 }
 
 // No row is to blame for that, and waiting does not help.
@@ -64,7 +64,7 @@ BulkWriter::~BulkWriter() {
 absl::Status BulkWriter::Add(kv::v1::BatchOperation operation, uint64_t tag) {
   CHECK(operation.has_set() || operation.has_delete_());
   const size_t bytes = operation.ByteSizeLong();
-  const auto known = places_.find(KeyOf(operation));
+  const auto known = places_.find(KeyOfWrite(operation));
   if (known != places_.end()) {
     // Operations of a batch have no order: the last one of a key stands for all.
     filling_.bytes += bytes;
@@ -78,7 +78,7 @@ absl::Status BulkWriter::Add(kv::v1::BatchOperation operation, uint64_t tag) {
     const absl::Status sent = Send();
     if (!sent.ok()) return sent;
   }
-  places_[KeyOf(operation)] = filling_.operations.size();
+  places_[KeyOfWrite(operation)] = filling_.operations.size();
   filling_.operations.push_back(std::move(operation));
   filling_.tags.push_back(tag);
   filling_.bytes += bytes;

@@ -32,13 +32,13 @@ constexpr size_t kChecksumBytes = 4;
 // Higher levels save little more, and would make the compression slower than the cluster.
 constexpr int kCompressionLevel = 1;
 
-const uint8_t* BytesOf(absl::string_view text) {
+const uint8_t* UnsignedBytes(absl::string_view text) {
   return reinterpret_cast<const uint8_t*>(text.data());
 }
 
 std::string Derive(absl::string_view key, absl::string_view purpose) {
   std::string derived(32, '\0');
-  CHECK(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), BytesOf(purpose),
+  CHECK(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), UnsignedBytes(purpose),
              purpose.size(), reinterpret_cast<uint8_t*>(derived.data()), nullptr) != nullptr);
   return derived;
 }
@@ -67,12 +67,12 @@ bool Crypt(bool encrypts, const std::string& key, absl::string_view context, std
                                                                               EVP_CIPHER_CTX_free);
   EVP_CIPHER_CTX* const cipher = owner.get();
   int done = 0;
-  CHECK_EQ(EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), nullptr, BytesOf(file_key), nonce.data(),
-                             encrypts ? 1 : 0),
+  CHECK_EQ(EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), nullptr, UnsignedBytes(file_key),
+                             nonce.data(), encrypts ? 1 : 0),
            1);
-  CHECK_EQ(
-      EVP_CipherUpdate(cipher, nullptr, &done, BytesOf(context), static_cast<int>(context.size())),
-      1);
+  CHECK_EQ(EVP_CipherUpdate(cipher, nullptr, &done, UnsignedBytes(context),
+                            static_cast<int>(context.size())),
+           1);
   CHECK_EQ(EVP_CipherUpdate(cipher, content, &done, content, bytes), 1);
   if (!encrypts && EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, kTagBytes, tag) != 1)
     return false;

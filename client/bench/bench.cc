@@ -156,7 +156,7 @@ absl::StatusOr<Measurement> Measure(const BenchOptions& options, System* system,
 }
 
 // Writes every key once, so that gets find something and cas knows what to expect.
-absl::Status Fill(const BenchOptions& options, System* system, const Line& live) {
+absl::Status FillKeys(const BenchOptions& options, System* system, const Line& live) {
   LoopOptions loop;
   const uint64_t keys = options.workload.keys;
   loop.outstanding = static_cast<uint32_t>(
@@ -207,7 +207,7 @@ absl::StatusOr<std::vector<System>> Prepare(const BenchOptions& options, const L
         SplitEvenly(system.cluster.get(), options.workload.keys, options.ranges, options.stop);
     if (status.ok()) status = system.load->Resolve();
     if (status.ok()) status = CheckHandshakes(system.load->addresses(), system.credentials);
-    if (status.ok() && !options.skip_load) status = Fill(options, &system, live);
+    if (status.ok() && !options.skip_load) status = FillKeys(options, &system, live);
     if (status.ok() && IsStopped(options)) status = absl::CancelledError("interrupted");
     if (!status.ok()) return status;
     system.processes = ProcessesOf(options, system);

@@ -103,9 +103,9 @@ absl::string_view CheckGets(const Protocol& protocol, const WorkloadOptions& opt
   return error;
 }
 
-class Rasputin final : public Protocol {
+class RasputinWire final : public Protocol {
  public:
-  explicit Rasputin(const WorkloadOptions& options) : options_(options) {}
+  explicit RasputinWire(const WorkloadOptions& options) : options_(options) {}
 
   const char* Method(Action action) const override {
     if (IsTransaction(action)) return "/rasputin.txn.v1.TxnService/Commit";
@@ -244,9 +244,9 @@ class Rasputin final : public Protocol {
   const WorkloadOptions options_;
 };
 
-class Etcd final : public Protocol {
+class EtcdWire final : public Protocol {
  public:
-  explicit Etcd(const WorkloadOptions& options) : options_(options) {}
+  explicit EtcdWire(const WorkloadOptions& options) : options_(options) {}
 
   const char* Method(Action action) const override {
     if (IsConditional(action) || IsTransaction(action)) return "/etcdserverpb.KV/Txn";
@@ -428,11 +428,11 @@ class Etcd final : public Protocol {
 }  // namespace
 
 std::unique_ptr<Protocol> RasputinProtocol(const WorkloadOptions& options) {
-  return std::make_unique<Rasputin>(options);
+  return std::make_unique<RasputinWire>(options);
 }
 
 std::unique_ptr<Protocol> EtcdProtocol(const WorkloadOptions& options) {
-  return std::make_unique<Etcd>(options);
+  return std::make_unique<EtcdWire>(options);
 }
 
 }  // namespace rasputin::client

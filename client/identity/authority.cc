@@ -77,7 +77,7 @@ bool Sign(X509* certificate, std::vector<std::pair<int, std::string>> extensions
 }
 
 // Every part is checked, so none can bring a comma and another name into the list.
-absl::StatusOr<std::string> AlternativeNames(const Identity& holder) {
+absl::StatusOr<std::string> AlternativeNamesText(const Identity& holder) {
   absl::Status status = CheckName("cluster", holder.cluster);
   if (!holder.is_node()) status.Update(CheckName("user", holder.user));
   if (!status.ok()) return status;
@@ -143,7 +143,7 @@ absl::StatusOr<Authority> Authority::Restore(absl::string_view certificates,
 
 absl::StatusOr<IssuedCertificate> Authority::Issue(const Identity& holder,
                                                    Validity validity) const {
-  const absl::StatusOr<std::string> names = AlternativeNames(holder);
+  const absl::StatusOr<std::string> names = AlternativeNamesText(holder);
   if (!names.ok()) return names.status();
   const ErrorQueueCleaner cleaner;
   const KeyPtr key = NewKey();

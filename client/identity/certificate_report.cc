@@ -21,7 +21,7 @@ bool Is(mode_t type, const std::string& path) {
   return stat(path.c_str(), &info) == 0 && (info.st_mode & S_IFMT) == type;
 }
 
-std::string Inside(const std::string& folder, const char* name) {
+std::string FileInside(const std::string& folder, const char* name) {
   return absl::StrCat(absl::StripSuffix(folder, "/"), "/", name);
 }
 
@@ -62,9 +62,9 @@ std::vector<CertificateReport> ReportFile(const std::string& file, int64_t now_s
 }  // namespace
 
 CertificateReport ReportFolder(const std::string& folder, int64_t now_seconds) {
-  const bool has_holder = Is(S_IFREG, Inside(folder, kCertificateFile));
-  CertificateReport report =
-      ReportFile(Inside(folder, has_holder ? kCertificateFile : kAuthoritiesFile), now_seconds)[0];
+  const bool has_holder = Is(S_IFREG, FileInside(folder, kCertificateFile));
+  CertificateReport report = ReportFile(
+      FileInside(folder, has_holder ? kCertificateFile : kAuthoritiesFile), now_seconds)[0];
   const absl::StatusOr<Identity> holder = ReadIdentity(folder);
   const FolderUse use = holder.ok() && holder->is_node() ? FolderUse::kNode : FolderUse::kClient;
   const absl::StatusOr<CertificateFolder> checked = ReadCertificateFolder(folder, use, now_seconds);
@@ -78,7 +78,7 @@ CertificateReport ReportFolder(const std::string& folder, int64_t now_seconds) {
 
 std::vector<CertificateReport> ReportCertificates(const std::string& path, int64_t now_seconds) {
   if (!Is(S_IFDIR, path)) return ReportFile(path, now_seconds);
-  const std::string home = Inside(path, kAuthorityFolder);
+  const std::string home = FileInside(path, kAuthorityFolder);
   const bool is_tree = Is(S_IFDIR, home);
   absl::StatusOr<CertificateTree::Folders> folders = CertificateTree::Folders{path};
   if (is_tree) folders = CertificateTree::List(path);
@@ -87,11 +87,11 @@ std::vector<CertificateReport> ReportCertificates(const std::string& path, int64
   std::vector<CertificateReport> reports;
   for (const std::string& folder : *folders) {
     const CertificateReport report = ReportFolder(folder, now_seconds);
-    if (!report.problem.empty() || Is(S_IFREG, Inside(folder, kCertificateFile)))
+    if (!report.problem.empty() || Is(S_IFREG, FileInside(folder, kCertificateFile)))
       reports.push_back(report);
   }
   for (const char* name : {kAuthoritiesFile, kClientAuthoritiesFile}) {
-    for (CertificateReport& report : ReportFile(Inside(folders->back(), name), now_seconds)) {
+    for (CertificateReport& report : ReportFile(FileInside(folders->back(), name), now_seconds)) {
       report.problem.clear();  // The check of the folder has said whether it matters.
       if (!report.key_id.empty()) reports.push_back(report);
     }

@@ -24,11 +24,11 @@ namespace rasputin::client {
 namespace {
 
 template <typename... Parts>
-absl::Status Unusable(const Parts&... parts) {
+absl::Status UnusableSecret(const Parts&... parts) {
   return absl::FailedPreconditionError(absl::StrCat(parts...));
 }
 
-std::string FolderOf(const std::string& path) {
+std::string ParentFolder(const std::string& path) {
   const size_t slash = path.rfind('/');
   return slash == path.npos ? "." : path.substr(0, slash + 1);
 }
@@ -45,7 +45,7 @@ absl::Status ReadError(const std::string& path, int error) {
   struct stat info;
   if (error == ENOENT && lstat(path.c_str(), &info) == 0) {
     // This is not NOT_FOUND, or a broken client-ca.crt would make a node trust ca.crt instead.
-    return Unusable(path, " is a link that leads nowhere; restore its target");
+    return UnusableSecret(path, " is a link that leads nowhere; restore its target");
   }
   if (error == ENOENT || error == ENOTDIR) {
     return absl::NotFoundError(absl::StrCat(path, " does not exist; check the path"));
@@ -56,29 +56,29 @@ absl::Status ReadError(const std::string& path, int error) {
         stat(path.c_str(), &info) == 0
             ? absl::StrCat("run `sudo chown ", user, " ", path, "`")
             : absl::StrCat("a folder above it is closed, so run `sudo chown -R ", user, " FOLDER`");
-    return Unusable(path, " may not be read by the user ", user, "; ", remedy,
-                    ", or set fsGroup in Kubernetes");
+    return UnusableSecret(path, " may not be read by the user ", user, "; ", remedy,
+                          ", or set fsGroup in Kubernetes");
   }
-  return Unusable(path, " cannot be read (", std::generic_category().message(error),
-                  "); check the path and the disk");
+  return UnusableSecret(path, " cannot be read (", std::generic_category().message(error),
+                        "); check the path and the disk");
 }
 
 absl::Status WriteError(const std::string& path, int error) {
-  return Unusable(path, " cannot be written (", std::generic_category().message(error),
-                  "); check that its folder exists, is yours and has room");
+  return UnusableSecret(path, " cannot be written (", std::generic_category().message(error),
+                        "); check that its folder exists, is yours and has room");
 }
 
 absl::StatusOr<std::string> ReadOpened(int descriptor, const std::string& path, bool secret) {
   struct stat info;
   if (fstat(descriptor, &info) != 0) return ReadError(path, errno);
   if (!S_ISREG(info.st_mode)) {
-    return Unusable(path, " is ", S_ISDIR(info.st_mode) ? "a folder" : "a pipe or a device",
-                    "; use a regular file");
+    return UnusableSecret(path, " is ", S_ISDIR(info.st_mode) ? "a folder" : "a pipe or a device",
+                          "; use a regular file");
   }
   if (secret && (info.st_mode & (S_IROTH | S_IWOTH)) != 0) {
-    return Unusable(path, " holds a secret, but everybody may ",
-                    (info.st_mode & S_IROTH) != 0 ? "read" : "change", " it; run `chmod 600 ", path,
-                    "`, or set defaultMode: 0440 and fsGroup in Kubernetes");
+    return UnusableSecret(path, " holds a secret, but everybody may ",
+                          (info.st_mode & S_IROTH) != 0 ? "read" : "change", " it; run `chmod 600 ",
+                          path, "`, or set defaultMode: 0440 and fsGroup in Kubernetes");
   }
   std::string content;
   while (content.size() <= kCredentialFileBytesMax) {
@@ -88,8 +88,8 @@ absl::StatusOr<std::string> ReadOpened(int descriptor, const std::string& path, 
     if (count < 0 && errno != EINTR) return ReadError(path, errno);
     if (count > 0) content.append(buffer, static_cast<size_t>(count));
   }
-  return Unusable(path, " is larger than ", kCredentialFileBytesMax >> 20,
-                  " MiB; see whether it is the right file");
+  return UnusableSecret(path, " is larger than ", kCredentialFileBytesMax >> 20,
+                        " MiB; see whether it is the right file");
 }
 
 // Tells whether somebody gave a token or a key in the place of a path.
@@ -122,7 +122,7 @@ int FillAndClose(int descriptor, absl::string_view content, mode_t mode) {
 
 // Makes the name of a file durable, where the file system allows that. It returns 0 or an errno.
 int SyncName(const std::string& path) {
-  const int error = api::SyncFolder(FolderOf(path));
+  const int error = api::SyncFolder(ParentFolder(path));
   return error == EACCES || error == EINVAL ? 0 : error;
 }
 

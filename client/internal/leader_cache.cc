@@ -31,7 +31,7 @@ constexpr auto kCheckTimeout = std::chrono::seconds(3);
 // Other nodes keep naming a leader that is silent only towards this client.
 constexpr auto kAvoidTime = std::chrono::seconds(10);
 
-absl::string_view NameOf(const std::string& collection) {
+absl::string_view NameOrDefault(const std::string& collection) {
   return collection.empty() ? absl::string_view("default") : absl::string_view(collection);
 }
 
@@ -83,7 +83,7 @@ LeaderCache::Route LeaderCache::Find(const std::string& collection, const std::s
 
 uint64_t LeaderCache::CollectionId(const std::string& collection) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  const type::v1::Collection* known = router_.FindCollection(NameOf(collection));
+  const type::v1::Collection* known = router_.FindCollection(NameOrDefault(collection));
   return known == nullptr ? 0 : known->id();
 }
 
@@ -121,7 +121,7 @@ bool LeaderCache::SpansZones(uint64_t range_id) const {
 }
 
 uint64_t LeaderCache::RangeOf(const std::string& collection, const std::string& key) const {
-  const type::v1::Collection* known = router_.FindCollection(NameOf(collection));
+  const type::v1::Collection* known = router_.FindCollection(NameOrDefault(collection));
   if (known == nullptr) return 0;
   const type::v1::RangeDescriptor* range = router_.Locate(FullKey(known->id(), key));
   return range != nullptr && range->collection_id() == known->id() ? range->range_id() : 0;
@@ -180,7 +180,7 @@ void LeaderCache::Learn(bool endpoint, const std::string& collection,
   const uint64_t leader = response.route().leader_store_id();
   type::v1::Collection named;
   named.set_id(range.collection_id());
-  named.set_name(std::string(NameOf(collection)));
+  named.set_name(std::string(NameOrDefault(collection)));
   named.set_ready(true);
 
   const std::lock_guard<std::mutex> lock(mutex_);

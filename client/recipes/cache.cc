@@ -15,8 +15,8 @@
 namespace rasputin::client {
 namespace {
 
-constexpr size_t kEntryBytes = 128;
-constexpr auto kPause = std::chrono::milliseconds(500);
+constexpr size_t kCacheEntryBytes = 128;
+constexpr auto kCachePause = std::chrono::milliseconds(500);
 
 absl::Status TooLarge(const CacheOptions& options) {
   return absl::ResourceExhaustedError(
@@ -28,7 +28,7 @@ absl::Status TooLarge(const CacheOptions& options) {
 
 void Cache::State::Set(const std::string& key, Entry entry) {
   Erase(key);
-  bytes += kEntryBytes + key.size() + entry.value.size();
+  bytes += kCacheEntryBytes + key.size() + entry.value.size();
   if (entry.expires != 0) expiries.emplace(entry.expires, key);
   entries.emplace(key, std::move(entry));
 }
@@ -36,7 +36,7 @@ void Cache::State::Set(const std::string& key, Entry entry) {
 void Cache::State::Erase(const std::string& key) {
   const auto old = entries.extract(key);
   if (old.empty()) return;
-  bytes -= kEntryBytes + old.key().size() + old.mapped().value.size();
+  bytes -= kCacheEntryBytes + old.key().size() + old.mapped().value.size();
   expiries.erase({old.mapped().expires, old.key()});
 }
 
@@ -165,7 +165,7 @@ void Cache::Run() {
     status_ = status;
     stopped_ = too_large_;
     advanced_.notify_all();
-  } while (!too_large_ && WaitOptions{&closing_}.Pause(kPause));
+  } while (!too_large_ && WaitOptions{&closing_}.Pause(kCachePause));
 }
 
 }  // namespace rasputin::client

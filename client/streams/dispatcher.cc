@@ -25,8 +25,8 @@ namespace {
 constexpr auto kSweepInterval = std::chrono::milliseconds(10);
 constexpr auto kConnectPollInterval = std::chrono::milliseconds(1);
 // These two have the same values and reasons as in attempts.cc and endpoints.cc.
-constexpr std::chrono::nanoseconds kAttemptTimeMin = std::chrono::milliseconds(50);
-constexpr auto kHeadStart = std::chrono::milliseconds(250);
+constexpr std::chrono::nanoseconds kStreamAttemptTimeMin = std::chrono::milliseconds(50);
+constexpr auto kStreamHeadStart = std::chrono::milliseconds(250);
 // All busy pipelines of a process together poll only this often. A thousand of them would otherwise
 // take the processor from the connections that they wait for.
 constexpr auto kProcessPollInterval = std::chrono::microseconds(250);
@@ -130,7 +130,7 @@ void Dispatcher::Start(OperationPtr operation) {
   const Clock::time_point deadline = std::min(now_ + options_.deadline, options_.ends_at);
   operation->started = now_;
   operation->deadline = deadline;
-  operation->send_by = deadline - std::min(kAttemptTimeMin, (deadline - now_) / 8);
+  operation->send_by = deadline - std::min(kStreamAttemptTimeMin, (deadline - now_) / 8);
   if (!credentials_.ok())
     operation->error.Update(CredentialsError(credentials_.status().message()));
   if (operation->error.ok()) return Route(std::move(operation));
@@ -224,7 +224,7 @@ NodeLink* Dispatcher::AnyLink() {
       return link;
     }
     if (link->IsFailing()) continue;
-    next_begins += kHeadStart;
+    next_begins += kStreamHeadStart;
     if (now_ < next_begins) return nullptr;
   }
   book_.Doubt();

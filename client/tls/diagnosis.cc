@@ -18,7 +18,7 @@ constexpr auto kProbeInterval = std::chrono::seconds(1);
 // When all clients reconnect at once, probes are slow and take handshakes from real connections. So
 // after a round that finds nothing, the pause is a multiple of its time.
 constexpr int kPauseFactor = 16;
-constexpr auto kPauseMax = std::chrono::seconds(30);
+constexpr auto kDiagnosisPauseMax = std::chrono::seconds(30);
 // A process may have a thousand clients, and they all lose their connections together.
 constexpr auto kProcessProbeInterval = std::chrono::milliseconds(100);
 
@@ -63,7 +63,7 @@ Diagnosis::Round Diagnosis::ProbeAll(const CredentialsPtr& credentials) const {
   const Clock::duration pause =
       finding.misfit.empty() ? kPauseFactor * (now - began) : Clock::duration(0);
   return {credentials, finding,
-          now + std::clamp<Clock::duration>(pause, kProbeInterval, kPauseMax)};
+          now + std::clamp<Clock::duration>(pause, kProbeInterval, kDiagnosisPauseMax)};
 }
 
 }  // namespace rasputin::client

@@ -17,7 +17,7 @@
 namespace rasputin::kv {
 namespace {
 
-constexpr char kFormat = 1;
+constexpr char kPlaceFormat = 1;
 constexpr size_t kPlaceBytes = 22;        // The head of the value follows.
 constexpr size_t kValueHeaderBytes = 16;  // The key follows.
 
@@ -38,7 +38,7 @@ absl::Status Unknown(absl::string_view what) {
 }  // namespace
 
 std::string EncodePlace(const Place& place) {
-  std::string row = {kPlaceMark, kFormat};
+  std::string row = {kPlaceMark, kPlaceFormat};
   row.reserve(kPlaceBytes + kValueHeadBytes);
   AppendPosition(place.location, &row);
   AppendFixed32(place.location.size, &row);
@@ -48,7 +48,8 @@ std::string EncodePlace(const Place& place) {
 }
 
 absl::Status DecodePlace(absl::string_view row, Place* place) {
-  if (row.size() < kPlaceBytes || row[1] != kFormat) return Unknown("the place of a large value");
+  if (row.size() < kPlaceBytes || row[1] != kPlaceFormat)
+    return Unknown("the place of a large value");
   place->location = {ReadFixed64(row.substr(2)), ReadFixed32(row.substr(10)),
                      ReadFixed32(row.substr(14))};
   place->name.size = place->location.size;
@@ -80,7 +81,7 @@ Extent BlocksOf(absl::string_view key, const Location& location, uint64_t block_
 
 std::string EncodeFileHeader(uint64_t store_id, BulkFileId file) {
   std::string header = "RASPBULK";
-  AppendFixed32(kFormat, &header);
+  AppendFixed32(kPlaceFormat, &header);
   std::string ids;
   for (const uint64_t id : {store_id, file.collection_id, file.number}) AppendFixed64(id, &ids);
   AppendFixed32(api::Crc32c(header + ids), &header);
@@ -114,7 +115,7 @@ std::string LedgerKey(const LedgerRow& row) {
 }
 
 std::string LedgerValue(const LedgerRow& row) {
-  std::string value(1, kFormat);
+  std::string value(1, kPlaceFormat);
   AppendFixed32(row.location.size, &value);
   return value;
 }
@@ -124,7 +125,7 @@ absl::StatusOr<LedgerRow> DecodeLedgerRow(const EngineIterator& at) {
   const absl::string_view value = at.value();
   LedgerRow row;
   if (!ConsumeEscaped(&key, &row.key) || key.size() != 12 || value.size() != 5 ||
-      value[0] != kFormat) {
+      value[0] != kPlaceFormat) {
     return Unknown("a row of the ledger of bulk files");
   }
   row.location = {ReadFixed64(key), ReadFixed32(key.substr(8)), ReadFixed32(value.substr(1))};

@@ -25,7 +25,7 @@ using storage::v1::ClientLeaseRow;
 constexpr int kRowsMax = 512;
 constexpr uint64_t kKeyBytesMax = 256 << 10;
 constexpr uint64_t kValueBytesMax = 16 << 20;
-constexpr uint64_t kPassesMax = 2000;
+constexpr uint64_t kLeasePassesMax = 2000;
 // Ids follow the clock until the year 2109. From there, 2^52 ids are left below 2^53.
 constexpr uint64_t kIdClockMaxMs = uint64_t{1} << 42;
 
@@ -85,7 +85,7 @@ class AttachmentPage {
   absl::Status Add(uint64_t lease_id, std::string from, const std::string& end) {
     const std::string first = DataKey(scope_.collection_id, from);
     const auto rows =
-        engine_.NewPausingIterator(first, DataKey(scope_.collection_id, end), kPassesMax);
+        engine_.NewPausingIterator(first, DataKey(scope_.collection_id, end), kLeasePassesMax);
     const uint64_t passed_before = passed_;
     rows->Seek(first);
     while (!IsFull()) {
@@ -121,7 +121,7 @@ class AttachmentPage {
  private:
   bool IsFull() const {
     return result_->attachments_size() >= kRowsMax || bytes_ >= kKeyBytesMax ||
-           passed_ >= kPassesMax;
+           passed_ >= kLeasePassesMax;
   }
   const Lock* FirstLock(const std::string& from, const std::string& end) const {
     if (scope_.locks == nullptr || from >= end) return nullptr;
@@ -197,11 +197,11 @@ absl::StatusOr<std::optional<std::string>> ScanClientLeases(
   const uint64_t collection = scope.collection_id;
   const std::string first = DataKey(collection, std::max(start, scope.start));
   const std::string end = scope.end.empty() ? DataEnd(collection) : DataKey(collection, scope.end);
-  const auto rows = engine.NewPausingIterator(first, end, kPassesMax);
+  const auto rows = engine.NewPausingIterator(first, end, kLeasePassesMax);
   rows->Seek(first);
   for (int steps = 0; rows->Valid(); ++steps) {
     const absl::string_view key = UserKeyOf(rows->key());
-    if (steps >= kRowsMax || (steps > 0 && rows->passed() >= kPassesMax))
+    if (steps >= kRowsMax || (steps > 0 && rows->passed() >= kLeasePassesMax))
       return std::optional(std::string(key));
     if (key.size() < kClientLeaseKeyBytes) return absl::DataLossError("a client lease has no id");
     const uint64_t lease_id = ReadFixed64(key);

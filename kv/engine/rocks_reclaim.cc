@@ -33,11 +33,11 @@ constexpr uint64_t kReadRowsMax = 10'000;
 constexpr uint64_t kReadBytesMax = 64 << 20;
 // A span with this many consecutive deletions counts as mostly deleted, and the search ends.
 constexpr uint64_t kPassesMax = 200'000;
-constexpr std::chrono::milliseconds kStuckCheck(10);
+constexpr std::chrono::milliseconds kReclaimStuckCheck(10);
 // Tables are checked for this many rounds, so that deletions have time to reach the last level.
 constexpr int kTableChecks = 30;
 // A table of the last level with more deletions is rewritten, which removes all of them.
-constexpr uint64_t kDeletionsMax = 3000;
+constexpr uint64_t kReclaimDeletionsMax = 3000;
 // Purging outlasts a shortage, because the first tables that it frees already end that.
 constexpr int kPurgeRounds = 10;
 constexpr int kPurgeStepsPerRound = 8;
@@ -115,7 +115,7 @@ bool RocksReclaim::Stop(const std::function<bool()>& stuck) {
   stopping_ = true;
   std::unique_lock<std::mutex> lock(mutex_);
   wake_.notify_one();
-  while (!ended_.wait_for(lock, kStuckCheck, [this] { return has_ended_; })) {
+  while (!ended_.wait_for(lock, kReclaimStuckCheck, [this] { return has_ended_; })) {
     if (stuck()) return false;
   }
   return true;
@@ -225,7 +225,7 @@ void RocksReclaim::CompactTablesWithManyDeletions() {
   }
   for (const rocksdb::LiveFileMetaData& table : tables) {
     const bool has_many_deletions =
-        table.level == last_level && table.num_deletions > kDeletionsMax;
+        table.level == last_level && table.num_deletions > kReclaimDeletionsMax;
     if (!has_many_deletions || table.being_compacted || stopping_) continue;
     rocksdb::CompactionOptions undivided;
     undivided.max_subcompactions = 1;

@@ -14,8 +14,8 @@ namespace operation_table {
 
 using enum Trait;
 
-struct Row {
-  constexpr Row(Operation described, Family family, std::initializer_list<Trait> traits)
+struct OperationRow {
+  constexpr OperationRow(Operation described, Family family, std::initializer_list<Trait> traits)
       : operation(described), properties{family} {
     for (const Trait trait : traits) properties.traits |= 1U << static_cast<uint8_t>(trait);
   }
@@ -24,7 +24,7 @@ struct Row {
   OperationProperties properties;
 };
 
-constexpr Row kRows[] = {
+constexpr OperationRow kRows[] = {
     {Operation::kNone, Family::kNone, {}},
 
     {Operation::kGet, Family::kPairs, {kOfClients, kEarnsPermit}},
@@ -129,10 +129,10 @@ constexpr bool IsEnumerator() {
 
 template <Operation kOperation>
 constexpr OperationProperties Find() {
-  static_assert(std::ranges::count(kRows, kOperation, &Row::operation) ==
+  static_assert(std::ranges::count(kRows, kOperation, &OperationRow::operation) ==
                     (IsEnumerator<kOperation>() ? 1 : 0),
                 "each Operation needs exactly one row in kRows");
-  for (const Row& row : kRows) {
+  for (const OperationRow& row : kRows) {
     if (row.operation == kOperation) return row.properties;
   }
   return {};

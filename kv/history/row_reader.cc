@@ -17,7 +17,7 @@ namespace {
 // An empty span is only cached if crossing it took at least `passes_max` divided by this number.
 constexpr uint64_t kEmptySpanDivisor = 8;
 // A seek in the history costs about as much as this many steps.
-constexpr uint64_t kSeekSteps = 2;
+constexpr uint64_t kStepsOfSeek = 2;
 // After this many deleted history rows, a seek gets past those of one key sooner.
 constexpr uint64_t kHistoryPassesMax = 64;
 
@@ -81,7 +81,7 @@ class HistoryCursor {
     std::string target = HistoryKey(collection_id_, wanted, at_ + 1);
     while (true) {
       rows_->Seek(target);
-      steps_ += kSeekSteps;
+      steps_ += kStepsOfSeek;
       if (rows_->Valid()) {
         steps_ += StepsOf(rows_->value().size()) - 1;
         return DecodeHistoryKey(rows_->key(), &key_, &until_);

@@ -18,10 +18,10 @@ namespace {
 
 using storage::v1::Hold;
 
-constexpr char kFormat = 1;
+constexpr char kWindowFormat = 1;
 
 void WriteRow(uint64_t range_id, const storage::v1::Window& row, IndexedBatch* batch) {
-  batch->Put(RangeRowKey(range_id, kWindowRow), kFormat + row.SerializeAsString());
+  batch->Put(RangeRowKey(range_id, kWindowRow), kWindowFormat + row.SerializeAsString());
 }
 
 // A holder of both ranges gets one hold that covers both of its holds.
@@ -63,7 +63,7 @@ absl::Status Window::Load(uint64_t range_id, const Engine& engine) {
       engine.Get(RangeRowKey(range_id, kWindowRow));
   if (!row.ok() || !row->has_value()) return row.status();
   const std::string& bytes = **row;
-  if (bytes.empty() || bytes[0] != kFormat || !Edit().row.ParseFromString(bytes.substr(1))) {
+  if (bytes.empty() || bytes[0] != kWindowFormat || !Edit().row.ParseFromString(bytes.substr(1))) {
     return absl::DataLossError("the window row of a range is damaged, or of a newer program");
   }
   return absl::OkStatus();

@@ -18,12 +18,12 @@ using storage::v1::TxnLock;
 
 static_assert(kLockSpace == kTransientSpace);
 
-constexpr char kFormat = 1;
-constexpr size_t kCollectionBytes = 8;
+constexpr char kLockFormat = 1;
+constexpr size_t kCollectionIdBytes = 8;
 // A row's key ends with the client id and the sequence of its vote.
 constexpr size_t kVoteIdBytes = 16;
 
-absl::Status Damaged() {
+absl::Status DamagedLock() {
   return absl::DataLossError(
       "a lock row is missing or has another format than 1: this program is older, or the data is "
       "damaged");
@@ -34,8 +34,8 @@ std::string PrefixOf(absl::string_view key) {
   std::string prefix;
   prefix.reserve(key.size() + 3 + kVoteIdBytes);
   prefix.push_back(kLockSpace);
-  prefix.append(key.data(), kCollectionBytes);
-  AppendEscaped(key.substr(kCollectionBytes), &prefix);
+  prefix.append(key.data(), kCollectionIdBytes);
+  AppendEscaped(key.substr(kCollectionIdBytes), &prefix);
   return prefix;
 }
 
@@ -48,14 +48,14 @@ LockKind KindOf(const TxnLock& row) {
 // Returns false if the key is malformed.
 bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks) {
   Lock lock;
-  absl::string_view rest = absl::ClippedSubstr(row_key, 1 + kCollectionBytes);
+  absl::string_view rest = absl::ClippedSubstr(row_key, 1 + kCollectionIdBytes);
   if (!ConsumeEscaped(&rest, &lock.key) || rest.size() != kVoteIdBytes) return false;
   lock.kind = KindOf(row);
   lock.attempt = IdOf(row.attempt());
   lock.rank = row.attempt().rank();
   lock.version = row.vote().version();
   lock.expires = row.vote().expires();
-  lock.end = std::string(absl::ClippedSubstr(row.end(), kCollectionBytes));
+  lock.end = std::string(absl::ClippedSubstr(row.end(), kCollectionIdBytes));
   lock.row_key = std::string(row_key);
   lock.request_client_id = row.outline().request_id().client_id();
   lock.request_sequence = row.outline().request_id().sequence();
@@ -64,7 +64,7 @@ bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks)
 }
 
 std::string EncodeLock(const TxnLock& lock) {
-  std::string row(1, kFormat);
+  std::string row(1, kLockFormat);
   CHECK(lock.AppendToString(&row));
   return row;
 }
@@ -83,9 +83,9 @@ std::string LockRowKey(absl::string_view key, const AttemptId& attempt, uint32_t
 }
 
 absl::Status DecodeLock(absl::string_view row, TxnLock* lock) {
-  const bool ok = !row.empty() && row[0] == kFormat &&
+  const bool ok = !row.empty() && row[0] == kLockFormat &&
                   lock->ParseFromArray(row.data() + 1, static_cast<int>(row.size() - 1));
-  return ok ? absl::OkStatus() : Damaged();
+  return ok ? absl::OkStatus() : DamagedLock();
 }
 
 absl::StatusOr<bool> ReadLock(absl::string_view row_key, const IndexedBatch& batch, TxnLock* lock) {
@@ -98,7 +98,7 @@ absl::StatusOr<bool> ReadLock(absl::string_view row_key, const IndexedBatch& bat
 
 absl::Status ReadListedLock(const Lock& listed, const IndexedBatch& batch, TxnLock* lock) {
   const absl::StatusOr<bool> found = ReadLock(listed.row_key, batch, lock);
-  return !found.ok() || *found ? found.status() : Damaged();
+  return !found.ok() || *found ? found.status() : DamagedLock();
 }
 
 void WriteLock(std::string row_key, const TxnLock& lock, LockTable* locks, IndexedBatch* batch) {
@@ -120,7 +120,7 @@ absl::StatusOr<std::unique_ptr<LockTable>> LoadLocks(absl::string_view start_key
         return intact;
       });
   if (!status.ok()) return status;
-  if (!intact) return Damaged();
+  if (!intact) return DamagedLock();
   return locks;
 }
 

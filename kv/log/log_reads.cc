@@ -29,7 +29,7 @@ using storage::v1::LogRead;
 using storage::v1::LogResult;
 
 // A read ends after stepping over so many deleted entries.
-constexpr uint64_t kPassesMax = 4096;
+constexpr uint64_t kLogPassesMax = 4096;
 // This exceeds what a row adds to a description, besides the name of its group.
 constexpr uint64_t kDescribedBytes = 48;
 // A search for lags looks at so many rows of groups in a partition, and pauses after so many lags.
@@ -303,7 +303,7 @@ class Reader {
     if (IsPaused() || start >= end) return absl::OkStatus();
     absl::Status status;
     absl::StatusOr<RowScanEnd> scan =
-        ScanRowsAt(scope_, {start, end, read_.at(), kPassesMax}, engine_,
+        ScanRowsAt(scope_, {start, end, read_.at(), kLogPassesMax}, engine_,
                    [&](absl::string_view key, const RowView& row) {
                      if (described_bytes_ >= read_.size_bytes()) return false;
                      status.Update(DescribeRow(ParseLogKey(key).value_or(LogKeyParts()), row));
@@ -370,8 +370,8 @@ class Reader {
     if (!InLogRange(scope_, key)) return absl::OkStatus();
     const std::unique_ptr<EngineIterator> rows = engine_.NewPausingIterator(
         DataKey(collection, key),
-        scope_.end.empty() ? DataEnd(collection) : DataKey(collection, scope_.end), kPassesMax);
-    for (uint32_t step = 0; step < read_.steps_max() && rows->passed() < kPassesMax; ++step) {
+        scope_.end.empty() ? DataEnd(collection) : DataKey(collection, scope_.end), kLogPassesMax);
+    for (uint32_t step = 0; step < read_.steps_max() && rows->passed() < kLogPassesMax; ++step) {
       SeekPastEmptySpans(DataKey(collection, key), scope_.empty_spans, rows.get());
       if (!rows->Valid()) {
         const std::string paused_at = rows->paused_at();
@@ -408,7 +408,7 @@ class Reader {
   absl::Status NoteLags(const std::string& partition, const LogHead& head) {
     const std::string first = DataKey(scope_.collection_id, LogHeadKey(partition) + '\0');
     const std::unique_ptr<EngineIterator> rows = engine_.NewPausingIterator(
-        first, DataKey(scope_.collection_id, LogTrimNoticeKey(partition)), kPassesMax);
+        first, DataKey(scope_.collection_id, LogTrimNoticeKey(partition)), kLogPassesMax);
     storage::v1::LogLag lag;
     storage::v1::LogStandings standings;
     rows->Seek(first);

@@ -35,7 +35,7 @@ constexpr size_t kListBytes = 1 << 20;
 constexpr uint64_t kStepsPerName = 4;
 constexpr int kDueNotesMax = 64;
 
-Outcome Answer(absl::Cord response) { return {OutcomeCode::kOk, std::move(response), {}}; }
+Outcome ReadAnswer(absl::Cord response) { return {OutcomeCode::kOk, std::move(response), {}}; }
 
 Outcome Gone() {
   return {OutcomeCode::kNotFound,
@@ -49,7 +49,7 @@ uint64_t StepsOver(const EngineIterator& rows) {
   return 1 + (rows.value_checksum().has_value() ? 0 : rows.value_size() >> 10);
 }
 
-std::string DataEndOf(const RangeScope& scope) {
+std::string ObjectsEndOf(const RangeScope& scope) {
   return scope.end.empty() ? DataEnd(scope.collection_id) : DataKey(scope.collection_id, scope.end);
 }
 
@@ -60,7 +60,7 @@ class NameCursor {
   NameCursor(const RangeScope& scope, char space, uint64_t passes_max, const Engine& engine)
       : collection_(scope.collection_id),
         in_history_(space == kHistorySpace),
-        end_(in_history_ ? HistoryEnd(collection_, scope.end) : DataEndOf(scope)),
+        end_(in_history_ ? HistoryEnd(collection_, scope.end) : ObjectsEndOf(scope)),
         rows_(engine.NewPausingIterator(EngineKey(scope.start), end_, passes_max)) {}
 
   // It is nullopt at the end of the range.
@@ -118,7 +118,7 @@ class Reading {
     AppendInfo(StatResponse::kInfoFieldNumber, query_.name(), *found, &response);
     AppendNumberField(StatResponse::kReadVersionFieldNumber,
                       query_.at() != 0 ? query_.at() : scope_.floor, &response);
-    return Answer(absl::Cord(std::move(response)));
+    return ReadAnswer(absl::Cord(std::move(response)));
   }
 
   absl::StatusOr<Outcome> Open() const {
@@ -140,14 +140,14 @@ class Reading {
       *opening.mutable_upload() = found->head.upload();
       opening.set_size(found->head.size());
       AppendNumberField(GetResponse::kOffsetFieldNumber, query_.offset(), &info);
-      return Answer(AttachData(opening.SerializeAsString(), absl::Cord(std::move(info))));
+      return ReadAnswer(AttachData(opening.SerializeAsString(), absl::Cord(std::move(info))));
     }
     auto body = ReadRowAt(scope_, ObjectBodyKey(query_.name()), query_.at(), engine_);
     if (!body.ok()) return body.status();
     if (!body->row.has_value()) return DamagedObjectRow();
     absl::Cord bytes(std::move(body->row->bytes));
     bytes.RemovePrefix(body->row->payload_offset);
-    return Answer(AttachData("", Cut(std::move(info), bytes, 0, found->head.crc32c())));
+    return ReadAnswer(AttachData("", Cut(std::move(info), bytes, 0, found->head.crc32c())));
   }
 
   absl::StatusOr<Outcome> Piece() const {
@@ -163,7 +163,7 @@ class Reading {
     if (header->version > upload.newest_piece()) return Gone();
     absl::Cord bytes(**std::move(row));
     bytes.RemovePrefix(kPieceHeaderBytes);
-    return Answer(Cut("", bytes, begin, header->crc32c));
+    return ReadAnswer(Cut("", bytes, begin, header->crc32c));
   }
 
   absl::StatusOr<Outcome> List() const {
@@ -179,7 +179,7 @@ class Reading {
       if (!found.ok()) return found.status();
       if (found->refusal.has_value()) return *found->refusal;
       rest = AppendListed(*name, *found, &page);
-      if (rest.empty()) return Answer(absl::Cord(std::move(page)));
+      if (rest.empty()) return ReadAnswer(absl::Cord(std::move(page)));
       count += found->row.version != 0;
       absl::Status moved = data.MoveTo(rest);
       if (history.has_value()) moved.Update(history->MoveTo(rest));
@@ -199,7 +199,7 @@ class Reading {
     if (absl::StartsWith(next, query_.prefix())) {
       AppendBytesField(ListResponse::kNextStartFieldNumber, next, &page);
     }
-    return Answer(absl::Cord(std::move(page)));
+    return ReadAnswer(absl::Cord(std::move(page)));
   }
 
   absl::StatusOr<Outcome> Tally() const {
@@ -225,7 +225,7 @@ class Reading {
       tally.set_newest_piece(std::max(tally.newest_piece(), piece->version));
     }
     if (!rows->status().ok()) return rows->status();
-    return Answer(absl::Cord(tally.SerializeAsString()));
+    return ReadAnswer(absl::Cord(tally.SerializeAsString()));
   }
 
   // It may miss an upload among very many notes. The client then begins anew.
@@ -241,7 +241,7 @@ class Reading {
       if (!note.ok()) return rows->status().ok() ? note.status() : rows->status();
       if (note->state() == ObjectNote::STATE_OPEN && note->resume_key() == query_.resume_key() &&
           note->head().size() == query_.length()) {
-        return Answer(absl::Cord(note->head().upload().SerializeAsString()));
+        return ReadAnswer(absl::Cord(note->head().upload().SerializeAsString()));
       }
     }
     if (rows->paused_at().empty() && !rows->status().ok()) return rows->status();
@@ -252,7 +252,7 @@ class Reading {
     storage::v1::ObjectNotesDue due;
     due.set_next_due(~uint64_t{0});
     const std::string begin = DataKey(scope_.collection_id, query_.start_key());
-    const std::string end = DataEndOf(scope_);
+    const std::string end = ObjectsEndOf(scope_);
     const auto rows = engine_.NewPausingIterator(begin, end, query_.steps_max());
     rows->Seek(begin);
     uint64_t steps = 0;
@@ -275,7 +275,7 @@ class Reading {
     const std::string resume = rows->Valid() ? std::string(rows->key()) : rows->paused_at();
     if (resume.empty() && !rows->status().ok()) return rows->status();
     if (!resume.empty() && resume < end) due.set_resume_key(std::string(UserKeyOf(resume)));
-    return Answer(absl::Cord(due.SerializeAsString()));
+    return ReadAnswer(absl::Cord(due.SerializeAsString()));
   }
 
  private:

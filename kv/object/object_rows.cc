@@ -28,7 +28,7 @@ std::string KeyOf(absl::string_view name, ObjectRow row, std::initializer_list<u
 }
 
 template <typename Message>
-absl::StatusOr<Message> Decode(absl::string_view payload) {
+absl::StatusOr<Message> DecodeObjectRow(absl::string_view payload) {
   Message message;
   if (message.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) return message;
   return DamagedObjectRow();
@@ -79,13 +79,13 @@ absl::StatusOr<PieceHeader> DecodePiece(absl::string_view row) {
 }
 
 absl::StatusOr<ObjectHead> DecodeObjectHead(absl::string_view payload) {
-  return Decode<ObjectHead>(payload);
+  return DecodeObjectRow<ObjectHead>(payload);
 }
 
 absl::StatusOr<ObjectNote> DecodeObjectNote(absl::string_view row) {
   RowView view;
   if (absl::Status status = DecodeRow(row, &view); !status.ok()) return status;
-  return Decode<ObjectNote>(view.payload);
+  return DecodeObjectRow<ObjectNote>(view.payload);
 }
 
 absl::Status DamagedObjectRow() {

@@ -33,11 +33,11 @@ using storage::v1::ObjectUpload;
 // On a nearly full disk, a body of this size is refused like a piece.
 constexpr size_t kBulkBodyBytes = 32 << 10;
 
-Outcome Answer(const google::protobuf::MessageLite& response) {
+Outcome CommandAnswer(const google::protobuf::MessageLite& response) {
   return {OutcomeCode::kOk, absl::Cord(response.SerializeAsString()), {}};
 }
 
-Outcome Malformed() {
+Outcome MalformedObjectCommand() {
   return {OutcomeCode::kInvalidArgument, {}, "the request is not one of the type object"};
 }
 
@@ -61,7 +61,7 @@ Outcome Written(uint64_t version, const ObjectHead& head) {
   response.set_version(version);
   response.set_size(head.size());
   response.set_crc32c(head.crc32c());
-  return Answer(response);
+  return CommandAnswer(response);
 }
 
 // Applies one command.
@@ -72,7 +72,8 @@ class Execution {
 
   absl::StatusOr<Outcome> Run() {
     std::optional<FieldsAndData> parts = DetachData(command_.body);
-    if (!parts.has_value() || !body_.ParseFromString(parts->fields)) return Malformed();
+    if (!parts.has_value() || !body_.ParseFromString(parts->fields))
+      return MalformedObjectCommand();
     data_ = std::move(parts->data);
     switch (command_.operation) {
       case Operation::kObjectPut:
@@ -166,7 +167,7 @@ class Execution {
     if (ConditionHolds(*old)) return Replace(*old, fresh);
     ::rasputin::object::v1::PutResponse response;
     response.set_version(old->row.version);
-    return Answer(response);
+    return CommandAnswer(response);
   }
 
   absl::StatusOr<Outcome> Replace(const Object& old, const Object& fresh) {
@@ -188,7 +189,7 @@ class Execution {
     if (!old.ok()) return old.status();
     ::rasputin::object::v1::DeleteResponse response;
     response.set_previous_version(old->row.version);
-    if (old->row.version == 0 || !ConditionHolds(*old)) return Answer(response);
+    if (old->row.version == 0 || !ConditionHolds(*old)) return CommandAnswer(response);
     RowWriter writer(scope_, version_, batch_);
     absl::Status status = RemoveBody(*old, &writer);
     if (status.ok()) status = writer.Remove(ObjectHeadKey(name()), version_);
@@ -196,7 +197,7 @@ class Execution {
     NoteEnd(*old, version_);
     response.set_success(true);
     response.set_version(version_);
-    return Answer(response);
+    return CommandAnswer(response);
   }
 
   absl::StatusOr<Outcome> Begin() {
@@ -222,7 +223,7 @@ class Execution {
     ObjectUpload& upload = *note.mutable_head()->mutable_upload();
     upload.set_until(std::max(upload.until(), VersionAfter(version_, body_.duration_ms())));
     WriteNote(upload.id(), note);
-    return Answer(upload);
+    return CommandAnswer(upload);
   }
 
   absl::StatusOr<Outcome> Piece() {
@@ -252,7 +253,7 @@ class Execution {
                          ? note.state() == ObjectNote::STATE_OPEN
                          : NoteDueAt(scope_, note, body_.keep_ms(), version_) <= version_;
     if (!due || note.state() == ObjectNote::STATE_UNSPECIFIED) return Outcome();
-    Outcome outcome = Answer(note);
+    Outcome outcome = CommandAnswer(note);
     note.set_state(ObjectNote::STATE_ABANDONED);
     WriteNote(body_.note_id(), note);
     return outcome;
@@ -323,7 +324,7 @@ class Objects final : public CollectionType {
   absl::StatusOr<Outcome> Read(const RangeScope& scope, Operation, const absl::Cord& body,
                                const Engine& engine) const override {
     ObjectQuery query;
-    if (!query.ParseFromString(std::string(body))) return Malformed();
+    if (!query.ParseFromString(std::string(body))) return MalformedObjectCommand();
     return ReadObjects(scope, query, engine);
   }
 

@@ -11,16 +11,17 @@
 namespace rasputin::kv {
 namespace {
 
-std::optional<Outcome> Refuse(OutcomeCode code, std::string message) {
+std::optional<Outcome> RefuseCommand(OutcomeCode code, std::string message) {
   return Outcome{code, {}, std::move(message)};
 }
 
 std::optional<Outcome> SessionExpired() {
-  return Refuse(OutcomeCode::kSessionExpired,
-                absl::StrCat("the request_id is older than what is remembered (",
-                             kIssuedAgeMaxMs / 60000, " minutes, ", kSessionSlots,
-                             " sequences per client, none below its acked_below): whether it was "
-                             "executed is unknown"));
+  return RefuseCommand(
+      OutcomeCode::kSessionExpired,
+      absl::StrCat("the request_id is older than what is remembered (", kIssuedAgeMaxMs / 60000,
+                   " minutes, ", kSessionSlots,
+                   " sequences per client, none below its acked_below): whether it was "
+                   "executed is unknown"));
 }
 
 }  // namespace
@@ -31,10 +32,11 @@ absl::StatusOr<std::optional<Outcome>> AdmitSession(const RequestId& id, uint64_
   if (!admission.ok()) return admission.status();
   if (*admission == SessionTable::Admission::kAdmitted) return std::optional<Outcome>();
   if (*admission == SessionTable::Admission::kExpired) return SessionExpired();
-  return Refuse(OutcomeCode::kFailedPrecondition,
-                absl::StrCat("request_id.issued_at_ms is ", id.issued_at_ms - (version >> 16),
-                             " ms ahead of the cluster; at most ", kClockAheadMaxMs,
-                             " ms are allowed: set the client's clock"));
+  return RefuseCommand(
+      OutcomeCode::kFailedPrecondition,
+      absl::StrCat("request_id.issued_at_ms is ", id.issued_at_ms - (version >> 16),
+                   " ms ahead of the cluster; at most ", kClockAheadMaxMs,
+                   " ms are allowed: set the client's clock"));
 }
 
 absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation operation,
@@ -49,8 +51,8 @@ absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation
     case SessionTable::LookupResult::kForgotten:
       return SessionExpired();
     case SessionTable::LookupResult::kMismatch:
-      return Refuse(OutcomeCode::kInvalidArgument,
-                    "request_id.sequence was used before for a request of another kind");
+      return RefuseCommand(OutcomeCode::kInvalidArgument,
+                           "request_id.sequence was used before for a request of another kind");
     case SessionTable::LookupResult::kRepeat:
       break;
   }

@@ -24,7 +24,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr uint64_t kBytesPerStep = 256;
-constexpr uint64_t kSeekSteps = 16;
+constexpr uint64_t kSeriesSeekSteps = 16;
 // A move of the iterator pauses after so many deleted rows.
 constexpr uint64_t kPassesMax = 512;
 // A jump first passes up to so many rows. If that was not enough, only some later jumps try it.
@@ -113,7 +113,7 @@ void SeriesWalk::WalkNewest() {
     if (step == Step::kNext) {
       rows->Next();
     } else {
-      steps_ += kSeekSteps;
+      steps_ += kSeriesSeekSteps;
       SeekPastEmptySpans(DataKey(id, target_), scope_.empty_spans, rows.get());
     }
   }
@@ -132,7 +132,7 @@ void SeriesWalk::WalkPast() {
     if (end->refusal.has_value()) refusal_ = std::move(end->refusal);
     if (refusal_.has_value() || step == Step::kStop) return;
     if (!end->resume_key.has_value()) break;
-    steps_ += step == Step::kSeek ? kSeekSteps : kPassesMax;
+    steps_ += step == Step::kSeek ? kSeriesSeekSteps : kPassesMax;
     if (step == Step::kNext &&
         (OfferPieces(*end->resume_key) == Step::kStop || EndsBefore(*end->resume_key))) {
       return;

@@ -17,7 +17,7 @@ using consensus::Instant;
 using consensus::Message;
 using storage::v1::AbsorbedRange;
 
-constexpr consensus::Duration kFullDiskRetry = std::chrono::seconds(1);
+constexpr consensus::Duration kRemovalRetry = std::chrono::seconds(1);
 // A former leader waits this many lease durations for members to acknowledge its release. The
 // second limit applies to members that are known to be alive.
 constexpr int kReleaseLeases = 3;
@@ -84,7 +84,7 @@ absl::Status Removals::Run(const ClockReading& now, std::vector<RangeId>* remove
     absl::Status status =
         tombstones_->DeleteState(removal.descriptor, removal.up_to, removal.absorbed);
     if (absl::IsResourceExhausted(status)) {
-      removal.at = now.boot + kFullDiskRetry;
+      removal.at = now.boot + kRemovalRetry;
       ++it;
       continue;
     }

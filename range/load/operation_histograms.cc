@@ -41,13 +41,13 @@ uint32_t IndexOf(kv::Operation operation) {
   }
 }
 
-const char* NameOf(uint32_t index, bool of_items) {
+const char* HistogramName(uint32_t index, bool of_items) {
   if (of_items && index == IndexOf(kv::Operation::kGet)) return "read";
   if (of_items && index == IndexOf(kv::Operation::kSet)) return "write";
   return kNames[index];
 }
 
-uint32_t SaturatedSum(uint32_t a, uint32_t b) { return a + b < a ? ~uint32_t{0} : a + b; }
+uint32_t SaturatedCount(uint32_t a, uint32_t b) { return a + b < a ? ~uint32_t{0} : a + b; }
 
 }  // namespace
 
@@ -109,7 +109,7 @@ void OperationHistograms::AddBucket(uint32_t histogram, uint32_t finest, uint32_
     keys_[slot] = key;
     ++used_;
   }
-  counts_[slot] = SaturatedSum(counts_[slot], count);
+  counts_[slot] = SaturatedCount(counts_[slot], count);
 }
 
 // Fourteen histograms of 4,096 >> shift buckets fit into 192 slots at a shift of 9 at the latest.
@@ -128,7 +128,7 @@ void OperationHistograms::Coarsen() {
     const size_t slot = SlotOf(key);
     if (keys_[slot] == 0) ++used_;
     keys_[slot] = key;
-    counts_[slot] = SaturatedSum(counts_[slot], counts[i]);
+    counts_[slot] = SaturatedCount(counts_[slot], counts[i]);
   }
 }
 
@@ -151,7 +151,8 @@ std::vector<type::v1::OperationLoad> OperationHistograms::Export(bool of_items) 
   for (const auto& [key, count] : entries) {
     const uint32_t histogram = key >> kBucketBits;
     const uint32_t operation = histogram / kMeasures;
-    if (operation != last) operations.emplace_back().set_operation(NameOf(operation, of_items));
+    if (operation != last)
+      operations.emplace_back().set_operation(HistogramName(operation, of_items));
     last = operation;
     type::v1::HistogramBucket* bucket =
         (histogram % kMeasures == 0 ? operations.back().mutable_latency_us()

@@ -18,7 +18,6 @@ namespace {
 using storage::v1::AccessEntry;
 using storage::v1::AccessPage;
 using storage::v1::AccessReceipt;
-using Index = AccessRows::Index;
 
 // This byte is above all that occur in names.
 constexpr char kBeyondNames[] = "\xff";
@@ -31,7 +30,7 @@ std::string FeedRow(uint64_t revision, absl::string_view key = "") {
 std::string ExpiryRow(uint64_t seconds, absl::string_view key = "") {
   return Row(absl::StrCat("ax", CollectionPrefix(seconds), key));
 }
-std::string IndexRow(Index index, absl::string_view name, absl::string_view key) {
+std::string IndexRow(AccessRows::Index index, absl::string_view name, absl::string_view key) {
   return Row(absl::StrCat("a", std::string(1, static_cast<char>(index)), name, "/", key));
 }
 std::string ReceiptRow(uint64_t id) { return Row(absl::StrCat("ac", CollectionPrefix(id))); }
@@ -44,14 +43,14 @@ std::vector<std::string> RowsThatName(const AccessEntry& entry) {
   if (entry.revision() == 0) return {};
   std::vector<std::string> rows = {FeedRow(entry.revision(), entry.key())};
   for (const std::string& role : entry.user().user().roles()) {
-    rows.push_back(IndexRow(Index::kUsersOfRole, role, entry.key()));
+    rows.push_back(IndexRow(AccessRows::Index::kUsersOfRole, role, entry.key()));
   }
   if (!entry.has_token()) return rows;
   const storage::v1::TokenRecord& record = entry.token();
-  rows.push_back(IndexRow(Index::kTokensOfUser, record.token().user(), entry.key()));
+  rows.push_back(IndexRow(AccessRows::Index::kTokensOfUser, record.token().user(), entry.key()));
   rows.push_back(ExpiryRow(record.token().expires_at_seconds(), entry.key()));
   if (!record.parent_id().empty()) {
-    rows.push_back(IndexRow(Index::kTokensOfParent, record.parent_id(), entry.key()));
+    rows.push_back(IndexRow(AccessRows::Index::kTokensOfParent, record.parent_id(), entry.key()));
   }
   return rows;
 }
@@ -73,8 +72,9 @@ PageSource SourceOfList(const storage::v1::AccessListQuery& list) {
   const std::string first = list.after_key() + '\0';
   if (list.name().empty()) return {EntryRow(first), EntryRow(kind + kBeyondNames)};
   if (kind == AccessKey(AccessKind::kToken, "")) {
-    return {IndexRow(Index::kTokensOfUser, list.name(), first),
-            IndexRow(Index::kTokensOfUser, list.name(), kBeyondNames), /*is_index=*/true};
+    return {IndexRow(AccessRows::Index::kTokensOfUser, list.name(), first),
+            IndexRow(AccessRows::Index::kTokensOfUser, list.name(), kBeyondNames),
+            /*is_index=*/true};
   }
   const std::string key = kind + list.name();
   return {EntryRow(std::max(first, key)), EntryRow(key + '\0')};
@@ -153,7 +153,8 @@ AccessEntry AccessRows::Get(absl::string_view key) {
   return entry;
 }
 
-std::vector<std::string> AccessRows::Find(Index index, absl::string_view name, size_t limit) {
+std::vector<std::string> AccessRows::Find(AccessRows::Index index, absl::string_view name,
+                                          size_t limit) {
   return Values(IndexRow(index, name, ""), IndexRow(index, name, kBeyondNames), limit);
 }
 

@@ -23,7 +23,6 @@ using kv::OutcomeCode;
 using storage::v1::AccessCommand;
 using storage::v1::AccessEntry;
 using storage::v1::AccessReceipt;
-using Index = AccessRows::Index;
 
 // Each change clears so many expired tokens, and makes at most one token.
 constexpr size_t kExpiredPerChangeMax = 100;
@@ -126,7 +125,7 @@ class Change {
 
   kv::Outcome CheckRole() {
     if (HasRecord(entry_)) return CheckRevision("role");
-    const std::vector<std::string> users = rows_->Find(Index::kUsersOfRole, name_, 1);
+    const std::vector<std::string> users = rows_->Find(AccessRows::Index::kUsersOfRole, name_, 1);
     if (users.empty()) return CheckRevision("role");
     return Refusal(OutcomeCode::kFailedPrecondition,
                    absl::StrCat("user ", users[0].substr(1), " has the role ", name_,
@@ -152,7 +151,7 @@ class Change {
       return Refusal(OutcomeCode::kFailedPrecondition,
                      "the credential of this call was revoked; ask an administrator for a new one");
     }
-    const std::vector<std::string> tokens = rows_->Find(Index::kTokensOfUser, user);
+    const std::vector<std::string> tokens = rows_->Find(AccessRows::Index::kTokensOfUser, user);
     if (tokens.size() < kTokensPerUserMax) return {};
     for (const std::string& key : tokens) {
       const uint64_t expiry = rows_->Get(key).token().token().expires_at_seconds();
@@ -184,8 +183,10 @@ class Change {
       entry.mutable_user()->set_client_id_mask(old_.user().client_id_mask());
     }
     rows_->Write(std::move(entry));
-    if (old_.has_user() && !HasRecord(entry_)) Doom(rows_->Find(Index::kTokensOfUser, name_));
-    if (old_.has_token() || entry_.has_refused()) Doom(rows_->Find(Index::kTokensOfParent, name_));
+    if (old_.has_user() && !HasRecord(entry_))
+      Doom(rows_->Find(AccessRows::Index::kTokensOfUser, name_));
+    if (old_.has_token() || entry_.has_refused())
+      Doom(rows_->Find(AccessRows::Index::kTokensOfParent, name_));
     Doom(LongExpired());
     DeleteDoomed();
   }
@@ -206,7 +207,7 @@ class Change {
       deleted.set_key(doomed_.back());
       doomed_.pop_back();
       if (!HasRecord(rows_->Get(deleted.key()))) continue;
-      Doom(rows_->Find(Index::kTokensOfParent, deleted.key().substr(1)));
+      Doom(rows_->Find(AccessRows::Index::kTokensOfParent, deleted.key().substr(1)));
       rows_->Write(std::move(deleted));
     }
   }

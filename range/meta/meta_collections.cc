@@ -71,7 +71,7 @@ std::string WhatIsWrongWithPlacement(const type::v1::PlacementConstraints& place
          "label two values, which no store can have: change one of them";
 }
 
-kv::Outcome Answer(const Collection& collection) {
+kv::Outcome AnswerWith(const Collection& collection) {
   MetaResult result;
   *result.mutable_collection() = collection;
   return Done(result);
@@ -191,7 +191,7 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   if (!old.ok()) return old.status();
   if (old->has_value()) {
     // The answer carries what is there, so that a creation that broke off can be finished.
-    kv::Outcome outcome = Answer(**old);
+    kv::Outcome outcome = AnswerWith(**old);
     outcome.code = kv::OutcomeCode::kAlreadyExists;
     outcome.message = (*old)->dropping()
                           ? "a collection of this name is being dropped: drop it again to finish "
@@ -208,7 +208,7 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   collection.set_ready(false);
   collection.set_dropping(false);
   if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
-  return Answer(collection);
+  return AnswerWith(collection);
 }
 
 absl::StatusOr<kv::Outcome> MarkReady(const storage::v1::CollectionReady& command,
@@ -225,13 +225,13 @@ absl::StatusOr<kv::Outcome> MarkReady(const storage::v1::CollectionReady& comman
     if (const uint64_t since_ms = command.unless_backup_since_ms(); since_ms != 0) {
       const absl::StatusOr<bool> covered = IsCoveredByBackup(collection.name(), since_ms, *batch);
       if (!covered.ok()) return covered.status();
-      if (*covered) return Answer(collection);
+      if (*covered) return AnswerWith(collection);
     }
     collection.set_created_version(command.created_version());
     collection.set_ready(true);
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
-  return Answer(collection);
+  return AnswerWith(collection);
 }
 
 absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection& command,
@@ -257,7 +257,7 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   if (Serialize(collection) != Serialize(**found)) {
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
-  return Answer(collection);
+  return AnswerWith(collection);
 }
 
 absl::StatusOr<kv::Outcome> JudgeQuota(const storage::v1::JudgeQuota& command,
@@ -272,7 +272,7 @@ absl::StatusOr<kv::Outcome> JudgeQuota(const storage::v1::JudgeQuota& command,
     collection.set_over_quota(command.exceeded());
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
-  return Answer(collection);
+  return AnswerWith(collection);
 }
 
 absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch) {
@@ -289,7 +289,7 @@ absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBa
     collection.set_dropping(true);
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
-  return Answer(collection);
+  return AnswerWith(collection);
 }
 
 absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t next_id,

@@ -144,7 +144,7 @@ PlacementMove ReadMove(const std::vector<Word>& words) {
   return move;
 }
 
-std::string NameOf(MoveCause cause) {
+std::string NameInText(MoveCause cause) {
   switch (cause) {
     case MoveCause::kDeadStore:
       return "dead-store";
@@ -208,7 +208,7 @@ std::string PrintPlan(const PlacementPlan& plan) {
     if (move.from.IsSet()) absl::StrAppend(&text, move.from.value());
     absl::StrAppend(&text, "->");
     if (move.to.IsSet()) absl::StrAppend(&text, move.to.value());
-    absl::StrAppend(&text, " ", NameOf(move.cause), move.start ? "\n" : " later\n");
+    absl::StrAppend(&text, " ", NameInText(move.cause), move.start ? "\n" : " later\n");
   }
   for (const StoreId store : plan.retire) absl::StrAppend(&text, "retire ", store.value(), "\n");
   return text;

@@ -32,7 +32,7 @@ using storage::v1::MergeRanges;
 constexpr consensus::Duration kFrozenRetryAfter = std::chrono::milliseconds(10);
 
 template <typename Body>
-Body Parse(const absl::Cord& encoded) {
+Body ParseMergeBody(const absl::Cord& encoded) {
   Body body;
   CHECK(body.ParseFromString(std::string(encoded))) << "was parsed before";
   return body;
@@ -92,7 +92,7 @@ absl::Status Replica::CheckMergeStep(const ClockReading& now, const Request& req
   }
   if (request.operation == Operation::kMerge) {
     // The version of the merge lies above all that the right range gave, and so do later ones.
-    const uint64_t floor = Parse<MergeRanges>(request.body).frozen().version_floor();
+    const uint64_t floor = ParseMergeBody<MergeRanges>(request.body).frozen().version_floor();
     highest_version_ = std::max(highest_version_, floor);
   }
   if (request.operation != Operation::kFreeze) return absl::OkStatus();
@@ -171,7 +171,7 @@ void Replica::CheckFreezes(const ClockReading& now, std::vector<Answer>* answers
 std::optional<AwaitedRange> Replica::Awaits(const kv::Command& command) const {
   if (command.operation != Operation::kMerge) return std::nullopt;
   if (!AfterStep(command.operation, command.body).ok()) return std::nullopt;
-  const auto frozen = Parse<MergeRanges>(command.body).frozen();
+  const auto frozen = ParseMergeBody<MergeRanges>(command.body).frozen();
   const RangeId right(frozen.right().range_id());
   const consensus::LogPosition position{consensus::Term(frozen.term()),
                                         consensus::Index(frozen.index())};
@@ -226,7 +226,7 @@ absl::StatusOr<kv::Outcome> Replica::ApplyMergeStep(const kv::Command& command,
 // executed there any more. Its keys need not be touched, since they carry no range id.
 absl::Status Replica::Absorb(const kv::Command& command, const RangeDescriptor& after,
                              kv::IndexedBatch* batch, ApplyResults* results) {
-  const auto merge = Parse<MergeRanges>(command.body);
+  const auto merge = ParseMergeBody<MergeRanges>(command.body);
   const uint64_t right_id = merge.frozen().right().range_id();
   Replica* right = context_->find(RangeId(right_id));
   CHECK(right != nullptr && IsFrozenBy(right->descriptor_, range().value()))

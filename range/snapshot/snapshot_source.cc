@@ -11,7 +11,7 @@ namespace {
 
 // A job ends at either limit, and the next one begins when less than that is ready.
 constexpr size_t kReadAheadPieces = 8;
-constexpr uint64_t kReadAheadBytes = 1 << 20;
+constexpr uint64_t kSnapshotReadAheadBytes = 1 << 20;
 
 }  // namespace
 
@@ -20,7 +20,8 @@ class SnapshotSource::ReadJob final : public Job {
   explicit ReadJob(std::shared_ptr<SnapshotSource> source) : source_(std::move(source)) {}
 
   void Run() override {
-    for (uint64_t bytes = 0; pieces_.size() < kReadAheadPieces && bytes < kReadAheadBytes;) {
+    for (uint64_t bytes = 0;
+         pieces_.size() < kReadAheadPieces && bytes < kSnapshotReadAheadBytes;) {
       absl::StatusOr<std::string> piece = source_->reader_.Next();
       status_ = piece.status();
       if (!piece.ok()) return;
@@ -57,7 +58,7 @@ absl::StatusOr<std::string> SnapshotSource::Next() {
   std::string piece = std::move(ready_.front());
   ready_.pop_front();
   ready_bytes_ -= piece.size();
-  const bool has_room = ready_.size() < kReadAheadPieces && ready_bytes_ < kReadAheadBytes;
+  const bool has_room = ready_.size() < kReadAheadPieces && ready_bytes_ < kSnapshotReadAheadBytes;
   if (has_room && !has_end && !is_reading_ && status_.ok()) StartJob();
   return piece;
 }

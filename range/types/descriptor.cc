@@ -20,7 +20,7 @@ namespace {
 
 constexpr size_t kPrefixBytes = 8;
 
-absl::string_view View(const std::string& s) { return absl::string_view(s.data(), s.size()); }
+absl::string_view AsView(const std::string& s) { return absl::string_view(s.data(), s.size()); }
 
 }  // namespace
 
@@ -34,8 +34,8 @@ absl::string_view UserKey(absl::string_view full_key) {
 }
 
 bool Contains(const RangeDescriptor& descriptor, absl::string_view full_key) {
-  return View(descriptor.start_key()) <= full_key &&
-         (descriptor.end_key().empty() || full_key < View(descriptor.end_key()));
+  return AsView(descriptor.start_key()) <= full_key &&
+         (descriptor.end_key().empty() || full_key < AsView(descriptor.end_key()));
 }
 
 bool Overlaps(const RangeDescriptor& a, const RangeDescriptor& b) {
@@ -61,16 +61,16 @@ absl::Status ValidateSplit(const RangeDescriptor& parent, absl::string_view spli
   if (!Contains(parent, split_key)) {
     return absl::FailedPreconditionError("the split key lies outside the range");
   }
-  if (split_key == View(parent.start_key())) {
+  if (split_key == AsView(parent.start_key())) {
     return absl::FailedPreconditionError(
         "the split key is the start of the range: nothing to split");
   }
   const std::string prefix = CollectionPrefix(child_collection_id);
-  const bool inside = split_key.substr(0, kPrefixBytes) == View(prefix);
+  const bool inside = split_key.substr(0, kPrefixBytes) == AsView(prefix);
   if (!inside) {
     return absl::InvalidArgumentError("the split key is not in the collection of the new range");
   }
-  if (child_collection_id != parent.collection_id() && split_key != View(prefix)) {
+  if (child_collection_id != parent.collection_id() && split_key != AsView(prefix)) {
     return absl::InvalidArgumentError(
         "a range of another collection begins at that collection's first key");
   }

@@ -17,11 +17,11 @@ namespace {
 using sim::ClusterOptions;
 using sim::FaultPlan;
 using sim::kMillisecond;
-using sim::collections::LoadOptions;
 using std::chrono::milliseconds;
 
 // Each focus begins with one busy workload on three stores without faults, which keeps seeds cheap.
-void Only(const char* workload, ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Only(const char* workload, ClusterOptions* cluster, sim::collections::LoadOptions* load,
+          FaultPlan* plan) {
   cluster->stores = cluster->replicas = 3;
   cluster->spares = 0;
   cluster->placement = cluster->autopilot.enabled = cluster->encode = cluster->split_frames = false;
@@ -37,7 +37,7 @@ void Only(const char* workload, ClusterOptions* cluster, LoadOptions* load, Faul
 }
 
 // The power fails around slow flushes, while the sweeper is eager.
-void BulkCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void BulkCrashes(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("bulk", cluster, load, plan);
   cluster->store.flush_bytes = 2 << 10;
   cluster->speed.flush_mean = 60 * kMillisecond;
@@ -49,7 +49,7 @@ void BulkCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Members need slow snapshots, whose views stay open while values are replaced.
-void BulkSnapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void BulkSnapshots(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   BulkCrashes(cluster, load, plan);
   cluster->speed.flush_mean = 5 * kMillisecond;
   cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
@@ -61,7 +61,7 @@ void BulkSnapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) 
 }
 
 // Values are damaged while they are read and replaced, and members lag.
-void Flips(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Flips(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("bulk", cluster, load, plan);
   load->flips = 40;
   cluster->link.delay_min = 3 * kMillisecond;
@@ -69,7 +69,7 @@ void Flips(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Clients give uploads up, and their pieces come late to ranges whose clocks differ.
-void LatePieces(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void LatePieces(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("object", cluster, load, plan);
   cluster->front.objects.upload_duration = milliseconds(100);
   load->settings = {{"object.uploads", 4},
@@ -82,13 +82,14 @@ void LatePieces(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Nodes also die while they collect.
-void DyingCollectors(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void DyingCollectors(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                     FaultPlan* plan) {
   LatePieces(cluster, load, plan);
   plan->kills = true;
 }
 
 // One partition is split, trimmed and read, and the nodes that trim it die.
-void LogSplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void LogSplits(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("log", cluster, load, plan);
   load->settings = {{"log.partitions", 1}, {"log.splits", 2}, {"log.trims", 2}, {"log.members", 0}};
   load->held_back = 0.1;
@@ -96,7 +97,7 @@ void LogSplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Each append goes to two nodes. Readers and subscribers get their records from packed rows.
-void LogPacks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void LogPacks(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("log", cluster, load, plan);
   cluster->front.logs.pack_bytes = 1024;
   cluster->store.changes.ring_bytes = 1;
@@ -105,7 +106,7 @@ void LogPacks(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Commits hold the head of one partition for a while, among appends, trims and readers.
-void LogOrders(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void LogOrders(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("log", cluster, load, plan);
   cluster->link.delay_min = 2 * kMillisecond;
   load->settings = {{"log.partitions", 1}, {"log.orders", 2}, {"log.members", 0}};
@@ -113,7 +114,7 @@ void LogOrders(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Many contenders come together, and their requests take long enough to race.
-void LockQueues(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void LockQueues(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("recipes", cluster, load, plan);
   cluster->link.delay_min = 2 * kMillisecond;
   load->settings = {{"recipes.locks", 2}, {"recipes.groups", 0}};
@@ -123,14 +124,14 @@ void LockQueues(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Each Produce goes to two nodes, and members come and go.
-void Groups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Groups(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("recipes", cluster, load, plan);
   load->settings = {{"recipes.locks", 0}, {"recipes.groups", 2}, {"recipes.partitions", 5}};
   load->repeated = 1;
 }
 
 // Many records of one partition end their members.
-void Poison(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Poison(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Groups(cluster, load, plan);
   load->settings["recipes.partitions"] = 1;
   load->settings["recipes.poison"] = 2;
@@ -138,20 +139,21 @@ void Poison(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Values come late and twice, and none expires.
-void RollUps(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void RollUps(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("timeseries", cluster, load, plan);
   load->settings = {{"timeseries.late", 5}, {"timeseries.repeats", 3}, {"timeseries.expiry", 0}};
   plan->splits = true;
 }
 
 // Points come late and twice, and their series are deleted.
-void Senders(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Senders(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("senders", cluster, load, plan);
   load->settings = {{"senders.hosts", 1}, {"senders.repeats", 3}, {"senders.deletions", 1}};
 }
 
 // Samples pass through the journal, whose handovers are late and interrupted.
-void Handovers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void CollectionHandovers(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                         FaultPlan* plan) {
   Only("samples", cluster, load, plan);
   cluster->front.timeseries.metric_series_max = 100;
   cluster->front.timeseries.known_series_bytes = 1 << 20;
@@ -161,26 +163,28 @@ void Handovers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   plan->splits = plan->transfers = true;
 }
 
-void SampleSnapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Handovers(cluster, load, plan);
+void SampleSnapshots(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                     FaultPlan* plan) {
+  CollectionHandovers(cluster, load, plan);
   load->settings["samples.snapshots"] = 1;
   load->subscribers = 0.4;
 }
 
-void SampleBackups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Handovers(cluster, load, plan);
+void SampleBackups(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  CollectionHandovers(cluster, load, plan);
   load->settings["samples.backups"] = load->settings["samples.deletions"] = 2;
 }
 
-void SampleDeletions(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Handovers(cluster, load, plan);
+void SampleDeletions(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                     FaultPlan* plan) {
+  CollectionHandovers(cluster, load, plan);
   load->settings["samples.deletions"] = 2;
   load->settings["samples.delays"] = load->settings["samples.kills"] = 3;
   cluster->front.timeseries.index_page_series = 2;
 }
 
 // Polls meet the locks of commits over two ranges whose clocks differ.
-void Tenants(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void Tenants(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("tenants", cluster, load, plan);
   cluster->link.delay_min = 2 * kMillisecond;
   load->settings = {{"tenants.creations", 3}};
@@ -189,7 +193,7 @@ void Tenants(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Sets stand behind splits that wait for a distant quorum.
-void EarlySplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void EarlySplits(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("async", cluster, load, plan);
   cluster->link.delay_min = 5 * kMillisecond;
   load->burst_interval_mean = 30 * kMillisecond;
@@ -198,14 +202,14 @@ void EarlySplits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // A leader with a small window answers while it is cut off.
-void EarlyLosses(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void EarlyLosses(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("async", cluster, load, plan);
   cluster->store.async_window_bytes = 256;
   load->settings = {{"async.cuts", 3}, {"async.ids", 0}, {"async.commits", 0}};
 }
 
 // The power fails while a leader's log is being synced.
-void EarlyCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void EarlyCrashes(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("async", cluster, load, plan);
   cluster->link.delay_min = 10 * kMillisecond;
   load->settings = {{"async.ids", 0}, {"async.commits", 0}};
@@ -214,7 +218,7 @@ void EarlyCrashes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 
 // The named settings of a keyspace's clients are at their highest, and the others at their lowest.
 void KeyspaceWith(std::initializer_list<const char*> raised, ClusterOptions* cluster,
-                  LoadOptions* load, FaultPlan* plan) {
+                  sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("keyspace", cluster, load, plan);
   const std::string prefix = "keyspace.";
   for (const char* name : {"writes", "ranges", "lists", "streams", "compactions", "watches",
@@ -224,39 +228,40 @@ void KeyspaceWith(std::initializer_list<const char*> raised, ClusterOptions* clu
   for (const char* name : raised) load->settings[prefix + name] = INT64_MAX;
 }
 
-void KeyspaceReads(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceReads(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"ranges", "lists"}, cluster, load, plan);
 }
 
 // Sweeps overtake the reads that come late from members that lag.
-void KeyspaceSweeps(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceSweeps(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"ranges", "lists", "compactions", "watches", "late"}, cluster, load, plan);
   plan->one_way_cuts = true;
 }
 
-void KeyspaceHolds(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceHolds(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"compactions"}, cluster, load, plan);
   load->snapshots = 1;
 }
 
 // The feeds of followers lag behind what their nodes answer.
-void KeyspaceWatches(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceWatches(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                     FaultPlan* plan) {
   KeyspaceWith({"watches", "late"}, cluster, load, plan);
   cluster->stores = 4;
   plan->isolations = plan->slow_disks = true;
 }
 
-void KeyspaceDeaths(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceDeaths(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"deaths"}, cluster, load, plan);
 }
 
 // A leader is cut off just before a lease runs out.
-void KeyspaceLeases(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceLeases(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"leases", "cuts"}, cluster, load, plan);
 }
 
 // Each slice changes one key and takes long, so reads and crashes meet unfinished commands.
-void KeyspaceSlices(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceSlices(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   KeyspaceWith({"keys", "leased", "ranges", "leases", "deaths"}, cluster, load, plan);
   cluster->store.slice_rows = 1;
   cluster->store.flush_bytes = 512;
@@ -264,11 +269,11 @@ void KeyspaceSlices(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan)
   cluster->speed.flush_mean = 2 * kMillisecond;
 }
 
-void KeyspaceUsers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void KeyspaceUsers(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("users", cluster, load, plan);
 }
 
-constexpr CollectionFocus kFocuses[] = {
+constexpr CollectionFocus kCollectionFocuses[] = {
     {"bulk-crashes", BulkCrashes},
     {"bulk-snapshots", BulkSnapshots},
     {"flips", Flips},
@@ -282,7 +287,7 @@ constexpr CollectionFocus kFocuses[] = {
     {"poison", Poison},
     {"roll-ups", RollUps},
     {"senders", Senders},
-    {"handovers", Handovers},
+    {"handovers", CollectionHandovers},
     {"sample-snapshots", SampleSnapshots},
     {"sample-backups", SampleBackups},
     {"sample-deletions", SampleDeletions},
@@ -303,7 +308,7 @@ constexpr CollectionFocus kFocuses[] = {
 }  // namespace
 
 const CollectionFocus* FindCollectionFocus(const std::string& name) {
-  for (const CollectionFocus& focus : kFocuses) {
+  for (const CollectionFocus& focus : kCollectionFocuses) {
     if (name == focus.name) return &focus;
   }
   return nullptr;

@@ -175,7 +175,7 @@ void Streams(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 }
 
 // Ranges split while subscribers lag.
-void Splits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+void SplitsInCommits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
   load->mix.writes = 1;
   load->subscribers = 2;
@@ -186,7 +186,7 @@ void Splits(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 
 // Ranges whose clocks differ merge while subscribers lag.
 void Merges(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Splits(cluster, load, plan);
+  SplitsInCommits(cluster, load, plan);
   load->retention = true;  // Ranges do not merge while only one of them has the held history.
   load->clock_offset_max = 100 * kMillisecond;
   load->clients = 1;
@@ -239,7 +239,7 @@ constexpr Focus kFocuses[] = {
     {"retention", Retention},
     {"ended holds", EndedHolds},
     {"streams", Streams},
-    {"splits", Splits},
+    {"splits", SplitsInCommits},
     {"merges", Merges},
     {"intervals", Intervals},
     {"client-leases", ClientLeases},

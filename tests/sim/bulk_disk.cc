@@ -24,7 +24,7 @@ struct Named {
   kv::ValueHead name;
 };
 
-Named Decode(absl::string_view key, absl::string_view row) {
+Named DecodeNamed(absl::string_view key, absl::string_view row) {
   kv::Place place;
   CHECK(kv::DecodePlace(row, &place).ok());
   return {kv::PayloadOf(key, place.location), std::move(place.name)};
@@ -35,7 +35,7 @@ std::vector<Named> ListNamed(const kv::Engine& rows) {
   const std::unique_ptr<kv::EngineIterator> at =
       rows.NewIterator("", std::string(1, kv::kLockSpace));
   for (at->Seek(""); at->Valid(); at->Next()) {
-    if (kv::IsPlace(at->key(), at->value())) named.push_back(Decode(at->key(), at->value()));
+    if (kv::IsPlace(at->key(), at->value())) named.push_back(DecodeNamed(at->key(), at->value()));
   }
   return named;
 }
@@ -62,7 +62,7 @@ class BulkDisk::Iterator final : public kv::EngineIterator {
 absl::string_view BulkDisk::ValueOf(kv::MemoryBulkFiles* files, absl::string_view key,
                                     absl::string_view row) {
   if (!kv::IsPlace(key, row)) return row;
-  const Named named = Decode(key, row);
+  const Named named = DecodeNamed(key, row);
   const absl::string_view value = files->Unflipped(named.payload);
   return value.empty() ? row.substr(row.size() - named.name.bytes.size()) : value;
 }

@@ -23,7 +23,7 @@ constexpr RealTime kWatchInterval = 50 * kMillisecond;
 constexpr RealTime kUntilLookMean = 6 * kSecond;
 constexpr RealTime kRestartDelay = 300 * kMillisecond;
 constexpr char kManifest[] = "MANIFEST";
-constexpr size_t kVotersMin = 3;
+constexpr size_t kVotersForDamageMin = 3;
 constexpr uint64_t kSector = MemoryDirectory::kSectorBytes;
 // Of a frame in a sector: with fewer, a tear at that place is as likely as a bit that flipped.
 constexpr uint64_t kTellingBytes = 16;
@@ -110,7 +110,7 @@ bool Damage::MayHit(int node) const {
     const auto voters = std::count_if(
         descriptor.replicas().begin(), descriptor.replicas().end(),
         [](const auto& replica) { return replica.role() != type::v1::REPLICA_ROLE_LEARNER; });
-    if (static_cast<size_t>(voters) < kVotersMin) return false;
+    if (static_cast<size_t>(voters) < kVotersForDamageMin) return false;
   }
   return true;
 }

@@ -15,7 +15,7 @@ namespace {
 
 using range::RangeId;
 
-constexpr RealTime kStep = 10 * kMillisecond;
+constexpr RealTime kLivenessStep = 10 * kMillisecond;
 constexpr RealTime kLivenessWarmUp = 4 * kSecond;
 // Beyond three lease lengths, for what is not the protocol's: a client that waits for an answer
 // which will not come tries again within 1.5 s.
@@ -90,7 +90,7 @@ Progress Observe(Cluster* cluster, RangeId range, RealTime lease) {
   consensus::Index applied = cluster->checkers().AppliedOf(range);
   progress.last = frozen;
   while (cluster->scheduler().now() < end && !cluster->checkers().violation().has_value()) {
-    cluster->RunFor(kStep);
+    cluster->RunFor(kLivenessStep);
     const RealTime now = cluster->scheduler().now();
     if (now <= settled) progress.elections_when_settled = cluster->checkers().ElectionsOf(range);
     if (cluster->checkers().AppliedOf(range) == applied) continue;

@@ -15,7 +15,7 @@
 namespace rasputin::sim {
 namespace {
 
-constexpr RealTime kInterval = 300 * kMillisecond;
+constexpr RealTime kMergeInterval = 300 * kMillisecond;
 // Looks at a note before it counts as one that nobody drives.
 constexpr int kLooks = 5;
 constexpr double kDies = 0.1;
@@ -167,7 +167,7 @@ void MergeDriver::Send(kv::Operation operation, std::string body, const RangeDes
 }
 
 void MergeDriver::Settle() {
-  cluster_->scheduler().After(kInterval, "settle", 0, [this] { Settle(); });
+  cluster_->scheduler().After(kMergeInterval, "settle", 0, [this] { Settle(); });
   if (driving_ || caller_.busy()) return;
   std::map<range::RangeId, int> seen;
   for (const auto& [id, range] : cluster_->KnownRanges()) {

@@ -14,7 +14,7 @@
 namespace rasputin::sim {
 namespace {
 
-constexpr RealTime kInterval = 100 * kMillisecond;
+constexpr RealTime kQuarantineInterval = 100 * kMillisecond;
 constexpr RealTime kRetry = kSecond;
 // That a process which meets damage while it runs ends without leaving a mark.
 constexpr double kMarkLost = 0.25;
@@ -56,7 +56,7 @@ void Quarantine::Lose(int node) {
 }
 
 void Quarantine::Work() {
-  cluster_->scheduler().After(kInterval, "quarantine", 0, [this] { Work(); });
+  cluster_->scheduler().After(kQuarantineInterval, "quarantine", 0, [this] { Work(); });
   if (!Busy() || caller_.busy() || cluster_->scheduler().now() < join_at_) return;
   if (new_ < 0) return Join();
   bool done = true;

@@ -29,7 +29,7 @@ using server::Rpc;
 constexpr RealTime kTickMean = 300 * kMillisecond;
 constexpr uint64_t kSharedClientId = 7777;
 // These lie before all keys that the workload reads.
-constexpr const char* kKeys[] = {"a0", "a1"};
+constexpr const char* kGuardedKeys[] = {"a0", "a1"};
 
 template <typename List, typename Value>
 bool Contains(const List& list, const Value& value) {
@@ -37,7 +37,7 @@ bool Contains(const List& list, const Value& value) {
 }
 
 template <typename Message>
-Message Decode(const absl::Cord& bytes) {
+Message DecodeAnswer(const absl::Cord& bytes) {
   Message message;
   CHECK(message.ParseFromString(std::string(bytes)));
   return message;
@@ -97,7 +97,7 @@ void RightsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& e
     const range::RangeDescriptor& range = replica.descriptor;
     if (range.range_id() == client::kMetaRangeId && range.generation() != header.generation) return;
   }
-  const auto command = Decode<storage::v1::MetaCommand>(header.body);
+  const auto command = DecodeAnswer<storage::v1::MetaCommand>(header.body);
   upgraded_ = upgraded_ || command.has_raise_version();
   if (command.has_retire_store()) maybe_retired_.insert(command.retire_store().store_id());
   if (!command.has_access()) return;
@@ -159,7 +159,7 @@ void RightsLoad::Change(Rpc method, const Message& message, const std::string& k
   ++possible_changes_[key];
   const auto answered = [this, key](const server::CallResult& result) {
     if (result.code != Code::kOk) return OnRefused(key, result.code);
-    const auto response = Decode<Response>(result.body);
+    const auto response = DecodeAnswer<Response>(result.body);
     std::string changed = key;  // NOLINT(performance-unnecessary-copy-*): tokens change it.
     if constexpr (std::is_same_v<Response, auth_v1::CreateTokenResponse>) {
       tokens_.push_back({response.token().user(), response.token().id(), response.text()});
@@ -208,7 +208,7 @@ void RightsLoad::ChangeRole() {
   }
   auth_v1::PutRoleRequest request;
   request.mutable_role()->set_name(name);
-  for (const char* key : kKeys) {
+  for (const char* key : kGuardedKeys) {
     if (random_.Chance(0.25)) continue;
     type::v1::Grant* grant = request.mutable_role()->add_grants();
     grant->set_action(type::v1::ACTION_WRITE);
@@ -264,7 +264,7 @@ void RightsLoad::ChangeRefusal() {
 void RightsLoad::Write() {
   const RealTime second = cluster_->scheduler().now() / kSecond;
   const uint64_t sequence = static_cast<uint64_t>(second) + 1;
-  const std::string key = kKeys[sequence % 2];
+  const std::string key = kGuardedKeys[sequence % 2];
   const Credential by = SomeCredential();
   kv::v1::SetRequest request;
   request.set_key(key);
@@ -280,7 +280,7 @@ void RightsLoad::Write() {
     if (sequences_.emplace(sequence, user).first->second != user) {
       cluster_->coverage().Hit(Situation::kUsersSharedARequestId);
     }
-    const uint64_t version = Decode<kv::v1::SetResponse>(result.body).version();
+    const uint64_t version = DecodeAnswer<kv::v1::SetResponse>(result.body).version();
     const std::string& first = writers_.emplace(std::pair(key, version), user).first->second;
     if (first != user)
       cluster_->checkers().Report("Own Answers", user + " got the answer of " + first);

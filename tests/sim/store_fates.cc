@@ -22,7 +22,7 @@ using range::RangeDescriptor;
 using type::v1::ReplicaRole;
 using type::v1::StoreState;
 
-constexpr RealTime kInterval = 300 * kMillisecond;
+constexpr RealTime kFateInterval = 300 * kMillisecond;
 // So many voters must each range have when one is lost, and so many stores must be left.
 constexpr int kStoresLeft = 3;
 // Where stores are grouped, fewer machines do. The lost voters then cannot be replaced.
@@ -31,7 +31,7 @@ constexpr int kMachinesLeft = 2;
 constexpr double kSwitchedOff = 0.5;
 constexpr uint64_t kBytesRead = 1 << 20;
 
-bool Holds(const RangeDescriptor& range, uint64_t store) {
+bool HoldsReplica(const RangeDescriptor& range, uint64_t store) {
   return range::FindStore(range, range::StoreId(store)) != nullptr;
 }
 
@@ -153,7 +153,7 @@ bool StoreFates::SurvivesLossOf(const std::vector<int>& nodes) {
 }
 
 void StoreFates::Watch() {
-  cluster_->scheduler().After(kInterval, "fates", 0, [this] { Watch(); });
+  cluster_->scheduler().After(kFateInterval, "fates", 0, [this] { Watch(); });
   const Ranges& ranges = AllRanges();
   CheckVotersAreListed(ranges);
   NoteDrains(ranges);
@@ -161,7 +161,7 @@ void StoreFates::Watch() {
   for (const uint64_t store : retired_) {
     Node& node = cluster_->node(NodeOf(store));
     const bool held = std::any_of(ranges.begin(), ranges.end(), [store](const auto& range) {
-      return Holds(range.second, store);
+      return HoldsReplica(range.second, store);
     });
     if (held || !node.alive() || node.retired() || !random_.Chance(kSwitchedOff)) continue;
     node.Kill(KillKind::kProcess);
@@ -200,8 +200,9 @@ void StoreFates::NoteDrains(const Ranges& ranges) {
 
 void StoreFates::NoteLosses(const Ranges& ranges) {
   for (auto it = losses_.begin(); it != losses_.end();) {
-    const bool held = std::any_of(ranges.begin(), ranges.end(),
-                                  [&](const auto& range) { return Holds(range.second, *it); });
+    const bool held = std::any_of(ranges.begin(), ranges.end(), [&](const auto& range) {
+      return HoldsReplica(range.second, *it);
+    });
     if (held) {
       ++it;
       continue;
@@ -338,7 +339,7 @@ std::string StoreFates::Problem() {
   }
   for (const auto& [store, state] : listed_) {
     const bool held = std::any_of(ranges.begin(), ranges.end(), [store = store](const auto& range) {
-      return Holds(range.second, store);
+      return HoldsReplica(range.second, store);
     });
     if (state == type::v1::STORE_STATE_DECOMMISSIONING && !held) {
       return absl::StrCat("store ", store, " is empty, and still on the list");

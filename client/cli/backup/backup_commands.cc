@@ -42,7 +42,7 @@ constexpr size_t kBackupNameBytesMax = 1024;
 constexpr std::chrono::milliseconds kFollowerPatience = std::chrono::years(100);
 constexpr std::chrono::seconds kFollowerFirstPatience{30};
 
-absl::Status ReadOptions(const CommandLine& line, backup::BackupOptions* options) {
+absl::Status ReadBackupOptions(const CommandLine& line, backup::BackupOptions* options) {
   const auto interval = line.Duration("mark-interval");
   if (!interval.ok()) return interval.status();
   const auto hold = line.Duration("hold");
@@ -185,7 +185,7 @@ class BackupCommand {
   backup::Archive* archive() const { return child_ != nullptr ? child_.get() : place_.get(); }
 
   absl::Status ReadFlags() {
-    if (absl::Status read = ReadOptions(context_.line, &options_); !read.ok()) return read;
+    if (absl::Status read = ReadBackupOptions(context_.line, &options_); !read.ok()) return read;
     const absl::StatusOr<uint64_t> keep = ReadKeep(context_.line);
     if (!keep.ok()) return keep.status();
     keep_ = *keep;

@@ -238,7 +238,7 @@ int Want(const Context& context, StoreState state, const char* begun, const char
   return WantOfNode(context, context.line.Operand(0), {state, begun, done});
 }
 
-std::string OutcomeName(type::v1::DecisionOutcome outcome) {
+std::string PlacementOutcomeName(type::v1::DecisionOutcome outcome) {
   switch (outcome) {
     case type::v1::DECISION_OUTCOME_BEGUN:
       return "under way";
@@ -254,12 +254,12 @@ std::string OutcomeName(type::v1::DecisionOutcome outcome) {
 void AddDecision(const Decision& decision, Json* json,
                  std::vector<std::vector<std::string>>* rows) {
   Json one;
-  one["outcome"] = OutcomeName(decision.outcome());
+  one["outcome"] = PlacementOutcomeName(decision.outcome());
   one["range_id"] = decision.range_id();
   one["at_ms"] = decision.at_ms();
   one["reason"] = decision.reason();
   json->push_back(std::move(one));
-  rows->push_back({OutcomeName(decision.outcome()),
+  rows->push_back({PlacementOutcomeName(decision.outcome()),
                    decision.range_id() == 0 ? "-" : absl::StrCat(decision.range_id()),
                    decision.reason()});
 }

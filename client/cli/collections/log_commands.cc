@@ -45,7 +45,6 @@ namespace {
 
 using log::v1::ReadRequest;
 using log::v1::ReadResponse;
-using log::v1::Record;
 
 // Reads operands and flags, and keeps the first mistake.
 class LogFlags {
@@ -155,7 +154,7 @@ int AppendLines(const Context& context, const log::v1::AppendRequest& request, L
   for (std::string line; lines.Next(&line);) {
     // A pipe may be a stream without an end.
     if (context.streams.in_bytes != 0) progress.Show(lines.number());
-    Record record = request.records(0);
+    log::v1::Record record = request.records(0);
     if (!separator.empty()) {
       const size_t end = line.find(separator);
       if (end == std::string::npos && absl::StripAsciiWhitespace(line).empty()) continue;
@@ -242,7 +241,7 @@ class RecordPrinter {
 
  private:
   std::string Line(uint32_t partition, uint64_t offset, const log::v1::Batch& batch,
-                   const Record& record) const {
+                   const log::v1::Record& record) const {
     if (!context_.json) {
       if (!details_) return Show(record.value(), context_.hex());
       const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(batch.time_ms()));
@@ -425,7 +424,7 @@ int LogAppend(const Context& context) {
   request.set_partition(flags.Partition());
   if (line.Has("expect")) request.set_expected_offset(flags.Number("expect"));
   request.set_durability(flags.Take(DurabilityFlag(line)));
-  Record* record = request.add_records();
+  log::v1::Record* record = request.add_records();
   record->set_key(flags.Bytes(line.Text("key"), "--key"));
   if (one) record->set_value(flags.Bytes(line.Operand(1), "VALUE"));
   for (const std::string& text : line.Texts("header")) {

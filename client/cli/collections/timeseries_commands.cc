@@ -92,7 +92,7 @@ absl::Status ReadValues(const Context& context, api::ValueCounter* values) {
       "standard input is empty or cannot be read: give it one value a line");
 }
 
-absl::StatusOr<RecordRequest> RecordOf(const Context& context) {
+absl::StatusOr<RecordRequest> RecordRequestOf(const Context& context) {
   const CommandLine& line = context.line;
   RecordRequest request;
   request.set_collection(line.Text("collection"));
@@ -159,7 +159,7 @@ absl::StatusOr<QueryRequest> QueryOf(const CommandLine& line) {
 }  // namespace
 
 int MetricsRecord(const Context& context) {
-  const absl::StatusOr<RecordRequest> request = RecordOf(context);
+  const absl::StatusOr<RecordRequest> request = RecordRequestOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
   const auto response = Timeseries(context.options).Record(*request);
   if (!response.ok()) return context.Fail(response.status(), true);

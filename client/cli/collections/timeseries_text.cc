@@ -75,7 +75,7 @@ Json QuantilesJson(const QueryRequest& query,
   return json;
 }
 
-std::string ValueOf(const Point& point, const std::string& label) {
+std::string LabelValueOf(const Point& point, const std::string& label) {
   const auto found = point.labels().find(label);
   return found == point.labels().end() ? "" : found->second;
 }
@@ -97,7 +97,7 @@ std::vector<std::string> PlainLabels(const QueryRequest& query, const QueryRespo
     while (!used.insert(name).second) name += '_';
     for (int i = 0; i < response.points_size(); ++i) {
       const std::string value = absl::StrReplaceAll(
-          ValueOf(response.points(i), label), {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
+          LabelValueOf(response.points(i), label), {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
       if (!value.empty())
         absl::StrAppend(&texts[i], texts[i].empty() ? "" : ",", name, "=\"", value, "\"");
     }
@@ -121,7 +121,7 @@ std::string PointsTable(const QueryRequest& query, const QueryResponse& response
   for (const Point& point : response.points()) {
     std::vector<std::string>& row = rows.emplace_back();
     for (const std::string& label : query.group_by()) {
-      const std::string value = ValueOf(point, label);
+      const std::string value = LabelValueOf(point, label);
       row.push_back(value.empty() ? "-" : Show(value, /*hex=*/false));
     }
     if (query.step_ms() != 0) {
@@ -152,7 +152,8 @@ Json PointsJson(const QueryRequest& query, const QueryResponse& response) {
   for (const Point& point : response.points()) {
     Json one;
     one["labels"] = Json::object();
-    for (const std::string& label : query.group_by()) one["labels"][label] = ValueOf(point, label);
+    for (const std::string& label : query.group_by())
+      one["labels"][label] = LabelValueOf(point, label);
     one["time_ms"] = point.time_ms();
     one["count"] = point.histogram().count();
     one["sum"] = point.histogram().sum();

@@ -30,9 +30,9 @@ constexpr const char* kCurlyQuotes[] = {"\u201C", "\u201D", "\u201E", "\u2018", 
 constexpr const char* kOddBlanks[] = {"\u00A0", "\u202F", "\u200B", "\u3000"};
 
 // Takes the words of one line, and keeps the first error.
-class Words {
+class TxnWords {
  public:
-  Words(absl::string_view line, bool hex) : rest_(line), hex_(hex) {}
+  TxnWords(absl::string_view line, bool hex) : rest_(line), hex_(hex) {}
 
   // A comment may begin only where the line may end, so that `set colour #fff` keeps its value.
   bool AtEnd() {
@@ -114,13 +114,13 @@ class Words {
 
 constexpr char kTooManyWords[] = "it has too many words; put a key or value with blanks in quotes";
 
-uint64_t ReadTimeToLive(Words* words) {
+uint64_t ReadTimeToLive(TxnWords* words) {
   const uint64_t ms = ParseMilliseconds(words->Text("TIME")).value_or(0);
   if (ms == 0) words->Fail("--ttl takes a time like 500ms, 10m or 7d");
   return ms;
 }
 
-void ReadSet(Words* words, kv::v1::SetOperation* set) {
+void ReadSet(TxnWords* words, kv::v1::SetOperation* set) {
   set->set_key(words->Key());
   set->set_value(words->Bytes("VALUE"));
   while (!words->AtEnd()) {
@@ -135,7 +135,7 @@ void ReadSet(Words* words, kv::v1::SetOperation* set) {
   }
 }
 
-void ReadAdd(Words* words, kv::v1::AddOperation* add) {
+void ReadAdd(TxnWords* words, kv::v1::AddOperation* add) {
   add->set_key(words->Key());
   int64_t amount = 0;
   if (!absl::SimpleAtoi(words->Text("AMOUNT"), &amount))
@@ -146,7 +146,7 @@ void ReadAdd(Words* words, kv::v1::AddOperation* add) {
   add->set_expires_after_ms(ReadTimeToLive(words));
 }
 
-void ReadAppend(Words* words, txn::v1::LogAppend* append) {
+void ReadAppend(TxnWords* words, txn::v1::LogAppend* append) {
   append->set_stream(words->Text("STREAM"));
   if (append->stream().empty()) words->Fail("STREAM must not be empty");
   auto* record = append->add_records();
@@ -173,7 +173,7 @@ void ReadAppend(Words* words, txn::v1::LogAppend* append) {
   }
 }
 
-void ReadComparison(Words* words, txn::v1::Comparison* comparison) {
+void ReadComparison(TxnWords* words, txn::v1::Comparison* comparison) {
   comparison->set_key(words->Key());
   const std::string kind = words->Keyword("the condition");
   if (kind == "value") {
@@ -193,7 +193,7 @@ class Statements {
  public:
   explicit Statements(std::string collection) : collection_(std::move(collection)) {}
 
-  void Read(Words* words, size_t line) {
+  void Read(TxnWords* words, size_t line) {
     if (++count_ > kStatementsMax) words->Fail("there are too many lines; divide the transaction");
     txn::v1::CommitRequest& request = text_.request;
     const std::string verb = words->Keyword("");
@@ -266,7 +266,7 @@ absl::StatusOr<TxnText> ReadTxnText(TextInput* input, const std::string& collect
   for (std::string line; lines.Next(&line);) {
     const size_t number = lines.number();
     bytes += line.size() + 1;
-    Words words(line, hex);
+    TxnWords words(line, hex);
     if (lines.too_long() || bytes > kTextBytesMax)
       words.Fail("the text is far longer than the 16 MiB of a commit");
     if (!words.AtEnd() && (!IsUtf8(line) || absl::StrContains(line, '\0'))) {

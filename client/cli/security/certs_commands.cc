@@ -24,7 +24,7 @@
 namespace rasputin::client {
 namespace {
 
-constexpr uint64_t kDaysMax = 36500;
+constexpr uint64_t kCertificateDaysMax = 36500;
 // A certificate with so many of the longest names still fits into any library's handshake.
 constexpr size_t kHostsMax = 100;
 
@@ -123,7 +123,7 @@ absl::StatusOr<CertificateOrder> UserOrder(const CommandLine& line, const std::s
   order.folder = line.Text("out");
   order.renew = line.Has("renew");
   if (line.Has("days")) {
-    const absl::StatusOr<uint64_t> days = line.Number("days", 1, kDaysMax);
+    const absl::StatusOr<uint64_t> days = line.Number("days", 1, kCertificateDaysMax);
     if (!days.ok()) return days.status();
     order.days = static_cast<int64_t>(*days);
   }

@@ -39,7 +39,7 @@ using Rows = std::vector<std::vector<std::string>>;
 constexpr uint64_t kDaySeconds = uint64_t{24} * 3600;
 constexpr uint64_t kDaysMax = 36500;
 
-std::string DateOf(uint64_t seconds) { return DateText(static_cast<int64_t>(seconds)); }
+std::string DateOfSeconds(uint64_t seconds) { return DateText(static_cast<int64_t>(seconds)); }
 
 Json TokenJson(const type::v1::Token& token) {
   return {{"id", token.id()},
@@ -150,8 +150,9 @@ int TokenCreate(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
 
   const type::v1::Token& token = response->token();
-  const std::string sentence = absl::StrCat("token ", token.id(), " of user ", token.user(),
-                                            " lasts until ", DateOf(token.expires_at_seconds()));
+  const std::string sentence =
+      absl::StrCat("token ", token.id(), " of user ", token.user(), " lasts until ",
+                   DateOfSeconds(token.expires_at_seconds()));
   Json json = TokenJson(token);
   if (!to_file) {
     json["token"] = response->text();
@@ -197,8 +198,8 @@ int TokenLs(const Context& context) {
   for (const type::v1::Token& token : *tokens) {
     json.push_back(TokenJson(token));
     const bool expired = token.expires_at_seconds() <= Context::NowMs() / 1000;
-    rows.push_back({token.id(), token.user(), DateOf(token.created_at_seconds()),
-                    DateOf(token.expires_at_seconds()) + (expired ? " (expired)" : "")});
+    rows.push_back({token.id(), token.user(), DateOfSeconds(token.created_at_seconds()),
+                    DateOfSeconds(token.expires_at_seconds()) + (expired ? " (expired)" : "")});
   }
   context.Write(json, AlignedTable(rows));
   return kDone;
@@ -230,7 +231,8 @@ int WhoAmI(const Context& context) {
   const char* nobody = me->credential() == auth::v1::CREDENTIAL_NODE ? "(a node)" : "(anonymous)";
   Rows rows = {{"user", me->user().empty() ? nobody : me->user()},
                {"credential", absl::StrCat(credential, " ", me->credential_id())}};
-  if (me->expires_at_seconds() != 0) rows.push_back({"expires", DateOf(me->expires_at_seconds())});
+  if (me->expires_at_seconds() != 0)
+    rows.push_back({"expires", DateOfSeconds(me->expires_at_seconds())});
   rows.push_back({"roles", roles.empty() ? "-" : absl::StrJoin(roles, ",")});
   rows.push_back({"grants", grants.empty() ? "-" : grants.front()});
   for (size_t i = 1; i < grants.size(); ++i) rows.push_back({"", grants[i]});

@@ -17,12 +17,12 @@
 namespace rasputin::client {
 namespace {
 
-using Rows = std::vector<std::pair<std::string, std::string>>;
+using HelpRows = std::vector<std::pair<std::string, std::string>>;
 
 constexpr size_t kListColumnsMax = 100;
 
 // The second column goes on in further lines where it would pass `columns_max`.
-std::string Columns(const Rows& rows, size_t columns_max = std::string::npos) {
+std::string Columns(const HelpRows& rows, size_t columns_max = std::string::npos) {
   size_t width = 0;
   for (const auto& row : rows) width = std::max(width, row.first.size());
   std::string text;
@@ -46,7 +46,7 @@ std::string Section(const std::string& title, const std::string& lines) {
 }
 
 std::string FlagsText(const std::vector<FlagRow>& flags) {
-  Rows rows;
+  HelpRows rows;
   for (const FlagRow& flag : flags) {
     rows.emplace_back(absl::StrCat("--", flag.name, flag.value.empty() ? "" : " ", flag.value),
                       absl::StrCat(flag.sentence, flag.default_value.empty() ? "" : " Default: ",
@@ -103,7 +103,7 @@ std::string OverviewText(const CommandTable& table) {
   std::string text = absl::StrCat("Usage: ", table.program, " COMMAND [operands] [flags]\n\n",
                                   table.sentence, "\n", ExamplesText(table, table.first_steps, ""));
   for (const GroupRow& group : table.groups) {
-    Rows rows;
+    HelpRows rows;
     for (const CommandRow& command : table.commands) {
       if (HeadingOf(table, command) != group.title) continue;
       rows.emplace_back(UsageOf(command), SummaryOf(command));
@@ -114,12 +114,12 @@ std::string OverviewText(const CommandTable& table) {
 }
 
 std::string TopicText(const CommandTable& table, const std::string& topic) {
-  Rows commands;
+  HelpRows commands;
   for (const CommandRow& command : table.commands) {
     if (command.name == topic) return CommandText(table, command);
     if (BelongsTo(command.name, topic)) commands.emplace_back(UsageOf(command), SummaryOf(command));
   }
-  Rows aliases;
+  HelpRows aliases;
   for (const AliasRow& alias : table.aliases) {
     if (BelongsTo(alias.name, topic)) aliases.emplace_back(alias.name, "Means " + alias.command);
   }

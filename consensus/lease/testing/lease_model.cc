@@ -24,9 +24,9 @@ namespace {
 
 using RealTime = int64_t;  // The true time in nanoseconds, which no store can read.
 
-constexpr RealTime kD = 400'000'000;
-constexpr RealTime kFaultyTime = 14 * kD;
-constexpr RealTime kLongest = 1'000'000 * kD;
+constexpr RealTime kLeaseTime = 400'000'000;
+constexpr RealTime kFaultyTime = 14 * kLeaseTime;
+constexpr RealTime kLongest = 1'000'000 * kLeaseTime;
 constexpr RealTime kNever = -kLongest;
 // Events happen at multiples of this, and rates are whole percents. No reading is rounded then, so
 // a clock at the bound never exceeds it, not even by a nanosecond.
@@ -154,7 +154,7 @@ ClockReading LeaseModel::Impl::Read(const Node& node) const {
 LeaseOptions LeaseModel::Impl::Options(const Node& node) const {
   LeaseOptions options;
   options.self = node.id;
-  options.lease_duration = Duration(kD);
+  options.lease_duration = Duration(kLeaseTime);
   options.clock_rate_error_max = rate_error_max_;
   options.seed = options_.seed * 101 + node.id.value();
   return options;
@@ -200,7 +200,7 @@ void LeaseModel::Impl::Crash(Node* node) {
   node->leases.reset();
   ++node->incarnation;
   const uint64_t incarnation = node->incarnation;
-  At(std::max(now_ + Between(0, 3 * kD), node->paused_until), [this, node, incarnation] {
+  At(std::max(now_ + Between(0, 3 * kLeaseTime), node->paused_until), [this, node, incarnation] {
     if (node->incarnation == incarnation && node->leases == nullptr) Start(node);
   });
 }
@@ -212,8 +212,8 @@ void LeaseModel::Impl::ProcessEffects(Node* node) {
     const int copies = faults_ && Chance(0.1) ? 2 : 1;
     for (int i = 0; i < copies; ++i) {
       if (faults_ && Chance(0.1)) continue;
-      RealTime delay = Between(0, kD / 100);
-      if (faults_ && Chance(0.1)) delay = Between(0, 3 * kD);
+      RealTime delay = Between(0, kLeaseTime / 100);
+      if (faults_ && Chance(0.1)) delay = Between(0, 3 * kLeaseTime);
       At(now_ + delay, [this, message, sent = now_] { Deliver(message, sent); });
     }
   }
@@ -249,8 +249,8 @@ void LeaseModel::Impl::ScheduleWake(Node* node) {
   const Instant deadline = node->leases->NextDeadline();
   if (deadline == Instant::max()) return;
   const RealTime left = deadline.time_since_epoch().count() - node->boot.At(now_);
-  RealTime late = Between(1, kD / 200);
-  if (faults_ && Chance(0.02)) late = Between(0, kD);
+  RealTime late = Between(1, kLeaseTime / 200);
+  if (faults_ && Chance(0.02)) late = Between(0, kLeaseTime);
   const uint64_t generation = ++node->wake_generation;
   At(now_ + std::max<RealTime>(left, 0) + late, [this, node, generation] {
     if (node->wake_generation != generation) return;  // Something else woke it meanwhile.
@@ -264,7 +264,7 @@ void LeaseModel::Impl::BeginWrite(Node* node) {
   node->queued.pop_front();
   node->write_started = DualInstant::At(Read(*node));
   node->real_write_begun = now_;
-  const RealTime done = now_ + Between(1, kD / 200);
+  const RealTime done = now_ + Between(1, kLeaseTime / 200);
   InProcess(node, std::max(done, node->stalled_until), [this, node] { FinishWrite(node); });
 }
 
@@ -310,14 +310,14 @@ void LeaseModel::Impl::InjectFault() {
       if (Chance(0.4)) Crash(node);
       break;
     case 1:
-      node->stalled_until = now_ + Between(0, 3 * kD);
+      node->stalled_until = now_ + Between(0, 3 * kLeaseTime);
       break;
     case 2:
-      node->paused_until = now_ + Between(0, 2 * kD);
+      node->paused_until = now_ + Between(0, 2 * kLeaseTime);
       break;
     case 3: {
       // The machine sleeps: MONOTONIC_RAW stands still, BOOTTIME does not.
-      const RealTime sleep = Between(0, 2 * kD);
+      const RealTime sleep = Between(0, 2 * kLeaseTime);
       node->paused_until = now_ + sleep;
       At(now_ + sleep, [node, sleep] { node->raw.offset -= sleep * node->raw.rate_percent / 100; });
       break;
@@ -330,7 +330,7 @@ void LeaseModel::Impl::InjectFault() {
       cut_.erase(link);
       if (Chance(0.3)) cut_.clear();
   }
-  At(now_ + Between(0, kD / 2), [this] { InjectFault(); });
+  At(now_ + Between(0, kLeaseTime / 2), [this] { InjectFault(); });
 }
 
 // A store that is known to be dead must still be so when the others carry the command out.
@@ -350,7 +350,7 @@ void LeaseModel::Impl::WithdrawByOperator() {
       });
     }
   }
-  At(now_ + Between(0, kD / 4), [this] { WithdrawByOperator(); });
+  At(now_ + Between(0, kLeaseTime / 4), [this] { WithdrawByOperator(); });
 }
 
 bool LeaseModel::Impl::HoldsSupport(const Node& holder, const Node& grantor, Epoch* epoch) const {
@@ -374,7 +374,7 @@ void LeaseModel::Impl::Check() {
     // A machine that sleeps reads no clock and serves nothing.
     if (now_ < holder.paused_until || holder.leases == nullptr) continue;
     if (holder.table->MayVote(Read(holder)) &&
-        now_ - holder.last_write_done > RealDurationMax(kD / 2)) {
+        now_ - holder.last_write_done > RealDurationMax(kLeaseTime / 2)) {
       Violation("may vote with a disk that does not work [S-7]", holder, holder, Epoch());
     }
     for (const Node& grantor : nodes_) {
@@ -385,7 +385,7 @@ void LeaseModel::Impl::Check() {
       if (lowest != withdrawn_below_.end() && lowest->second > epoch) {
         Violation("counted on after its withdrawal", holder, grantor, epoch);
       }
-      if (now_ - holder.last_write_begun > RealDurationMax(kD)) {
+      if (now_ - holder.last_write_begun > RealDurationMax(kLeaseTime)) {
         Violation("holds a lease that its disk did not pay for [S-3]", holder, grantor, epoch);
       }
       if (holder.table->OwnEpoch(grantor.id) != epoch) {
@@ -398,11 +398,11 @@ void LeaseModel::Impl::Check() {
 void LeaseModel::Impl::CheckGrant(const Node& grantor, const consensus::Event& event) {
   const Node& holder = nodes_[event.peer_store.value() - 1];
   const auto heard = heard_.find({holder.id, grantor.id});
-  if (heard == heard_.end() || now_ - heard->second > RealDurationMax(4 * kD)) {
+  if (heard == heard_.end() || now_ - heard->second > RealDurationMax(4 * kLeaseTime)) {
     Violation("granted to a store that does not hear the grantor [S-2]", holder, grantor,
               event.epoch);
   }
-  if (now_ - grantor.last_write_done > RealDurationMax(kD / 2)) {
+  if (now_ - grantor.last_write_done > RealDurationMax(kLeaseTime / 2)) {
     Violation("granted with a disk that does not work [S-7]", holder, grantor, event.epoch);
   }
 }
@@ -461,7 +461,7 @@ void LeaseModel::Impl::MakeNodes() {
     for (Clock* clock : {&node.boot, &node.raw}) {
       // The rate is exact or at one of its bounds.
       clock->rate_percent = 100 + (Between(0, 2) - 1) * error_percent;
-      clock->offset = Between(kD, kLongest);
+      clock->offset = Between(kLeaseTime, kLongest);
     }
   }
   if (options_.traces == nullptr) return;
@@ -486,10 +486,10 @@ void LeaseModel::Impl::RunWithoutFaults() {
   StopFaults();
   // Earlier delays, stalls and crashes last up to 3 D and pauses up to 2 D. A restarted store then
   // waits for the promise duration.
-  RunUntil(now_ + 7 * kD);
+  RunUntil(now_ + 7 * kLeaseTime);
   for (int i = 0; i < 20 && result_.violation.empty(); ++i) {
     CheckEnd();
-    RunUntil(now_ + kD / 10);
+    RunUntil(now_ + kLeaseTime / 10);
   }
 }
 

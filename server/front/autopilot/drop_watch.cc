@@ -17,7 +17,7 @@ constexpr Duration kPeriod = std::chrono::seconds(10);
 // This counts from the read that first saw the mark. The original call has ended by then.
 constexpr Duration kDropAfter = std::chrono::seconds(80);
 constexpr Duration kDropDuration = std::chrono::seconds(60);
-constexpr Duration kReadDuration = std::chrono::seconds(10);
+constexpr Duration kDropsReadDuration = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -26,7 +26,7 @@ Task<> DropWatch::Lead() {
   TaskGroup resuming(scheduler_);   // Only one drop is resumed at a time.
   while (true) {
     co_await Sleep(kPeriod);
-    const auto collections = co_await meta_->ReadCollections(now().boot + kReadDuration);
+    const auto collections = co_await meta_->ReadCollections(now().boot + kDropsReadDuration);
     if (!collections.ok()) continue;
     const std::map<uint64_t, Instant> before = std::exchange(due, {});
     for (const type::v1::Collection& one : *collections) {

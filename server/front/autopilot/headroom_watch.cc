@@ -20,7 +20,7 @@ namespace {
 
 using type::v1::ProcessorLoad;
 
-constexpr Duration kPeriod = std::chrono::seconds(1);
+constexpr Duration kHeadroomPeriod = std::chrono::seconds(1);
 constexpr size_t kSamplesInMean = 5;
 constexpr size_t kMeansInPeak = 60;
 // When a load begins, the reports of followers lag behind and show room that they do not have. So a
@@ -57,7 +57,7 @@ Task<> HeadroomWatch::Watch() {
     if (works && options_->autopilot.enabled) ChoosePeers();
     for (const StoreId store : to_ask_) tasks_.Spawn(Ask(store));
     to_ask_.clear();
-    co_await Sleep(kPeriod);
+    co_await Sleep(kHeadroomPeriod);
   }
 }
 
@@ -106,7 +106,7 @@ Task<> HeadroomWatch::Ask(StoreId store) {
   call.body = absl::Cord(kBriefly);
   call.store = store;
   call.repeatable = true;
-  call.deadline = now().boot + kPeriod;
+  call.deadline = now().boot + kHeadroomPeriod;
   const auto status = co_await dispatcher_->Ask<admin::v1::StoreStatus>(std::move(call));
   if (!status.ok() || !status->load().has_processor()) {
     peers_.erase(store);

@@ -28,7 +28,7 @@ using storage::v1::WatchResult;
 constexpr Duration kRoundTripReserve = std::chrono::milliseconds(700);
 
 // Estimates a watch with its request, which copies the bounds several times.
-uint64_t MemoryOf(const CollectionInterval& interval) {
+uint64_t MemoryOfWatch(const CollectionInterval& interval) {
   return 1024 + 4 * (interval.start.size() + interval.end.size());
 }
 
@@ -49,7 +49,7 @@ struct Watches::Watch {
       : owner(owner),
         id(id),
         collection(interval.collection),
-        bytes(MemoryOf(interval)),
+        bytes(MemoryOfWatch(interval)),
         pieces({{interval.start, interval.end, std::nullopt, false, std::nullopt}}),
         polls(owner->scheduler_) {
     owner->waiting_[id] = collection;

@@ -20,9 +20,10 @@ namespace {
 
 using storage::v1::ClientLeaseRead;
 using storage::v1::TxnOperation;
-using Branch = google::protobuf::RepeatedPtrField<TxnOperation>;
+using BranchOperations = google::protobuf::RepeatedPtrField<TxnOperation>;
 
-void AddHidden(TxnOperation::Kind kind, std::string key, uint64_t version, Branch* branch) {
+void AddHidden(TxnOperation::Kind kind, std::string key, uint64_t version,
+               BranchOperations* branch) {
   TxnOperation* operation = branch->Add();
   operation->set_kind(kind);
   operation->set_key(std::move(key));
@@ -31,7 +32,7 @@ void AddHidden(TxnOperation::Kind kind, std::string key, uint64_t version, Branc
 }
 
 void Extend(const LeaseRanges& ranges, const std::map<uint64_t, uint64_t>& versions,
-            Branch* branch) {
+            BranchOperations* branch) {
   std::set<uint64_t> guarded;
   for (int i = 0, count = branch->size(); i < count; ++i) {
     const uint64_t id = branch->Get(i).lease_id();
@@ -53,7 +54,7 @@ void Extend(const LeaseRanges& ranges, const std::map<uint64_t, uint64_t>& versi
 }  // namespace
 
 bool NamesClientLeases(const storage::v1::Transaction& transaction) {
-  const auto names = [](const Branch& branch) {
+  const auto names = [](const BranchOperations& branch) {
     return std::any_of(branch.begin(), branch.end(),
                        [](const TxnOperation& operation) { return operation.lease_id() != 0; });
   };
@@ -63,7 +64,7 @@ bool NamesClientLeases(const storage::v1::Transaction& transaction) {
 Task<AttachAnswer> AttachKeys(LeaseRanges* ranges, const Caller* caller,
                               storage::v1::Transaction* transaction, Instant deadline) {
   std::map<uint64_t, uint32_t> keys_by_lease;
-  for (const Branch* branch : {&transaction->operations(), &transaction->otherwise()}) {
+  for (const BranchOperations* branch : {&transaction->operations(), &transaction->otherwise()}) {
     for (const TxnOperation& operation : *branch) ++keys_by_lease[operation.lease_id()];
   }
   keys_by_lease.erase(0);

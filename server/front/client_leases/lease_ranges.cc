@@ -25,8 +25,8 @@ constexpr Duration kLockPause = std::chrono::milliseconds(3);
 constexpr Duration kLockPatience = std::chrono::milliseconds(250);
 constexpr Duration kEndPause = std::chrono::milliseconds(20);
 
-RangeCall CallOf(kv::Operation operation, std::string full_key,
-                 const google::protobuf::MessageLite& body, Instant deadline) {
+RangeCall LeaseRangeCall(kv::Operation operation, std::string full_key,
+                         const google::protobuf::MessageLite& body, Instant deadline) {
   RangeCall call;
   call.operation = operation;
   call.first_key = std::move(full_key);
@@ -55,8 +55,9 @@ struct LeaseRanges::RowJob {
       sent->set_version(rows[place].version);
     }
     const std::string& first = rows[part.front()].full_key;
-    RangeCall call = OnlyReads() ? CallOf(kv::Operation::kClientLeaseRead, first, check, deadline)
-                                 : CallOf(kv::Operation::kClientLeaseEnd, first, change, deadline);
+    RangeCall call = OnlyReads()
+                         ? LeaseRangeCall(kv::Operation::kClientLeaseRead, first, check, deadline)
+                         : LeaseRangeCall(kv::Operation::kClientLeaseEnd, first, change, deadline);
     call.last_key = rows[part.back()].full_key;
     return call;
   }
@@ -150,14 +151,14 @@ Task<std::vector<AnswerOr<LeaseRanges::Result>>> LeaseRanges::AskAll(
 Task<AnswerOr<LeaseRanges::Result>> LeaseRanges::Read(std::string full_key, ClientLeaseRead read,
                                                       Instant deadline) {
   return dispatcher_->Ask<Result>(
-      CallOf(kv::Operation::kClientLeaseRead, std::move(full_key), read, deadline));
+      LeaseRangeCall(kv::Operation::kClientLeaseRead, std::move(full_key), read, deadline));
 }
 
 Task<AnswerOr<LeaseRanges::Result>> LeaseRanges::Grant(storage::v1::ClientLeaseGrant grant,
                                                        Instant deadline) {
-  return dispatcher_->Ask<Result>(CallOf(kv::Operation::kClientLeaseGrant,
-                                         FullKeyOf(kv::ClientLeaseKey(grant.lease_id())), grant,
-                                         deadline));
+  return dispatcher_->Ask<Result>(LeaseRangeCall(kv::Operation::kClientLeaseGrant,
+                                                 FullKeyOf(kv::ClientLeaseKey(grant.lease_id())),
+                                                 grant, deadline));
 }
 
 Task<AnswerOr<LeaseRanges::Rows>> LeaseRanges::CheckKeys(Rows keys, Instant deadline) {

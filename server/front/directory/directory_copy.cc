@@ -12,7 +12,6 @@
 namespace rasputin::server {
 
 using admin::v1::FollowRangesResponse;
-using type::v1::RangeDescriptor;
 
 namespace {
 
@@ -35,7 +34,7 @@ void DirectoryCopy::Apply(const storage::v1::MetaQueryResult& changes) {
   for (const uint64_t id : changes.gone_range_ids()) {
     if (ranges_.erase(id) > 0) page.add_gone_range_ids(id);
   }
-  for (const RangeDescriptor& range : changes.ranges()) {
+  for (const type::v1::RangeDescriptor& range : changes.ranges()) {
     std::string encoded = range.SerializeAsString();
     std::string& known = ranges_[range.range_id()];
     if (known == encoded) continue;

@@ -20,7 +20,7 @@ namespace {
 // The first page is small, so that small clusters and the simulator also read in several pages.
 constexpr uint32_t kFirstPageEntries = 4;
 constexpr uint32_t kPageEntries = 500;
-constexpr Duration kReadDuration = std::chrono::seconds(5);
+constexpr Duration kRightsReadDuration = std::chrono::seconds(5);
 constexpr Duration kRetryPeriod = std::chrono::seconds(1);
 
 }  // namespace
@@ -54,7 +54,7 @@ Task<bool> RightsFollower::ReadPage() {
   storage::v1::MetaQuery query;
   *query.mutable_access()->mutable_changes() = next_;
   query.set_limit(entries_.empty() ? kFirstPageEntries : kPageEntries);
-  auto result = co_await meta_->Query(std::move(query), asked_at.boot + kReadDuration);
+  auto result = co_await meta_->Query(std::move(query), asked_at.boot + kRightsReadDuration);
   // A leader that does not know the query proves that the cluster has no rights yet.
   const bool old_leader =
       result.outcome() == range::Outcome::kInvalidArgument && next_.after().revision() == 0;

@@ -20,7 +20,7 @@ using type::v1::StoreDescriptor;
 
 namespace {
 
-constexpr Duration kReadDuration = std::chrono::seconds(5);
+constexpr Duration kStoresReadDuration = std::chrono::seconds(5);
 constexpr Duration kPauseAfterRead = std::chrono::seconds(1);
 
 bool SameAddressesAndLabels(const StoreDescriptor& a, const StoreDescriptor& b) {
@@ -43,7 +43,7 @@ StoreWatch::StoreWatch(const FrontContext& context, StoresPort* port)
 Task<> StoreWatch::Watch() {
   while (true) {
     due_.Lower();
-    auto stores = co_await meta_->ReadStores(now().boot + kReadDuration);
+    auto stores = co_await meta_->ReadStores(now().boot + kStoresReadDuration);
     if (!stores.ok()) {
       co_await Sleep(kPauseAfterRead);
       continue;
@@ -70,7 +70,8 @@ Task<> StoreWatch::Register(std::vector<StoreDescriptor> stores) {
   storage::v1::MetaCommand command;
   *command.mutable_put_store()->mutable_store() = std::move(own);
   command.mutable_put_store()->set_cluster_id(store_->manifest().cluster_id());
-  co_await meta_->Command(std::move(command), /*repeatable=*/true, now().boot + kReadDuration);
+  co_await meta_->Command(std::move(command), /*repeatable=*/true,
+                          now().boot + kStoresReadDuration);
   ReadSoon();
 }
 

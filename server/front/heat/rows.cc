@@ -58,18 +58,18 @@ SliceProfile ProfileOf(const KeyAxis& keys, const TimeAxis& times) {
   return profile;
 }
 
-struct Collection {
+struct CollectionHeat {
   RowSlices slices;
   double load = 0;
 };
 
 // Returns the collections asked for that exist or had load, in key order.
-std::vector<Collection> ListCollections(uint64_t wanted, const KeyAxis& keys,
-                                        const SliceProfile& profile) {
-  std::vector<Collection> collections;
+std::vector<CollectionHeat> ListCollections(uint64_t wanted, const KeyAxis& keys,
+                                            const SliceProfile& profile) {
+  std::vector<CollectionHeat> collections;
   for (size_t slice = 0; slice < keys.slices();) {
     const uint64_t id = client::CollectionOf(keys.key(slice));
-    Collection collection{{slice, slice}};
+    CollectionHeat collection{{slice, slice}};
     for (; slice < keys.slices() && client::CollectionOf(keys.key(slice)) == id; ++slice) {
       collection.load += profile.load[slice];
     }
@@ -83,12 +83,13 @@ std::vector<Collection> ListCollections(uint64_t wanted, const KeyAxis& keys,
 
 // Each collection needs a row. The busiest come first, and idle ones leave half of the rows to them
 // if those can use them.
-void LimitCollections(size_t rows_max, std::vector<Collection>* collections) {
-  std::stable_sort(collections->begin(), collections->end(),
-                   [](const Collection& a, const Collection& b) { return a.load > b.load; });
+void LimitCollections(size_t rows_max, std::vector<CollectionHeat>* collections) {
+  std::stable_sort(
+      collections->begin(), collections->end(),
+      [](const CollectionHeat& a, const CollectionHeat& b) { return a.load > b.load; });
   size_t busy = 0;
   size_t cuts_wanted = 0;
-  for (const Collection& collection : *collections) {
+  for (const CollectionHeat& collection : *collections) {
     if (collection.load == 0) break;
     ++busy;
     cuts_wanted += collection.slices.end - collection.slices.begin - 1;
@@ -97,9 +98,10 @@ void LimitCollections(size_t rows_max, std::vector<Collection>* collections) {
                            ? rows_max - std::min(cuts_wanted, rows_max / 4)
                            : std::max(busy, rows_max - std::min(cuts_wanted, rows_max / 2));
   collections->resize(std::min(shown, collections->size()));
-  std::sort(collections->begin(), collections->end(), [](const Collection& a, const Collection& b) {
-    return a.slices.begin < b.slices.begin;
-  });
+  std::sort(collections->begin(), collections->end(),
+            [](const CollectionHeat& a, const CollectionHeat& b) {
+              return a.slices.begin < b.slices.begin;
+            });
 }
 
 std::string ShownKey(absl::string_view key) { return std::string(client::UserKeyOf(Shorten(key))); }
@@ -115,17 +117,17 @@ std::vector<RowSlices> ChooseRows(const admin::v1::GetHeatMapRequest& request, c
                                   const TimeAxis& times) {
   const size_t rows_max = request.rows() == 0 ? 32 : std::min(request.rows(), 128u);
   const SliceProfile profile = ProfileOf(keys, times);
-  std::vector<Collection> collections = ListCollections(request.collection_id(), keys, profile);
+  std::vector<CollectionHeat> collections = ListCollections(request.collection_id(), keys, profile);
   LimitCollections(rows_max, &collections);
   double load = 0;
   double ranges = 0;
-  for (const Collection& collection : collections) {
+  for (const CollectionHeat& collection : collections) {
     load += collection.load;
     ranges += keys.Ranges(collection.slices.begin, collection.slices.end);
   }
   std::vector<Piece> pieces;
   std::vector<size_t> slices;  // Has the slice of each piece.
-  for (const Collection& collection : collections) {
+  for (const CollectionHeat& collection : collections) {
     for (size_t slice = collection.slices.begin; slice < collection.slices.end; ++slice) {
       const double of_load = load > 0 ? profile.load[slice] / load : 0;
       const double of_ranges = keys.Ranges(slice, slice + 1) / ranges;

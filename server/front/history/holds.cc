@@ -32,7 +32,7 @@ constexpr int kEndsPerPeriod = 60;
 // Readers that finish within this time share their commands.
 constexpr Duration kReleasePause = std::chrono::seconds(1);
 // No version of a range is further ahead of a store's clock [T-2].
-constexpr Duration kAheadMax = std::chrono::seconds(60);
+constexpr Duration kHoldAheadMax = std::chrono::seconds(60);
 // A subscription or a watch may begin this far in the future.
 constexpr Duration kPositionAheadMax = std::chrono::hours(1);
 // This is the year 2200. A time in nanoseconds, which a caller may mistake for a version, is later.
@@ -43,7 +43,7 @@ uint64_t HolderOf(uint64_t seed, StoreId store) {
   return (seed ^ (store.value() * 0x9e3779b97f4a7c15)) | uint64_t{1} << 63;
 }
 
-std::string Seconds(Duration time) {
+std::string SecondsText(Duration time) {
   return absl::StrCat(std::chrono::ceil<std::chrono::seconds>(time).count(), " s");
 }
 
@@ -58,7 +58,7 @@ RangeAnswer HistoryGone(uint64_t horizon, std::string message) {
 bool IsDisowned(uint64_t position, const RangeCloser::Result& closed) {
   return closed.start.Disowns(position) ||
          (closed.start.cause == kv::HistoryStart::Cause::kRewound &&
-          position > closed.floor + VersionsIn(kAheadMax));
+          position > closed.floor + VersionsIn(kHoldAheadMax));
 }
 
 RangeAnswer RefuseDisowned(uint64_t position, const RangeCloser::Result& closed) {
@@ -388,8 +388,8 @@ Task<RangeAnswer> Holds::Close(CollectionInterval interval, uint64_t at, Instant
 
 absl::Status Holds::CheckNotAhead(const ClockReading& now, uint64_t version) const {
   const Duration ahead = TimeBetween(store_->ClockVersion(now), version);
-  if (ahead <= kAheadMax) return absl::OkStatus();
-  const std::string text = absl::StrCat("version ", version, " lies ", Seconds(ahead));
+  if (ahead <= kHoldAheadMax) return absl::OkStatus();
+  const std::string text = absl::StrCat("version ", version, " lies ", SecondsText(ahead));
   if (version > kPlausibleVersionMax) {
     return absl::InvalidArgumentError(
         absl::StrCat(text, " in the future: use a version that this cluster has given"));
@@ -424,8 +424,8 @@ RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Du
   if (!IsTooOld(now, version) || WholeMs(AgeOf(now, version) + lasts) <= retention_ms) return {};
   return HistoryGone(
       store_->ClockVersion(now) - VersionsIn(history_.hold_age_max),
-      absl::StrCat("the snapshot is ", Seconds(AgeOf(now, version)),
-                   " old, and none is prolonged beyond ", Seconds(history_.hold_age_max),
+      absl::StrCat("the snapshot is ", SecondsText(AgeOf(now, version)),
+                   " old, and none is prolonged beyond ", SecondsText(history_.hold_age_max),
                    " (--history-age-max-seconds), so that its history cannot fill the disk: begin "
                    "with a new snapshot, or raise the flag or the collection's --history"));
 }
@@ -439,22 +439,22 @@ void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
     why = "an operator has ended its hold";
   } else if (hold != nullptr && hold->lapsed_) {
     why = absl::StrCat("the client took nothing for more than ",
-                       Seconds(history_.subscription_hold), " (--subscription-hold-seconds)");
+                       SecondsText(history_.subscription_hold), " (--subscription-hold-seconds)");
   } else if (IsTooOld(now, version)) {
     why = absl::StrCat("no snapshot or subscription may lag by more than ",
-                       Seconds(history_.hold_age_max), " (--history-age-max-seconds)");
+                       SecondsText(history_.hold_age_max), " (--history-age-max-seconds)");
   } else if (hold != nullptr && hold->taken_) {
     why =
         "its hold could not be renewed in time, or ranges merged as it was taken, or an operator "
         "or a full disk has ended it";
   } else {
-    why = absl::StrCat("it is kept for ", Seconds(history_.snapshot_hold),
-                       " after a snapshot, and for ", Seconds(history_.subscription_hold),
+    why = absl::StrCat("it is kept for ", SecondsText(history_.snapshot_hold),
+                       " after a snapshot, and for ", SecondsText(history_.subscription_hold),
                        " after a subscriber has left, unless an operator or a lack of disk space "
                        "ends that, and none is older than its collection");
   }
   answer->response.message =
-      absl::StrCat("the history at version ", version, ", ", Seconds(AgeOf(now, version)),
+      absl::StrCat("the history at version ", version, ", ", SecondsText(AgeOf(now, version)),
                    " ago, is gone: ", why,
                    "; begin with a new snapshot, and keep more with `rasputin collection update "
                    "NAME --history TIME`");

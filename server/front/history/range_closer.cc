@@ -24,7 +24,7 @@ namespace {
 // One caller has so many ranges closed at a time, which keeps the turns of their stores short.
 constexpr size_t kUnderWayMax = 256;
 // A job ends this long after its deadline, so that the dispatcher's better message comes first.
-constexpr Duration kGrace = std::chrono::microseconds(100);
+constexpr Duration kCloseGrace = std::chrono::microseconds(100);
 
 void GatherHolds(const storage::v1::Window& window, std::map<uint64_t, storage::v1::Hold>* holds) {
   for (storage::v1::Hold hold : window.holds()) {
@@ -142,7 +142,7 @@ Task<AnswerOr<RangeCloser::Result>> RangeCloser::Close(std::vector<CollectionInt
     }
     if (job->under_way == 0) break;
     // The job may wait behind a command that has a later deadline.
-    const bool in_time = co_await job->answered.Wait(deadline + kGrace);
+    const bool in_time = co_await job->answered.Wait(deadline + kCloseGrace);
     if (!in_time) {
       job->NoteFailure(RefusedAnswer(Outcome::kDeadlineExceeded,
                                      "a range did not answer in time, because it has no leader or "

@@ -23,7 +23,7 @@ namespace {
 // A read may close a range this far ahead of its clock [T-2]. A version that is further ahead comes
 // from a wrong clock, which must cost only the order.
 constexpr Duration kAheadMax = std::chrono::seconds(1);
-constexpr Duration kReadDuration = std::chrono::seconds(5);
+constexpr Duration kOptionsReadDuration = std::chrono::seconds(5);
 constexpr Duration kReadPause = std::chrono::milliseconds(200);
 constexpr Duration kTellPause = std::chrono::milliseconds(20);
 
@@ -99,7 +99,8 @@ range::Response RealTimeOrder::OnAnnounced(const absl::Cord& body) {
 }
 
 Task<bool> RealTimeOrder::Read(std::string name) {
-  const auto read = co_await meta_->ReadCollection(std::move(name), now().boot + kReadDuration);
+  const auto read =
+      co_await meta_->ReadCollection(std::move(name), now().boot + kOptionsReadDuration);
   co_return read.ok();
 }
 

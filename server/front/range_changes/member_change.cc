@@ -16,13 +16,13 @@ using range::IsLearner;
 using range::IsVoter;
 using range::ReplicaChange;
 using type::v1::ReplicaDescriptor;
-using Kind = ReplicaChange::Kind;
+using ChangeKind = ReplicaChange::Kind;
 
 const ReplicaDescriptor* ReplicaOn(const range::RangeDescriptor& range, uint64_t store) {
   return store == 0 ? nullptr : range::FindStore(range, StoreId(store));
 }
 
-MemberStep Ask(Kind kind, uint64_t store, std::string text) {
+MemberStep Ask(ChangeKind kind, uint64_t store, std::string text) {
   return {MemberStep::Kind::kAsk, {kind, StoreId(store), {}}, std::move(text)};
 }
 
@@ -74,12 +74,12 @@ MemberStep NextMemberStep(const range::RangeDescriptor& range, uint64_t add, uin
   if (add != 0 && !votes && stay >= bounds.max) {
     // Somebody else has added a voter meanwhile, which serves as the replacement.
     if (added == nullptr) return NextMemberStep(range, 0, remove, bounds);
-    return Ask(Kind::kRemoveLearner, add,
+    return Ask(ChangeKind::kRemoveLearner, add,
                absl::StrCat("another store has taken the place of store ", remove,
                             ": the copy on store ", add, " is being removed"));
   }
   if (add != 0 && added == nullptr) {
-    return Ask(Kind::kAddLearner, add, absl::StrCat("store ", add, " is getting a copy"));
+    return Ask(ChangeKind::kAddLearner, add, absl::StrCat("store ", add, " is getting a copy"));
   }
   const bool promotes = added != nullptr && IsLearner(*added);
   const bool removes_voter = removed != nullptr && IsVoter(*removed);
@@ -97,12 +97,12 @@ MemberStep NextMemberStep(const range::RangeDescriptor& range, uint64_t add, uin
       return RefuseTooFew(range, add, remove, voters.size(), bounds.min);
     }
     return {MemberStep::Kind::kAsk,
-            {Kind::kSetVoters, StoreId(), std::move(voters)},
+            {ChangeKind::kSetVoters, StoreId(), std::move(voters)},
             promotes ? absl::StrCat("the copy on store ", add, " is catching up")
                      : absl::StrCat("the replica on store ", remove, " is being removed")};
   }
   if (removed != nullptr) {
-    return Ask(Kind::kRemoveLearner, remove,
+    return Ask(ChangeKind::kRemoveLearner, remove,
                absl::StrCat("the copy on store ", remove, " is being removed"));
   }
   return {};
@@ -111,15 +111,15 @@ MemberStep NextMemberStep(const range::RangeDescriptor& range, uint64_t add, uin
 absl::Cord EncodeReplicaChange(const ReplicaChange& change) {
   peer::v1::ReplicaChange message;
   switch (change.kind) {
-    case Kind::kAddLearner:
+    case ChangeKind::kAddLearner:
       message.set_add_learner_store_id(change.store.value());
       break;
-    case Kind::kSetVoters:
+    case ChangeKind::kSetVoters:
       for (const StoreId store : change.voters) {
         message.mutable_set_voters()->add_store_ids(store.value());
       }
       break;
-    case Kind::kRemoveLearner:
+    case ChangeKind::kRemoveLearner:
       message.set_remove_learner_store_id(change.store.value());
       break;
   }
@@ -132,9 +132,9 @@ std::optional<ReplicaChange> DecodeReplicaChange(const absl::Cord& body) {
   switch (message.step_case()) {
     case peer::v1::ReplicaChange::kAddLearnerStoreId:
       if (message.add_learner_store_id() == 0) return std::nullopt;
-      return ReplicaChange{Kind::kAddLearner, StoreId(message.add_learner_store_id()), {}};
+      return ReplicaChange{ChangeKind::kAddLearner, StoreId(message.add_learner_store_id()), {}};
     case peer::v1::ReplicaChange::kSetVoters: {
-      ReplicaChange change{Kind::kSetVoters, StoreId(), {}};
+      ReplicaChange change{ChangeKind::kSetVoters, StoreId(), {}};
       for (const uint64_t store : message.set_voters().store_ids()) {
         if (store == 0) return std::nullopt;
         change.voters.push_back(StoreId(store));
@@ -144,7 +144,8 @@ std::optional<ReplicaChange> DecodeReplicaChange(const absl::Cord& body) {
     }
     case peer::v1::ReplicaChange::kRemoveLearnerStoreId:
       if (message.remove_learner_store_id() == 0) return std::nullopt;
-      return ReplicaChange{Kind::kRemoveLearner, StoreId(message.remove_learner_store_id()), {}};
+      return ReplicaChange{
+          ChangeKind::kRemoveLearner, StoreId(message.remove_learner_store_id()), {}};
     case peer::v1::ReplicaChange::STEP_NOT_SET:
       return std::nullopt;
   }

@@ -13,7 +13,7 @@ namespace {
 
 // Pausing in proportion keeps the counting to a few percent of the event loop's time.
 constexpr consensus::Duration kPausePerLoad = std::chrono::microseconds(20);
-constexpr consensus::Duration kSweepInterval = std::chrono::seconds(1);
+constexpr consensus::Duration kPermitSweepInterval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -34,9 +34,9 @@ void PermitExchange::Run(const consensus::ClockReading& now, range::Store* store
   for (const auto& table : tables_) table->TakeLoads(&loads);
   for (const range::DirectReadLoad& load : loads) store->OnDirectReads(now, load);
   collect_at_ =
-      now.boot + std::min(kSweepInterval, kPausePerLoad * static_cast<int64_t>(loads.size()));
+      now.boot + std::min(kPermitSweepInterval, kPausePerLoad * static_cast<int64_t>(loads.size()));
   if (now.boot < sweep_at_) return;
-  sweep_at_ = now.boot + kSweepInterval;
+  sweep_at_ = now.boot + kPermitSweepInterval;
   for (const auto& table : tables_) {
     table->SetCluster(store->manifest().cluster_id());
     table->RemoveEnded(now);

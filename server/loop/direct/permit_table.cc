@@ -14,7 +14,7 @@ namespace {
 // A range gives at most this many samples of each kind between two calls of TakeLoads.
 constexpr size_t kSamplesMax = 32;
 
-absl::string_view NameOf(absl::string_view collection) {
+absl::string_view PermitName(absl::string_view collection) {
   return collection.empty() ? "default" : collection;
 }
 
@@ -36,7 +36,7 @@ void PermitTable::Add(const std::shared_ptr<const range::ReadPermit>& permit) {
     by_keyspace_[permit->collection_id] = std::move(entry);
     return;
   }
-  ByStart& entries = by_collection_[NameOf(permit->collection)];
+  ByStart& entries = by_collection_[PermitName(permit->collection)];
   entries.erase(entries.lower_bound(permit->start),
                 permit->end.empty() ? entries.end() : entries.lower_bound(permit->end));
   entries.emplace(permit->start, std::move(entry));
@@ -59,7 +59,7 @@ void PermitTable::Clear() {
 std::shared_ptr<PermitTable::Entry> PermitTable::Find(absl::string_view collection,
                                                       absl::string_view key) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  const auto named = by_collection_.find(NameOf(collection));
+  const auto named = by_collection_.find(PermitName(collection));
   if (named == by_collection_.end()) return nullptr;
   const auto behind = named->second.upper_bound(key);
   if (behind == named->second.begin()) return nullptr;

@@ -119,7 +119,7 @@ CallResult TooBusy() {
 }
 
 // Returns as how many calls a dispatched call counts. Of a pipeline only stand-ins are dispatched.
-uint64_t WeightOf(const ServerCall* call) {
+uint64_t WeightOfCall(const ServerCall* call) {
   if (call->shape() != CallShape::kPipeline) return 1;
   return static_cast<const PipelineCall*>(call)->unanswered();
 }
@@ -374,7 +374,7 @@ CallBounds::Claim CallDispatch::ClaimOf(const ServerCall* call, uint64_t bytes) 
   const Route& route = routes_[call->method];
   const bool follows =
       route.target == Target::kFront && route.Has(RpcRow::kEndless | RpcRow::kWaits);
-  return {bytes, follows ? WaitingBytesOf(route.rpc) : 0, call->keyspace != 0, WeightOf(call)};
+  return {bytes, follows ? WaitingBytesOf(route.rpc) : 0, call->keyspace != 0, WeightOfCall(call)};
 }
 
 bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
@@ -388,7 +388,7 @@ bool CallDispatch::RefuseIfTooMany(ServerCall* call) {
   }
   const std::optional<CallBounds::Breach> breach =
       bounds_.BreachOf(ClaimOf(call, call->request_bytes()));
-  const uint64_t weight = WeightOf(call);
+  const uint64_t weight = WeightOfCall(call);
   if (breach.has_value()) {
     call->Done(Overloaded(*breach, weight));
     return true;

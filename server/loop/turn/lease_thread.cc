@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "server/net/peer/peer_caller.h"
 #include "server/net/transport/event_queue.h"
 #include "server/os/clock/clock.h"
 
@@ -23,7 +24,6 @@ constexpr consensus::Duration kPeriodMax = std::chrono::milliseconds(20);
 constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
 constexpr consensus::Duration kRefusalLogInterval = std::chrono::seconds(10);
 constexpr size_t kMessagesQueuedMax = 64;
-constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
 
 // The protocol reports a return only if it begins a new epoch. The log must tell of the others too.
 void LogReturns(const range::Store::LeaseOutput& output, std::set<consensus::StoreId>* silent) {

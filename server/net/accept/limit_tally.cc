@@ -11,7 +11,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr consensus::Duration kReportInterval = std::chrono::seconds(10);
+constexpr consensus::Duration kTallyReportInterval = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -55,7 +55,7 @@ std::string LimitTally::TakeReport(consensus::Instant now) {
     absl::StrAppend(&report, report.empty() ? "" : "; ", count,
                     count == 1 ? " connection " : " connections ", text, " (the last from ",
                     limit.last_address, ")");
-    quiet_until_ = now + kReportInterval;
+    quiet_until_ = now + kTallyReportInterval;
   }
   return report;
 }

@@ -19,7 +19,6 @@
 namespace rasputin::server {
 namespace {
 
-using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 
 // Base64 makes four characters of three bytes, so pieces of this size need no padding.
@@ -98,7 +97,7 @@ JsonPrinter::Progress JsonPrinter::Step() {
   return levels_.empty() ? Progress::kDone : Progress::kHasMore;
 }
 
-JsonPrinter::Progress JsonPrinter::Enter(const Descriptor* type, uint64_t bytes) {
+JsonPrinter::Progress JsonPrinter::Enter(const google::protobuf::Descriptor* type, uint64_t bytes) {
   if (bytes <= available() && !IsInOrder(*type, bytes)) {
     const std::unique_ptr<google::protobuf::Message> parsed(
         google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
@@ -116,7 +115,7 @@ JsonPrinter::Progress JsonPrinter::Enter(const Descriptor* type, uint64_t bytes)
   return Progress::kHasMore;
 }
 
-bool JsonPrinter::IsInOrder(const Descriptor& type, uint64_t bytes) const {
+bool JsonPrinter::IsInOrder(const google::protobuf::Descriptor& type, uint64_t bytes) const {
   const api::CordBytes input = *bytes_;
   const FieldDescriptor* last = nullptr;
   bool has_choice = false;

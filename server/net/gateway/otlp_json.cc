@@ -21,7 +21,6 @@
 namespace rasputin::server {
 namespace {
 
-using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 
 // Protobuf reads 100 levels of messages.
@@ -132,7 +131,7 @@ class OtlpWriter final : public nlohmann::json::json_sax_t {
  private:
   // An object that has not ended yet.
   struct Open {
-    const Descriptor* type = nullptr;
+    const google::protobuf::Descriptor* type = nullptr;
     size_t begin = 0;                        // Its fields stand in `message_` from here on.
     const FieldDescriptor* field = nullptr;  // It is that of the last key, or null if unknown.
     bool in_array = false;

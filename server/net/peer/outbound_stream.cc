@@ -36,7 +36,7 @@ constexpr consensus::Instant kLongAgo = consensus::Instant::min();
 constexpr consensus::Duration kRetiredTime = std::chrono::seconds(10);
 constexpr consensus::Duration kRenewalInterval = std::chrono::seconds(2);
 // After so many bytes the stream waits until the network has taken them.
-constexpr size_t kBytesPerPause = 2 << 20;
+constexpr size_t kSentBytesPerPause = 2 << 20;
 
 class Attempt;
 
@@ -214,7 +214,7 @@ void Stream::Wake() {
     if (frame.empty()) return;
     frame = consensus::wire::AddChecksum(std::move(frame));
     bytes_since_pause_ += frame.size();
-    writable_ = bytes_since_pause_ < kBytesPerPause;
+    writable_ = bytes_since_pause_ < kSentBytesPerPause;
     queue_->Post([attempt = attempt_, frame = std::move(frame), report = !writable_]() mutable {
       attempt->Send(std::move(frame), report);
     });

@@ -17,9 +17,9 @@ namespace rasputin::server {
 namespace {
 
 constexpr consensus::Duration kWaitMax = std::chrono::seconds(1);
-constexpr size_t kReceivedBytesMax = 128 << 10;
+constexpr size_t kFarewellBytesMax = 128 << 10;
 
-constexpr size_t kFrameHeaderBytes = 9;
+constexpr size_t kHttp2HeaderBytes = 9;
 constexpr char kHeaders = 1;
 constexpr char kSettings = 4;
 constexpr char kGoaway = 7;
@@ -57,7 +57,7 @@ void Farewell::OnAdded() {
 void Farewell::OnReady(uint32_t) {
   char bytes[16 << 10];
   const absl::StatusOr<size_t> count = ReceiveBytes(socket_.fd(), bytes, sizeof(bytes));
-  if (!count.ok() || (received_bytes_ += *count) > kReceivedBytesMax) return Close();
+  if (!count.ok() || (received_bytes_ += *count) > kFarewellBytesMax) return Close();
   if (notice_ == Notice::kAnswer) LookForCall(absl::string_view(bytes, *count));
 }
 
@@ -81,7 +81,7 @@ void Farewell::LookForCall(absl::string_view bytes) {
       continue;
     }
     frame_header_.push_back(byte);
-    if (frame_header_.size() < kFrameHeaderBytes) continue;
+    if (frame_header_.size() < kHttp2HeaderBytes) continue;
     if (frame_header_[3] == kHeaders) return Finish(api::ReadBigEndian(frame_header_.substr(5)));
     skipped_bytes_ = api::ReadBigEndian(frame_header_.substr(0, 3));
     frame_header_.clear();

@@ -14,8 +14,8 @@
 namespace rasputin::server {
 namespace {
 
-constexpr consensus::Duration kLogInterval = std::chrono::seconds(10);
-constexpr size_t kMessageBytesMax = 600;
+constexpr consensus::Duration kHandshakeLogInterval = std::chrono::seconds(10);
+constexpr size_t kLoggedBytesMax = 600;
 
 constexpr std::pair<absl::StatusCode, const char*> kLabels[] = {
     {absl::StatusCode::kUnauthenticated, "certificate"},
@@ -45,11 +45,11 @@ void HandshakeLog::NoteFailure(const std::string& address, const absl::Status& f
   Reason& reason = reasons_[known ? failure.code() : absl::StatusCode::kInvalidArgument];
   reason.count->Increment();
   if (Now() < reason.logs_at) return;
-  reason.logs_at = Now() + kLogInterval;
+  reason.logs_at = Now() + kHandshakeLogInterval;
   const uint64_t count = reason.count->value();
   const uint64_t unlogged = count - std::exchange(reason.logged_count, count) - 1;
   lock.unlock();
-  LOG(WARNING) << lead_ << " " << address << ": " << failure.message().substr(0, kMessageBytesMax)
+  LOG(WARNING) << lead_ << " " << address << ": " << failure.message().substr(0, kLoggedBytesMax)
                << (unlogged == 0
                        ? ""
                        : absl::StrCat(" (", unlogged, " similar failures were not logged)"))

@@ -20,7 +20,7 @@ namespace {
 
 using storage::v1::StoreManifest;
 
-constexpr consensus::Duration kListTimeout = std::chrono::seconds(1);
+constexpr consensus::Duration kIdentityListTimeout = std::chrono::seconds(1);
 // This is long because a store at the old address must not be overlooked. A machine where nothing
 // listens refuses the connection at once.
 constexpr consensus::Duration kOldAddressTimeout = std::chrono::seconds(5);
@@ -98,7 +98,7 @@ bool IdentityCheck::ClaimsThisNode(const peer::v1::ProbeResponse& probe) const {
   if (std::find(seeds.begin(), seeds.end(), node_.peer_address) != seeds.end()) return true;
   if (!moved_) return false;
   admin::v1::ListStoresResponse list;
-  if (!ListStoresOf(call_peer_, probe, &list, kListTimeout).ok()) return false;
+  if (!ListStoresOf(call_peer_, probe, &list, kIdentityListTimeout).ok()) return false;
   return std::any_of(list.stores().begin(), list.stores().end(), [this](const auto& store) {
     return store.peer_address() == node_.peer_address;
   });

@@ -22,7 +22,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr consensus::Duration kProbeTimeout = std::chrono::milliseconds(500);
+constexpr consensus::Duration kStoreProbeTimeout = std::chrono::milliseconds(500);
 constexpr consensus::Duration kOperatorCallTimeout = std::chrono::seconds(6);
 constexpr auto kDiskPause = std::chrono::milliseconds(5);
 
@@ -37,7 +37,7 @@ CallResult ParseAndHandle(const absl::Cord& bytes, const Handle& handle) {
 
 PromiseWithdrawer::Ports WithdrawerPorts(OperatorService::Ports given, uint64_t lease_duration_ms) {
   PromiseWithdrawer::Ports ports;
-  ports.call_peer = BindPeerService(given.call_peer, kProbeTimeout, kOperatorCallTimeout);
+  ports.call_peer = BindPeerService(given.call_peer, kStoreProbeTimeout, kOperatorCallTimeout);
   ports.other_stores = std::move(given.other_stores);
   ports.withdraw = std::move(given.withdraw);
   ports.manifest = std::move(given.manifest);

@@ -38,26 +38,26 @@ absl::Status AccessFileStatus(const std::string& path, int error) {
   return absl::UnavailableError(absl::StrCat(path, ": ", std::strerror(error)));
 }
 
-absl::Status SyncFolder(const std::string& folder) {
+absl::Status SyncAccessFolder(const std::string& folder) {
   return AccessFileStatus(folder, api::SyncFolder(folder));
 }
 
 absl::Status Rename(const std::string& folder, const char* from, const char* to) {
   const std::string source = folder + from;
   const std::string target = folder + to;
-  return std::rename(source.c_str(), target.c_str()) == 0 ? SyncFolder(folder)
+  return std::rename(source.c_str(), target.c_str()) == 0 ? SyncAccessFolder(folder)
                                                           : AccessFileStatus(target, errno);
 }
 
-bool Exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
+bool FileExists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
 
 }  // namespace
 
 absl::StatusOr<SavedRights> ReadAccessFile(const std::string& folder) {
   SavedRights saved;
-  saved.outdated = !Exists(folder + kCurrent);
+  saved.outdated = !FileExists(folder + kCurrent);
   const std::string path = folder + (saved.outdated ? kOutdated : kCurrent);
-  if (!Exists(path)) return absl::NotFoundError("no rights were saved");
+  if (!FileExists(path)) return absl::NotFoundError("no rights were saved");
   std::stringstream stream;
   stream << std::ifstream(path, std::ios::binary).rdbuf();
   const std::string content = stream.str();
@@ -81,7 +81,7 @@ absl::Status WriteAccessFile(const std::string& folder, const storage::v1::Acces
 }
 
 absl::Status MarkAccessFileOutdated(const std::string& folder) {
-  return Exists(folder + kCurrent) ? Rename(folder, kCurrent, kOutdated) : absl::OkStatus();
+  return FileExists(folder + kCurrent) ? Rename(folder, kCurrent, kOutdated) : absl::OkStatus();
 }
 
 }  // namespace rasputin::server

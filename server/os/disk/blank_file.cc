@@ -15,7 +15,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr uint64_t kStepBytes = 256 << 10;
+constexpr uint64_t kBlankStepBytes = 256 << 10;
 constexpr std::chrono::milliseconds kPause{2};
 
 }  // namespace
@@ -51,11 +51,12 @@ void BlankFile::Run() {
 bool BlankFile::Fill(int file) const {
   const bool is_allocated = fallocate(file, 0, 0, static_cast<off_t>(size_bytes_)) == 0;
   if (!is_allocated && errno != EOPNOTSUPP) return false;
-  const std::string zeros(kStepBytes, '\0');
+  const std::string zeros(kBlankStepBytes, '\0');
   for (uint64_t done = 0; done < size_bytes_;) {
     if (is_allocated && pace_.load() == Pace::kHurried) break;
-    const ssize_t written = pwrite(file, zeros.data(), std::min(kStepBytes, size_bytes_ - done),
-                                   static_cast<off_t>(done));
+    const ssize_t written =
+        pwrite(file, zeros.data(), std::min(kBlankStepBytes, size_bytes_ - done),
+               static_cast<off_t>(done));
     const Pace pace = pace_.load();
     if (written <= 0 || pace == Pace::kAbandoned) return false;
     done += static_cast<uint64_t>(written);

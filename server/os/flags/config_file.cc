@@ -15,27 +15,27 @@
 namespace rasputin::server {
 namespace {
 
-constexpr size_t kFileBytesMax = 1 << 20;
+constexpr size_t kConfigBytesMax = 1 << 20;
 constexpr char32_t kReplacement = 0xfffd;
 
-absl::Status Refuse(const std::string& path, absl::string_view why) {
+absl::Status RefuseConfig(const std::string& path, absl::string_view why) {
   return absl::InvalidArgumentError(absl::StrCat("--config file ", Visible(path), " ", why));
 }
 
-absl::StatusOr<std::string> ReadFile(const std::string& path) {
+absl::StatusOr<std::string> ReadConfigText(const std::string& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   std::string bytes;
   char buffer[4096];
   ssize_t n = fd < 0 ? -1 : 1;
-  while (n > 0 && bytes.size() <= kFileBytesMax) {
+  while (n > 0 && bytes.size() <= kConfigBytesMax) {
     n = read(fd, buffer, sizeof(buffer));
     if (n > 0) bytes.append(buffer, static_cast<size_t>(n));
   }
   const int cause = errno;
   if (fd >= 0) close(fd);
-  if (n < 0) return Refuse(path, absl::StrCat("cannot be read: ", strerror(cause)));
-  if (bytes.size() > kFileBytesMax)
-    return Refuse(path, "has more than 1 MiB: is it the right one?");
+  if (n < 0) return RefuseConfig(path, absl::StrCat("cannot be read: ", strerror(cause)));
+  if (bytes.size() > kConfigBytesMax)
+    return RefuseConfig(path, "has more than 1 MiB: is it the right one?");
   return bytes;
 }
 
@@ -97,7 +97,7 @@ std::vector<std::string> LinesOf(absl::string_view bytes) {
 }
 
 absl::StatusOr<std::vector<Setting>> ReadSettings(const std::string& path) {
-  const absl::StatusOr<std::string> bytes = ReadFile(path);
+  const absl::StatusOr<std::string> bytes = ReadConfigText(path);
   if (!bytes.ok()) return bytes.status();
   std::vector<Setting> settings;
   int number = 0;
@@ -107,7 +107,8 @@ absl::StatusOr<std::vector<Setting>> ReadSettings(const std::string& path) {
     const absl::string_view text = TrimBlanks(line);
     if (text.empty() || text[0] == '#' || text[0] == ';') continue;
     if (text.find('\0') != absl::string_view::npos) {
-      return Refuse(path, absl::StrCat("is damaged, or no text: line ", number, " has zero bytes"));
+      return RefuseConfig(path,
+                          absl::StrCat("is damaged, or no text: line ", number, " has zero bytes"));
     }
     const size_t separator = text.find_first_of("=:");
     if (separator == absl::string_view::npos) {

@@ -47,7 +47,7 @@ Flag Host(const char* name, std::string Flags::*field, const char* sentence) {
           }};
 }
 
-Flag Port(const char* name, int Flags::*field, const char* sentence) {
+Flag PortFlag(const char* name, int Flags::*field, const char* sentence) {
   return {name, "PORT", sentence,
           [field](const Flags& flags) { return absl::StrCat(flags.*field); },
           [field](const std::string& text, Flags* flags) -> std::string {
@@ -297,10 +297,10 @@ Flag EtcdKeyspace() {
 
 std::vector<Flag> AddressFlags() {
   return {
-      Port("peer-port", &Flags::peer_port, "Port for other nodes."),
-      Port("cli-port", &Flags::cli_port, "Port for clients (gRPC)."),
-      Port("http-port", &Flags::http_port,
-           "Port for /metrics, /healthz, /readyz and the status page."),
+      PortFlag("peer-port", &Flags::peer_port, "Port for other nodes."),
+      PortFlag("cli-port", &Flags::cli_port, "Port for clients (gRPC)."),
+      PortFlag("http-port", &Flags::http_port,
+               "Port for /metrics, /healthz, /readyz and the status page."),
       EtcdPorts(),
       EtcdKeyspace(),
       SeedPeers(),

@@ -12,7 +12,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr std::chrono::milliseconds kPollPeriod(200);
+constexpr std::chrono::milliseconds kReadinessPollPeriod(200);
 // A refused connection is remembered for at least a second, and no look may miss that.
 constexpr std::chrono::milliseconds kIsolationPollPeriod(500);
 
@@ -30,7 +30,7 @@ void Readiness::WatchCatchUp(consensus::StoreId self) {
 void Readiness::Poll() {
   if (scheduler_->shutting_down()) return;
   if (arrival_->Look(Now())) return PollIsolation();
-  scheduler_->AddAfter(kPollPeriod, [this] { Poll(); });
+  scheduler_->AddAfter(kReadinessPollPeriod, [this] { Poll(); });
 }
 
 void Readiness::PollIsolation() {

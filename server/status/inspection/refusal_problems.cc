@@ -30,7 +30,7 @@ void JoinRefusals(const RefusedMetrics& other, RefusedMetrics* sum) {
   sum->mutable_metrics()->MergeFrom(other.metrics());
 }
 
-std::string DescribeRefusal(const RefusedMetrics& refused) {
+std::string DescribeRefusedMetrics(const RefusedMetrics& refused) {
   std::string text = refused.sender().empty() ? "an unnamed sender" : refused.sender();
   if (!refused.address().empty()) absl::StrAppend(&text, " at ", refused.address());
   absl::StrAppend(&text, ", collection ", refused.collection(), ": ");
@@ -71,7 +71,7 @@ void FindRefusedMetrics(const Survey& survey, Problems* problems) {
                                " in the last 10 minutes. Their senders may not say so."),
                   "Do what each line says. A line goes 10 minutes after its last refusal.");
   for (size_t i = 0; i < std::min(sorted.size(), kRefusalsShown); ++i)
-    problem.add_details(DescribeRefusal(*sorted[i]));
+    problem.add_details(DescribeRefusedMetrics(*sorted[i]));
   if (sorted.size() > kRefusalsShown)
     problem.add_details(absl::StrCat("and ", sorted.size() - kRefusalsShown, " more"));
   problems->push_back(std::move(problem));

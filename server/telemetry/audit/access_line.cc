@@ -20,7 +20,6 @@ namespace rasputin::server {
 
 namespace {
 
-using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::internal::WireFormatLite;
 
@@ -74,7 +73,8 @@ void AddNumber(const FieldDescriptor& field, uint64_t number, AccessLine* line) 
 
 // Reads the singular fields of a message, and with `descend` those of its direct parts. It builds
 // no message, since a request may be large or malformed.
-void AddFields(const Descriptor& type, absl::string_view encoded, bool descend, AccessLine* line) {
+void AddFields(const google::protobuf::Descriptor& type, absl::string_view encoded, bool descend,
+               AccessLine* line) {
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(encoded.data()),
                                                static_cast<int>(encoded.size()));
   int singular = 0;

@@ -89,8 +89,9 @@ struct Scale {
   double unit;
 };
 
-void RenderHistogram(const char* name, const std::string& operation,
-                     const type::v1::Histogram& histogram, const Scale& scale, std::string* out) {
+void RenderLoadHistogram(const char* name, const std::string& operation,
+                         const type::v1::Histogram& histogram, const Scale& scale,
+                         std::string* out) {
   const std::string label = absl::StrCat("operation=\"", operation, "\"");
   uint64_t total = 0;
   double sum = 0;
@@ -127,12 +128,12 @@ std::string RenderActivity(const StoreActivity& activity) {
   Head(kSeconds, "histogram",
        "Time from the arrival of a request at its range's leader to the answer.", &out);
   for (const OperationLoad& load : activity.operations) {
-    RenderHistogram(kSeconds, load.operation(), load.latency_us(), {1, 27, 1e6}, &out);
+    RenderLoadHistogram(kSeconds, load.operation(), load.latency_us(), {1, 27, 1e6}, &out);
   }
   constexpr char kBytes[] = "rasputin_led_request_bytes";
   Head(kBytes, "histogram", "Size of request and answer together.", &out);
   for (const OperationLoad& load : activity.operations) {
-    RenderHistogram(kBytes, load.operation(), load.size_bytes(), {64, 20, 1}, &out);
+    RenderLoadHistogram(kBytes, load.operation(), load.size_bytes(), {64, 20, 1}, &out);
   }
   return out;
 }

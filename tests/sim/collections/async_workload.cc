@@ -22,11 +22,11 @@
 namespace rasputin::sim::collections {
 namespace {
 
-constexpr char kName[] = "async";
+constexpr char kAsyncName[] = "async";
 constexpr char kEarly[] = "async: a write was answered early";
 constexpr char kBehindSplit[] = "async: a set stood behind a change of the generation";
 constexpr char kRepeat[] = "async: a repeat got the version of an early answer";
-constexpr char kFull[] = "async: the window was full";
+constexpr char kWindowFull[] = "async: the window was full";
 constexpr char kLost[] = "async: an early write was lost";
 constexpr char kExact[] = "async: a loss had to be counted exactly";
 constexpr char kOfTransaction[] = "transaction";
@@ -86,7 +86,7 @@ class AsyncSets final : public Workload {
 void AsyncSets::Prepare() {
   type::v1::CollectionOptions options;
   options.set_durability(type::v1::DURABILITY_ASYNC);
-  collection_ = stage_->CreateCollection(kName, type::v1::COLLECTION_TYPE_KV, options);
+  collection_ = stage_->CreateCollection(kAsyncName, type::v1::COLLECTION_TYPE_KV, options);
   id_ = stage_->NewRequestId();
   for (const auto& range : stage_->Ranges(collection_)) ranges_.emplace(range.range_id());
   stage_->cluster.AddDescriptorListener([this](int, const range::RangeDescriptor& range, bool) {
@@ -98,7 +98,7 @@ void AsyncSets::Act(Then done) {
   if (resting_) return done();
   if (random_.Between(1, 15) <= commits_) return Commit(done);
   if (cuts_left_ > 0 && random_.Chance(0.2)) return CutOffLeader(done);
-  if (random_.Between(1, 30) <= splits_) stage_->Split(kName, SharedKey());
+  if (random_.Between(1, 30) <= splits_) stage_->Split(kAsyncName, SharedKey());
   const kv::v1::BatchRequest sets = DrawSets();
   Send(sets, -1, done);
   if (!ids_ || !random_.Chance(stage_->load.repeated)) return;
@@ -110,7 +110,7 @@ void AsyncSets::Act(Then done) {
 // A key that is longer than one letter is set only once.
 kv::v1::BatchRequest AsyncSets::DrawSets() {
   kv::v1::BatchRequest sets;
-  sets.set_collection(kName);
+  sets.set_collection(kAsyncName);
   if (random_.Chance(0.1)) sets.set_durability(type::v1::DURABILITY_QUORUM);
   if (ids_) {
     *sets.mutable_request_id() = id_;
@@ -149,7 +149,7 @@ void AsyncSets::Send(const kv::v1::BatchRequest& sets, int node, const Then& don
   };
   if (count > 1) return stage_->Call(Rpc::kKvBatch, sets, replied, 0, node);
   kv::v1::SetRequest set;
-  set.set_collection(kName);
+  set.set_collection(kAsyncName);
   set.set_key(sets.operations(0).set().key());
   set.set_value(sets.operations(0).set().value());
   set.set_durability(sets.durability());
@@ -169,7 +169,7 @@ void AsyncSets::OnAnswer(const kv::v1::SetOperation& set, const kv::v1::SetRespo
   if (quorum) stage_->Violate("Early Answer", "a set that asked for the quorum was early");
   if (!random_.Chance(0.3)) return;
   kv::v1::GetRequest get;
-  get.set_collection(kName);
+  get.set_collection(kAsyncName);
   get.set_key(set.key());
   get.set_at_least_version(response.version());
   if (random_.Chance(0.3)) get.set_staleness_max_ms(10'000);
@@ -183,7 +183,7 @@ void AsyncSets::Commit(const Then& done) {
   *commit.mutable_request_id() = stage_->NewRequestId();
   for (const char* key : {"a", "c", "f", "h"}) {
     auto* operation = commit.add_operations();
-    operation->set_collection(kName);
+    operation->set_collection(kAsyncName);
     operation->mutable_set()->set_key(key);
     operation->mutable_set()->set_value(kOfTransaction);
   }
@@ -204,7 +204,7 @@ void AsyncSets::CutOffLeader(const Then& done) {
   stage_->After(random_.Between(0, length / 4), [this, node, cluster] {
     if (!node->alive() || stage_->ending) return;
     const uint64_t bytes = node->store()->counters().early.window_bytes;
-    if (bytes + kValueBytes > cluster->options().store.async_window_bytes) stage_->Hit(kFull);
+    if (bytes + kValueBytes > cluster->options().store.async_window_bytes) stage_->Hit(kWindowFull);
     if (random_.Chance(0.6)) node->Kill(KillKind::kPowerLoss);
   });
   stage_->After(length, [cluster, node, leader, done] {
@@ -325,7 +325,7 @@ void AsyncSets::JudgeCounters(uint64_t lost) {
   stage_->totals["early sets counted as lost"] += counted;
 }
 
-void Tune(Random* random, ClusterOptions* cluster) {
+void TuneForAsync(Random* random, ClusterOptions* cluster) {
   if (random->Chance(0.4)) cluster->store.async_window_bytes = random->Between(128, 512);
   cluster->store.async_window = std::chrono::milliseconds(4 << random->Below(9));
 }
@@ -334,9 +334,9 @@ void Tune(Random* random, ClusterOptions* cluster) {
 
 WorkloadKind AsyncWorkload() {
   return {
-      kName,
-      {kEarly, kBehindSplit, kRepeat, kFull, kLost, kExact},
-      Tune,
+      kAsyncName,
+      {kEarly, kBehindSplit, kRepeat, kWindowFull, kLost, kExact},
+      TuneForAsync,
       [](Stage* stage) -> std::unique_ptr<Workload> { return std::make_unique<AsyncSets>(stage); }};
 }
 

@@ -20,7 +20,7 @@
 namespace rasputin::sim::collections {
 namespace {
 
-constexpr char kCollection[] = "bulk";
+constexpr char kBulkCollection[] = "bulk";
 constexpr char kGuarantee[] = "Large Values";
 constexpr int kKeys = 6;
 constexpr char kUnsyncedLost[] = "bulk: the power fails before a sync";
@@ -33,7 +33,7 @@ constexpr char kOldValueRead[] = "bulk: a replaced value is read at a snapshot";
 
 std::string KeyOf(uint64_t number) { return absl::StrCat("k", number); }
 
-void Tune(Random* random, ClusterOptions* cluster) {
+void TuneForBulk(Random* random, ClusterOptions* cluster) {
   kv::BulkOptions& bulk = cluster->bulk.emplace();
   bulk.value_bytes_min = 24 << random->Below(3);
   bulk.block_bytes = 16;
@@ -54,7 +54,9 @@ class LargeValues final : public Workload {
  public:
   explicit LargeValues(Stage* stage) : stage_(stage), random_(stage->random) {}
 
-  void Prepare() override { stage_->CreateCollection(kCollection, type::v1::COLLECTION_TYPE_KV); }
+  void Prepare() override {
+    stage_->CreateCollection(kBulkCollection, type::v1::COLLECTION_TYPE_KV);
+  }
   void Act(Then done) override;
   void ReadAt(const Snapshot& snapshot, Then done) override { Scan(snapshot.version, done); }
   void Finish() override;
@@ -125,7 +127,7 @@ void LargeValues::Act(Then done) {
 template <typename Request>
 void LargeValues::Send(Rpc method, Request request, Write* write,
                        const std::function<void(const absl::Cord&)>& answered, const Then& done) {
-  request.set_collection(kCollection);
+  request.set_collection(kBulkCollection);
   *request.mutable_request_id() = stage_->NewRequestId();
   stage_->Write(method, request, [=](const Reply& reply) {
     write->unknown = reply.unknown;
@@ -181,7 +183,7 @@ void LargeValues::Delete(const std::string& key, const Then& done) {
 
 void LargeValues::Get(const std::string& key, const Then& done) {
   kv::v1::GetRequest request;
-  request.set_collection(kCollection);
+  request.set_collection(kBulkCollection);
   request.set_key(key);
   const uint64_t known = KnownAt(key).version;
   stage_->Call(Rpc::kKvGet, request, [=, this](const Reply& reply) {
@@ -196,7 +198,7 @@ void LargeValues::Get(const std::string& key, const Then& done) {
 
 void LargeValues::Scan(uint64_t at, const Then& done) {
   kv::v1::ScanRequest request;
-  request.set_collection(kCollection);
+  request.set_collection(kBulkCollection);
   request.set_at(at);
   stage_->Call(Rpc::kKvScan, request, [=, this](const Reply& reply) {
     NoteScan(reply, at);
@@ -220,7 +222,7 @@ void LargeValues::NoteScan(const Reply& reply, uint64_t at) {
 
 void LargeValues::Finish() {
   kv::v1::ScanRequest request;
-  request.set_collection(kCollection);
+  request.set_collection(kBulkCollection);
   NoteScan(stage_->Demand(Rpc::kKvScan, request), ~uint64_t{0});
   for (int number = 0; number < stage_->cluster.stores(); ++number) {
     const Node& node = stage_->cluster.node(number);
@@ -280,7 +282,7 @@ WorkloadKind BulkWorkload() {
   return {"bulk",
           {kUnsyncedLost, kKilledWithDead, kKilledWithQueued, kBacklog, kReserveSpent, kSwapped,
            kOldValueRead},
-          Tune,
+          TuneForBulk,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<LargeValues>(stage);
           }};

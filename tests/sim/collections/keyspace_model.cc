@@ -31,7 +31,7 @@ bool Satisfies(const pb::Compare& compare, const KeyValue& kv) {
   return (difference == 0) == (compare.result() == pb::Compare::EQUAL);
 }
 
-bool Holds(const pb::Compare& compare, const Keys& keys) {
+bool CompareHolds(const pb::Compare& compare, const Keys& keys) {
   bool any = false;
   for (const auto& [key, kv] : keys) {
     if (!Covers(compare.key(), compare.range_end(), key)) continue;
@@ -84,9 +84,9 @@ class Executor {
 
   pb::TxnResponse Run(const pb::TxnRequest& request) {
     pb::TxnResponse response;
-    response.set_succeeded(
-        std::all_of(request.compare().begin(), request.compare().end(),
-                    [&](const pb::Compare& compare) { return Holds(compare, model_.At(began_)); }));
+    response.set_succeeded(std::all_of(
+        request.compare().begin(), request.compare().end(),
+        [&](const pb::Compare& compare) { return CompareHolds(compare, model_.At(began_)); }));
     for (const pb::RequestOp& op : response.succeeded() ? request.success() : request.failure()) {
       pb::ResponseOp* const answer = response.add_responses();
       if (op.has_request_range()) *answer->mutable_response_range() = Range(op.request_range());

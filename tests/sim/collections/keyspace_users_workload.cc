@@ -23,13 +23,12 @@ namespace rasputin::sim::collections {
 namespace {
 
 namespace pb = etcdserverpb;
-using server::CallResult;
 
 constexpr char kGuarded[] = "guarded";
 // Root writes a key with this end once its user has lost his right.
 constexpr char kSecret[] = "secret";
 constexpr char kRights[] = "Rights";
-constexpr RealTime kNever = std::numeric_limits<RealTime>::max();
+constexpr RealTime kNotYet = std::numeric_limits<RealTime>::max();
 
 constexpr char kLetIn[] = "users: a call had to pass by its user's right";
 constexpr char kKeptOut[] = "users: a call had to fail after its user had lost his right";
@@ -39,8 +38,8 @@ constexpr char kDisabled[] = "users: authentication was disabled again";
 
 // A change takes effect between these times.
 struct Span {
-  RealTime sent = kNever;
-  RealTime acknowledged = kNever;
+  RealTime sent = kNotYet;
+  RealTime acknowledged = kNotYet;
   bool may_repeat = false;  // An attempt has had an unknown outcome, so it may still take effect.
 };
 
@@ -65,7 +64,7 @@ struct Step {
 
 enum class Due { kEither, kPass, kFail };
 
-bool IsDenial(const CallResult& result) {
+bool IsDenial(const server::CallResult& result) {
   return result.code == absl::StatusCode::kPermissionDenied ||
          result.code == absl::StatusCode::kUnauthenticated ||
          result.message == "etcdserver: user name is empty";
@@ -127,7 +126,7 @@ class KeyspaceGuests final : public Workload {
   void Judge(const std::vector<Feed>&) override {}
 
  private:
-  using Answered = std::function<void(const CallResult&)>;
+  using Answered = std::function<void(const server::CallResult&)>;
 
   // Answers once. The body of the result also has the pages of the call.
   void Call(int node, const server::Visitor& visitor, const Step& step, Answered answered);
@@ -163,14 +162,14 @@ class KeyspaceGuests final : public Workload {
 void KeyspaceGuests::Prepare() {
   keyspace_ = stage_->CreateCollection(kGuarded, type::v1::COLLECTION_TYPE_ETCD);
   if (!stage_->Failed()) Change(StepsToAdd("root"), &root_added_, [] {});
-  stage_->Await([this] { return root_added_.acknowledged == kNever ? "root is not added" : ""; });
+  stage_->Await([this] { return root_added_.acknowledged == kNotYet ? "root is not added" : ""; });
 }
 
 void KeyspaceGuests::Call(int node, const server::Visitor& visitor, const Step& step,
                           Answered answered) {
   const RealTime patience = random_.Between(100, 2500) * kMillisecond;
   const auto once = std::make_shared<Answered>(std::move(answered));
-  const auto finish = [once](const CallResult& result) {
+  const auto finish = [once](const server::CallResult& result) {
     if (*once != nullptr) std::exchange(*once, nullptr)(result);
   };
   const auto pages = std::make_shared<absl::Cord>();
@@ -194,14 +193,14 @@ void KeyspaceGuests::Call(int node, const server::Visitor& visitor, const Step& 
 }
 
 void KeyspaceGuests::Change(std::deque<Step> steps, Span* span, Then done) {
-  if (span->sent == kNever) span->sent = stage_->now();
+  if (span->sent == kNotYet) span->sent = stage_->now();
   if (steps.empty()) {
     span->acknowledged = stage_->now();
     return done();
   }
   const Step step = steps.front();
   Call(stage_->SomeNode(), root_, step,
-       [this, steps, span, done](const CallResult& result) mutable {
+       [this, steps, span, done](const server::CallResult& result) mutable {
          // After an unknown outcome, the keyspace may say that the change has been made already.
          const bool is_repeat = result.code == absl::StatusCode::kFailedPrecondition;
          if (IsDenial(result) || (is_repeat && !span->may_repeat)) {
@@ -218,7 +217,7 @@ void KeyspaceGuests::Change(std::deque<Step> steps, Span* span, Then done) {
 
 void KeyspaceGuests::Act(Then done) {
   if (++actions_ == enabled_at_) return Switch(Rpc::kEtcdAuthEnable, &enabled_, done);
-  if (actions_ == disabled_at_ && enabled_.acknowledged != kNever && !enabled_.may_repeat) {
+  if (actions_ == disabled_at_ && enabled_.acknowledged != kNotYet && !enabled_.may_repeat) {
     stage_->Hit(kDisabled);
     return Switch(Rpc::kEtcdAuthDisable, &disabled_, done);
   }
@@ -279,7 +278,7 @@ void KeyspaceGuests::LogIn(Guest* guest, const Then& done) {
   login.set_name(guest->name);
   login.set_password(guest->name);
   Call(stage_->SomeNode(), {}, {Rpc::kEtcdAuthenticate, login},
-       [this, guest, done](const CallResult& result) {
+       [this, guest, done](const server::CallResult& result) {
          if (result.code == absl::StatusCode::kOk) {
            guest->visitor = {};
            guest->visitor.token = Parse<pb::AuthenticateResponse>(result.body).token();
@@ -294,11 +293,12 @@ void KeyspaceGuests::WriteSecret(const Guest* guest, const Then& done) {
   if (DueOf(*guest, stage_->now() + 1) != Due::kFail) return done();
   pb::PutRequest put;
   put.set_key(absl::StrCat(guest->name, "/", kSecret));
-  Call(stage_->SomeNode(), root_, {Rpc::kEtcdPut, put}, [done](const CallResult&) { done(); });
+  Call(stage_->SomeNode(), root_, {Rpc::kEtcdPut, put},
+       [done](const server::CallResult&) { done(); });
 }
 
 void KeyspaceGuests::JudgeSight(const Guest& guest, const std::string& bytes) {
-  if (disabled_.sent == kNever && absl::StrContains(bytes, kSecret)) {
+  if (disabled_.sent == kNotYet && absl::StrContains(bytes, kSecret)) {
     stage_->Violate(kRights,
                     guest.name + " was shown a key that was written after he lost his right");
   }
@@ -334,11 +334,11 @@ void KeyspaceGuests::CallEverywhere(const Guest* guest, const Then& done) {
 }
 
 Due KeyspaceGuests::DueOf(const Guest& guest, RealTime began) {
-  if (enabled_.sent == kNever || disabled_.acknowledged < began) return Due::kPass;
-  if (guest.granted.acknowledged < began && guest.revoked.sent == kNever) return Due::kPass;
-  const bool lacks_right = guest.granted.sent == kNever ||
+  if (enabled_.sent == kNotYet || disabled_.acknowledged < began) return Due::kPass;
+  if (guest.granted.acknowledged < began && guest.revoked.sent == kNotYet) return Due::kPass;
+  const bool lacks_right = guest.granted.sent == kNotYet ||
                            (guest.revoked.acknowledged < began && !guest.granted.may_repeat);
-  const bool is_guarded = enabled_.acknowledged < began && disabled_.sent == kNever;
+  const bool is_guarded = enabled_.acknowledged < began && disabled_.sent == kNotYet;
   return lacks_right && is_guarded ? Due::kFail : Due::kEither;
 }
 
@@ -352,7 +352,7 @@ void KeyspaceGuests::CallAt(int node, const Guest* guest, const Then& done) {
   if (kind == 0) puts_[put.key()] = Due::kEither;
   const Step step = kind == 0 ? Step(Rpc::kEtcdPut, put) : Step(Rpc::kEtcdRange, range);
   const auto judge = [this, node, guest, kind, done, key = put.key(), began = stage_->now(),
-                      has_token = !guest->visitor.token.empty()](const CallResult& result) {
+                      has_token = !guest->visitor.token.empty()](const server::CallResult& result) {
     const Due due = DueOf(*guest, began);
     const bool passed = result.code == absl::StatusCode::kOk;
     // A serializable read is judged by the users of the state that it shows.
@@ -365,9 +365,9 @@ void KeyspaceGuests::CallAt(int node, const Guest* guest, const Then& done) {
     if (has_token || guest->visitor.token.empty()) JudgeSight(*guest, std::string(result.body));
     if (kind == 0 && passed) puts_[key] = Due::kPass;
     if (kind == 0 && IsDenial(result)) puts_[key] = Due::kFail;
-    const bool is_guarded = enabled_.acknowledged < began && disabled_.sent == kNever;
+    const bool is_guarded = enabled_.acknowledged < began && disabled_.sent == kNotYet;
     if (due == Due::kPass && passed && is_guarded) stage_->Hit(has_token ? kTokenUsed : kLetIn);
-    if (due == Due::kFail && IsDenial(result) && guest->revoked.sent != kNever)
+    if (due == Due::kFail && IsDenial(result) && guest->revoked.sent != kNotYet)
       stage_->Hit(kKeptOut);
     done();
   };

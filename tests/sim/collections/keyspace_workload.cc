@@ -35,11 +35,11 @@ namespace own = rasputin::keyspace::v1;
 constexpr char kMain[] = "keyspace";
 constexpr char kCopy[] = "copy";
 
-constexpr char kRepeated[] = "keyspace: a write was logged twice";
+constexpr char kLoggedTwice[] = "keyspace: a write was logged twice";
 constexpr char kUnanswered[] = "keyspace: a write was executed but never answered";
 constexpr char kListCompacted[] = "keyspace: a compaction ended a paged list";
 constexpr char kSwept[] = "keyspace: changes were swept";
-constexpr char kExpired[] = "keyspace: a lease with keys ran out";
+constexpr char kLeaseExpired[] = "keyspace: a lease with keys ran out";
 constexpr char kDropped[] = "keyspace: a neighbour was dropped";
 constexpr char kDumpedBelow[] = "keyspace: a snapshot was dumped below the compacted revision";
 constexpr char kLoaded[] = "keyspace: a dump was loaded under faults";
@@ -435,7 +435,7 @@ void KeyspaceClients::OnApplied(int, range::RangeId, const kv::Command& command,
   if (command.operation == kv::Operation::kKeyspaceSweep) stage_->Hit(kSwept);
   if (command.operation == kv::Operation::kKeyspaceWrite && command.session.has_value() &&
       !logged_.emplace(command.session->client_id, command.session->sequence).second)
-    stage_->Hit(kRepeated);
+    stage_->Hit(kLoggedTwice);
 }
 
 int KeyspaceClients::Leader() {
@@ -510,7 +510,7 @@ void KeyspaceClients::Judge(const std::vector<Feed>&) {
   }
   for (const auto& [name, count] : verdict.totals) stage_->totals[name] += count;
   stage_->Hit(kUnanswered, verdict.unknown_writes_executed);
-  stage_->Hit(kExpired, verdict.expiries);
+  stage_->Hit(kLeaseExpired, verdict.expiries);
 }
 
 void TuneKeyspaces(Random* random, ClusterOptions* cluster) {
@@ -536,8 +536,8 @@ WorkloadKind KeyspaceWorkload() {
                       return std::make_unique<KeyspaceClients>(stage);
                     }};
   kind.situations.insert(kind.situations.end(),
-                         {kRepeated, kUnanswered, kListCompacted, kSwept, kExpired, kDropped,
-                          kDumpedBelow, kLoaded, kBetweenSlices, kDownBetweenSlices});
+                         {kLoggedTwice, kUnanswered, kListCompacted, kSwept, kLeaseExpired,
+                          kDropped, kDumpedBelow, kLoaded, kBetweenSlices, kDownBetweenSlices});
   return kind;
 }
 

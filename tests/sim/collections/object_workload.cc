@@ -30,8 +30,6 @@ namespace rasputin::sim::collections {
 
 namespace {
 
-namespace pb = object::v1;
-using kv::Operation;
 using Sighting = ObjectJournal::Sighting;
 using Write = ObjectJournal::Write;
 
@@ -89,11 +87,11 @@ class Objects final : public Workload {
   }
 
   void OnApplied(int, range::RangeId range, const kv::Command& command, bool first) override {
-    if (command.operation == Operation::kClose &&
+    if (command.operation == kv::Operation::kClose &&
         Parse<storage::v1::CloseCommand>(command.body).has_hold())
       held_ = true;
-    const bool is_piece = command.operation == Operation::kObjectPiece;
-    if (!first || (!is_piece && command.operation != Operation::kObjectCollect)) return;
+    const bool is_piece = command.operation == kv::Operation::kObjectPiece;
+    if (!first || (!is_piece && command.operation != kv::Operation::kObjectCollect)) return;
     const auto body = Parse<storage::v1::ObjectCommand>(command.body);
     const bool late = command.version > body.upload().until();
     Removal& removal = removals_[body.upload().id()];
@@ -109,16 +107,17 @@ class Objects final : public Workload {
   }
 
   RealTime HoldBack(int, const server::ForwardRequest& request) override {
-    const Operation operation = request.payload.operation;
-    const bool fits = operation == Operation::kObjectPiece || operation == Operation::kObjectPut ||
-                      operation == Operation::kObjectCollect;
+    const kv::Operation operation = request.payload.operation;
+    const bool fits = operation == kv::Operation::kObjectPiece ||
+                      operation == kv::Operation::kObjectPut ||
+                      operation == kv::Operation::kObjectCollect;
     return fits && Percent(late_percent_) ? Dawdle() : 0;
   }
 
   void Finish() override {
     stage_.Await([this] { return AwaitedNote(); });
     for (const std::string& name : names_) {
-      Download download{Look(name, 0), NewRequest<pb::GetRequest>(name)};
+      Download download{Look(name, 0), NewRequest<object::v1::GetRequest>(name)};
       const Reply reply = stage_.Demand(Rpc::kObjectGet, download.request);
       for (const absl::Cord& page : reply.pages) OnPage(&download, page);
       OnGot(download, reply, {});
@@ -139,7 +138,7 @@ class Objects final : public Workload {
   };
   struct Download {
     Sighting sighting;
-    pb::GetRequest request;
+    object::v1::GetRequest request;
     bool began = false;
     const Write* put = nullptr;
     std::string bytes{};
@@ -178,7 +177,7 @@ class Objects final : public Workload {
     sighting.ended = stage_.now();
     journal_.sightings.push_back(std::move(sighting));
   }
-  const Write* PutOf(const pb::ObjectInfo& info) {
+  const Write* PutOf(const object::v1::ObjectInfo& info) {
     if (info.version() == 0) return nullptr;
     const Write* put = journal_.PutOf(info);
     Demand(put != nullptr, "no put has written " + api::MessageText(info));
@@ -202,7 +201,7 @@ class Objects final : public Workload {
   Request RequestOf(const Write& write) {
     auto request = NewRequest<Request>(write.name);
     *request.mutable_request_id() = stage_.NewRequestId();
-    pb::PutOptions& put = *request.mutable_options();
+    object::v1::PutOptions& put = *request.mutable_options();
     put.mutable_attributes()->set_content_type(write.tag);
     put.set_expires_after_ms(write.ttl_ms);
     if (write.replaces.has_value()) put.set_expected_version(*write.replaces);
@@ -223,26 +222,26 @@ class Objects final : public Workload {
            "a condition fails although it holds");
     Saw({write->name, 0, write->began}, version);
   }
-  void OnPut(Write* write, const Reply& reply, const pb::PutResponse& response) {
+  void OnPut(Write* write, const Reply& reply, const object::v1::PutResponse& response) {
     OnWritten(write, reply, response.success(), response.version());
   }
 
-  void PutWhole(Write* write, pb::PutRequest request, const Then& done) {
+  void PutWhole(Write* write, object::v1::PutRequest request, const Then& done) {
     request.set_data(write->bytes);
     stage_.Write(Rpc::kObjectPut, request, [this, write, done](const Reply& reply) {
-      OnPut(write, reply, Parse<pb::PutResponse>(reply.body));
+      OnPut(write, reply, Parse<object::v1::PutResponse>(reply.body));
       done();
     });
   }
   void Put(const Then& done) {
     Write* write = NewWrite();
-    PutWhole(write, RequestOf<pb::PutRequest>(*write), done);
+    PutWhole(write, RequestOf<object::v1::PutRequest>(*write), done);
   }
 
   // Without a success, a stream that was sent to its end is repeated as one message.
   void PutStream(const Then& done) {
     Write* write = NewWrite();
-    const auto request = RequestOf<pb::PutRequest>(*write);
+    const auto request = RequestOf<object::v1::PutRequest>(*write);
     Node* node = &stage_.cluster.node(stage_.SomeNode());
     const auto stream = std::make_shared<FrontStream>();
     stream->input.ended = false;
@@ -251,7 +250,7 @@ class Objects final : public Workload {
       node->WakeStreams();
       if (reply.has_value() && reply->ok()) {
         Demand(stream->input.ended, "a Put is answered before its end");
-        OnPut(write, *reply, Parse<pb::PutResponse>(reply->body));
+        OnPut(write, *reply, Parse<object::v1::PutResponse>(reply->body));
         if (write->version != 0) stage_.Hit(kStreamed);
         return done();
       }
@@ -267,7 +266,7 @@ class Objects final : public Workload {
                nullptr, stream);
     RealTime at = 0;
     for (size_t sent = 0; sent <= write->bytes.size();) {
-      pb::PutRequest next;
+      object::v1::PutRequest next;
       const size_t size = random_.Below(3 * options().piece_bytes);
       next.set_data(write->bytes.substr(sent, size));
       sent += size;
@@ -288,7 +287,7 @@ class Objects final : public Workload {
     Write* write = NewWrite();
     const auto begun = [this, write, done](const Reply& reply) {
       if (!reply.ok()) return done();
-      const auto upload = Parse<pb::BeginUploadResponse>(reply.body);
+      const auto upload = Parse<object::v1::BeginUploadResponse>(reply.body);
       const auto pieces = std::make_shared<Pieces>(Pieces{write, upload.upload_id(), done});
       for (size_t offset = 0; offset < write->bytes.size(); offset += upload.piece_bytes()) {
         SendPiece(pieces, offset);
@@ -302,11 +301,12 @@ class Objects final : public Workload {
         });
       });
     };
-    stage_.Call(Rpc::kObjectBeginUpload, NewRequest<pb::BeginUploadRequest>(write->name), begun);
+    stage_.Call(Rpc::kObjectBeginUpload, NewRequest<object::v1::BeginUploadRequest>(write->name),
+                begun);
   }
 
   void Abort(const Pieces& pieces, Stage::Replied replied) {
-    auto request = NewRequest<pb::AbortUploadRequest>(pieces.write->name);
+    auto request = NewRequest<object::v1::AbortUploadRequest>(pieces.write->name);
     request.set_upload_id(pieces.upload_id);
     stage_.Call(Rpc::kObjectAbortUpload, request, std::move(replied));
   }
@@ -316,7 +316,7 @@ class Objects final : public Workload {
       pieces->must_fail = true;
       return;
     }
-    auto request = NewRequest<pb::PutPieceRequest>(pieces->write->name);
+    auto request = NewRequest<object::v1::PutPieceRequest>(pieces->write->name);
     request.set_upload_id(pieces->upload_id);
     request.set_offset(offset);
     request.set_data(pieces->write->bytes.substr(offset, options().piece_bytes));
@@ -331,11 +331,11 @@ class Objects final : public Workload {
   // The client publishes whatever became of its pieces, because it is the server that must check.
   void OnPiece(const std::shared_ptr<Pieces>& pieces) {
     if (--pieces->under_way > 0) return;
-    auto request = RequestOf<pb::PublishRequest>(*pieces->write);
+    auto request = RequestOf<object::v1::PublishRequest>(*pieces->write);
     request.set_upload_id(pieces->upload_id);
     request.set_size(pieces->write->bytes.size());
     const auto published = [this, pieces](const Reply& reply) {
-      OnPut(pieces->write, reply, Parse<pb::PublishResponse>(reply.body).result());
+      OnPut(pieces->write, reply, Parse<object::v1::PublishResponse>(reply.body).result());
       Demand(!reply.ok() || !pieces->must_fail, "an aborted or incomplete upload is published");
       if (pieces->write->version != 0) stage_.Hit(kPublished);
       if (reply.reason == v1::ERROR_REASON_OBJECT_GONE) stage_.Hit(kEndedUpload);
@@ -357,11 +357,11 @@ class Objects final : public Workload {
     Write* write = NewWrite();
     write->deletes = true;
     if (write->replaces == uint64_t{0}) write->replaces.reset();
-    auto request = NewRequest<pb::DeleteRequest>(write->name);
+    auto request = NewRequest<object::v1::DeleteRequest>(write->name);
     *request.mutable_request_id() = stage_.NewRequestId();
     request.set_expected_version(write->replaces.value_or(0));
     stage_.Write(Rpc::kObjectDelete, request, [this, write, done](const Reply& reply) {
-      const auto response = Parse<pb::DeleteResponse>(reply.body);
+      const auto response = Parse<object::v1::DeleteResponse>(reply.body);
       OnWritten(write, reply, response.success(),
                 response.success() ? response.version() : response.previous_version());
       if (!write->replaces.has_value()) write->replaces = response.previous_version();
@@ -373,28 +373,28 @@ class Objects final : public Workload {
   void Read(const Snapshot& snapshot, const Then& done) {
     if (random_.Chance(0.65)) return Get(snapshot, done);
     if (random_.Chance(0.6)) {
-      pb::ListRequest request;
+      object::v1::ListRequest request;
       request.set_collection(kCollection);
       request.set_at(snapshot.version);
       request.set_limit(static_cast<uint32_t>(random_.Below(3)));
       if (random_.Chance(0.3)) request.set_prefix(SomeName());
       return List(request, done);
     }
-    auto request = NewRequest<pb::StatRequest>(SomeName());
+    auto request = NewRequest<object::v1::StatRequest>(SomeName());
     request.set_at(snapshot.version);
     stage_.Call(Rpc::kObjectStat, request,
                 [this, done, look = Look(request.name(), request.at())](const Reply& reply) {
-                  const auto response = Parse<pb::StatResponse>(reply.body);
+                  const auto response = Parse<object::v1::StatResponse>(reply.body);
                   PutOf(response.info());
                   if (reply.ok()) Saw(look, response.info().version());
                   done();
                 });
   }
 
-  void List(pb::ListRequest request, const Then& done) {
+  void List(object::v1::ListRequest request, const Then& done) {
     auto listed = [this, request, done, look = Look("", request.at())](const Reply& reply) mutable {
       if (!reply.ok()) return done();
-      const auto page = Parse<pb::ListResponse>(reply.body);
+      const auto page = Parse<object::v1::ListResponse>(reply.body);
       auto info = page.objects().begin();
       for (const std::string& name : std::set<std::string>(names_.begin(), names_.end())) {
         if (!absl::StartsWith(name, request.prefix()) || name < request.start()) continue;
@@ -415,7 +415,8 @@ class Objects final : public Workload {
 
   void Get(const Snapshot& snapshot, const Then& done) {
     const auto download = std::make_shared<Download>();
-    pb::GetRequest& request = download->request = NewRequest<pb::GetRequest>(SomeName());
+    object::v1::GetRequest& request = download->request =
+        NewRequest<object::v1::GetRequest>(SomeName());
     request.set_at(snapshot.version);
     if (random_.Chance(0.3)) request.set_offset(random_.Below(3 * options().piece_bytes));
     if (random_.Chance(0.3)) request.set_length(random_.Below(3 * options().piece_bytes));
@@ -438,8 +439,8 @@ class Objects final : public Workload {
   }
 
   bool OnPage(Download* download, const absl::Cord& bytes) {
-    const auto page = Parse<pb::GetResponse>(bytes);
-    const pb::GetRequest& request = download->request;
+    const auto page = Parse<object::v1::GetResponse>(bytes);
+    const object::v1::GetRequest& request = download->request;
     if (!std::exchange(download->began, true)) {
       download->put = PutOf(page.info());
       const uint64_t version = download->sighting.version = page.info().version();
@@ -455,7 +456,7 @@ class Objects final : public Workload {
   }
 
   void OnGot(Download download, const Reply& reply, const Snapshot& snapshot) {
-    const pb::GetRequest& request = download.request;
+    const object::v1::GetRequest& request = download.request;
     std::string wanted = download.put == nullptr ? "" : download.put->bytes;
     wanted.erase(0, request.offset());
     if (request.length() != 0) wanted = wanted.substr(0, request.length());

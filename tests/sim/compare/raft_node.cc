@@ -17,8 +17,8 @@ using consensus::Duration;
 constexpr size_t kInFlightMax = 128;   // Appends to one follower without an answer.
 constexpr uint64_t kAppendMax = 1024;  // Entries of one append.
 constexpr int kHeartbeatsPerTimeout = 10;
-constexpr RealTime kReadTakes = 50 * kMicrosecond;  // As Harpoon's.
-constexpr double kLeaseShare = 0.98;                // 1 - 2 r.
+constexpr RealTime kRaftReadTakes = 50 * kMicrosecond;  // As Harpoon's.
+constexpr double kLeaseShare = 0.98;                    // 1 - 2 r.
 
 }  // namespace
 
@@ -488,7 +488,7 @@ bool RaftNode::HoldsLease() const {
 void RaftNode::Read(uint64_t read) {
   if (role_ != Role::kLeader) return;
   if (HoldsLease()) {
-    world_->InProcess(replica_, kReadTakes, [this, read, state = applied_] {
+    world_->InProcess(replica_, kRaftReadTakes, [this, read, state = applied_] {
       if (HoldsLease()) watcher_->OnRead(replica_, read, state);
     });
     return;

@@ -20,23 +20,21 @@
 
 namespace rasputin::sim::transactions {
 
-using kv::Operation;
-
 namespace {
 
 std::string BodyText(const kv::Command& command) {
   switch (command.operation) {
-    case Operation::kCommit:
+    case kv::Operation::kCommit:
       return "commit " + api::MessageText(Parse<storage::v1::Transaction>(command.body));
-    case Operation::kPrepare:
+    case kv::Operation::kPrepare:
       return "prepare " + api::MessageText(Parse<storage::v1::TxnPart>(command.body));
-    case Operation::kCheck:
+    case kv::Operation::kCheck:
       return "check " + api::MessageText(Parse<storage::v1::TxnCheck>(command.body));
-    case Operation::kResolve:
+    case kv::Operation::kResolve:
       return "resolve " + api::MessageText(Parse<storage::v1::TxnResolve>(command.body));
-    case Operation::kEnd:
+    case kv::Operation::kEnd:
       return "end " + api::MessageText(Parse<storage::v1::TxnEnd>(command.body));
-    case Operation::kClose:
+    case kv::Operation::kClose:
       return "close " + api::MessageText(Parse<storage::v1::CloseCommand>(command.body));
     default:
       return absl::StrCat("operation ", static_cast<int>(command.operation));
@@ -45,9 +43,9 @@ std::string BodyText(const kv::Command& command) {
 
 }  // namespace
 
-bool IsNew(Operation operation) {
-  return (operation >= Operation::kChanges && operation < Operation::kSet) ||
-         (operation >= Operation::kCommit && operation < Operation::kSplit);
+bool IsNew(kv::Operation operation) {
+  return (operation >= kv::Operation::kChanges && operation < kv::Operation::kSet) ||
+         (operation >= kv::Operation::kCommit && operation < kv::Operation::kSplit);
 }
 
 ProtocolWatch::ProtocolWatch(Stage* stage, Prepared prepared)
@@ -62,18 +60,18 @@ ProtocolWatch::ProtocolWatch(Stage* stage, Prepared prepared)
       [this](int node, const range::RangeDescriptor& range, bool) { OnDescriptor(node, range); });
 }
 
-void ProtocolWatch::CheckAllowed(Operation operation, const absl::Cord& body) {
+void ProtocolWatch::CheckAllowed(kv::Operation operation, const absl::Cord& body) {
   if (upgraded_) return;
   bool is_new = IsNew(operation);
-  if (operation == Operation::kSet)
+  if (operation == kv::Operation::kSet)
     is_new = Parse<kv::v1::SetRequest>(body).expires_after_ms() != 0;
-  if (operation == Operation::kCas)
+  if (operation == kv::Operation::kCas)
     is_new = Parse<kv::v1::CasRequest>(body).expires_after_ms() != 0;
   const auto is_old_read = [](const auto& read) {
     return read.at() != 0 || read.staleness_max_ms() != 0;
   };
-  if (operation == Operation::kGet) is_new = is_old_read(Parse<kv::v1::GetRequest>(body));
-  if (operation == Operation::kScan) is_new = is_old_read(Parse<kv::v1::ScanRequest>(body));
+  if (operation == kv::Operation::kGet) is_new = is_old_read(Parse<kv::v1::GetRequest>(body));
+  if (operation == kv::Operation::kScan) is_new = is_old_read(Parse<kv::v1::ScanRequest>(body));
   if (!is_new) return;
   stage_->Violate("Cluster Version", absl::StrCat("operation ", static_cast<int>(operation),
                                                   " uses version 3 before the upgrade"));
@@ -91,7 +89,7 @@ ProtocolWatch::Attempt& ProtocolWatch::Find(const storage::v1::TxnAttempt& id) {
 
 void ProtocolWatch::OnForward(int from, const server::ForwardRequest& request) {
   CheckAllowed(request.payload.operation, request.payload.body);
-  if (request.payload.operation != Operation::kCheck || request.hops > 1) return;
+  if (request.payload.operation != kv::Operation::kCheck || request.hops > 1) return;
   Attempt& attempt = Find(Parse<storage::v1::TxnCheck>(request.payload.body).attempt());
   if (from == attempt.coordinator || attempt.resolved) return;
   if (attempt.finishers.insert(from).second && attempt.finishers.size() == 2)
@@ -106,9 +104,9 @@ void ProtocolWatch::OnCommand(range::RangeId range, const kv::Command& command) 
   }
   stage_->newest = std::max(stage_->newest, command.version);
   CheckAllowed(command.operation, command.body);
-  if (command.operation == Operation::kPrepare) OnPrepare(range, command);
-  if (command.operation == Operation::kResolve) OnResolve(range, command);
-  if (command.operation == Operation::kMeta && !upgraded_)
+  if (command.operation == kv::Operation::kPrepare) OnPrepare(range, command);
+  if (command.operation == kv::Operation::kResolve) OnResolve(range, command);
+  if (command.operation == kv::Operation::kMeta && !upgraded_)
     upgraded_ = Parse<storage::v1::MetaCommand>(command.body).has_raise_version();
 }
 

@@ -33,7 +33,7 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using Time = std::chrono::steady_clock::time_point;
 
-constexpr int kNodes = 3;
+constexpr int kFlipNodes = 3;
 // So many values of this size lie in the engine's files, and are read and checked all the time.
 constexpr int kFillers = 250;
 constexpr size_t kFillerBytes = 8000;
@@ -62,9 +62,9 @@ bool Knows(const std::string& binary, const std::string& flag) {
   return absl::StrContains(RunProgram(binary + " --help").output, flag);
 }
 
-ServerClusterOptions ClusterOf(const FlipOptions& options) {
+ServerClusterOptions FlipClusterOf(const FlipOptions& options) {
   ServerClusterOptions cluster;
-  cluster.nodes = kNodes;
+  cluster.nodes = kFlipNodes;
   cluster.binary = options.binary;
   cluster.directory = options.directory;
   // Little is kept in memory: what is damaged is to be read.
@@ -85,7 +85,7 @@ class FlipRun {
         fillers_(options.scans ? kScannedFillers : kFillers),
         filler_bytes_(options.scans ? kScannedFillerBytes : kFillerBytes),
         random_(options.seed),
-        cluster_(ClusterOf(options)) {}
+        cluster_(FlipClusterOf(options)) {}
 
   FlipReport Run();
 
@@ -216,7 +216,7 @@ void FlipRun::AwaitWrites(uint64_t more) {
 }
 
 void FlipRun::Supervise() {
-  for (int node = 0; node < kNodes; ++node) {
+  for (int node = 0; node < kFlipNodes; ++node) {
     if (!cluster_.ExitedByItself(node)) continue;
     ++report_.exits;
     cluster_.Start(node);
@@ -238,23 +238,24 @@ std::string FlipRun::LogSince(int node, uint64_t offset) const {
 }
 
 bool FlipRun::AllWhole(client::Admin* admin) {
-  for (int node = 0; node < kNodes; ++node) {
+  for (int node = 0; node < kFlipNodes; ++node) {
     if (!cluster_.Running(node)) return false;
     for (const char* name : {"/DAMAGED", "/REPLACES"}) {
       if (std::filesystem::exists(Data(node) + name)) return false;
     }
   }
   const auto stores = admin->ListStores();
-  if (!stores.ok() || stores->statuses_size() != kNodes) return false;
+  if (!stores.ok() || stores->statuses_size() != kFlipNodes) return false;
   for (const auto& store : stores->statuses()) {
     if (!store.reachable()) return false;
   }
   const auto routes = admin->ListRanges("");
   if (!routes.ok() || routes->empty()) return false;
   for (const admin::v1::RangeRoute& route : *routes) {
-    if (route.range().replicas_size() != kNodes) return false;
+    if (route.range().replicas_size() != kFlipNodes) return false;
     const auto range = admin->DescribeRange(route.range().range_id());
-    if (!range.ok() || !range->serving() || range->range().replicas_size() != kNodes) return false;
+    if (!range.ok() || !range->serving() || range->range().replicas_size() != kFlipNodes)
+      return false;
     for (const auto& replica : range->range().replicas()) {
       if (replica.role() == type::v1::REPLICA_ROLE_LEARNER) return false;
     }
@@ -334,7 +335,7 @@ void FlipRun::Undo(int victim, const FileDamage& damage, std::string* line) {
 void FlipRun::Round(int number) {
   const int leader = cluster_.Leader(options_.scans ? FillerKey(0) : Load::Key(0));
   const bool aim = random_() % 3 == 0 || options_.scans;
-  const int victim = aim && leader >= 0 ? leader : static_cast<int>(random_() % kNodes);
+  const int victim = aim && leader >= 0 ? leader : static_cast<int>(random_() % kFlipNodes);
   const bool running = options_.scans || (options_.targets.empty() && random_() % 4 == 0);
   FileDamage damage;
   FlipTarget target = PickTarget(number);
@@ -412,7 +413,7 @@ void FlipRun::Judge() {
 }
 
 FlipReport FlipRun::Run() {
-  for (int node = 0; node < kNodes; ++node) cluster_.Start(node);
+  for (int node = 0; node < kFlipNodes; ++node) cluster_.Start(node);
   cluster_.Init();
   WriteFillers();
   LoadOptions load_options;

@@ -21,7 +21,7 @@ constexpr seconds kChangeMax(20);
 constexpr seconds kQuestionMax(2);
 constexpr milliseconds kPollInterval(1);
 constexpr milliseconds kRetryInterval(100);
-constexpr uint64_t kMetaRange = 1;
+constexpr uint64_t kMetaRangeId = 1;
 
 client::ClientOptions AdminOptions(const std::vector<std::string>& endpoints, milliseconds time) {
   client::ClientOptions options;
@@ -175,7 +175,7 @@ void MemberChurn::Work(int worker) {
     if (status.ok()) {
       ++counts_.completed;
       counts_.of_leader += change->from != 0 && change->from == change->leader ? 1 : 0;
-      counts_.of_meta += change->range == kMetaRange ? 1 : 0;
+      counts_.of_meta += change->range == kMetaRangeId ? 1 : 0;
       counts_.transfers += change->kind == MemberChange::Kind::kTransfer ? 1 : 0;
     } else if (absl::IsFailedPrecondition(status) || absl::IsInvalidArgument(status)) {
       ++counts_.refused;

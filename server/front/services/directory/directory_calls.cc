@@ -17,8 +17,8 @@
 namespace rasputin::server {
 namespace {
 
-constexpr uint32_t kRangesListed = 100;
-constexpr uint32_t kRangesListedMax = 1000;
+constexpr uint32_t kRangesPerPage = 100;
+constexpr uint32_t kRangesPerPageMax = 1000;
 // A page with long keys ends early, because gRPC clients accept only 4 MiB.
 constexpr size_t kPageBytesMax = 2 << 20;
 
@@ -77,8 +77,8 @@ Task<CallResult> DirectoryCalls::LookupRange(OpenCall call, admin::v1::LookupRan
 Task<CallResult> DirectoryCalls::ListRanges(OpenCall call, admin::v1::ListRangesRequest request) {
   storage::v1::MetaQuery query;
   query.set_ranges_from(request.from_key());
-  query.set_limit(request.limit() == 0 ? kRangesListed
-                                       : std::min(request.limit(), kRangesListedMax));
+  query.set_limit(request.limit() == 0 ? kRangesPerPage
+                                       : std::min(request.limit(), kRangesPerPageMax));
   uint64_t collection = 0;
   if (!request.collection().empty()) {
     const auto found = co_await meta_->FindCollection(request.collection(), call.deadline);

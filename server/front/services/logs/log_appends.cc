@@ -43,7 +43,7 @@ constexpr uint64_t kCommandBytesMax = 256 << 10;
 constexpr uint64_t kCommandsPerLimit = 4;
 // An append loses at most a hundredth of its time to the deadline of another, and at most this
 // much.
-constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
+constexpr Duration kAppendTimeLostMax = std::chrono::milliseconds(100);
 // This exceeds what a LogAppend takes besides its records.
 constexpr size_t kAppendHeadBytesMax = 84;
 
@@ -361,7 +361,7 @@ size_t LogAppends::CountFitting(absl::Span<const Append> appends) const {
     earliest = std::min(earliest, next.deadline);
     latest = std::max(latest, next.deadline);
     if (next.Class() != appends[0].Class() || bytes > command_bytes_max_) break;
-    if (latest - earliest > std::min((latest - now().boot) / 100, kTimeLostMax)) break;
+    if (latest - earliest > std::min((latest - now().boot) / 100, kAppendTimeLostMax)) break;
   }
   return count;
 }

@@ -35,7 +35,7 @@ std::string KeyOf(const LogCall& call, const Request& request, LogRow row) {
   return client::FullKey(call.collection, kv::LogGroupKey(partition, request.group(), row));
 }
 
-TxnOperation Step(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 0) {
+TxnOperation GroupOperation(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 0) {
   TxnOperation step;
   step.set_kind(kind);
   step.set_key(std::move(key));
@@ -46,7 +46,8 @@ TxnOperation Step(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 
 template <typename Request>
 void OtherwiseGetRows(const LogCall& call, const Request& request, Transaction* transaction) {
   for (const LogRow row : {LogRow::kPosition, LogRow::kClaim}) {
-    *transaction->add_otherwise() = Step(TxnOperation::KIND_GET, KeyOf(call, request, row));
+    *transaction->add_otherwise() =
+        GroupOperation(TxnOperation::KIND_GET, KeyOf(call, request, row));
   }
 }
 
@@ -73,7 +74,7 @@ Task<CallResult> LogGroups::SetPosition(OpenCall open) {
   AddLogPosition(call->collection, position, &transaction);
   if (request.next_offset() == 0 && HasSuspicions()) {
     TxnOperation& forget = *transaction.add_operations();
-    forget = Step(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
+    forget = GroupOperation(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
     forget.set_hidden(true);
   }
   OtherwiseGetRows(*call, request, &transaction);
@@ -97,8 +98,8 @@ Task<CallResult> LogGroups::Join(OpenCall open) {
       kv::LogGroupKey(kv::LogPartitionKey(request.stream(), 0), request.group(), LogRow::kMember);
   kv::AppendFixed64(request.lease_id(), &key);
   Transaction transaction;
-  *transaction.add_operations() =
-      Step(TxnOperation::KIND_SET, client::FullKey(call->collection, key), request.lease_id());
+  *transaction.add_operations() = GroupOperation(
+      TxnOperation::KIND_SET, client::FullKey(call->collection, key), request.lease_id());
   co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
@@ -111,8 +112,8 @@ Task<CallResult> LogGroups::Claim(OpenCall open) {
   Transaction transaction;
   CompareClaim(key, 0, &transaction);
   *transaction.add_operations() =
-      Step(TxnOperation::KIND_GET, KeyOf(*call, request, LogRow::kPosition));
-  *transaction.add_operations() = Step(TxnOperation::KIND_SET, key, lease_id);
+      GroupOperation(TxnOperation::KIND_GET, KeyOf(*call, request, LogRow::kPosition));
+  *transaction.add_operations() = GroupOperation(TxnOperation::KIND_SET, key, lease_id);
   OtherwiseGetRows(*call, request, &transaction);
   const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
   if (!commit.ok()) co_return commit.refusal;
@@ -132,7 +133,7 @@ Task<CallResult> LogGroups::Release(OpenCall open) {
   const std::string key = KeyOf(*call, request, LogRow::kClaim);
   Transaction transaction;
   CompareClaim(key, request.claim(), &transaction);
-  *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, key);
+  *transaction.add_operations() = GroupOperation(TxnOperation::KIND_DELETE, key);
   co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
@@ -147,15 +148,17 @@ Task<CallResult> LogGroups::ChangePartitions(const LogCall& call,
     const std::string suspicion = kv::LogGroupKey(prefix, member.group(), LogRow::kSuspicion);
     CompareClaim(claim, change.claim, &transaction);
     if (change.claim == 0)
-      *transaction.add_operations() = Step(TxnOperation::KIND_SET, claim, member.lease_id());
-    if (change.releases) *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, claim);
+      *transaction.add_operations() =
+          GroupOperation(TxnOperation::KIND_SET, claim, member.lease_id());
+    if (change.releases)
+      *transaction.add_operations() = GroupOperation(TxnOperation::KIND_DELETE, claim);
     // A row proves the cluster version, even if this node has not heard of it yet.
     if (change.suspicion.has_value() && (change.had_suspicion || HasSuspicions())) {
       TxnOperation& note = *transaction.add_operations();
-      note = Step(TxnOperation::KIND_SET, suspicion);
+      note = GroupOperation(TxnOperation::KIND_SET, suspicion);
       note.set_value(change.suspicion->SerializeAsString());
     } else if (change.had_suspicion) {
-      *transaction.add_operations() = Step(TxnOperation::KIND_DELETE, suspicion);
+      *transaction.add_operations() = GroupOperation(TxnOperation::KIND_DELETE, suspicion);
     }
   }
   return CommitSilently(call, std::move(transaction));

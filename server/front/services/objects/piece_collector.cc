@@ -20,7 +20,7 @@ using storage::v1::ObjectNote;
 using storage::v1::ObjectNotesDue;
 
 // Upkeep rounds this up to its period.
-constexpr Duration kOnePeriod(1);
+constexpr Duration kNextPeriod(1);
 // While a range has notes, the clock and the free space are looked at after so many periods.
 constexpr int kPeriodsWithNotes = 3;
 // In each period a store makes so many full reads that find nothing.
@@ -81,7 +81,7 @@ Task<Duration> PieceCollector::Visit(UpkeepRange range) {
   RangeCall call = ItemRead(Operation::kObjectRead, range.collection.id(), query.start_key(),
                             absl::Cord(query.SerializeAsString()), now().boot + kStepTime);
   const auto due = co_await dispatcher_->Ask<ObjectNotesDue>(std::move(call));
-  if (!due.ok()) co_return kOnePeriod;
+  if (!due.ok()) co_return kNextPeriod;
 
   Pass& pass = passes_[range.descriptor.range_id()];
   pass.resume_key.reset();
@@ -91,14 +91,14 @@ Task<Duration> PieceCollector::Visit(UpkeepRange range) {
                           (kVainReadsPerPeriod * options_->objects.steps_max);
     pass.next_read_at = paid_until_ = std::max(paid_until_, now().boot) + cost;
     pass.next_due = std::min(pass.next_due, due->next_due());
-    co_return kOnePeriod;
+    co_return kNextPeriod;
   }
   pass.next_due = 0;
   TaskGroup notes(scheduler_);
   for (const ObjectNotesDue::Note& note : due->notes())
     notes.Spawn(Collect({range.collection.id(), note.name(), {}}, note.id(), keep_ms));
   co_await notes.Join();
-  co_return due->resume_key().empty() ? kOnePeriod : Duration::zero();
+  co_return due->resume_key().empty() ? kNextPeriod : Duration::zero();
 }
 
 Task<> PieceCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms) {

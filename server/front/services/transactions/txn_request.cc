@@ -35,7 +35,7 @@ constexpr uint64_t kKeyBytesMax = 1 << 20;
 constexpr uint64_t kStepsMax = 2 * kKeysMax;
 constexpr uint64_t kIntervalRowsMax = 1000;
 constexpr uint64_t kRowsMax = 64'000;
-constexpr uint64_t kNameBytesMax = 255;
+constexpr uint64_t kTxnNameBytesMax = 255;
 constexpr uint64_t kPositionBytesMax = 8 << 10;
 constexpr uint64_t kAppendedRecordsMax = 65'536;
 constexpr uint64_t kTurnBytesMax = 64;
@@ -152,7 +152,7 @@ class Parser {
   }
 
   uint64_t CollectionNamed(absl::string_view name) {
-    if (!Limit(name.size(), kNameBytesMax, "the name of a collection", "bytes")) return 0;
+    if (!Limit(name.size(), kTxnNameBytesMax, "the name of a collection", "bytes")) return 0;
     if (name.empty()) name = "default";
     auto& known = request_->collections;
     for (size_t i = 0; i < known.size(); ++i) {

@@ -17,7 +17,6 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RequestOp;
-using etcdserverpb::TxnRequest;
 using Branch = google::protobuf::RepeatedPtrField<RequestOp>;
 
 // Kubernetes cannot compact without a small put to this key, so the quota lets that pass.
@@ -54,7 +53,8 @@ std::optional<EtcdError> CheckPutForm(const etcdserverpb::PutRequest& put, EtcdT
   return std::nullopt;
 }
 
-std::optional<EtcdError> CheckTxnForm(const TxnRequest& txn, int allowed, EtcdTxnTraits* traits);
+std::optional<EtcdError> CheckTxnForm(const etcdserverpb::TxnRequest& txn, int allowed,
+                                      EtcdTxnTraits* traits);
 
 std::optional<EtcdError> CheckOperationForm(const RequestOp& operation, int allowed,
                                             EtcdTxnTraits* traits) {
@@ -77,7 +77,8 @@ std::optional<EtcdError> CheckOperationForm(const RequestOp& operation, int allo
 }
 
 // The longest list of a transaction is taken off what each nested one is allowed.
-std::optional<EtcdError> CheckTxnForm(const TxnRequest& txn, int allowed, EtcdTxnTraits* traits) {
+std::optional<EtcdError> CheckTxnForm(const etcdserverpb::TxnRequest& txn, int allowed,
+                                      EtcdTxnTraits* traits) {
   const int longest = std::max({txn.compare_size(), txn.success_size(), txn.failure_size()});
   if (longest > allowed) return EtcdError::kTooManyOperations;
   for (const etcdserverpb::Compare& compare : txn.compare()) {
@@ -92,7 +93,7 @@ std::optional<EtcdError> CheckTxnForm(const TxnRequest& txn, int allowed, EtcdTx
   return std::nullopt;
 }
 
-size_t LongestPathBytes(const TxnRequest& txn) {
+size_t LongestPathBytes(const etcdserverpb::TxnRequest& txn) {
   size_t longest = 0;
   for (const Branch* branch : {&txn.success(), &txn.failure()}) {
     size_t bytes = 0;
@@ -152,7 +153,7 @@ class ChangedKeys {
 };
 
 // Returns nullopt if one path could change a key twice. The two branches exclude each other.
-std::optional<ChangedKeys> ChangedKeysOf(const TxnRequest& txn) {
+std::optional<ChangedKeys> ChangedKeysOf(const etcdserverpb::TxnRequest& txn) {
   ChangedKeys all;
   for (const Branch* branch : {&txn.success(), &txn.failure()}) {
     ChangedKeys of_branch;
@@ -181,9 +182,12 @@ bool IsOneOperationAtMost(const Branch& branch) {
 bool CountElements(absl::string_view txn, int depth, int* left) {
   if (depth > kEtcdNestingMax) return false;
   for (api::FlatFields fields(txn); fields.Next();) {
-    const bool is_operation = fields.tag() == api::BytesTag(TxnRequest::kSuccessFieldNumber) ||
-                              fields.tag() == api::BytesTag(TxnRequest::kFailureFieldNumber);
-    if (!is_operation && fields.tag() != api::BytesTag(TxnRequest::kCompareFieldNumber)) continue;
+    const bool is_operation =
+        fields.tag() == api::BytesTag(etcdserverpb::TxnRequest::kSuccessFieldNumber) ||
+        fields.tag() == api::BytesTag(etcdserverpb::TxnRequest::kFailureFieldNumber);
+    if (!is_operation &&
+        fields.tag() != api::BytesTag(etcdserverpb::TxnRequest::kCompareFieldNumber))
+      continue;
     if (--*left < 0) return false;
     if (!is_operation) continue;
     for (api::FlatFields operation(fields.bytes());
@@ -195,7 +199,7 @@ bool CountElements(absl::string_view txn, int depth, int* left) {
 }
 
 // The walk above stops at an unknown group, which protobuf skips. So this one has the last word.
-bool CountParsedElements(const TxnRequest& txn, int depth, int* left) {
+bool CountParsedElements(const etcdserverpb::TxnRequest& txn, int depth, int* left) {
   *left -= txn.compare_size() + txn.success_size() + txn.failure_size();
   if (depth > kEtcdNestingMax || *left < 0) return false;
   for (const Branch* branch : {&txn.success(), &txn.failure()}) {
@@ -231,7 +235,7 @@ std::optional<int> CountEtcdTxnElements(absl::string_view encoded, int operation
   return ElementsMax(operations_max) - left;
 }
 
-std::optional<EtcdError> CheckEtcdTxn(const TxnRequest& request, int operations_max,
+std::optional<EtcdError> CheckEtcdTxn(const etcdserverpb::TxnRequest& request, int operations_max,
                                       EtcdTxnTraits* traits) {
   *traits = {};
   int left = ElementsMax(operations_max);
