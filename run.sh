@@ -116,18 +116,7 @@ build() {
       fail "$programs does not hold rasputind and rasputin; correct or leave out --programs"
     return
   fi
-  RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)"
-  export RASPUTIN_TOOLCHAIN
-  third_party/toolchain.sh install
-  local status=0 progress=(--show_progress)
-  # Without a terminal each report is a line of its own, so there are fewer of them.
-  [[ -t 2 ]] || progress+=(--show_progress_rate_limit=5 --progress_report_interval=5)
-  echo "Building rasputind and rasputin with the $RASPUTIN_TOOLCHAIN toolchain." \
-    "The first build takes several minutes."
-  third_party/bazel.sh build "${progress[@]}" //server:rasputind //client:rasputin || status=$?
-  # The build server would only take memory from the nodes; RASPUTIN_KEEP_BAZEL=1 keeps it.
-  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown >/dev/null 2>&1 || true
-  [[ $status -eq 0 ]] || fail "the build failed; see above"
+  third_party/build_programs.sh
   rasputind="$PWD/bazel-bin/server/rasputind"
   rasputin="$PWD/bazel-bin/client/rasputin"
 }

@@ -23,9 +23,7 @@ build_programs() (  # FOLDER: an absolute path, which receives both programs.
   RASPUTIN_TOOLCHAIN="$(toolchain_for_packages)"
   export RASPUTIN_TOOLCHAIN
   cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
-  third_party/toolchain.sh install
-  third_party/bazel.sh build //server:rasputind //client:rasputin
-  [[ -n "${RASPUTIN_KEEP_BAZEL:-}" ]] || third_party/bazel.sh shutdown
+  third_party/build_programs.sh
   install -D -t "$1" bazel-bin/server/rasputind bazel-bin/client/rasputin
 )
 

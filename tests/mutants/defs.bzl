@@ -10,6 +10,7 @@ load("//third_party/cc:defs.bzl", "cc_binary", "cc_test")
 load("//third_party/cc:unit.bzl", "UnitInfo", "join_sources")
 
 _PATCH_PATH = "tests/mutants/patches/%s.patch"
+_LIBRARIES = ("cc_library", "hot_first")
 
 _PatchedInfo = provider(
     doc = "The result of patching a target and everything that it depends on.",
@@ -54,7 +55,7 @@ def _units(ctx):
     """Maps each joined translation unit of the visited target to its sources."""
     return {
         src.files.to_list()[0]: src[UnitInfo].sources
-        for src in ctx.rule.attr.srcs
+        for src in getattr(ctx.rule.attr, "srcs", [])
         if UnitInfo in src
     }
 
@@ -120,33 +121,35 @@ def _replacement(target, ctx, new_objects):
     )
 
 def _patch_aspect_impl(target, ctx):
-    if target.label.workspace_name or ctx.rule.kind not in ("cc_binary", "cc_library", "cc_test"):
+    is_program = ctx.rule.kind in ("cc_binary", "cc_test")
+    if target.label.workspace_name or not (is_program or ctx.rule.kind in _LIBRARIES):
         return []
     deps = [dep[_PatchedInfo] for dep in ctx.rule.attr.deps if _PatchedInfo in dep]
-    hdrs = getattr(ctx.rule.files, "hdrs", [])
+    listed = getattr(ctx.rule.files, "srcs", []) + getattr(ctx.rule.files, "hdrs", [])
     joined = [file for sources in _units(ctx).values() for file in sources]
-    files = [file for file in ctx.rule.files.srcs + hdrs + joined if file.is_source]
+    files = [file for file in listed + joined if file.is_source]
     by_path = {patch.path: patch for patch in ctx.files._patches}
     patched = [file for file in files if _PATCH_PATH % file.path in by_path]
     own_headers = [file for file in patched if file.extension == "h"]
     all_headers = depset(own_headers, transitive = [dep.patched_headers for dep in deps])
 
-    sources, headers = patched, []
+    sources, headers = [file for file in patched if file not in own_headers], []
     folders = tuple([file.dirname + "/" for file in all_headers.to_list()])
-    if ctx.rule.kind == "cc_library" and (target.label.package + "/").startswith(folders):
-        sources = [file for file in files if file.extension == "cc"]
+    near = [file for file in files if file.extension == "cc" and file.path.startswith(folders)]
+    if ctx.rule.kind == "cc_library" and near:
+        sources = depset(near + sources).to_list()
         headers = all_headers.to_list()
 
     objects = []
     if sources:
         patches = {file: by_path[_PATCH_PATH % file.path] for file in patched + headers}
         objects = _compile(target, ctx, _copy_and_patch(ctx, sources + headers, patches))
-    needs_library = objects or ctx.rule.kind != "cc_library"
+    needs_library = objects or is_program
     return [_PatchedInfo(
         patched_headers = all_headers,
         untouched_files = depset(
             # Only the copies that are made together with the headers include the patched ones.
-            [file for file in files if not headers or file not in sources + headers],
+            [file for file in files if file not in own_headers + (sources if headers else [])],
             transitive = [dep.untouched_files for dep in deps],
         ),
         replacements = depset(

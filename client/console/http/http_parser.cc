@@ -6,6 +6,8 @@
 
 #include "client/console/http/http_parser.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/version.hpp>
@@ -16,6 +18,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+
+#ifdef BOOST_NO_EXCEPTIONS
+// Beast reports bad input by error codes, so only a fault of the program comes here.
+void boost::throw_exception(const std::exception& error, const boost::source_location& place) {
+  LOG(FATAL) << error.what() << " in " << place.function_name();
+}
+#endif
 
 namespace rasputin::client {
 namespace {

@@ -17,7 +17,7 @@ def _program(ctx):
     ctx.actions.run_shell(
         outputs = [out],
         command = "for i in $(seq 1200); do [ -e %s ] && break; sleep 0.1; done; exit 1",
-        progress_message = "Compiling " + ctx.label.name,
+        arguments = ["%%s/%%s_unit.cc" %% (ctx.label.package, ctx.label.name)],
     )
     return [DefaultInfo(files = depset([out]))]
 
@@ -26,23 +26,28 @@ program = rule(_program)
 
 
 class BuildProgressTest(unittest.TestCase):
-    def test_a_pipe_sees_the_count_of_actions_before_the_build_ends(self):
+    def test_a_pipe_sees_the_time_that_is_left_before_the_build_ends(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         root, seen = folder / "checkout", folder / "seen"
         files = {"WORKSPACE": "", "BUILD": "", "rules.bzl": _RULES % seen,
                  "third_party/install.sh": "#!/bin/sh\n"}
         for package, name in (("server", "rasputind"), ("client", "rasputin")):
-            files[f"{package}/BUILD"] = f'load("//:rules.bzl", "program")\nprogram(name = "{name}")'
+            files[f"{package}/BUILD"] = f'filegroup(name = "{name}")'
+        files["third_party/cc/units/BUILD"] = ('load("//:rules.bzl", "program")\n'
+                                               'program(name = "slow")\nfilegroup(name = "cached")')
+        unit = {"seconds": 6000, "cold": [], "testonly": False}
+        files["third_party/cc/units/table.bzl"] = f"UNITS = {dict(slow=unit, cached=unit)}"
         files["api/version/workspace_status.sh"] = "#!/bin/sh\n"
         for path, text in files.items():
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             (root / path).write_text(text)
             (root / path).chmod(0o755)
         for path in (".bazelrc", "run.sh", "third_party/bazel.sh", "third_party/conda.sh",
-                     "third_party/toolchain.sh"):
+                     "third_party/toolchain.sh", "third_party/build_programs.sh",
+                     "third_party/cc/progress.py"):
             shutil.copy(path, root / path)
         shutil.copytree("third_party/locks", root / "third_party/locks")
-        environment = {"PATH": os.environ["PATH"], "HOME": str(folder),
+        environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "RASPUTIN_JOBS": "2",
                        "RASPUTIN_OUTPUT_BASE": str(folder / "base")}
         if not shutil.which("bazel"):
             cache = os.environ.get("XDG_CACHE_HOME", pwd.getpwuid(os.getuid()).pw_dir + "/.cache")
@@ -52,11 +57,11 @@ class BuildProgressTest(unittest.TestCase):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as script:
             for line in script.stdout:
                 output += line
-                if re.match(r"\[\d+ / \d+\] Compiling rasputin", line):
+                if re.match(r"Compiled 1 of 2 units; about (9\d|100) minutes left", line):
                     seen.touch()
         self.assertTrue(seen.exists(), output)
         self.assertNotIn("\x1b", output)
-        self.assertIn("run.sh: the build failed", output)
+        self.assertIn("The build failed", output)
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ import tempfile
 import unittest
 
 _REAL = """chmod cut diff dirname env flock grep mkdir mktemp mv realpath rm sed sha256sum sort tail
-    touch""".split()
+    nproc touch""".split()
 _INVENTED = {
     "cat": 'printf "ID=%s\\nVERSION_ID=%s\\n" $RELEASE',
     "uname": '[[ $1 == -s ]] && echo "$KERNEL" || echo "$PROCESSOR"',
@@ -45,7 +45,7 @@ class ToolchainTest(unittest.TestCase):
         self.clone, self.bin = self.home / "clone", self.home / "bin"
         self.locks = self.clone / "third_party/locks"
         shutil.copytree("third_party/locks", self.locks)
-        for name in ("bazel", "conda", "install", "toolchain"):
+        for name in ("bazel", "build_programs", "conda", "install", "toolchain"):
             shutil.copy(f"third_party/{name}.sh", self.locks.parent)
         shutil.copy("run.sh", self.clone)
         self.bin.mkdir()

@@ -20,6 +20,7 @@ import documents
 import folders
 import formatting
 import layers
+import name_clashes
 import references
 import shape
 import source_file
@@ -79,6 +80,7 @@ def main(arguments):
     findings = check(sources) + formatting.check_formatting(root, chosen)
     findings += folders.check_folders(sources) + folders.check_order(sources)
     findings += references.check_references(sources) + documents.check_documents(sources)
+    findings += name_clashes.check_name_clashes(sources)
     if prefixes:
         findings = [finding for finding in findings if finding.path.startswith(prefixes)]
     for finding in sorted(findings):
