@@ -1,9 +1,7 @@
 #!/usr/bin/python3
-"""An idle node exports few lines, and among them all that the alerts watch.
+"""An idle node exports all that the alerts watch, and no series grows with ranges or clients."""
 
-The test prints the number of lines. RASPUTIN_BIN names a folder with other programs.
-"""
-
+import collections
 import os
 import re
 import shutil
@@ -13,15 +11,23 @@ import time
 import unittest
 
 from tests.harness import network, nodes
+from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIND
 from tests.harness.waiting import until
 from tests.system.monitoring.pages import complaints_about, families_of, values_of
 from tests.system.monitoring.prometheus import PROBLEM_IDS, read_rules
 
-LINES_MAX = 262  # Comments count too.
-LINES_OF_EVENTS = 20  # A type of event appears when it first happens, which depends on elections.
-LINES_OF_A_METHOD = 31
-LINES_OF_A_LEADER = 30  # The meta range is never idle, so its leader shows it as busy.
+MANY = 80
+RANGES_SHOWN = 20
+
+
+def names_in(page):
+    """Returns the values of each label, and under "__name__" the names of the series."""
+    found = collections.defaultdict(set, __name__=families_of(page))
+    for label, value in re.findall(r'(\w+)="(.*?)"', "\n".join(values_of(page))):
+        found[label].add(value)
+    del found["le"]  # These are the bounds of histograms.
+    return found
 
 
 class IdleTest(unittest.TestCase):
@@ -34,25 +40,31 @@ class IdleTest(unittest.TestCase):
             cluster.await_page(node, "readyz")
             cluster.await_page(node, "metrics", text="\nrasputin_replicas 2\n")
 
-    def test_node_of_an_idle_cluster_exports_few_lines(self):
+    def add_range_and_client(self, cluster, number):
+        key = f"key{number:03}"
+        cluster.check("range", "split", key)
+        client = Caller(cluster.endpoint(0))
+        self.addCleanup(client.close)
+        return lambda: client.call("KvService/Set", key=key.encode(), value=b"v").code == "OK"
+
+    def test_no_series_grows_with_ranges_or_clients(self):
         cluster = self.enterContext(nodes.Nodes(self.folder))
-        for node in range(3):
-            cluster.start(node)
-        until(lambda: cluster.cli("cluster", "init", endpoints=cluster.endpoint(0)).returncode == 0)
-        self.await_ready(cluster)
-        pages = [cluster.read_page(node, "metrics") for node in range(3)]
-        methods = [len(set(re.findall(r'^rasputin_requests_total{method="(.*?)".* [1-9]', page,
-                                      re.MULTILINE))) for page in pages]
-        for node, page in enumerate(pages):
-            print(f"node {node}, with {methods[node]} methods called: {len(page.splitlines())} "
-                  f"lines, {len(values_of(page))} without comments")
-        events = [page.count("\nrasputin_protocol_events_total{") for page in pages]
-        others = [len(page.splitlines()) - count for page, count in zip(pages, events)]
-        self.assertLessEqual(max(events), LINES_OF_EVENTS)
-        self.assertLessEqual(min(others), LINES_MAX)
-        for page, lines, called in zip(pages, others, methods):
-            self.assertLessEqual(lines, LINES_MAX + LINES_OF_A_LEADER + called * LINES_OF_A_METHOD)
+        cluster.start_cluster()
+        until(self.add_range_and_client(cluster, 0))
+        before = [names_in(cluster.read_page(node, "metrics/all")) for node in range(3)]
+        writers = [self.add_range_and_client(cluster, 1 + number) for number in range(MANY)]
+
+        def busy_pages():
+            written = all(write() for write in writers)
+            pages = [cluster.read_page(node, "metrics") for node in range(3)]
+            shown = max(len(names_in(page)["range"]) for page in pages)
+            return pages if written and shown >= RANGES_SHOWN else None
+
+        for known, page in zip(before, until(busy_pages, "busy ranges")):
             self.assertEqual(complaints_about(page), "")
+            # One node has all clients, and one leads at least a third of the ranges.
+            for label, values in names_in(page).items():
+                self.assertLessEqual(len(values - known[label]), RANGES_SHOWN, (label, values))
 
     def test_all_that_alerts_watch_is_there_before_anything_happens(self):
         cluster = self.enterContext(nodes.Nodes(self.folder, count=1))
