@@ -280,7 +280,7 @@ def flip_files(scene: Scene) -> None:
 
 
 def _is_new(shape: Shape) -> bool:
-    """The last release is known to fail under these faults."""
+    """Version 0.3.0 is known to fail under these faults."""
     return not shape.mixed
 
 

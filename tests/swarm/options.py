@@ -49,7 +49,7 @@ def draw_options(dice: random.Random, shape: Shape, kind: str, is_new: bool,
         drawn.pop("no-real-time-order", None)
     replicas = dice.choice(shape.replicas)
     requires = replicas <= 3 <= shape.nodes and dice.random() < 0.25
-    if shape.mixed:  # The last release has lower limits.
+    if shape.mixed:  # Version 0.3.0 has lower limits.
         drawn.pop("request-bytes-max", None)
         drawn.pop("operations-max", None)
     else:
