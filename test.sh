@@ -20,10 +20,12 @@
 #                    conda-forge; tests/README.md says where the tools of the tests come from
 #   --locked-engine  runs only the step that tests the engine on the locked RocksDB
 #
-# At the end it prints the time of each phase and what it left out. The last line is "N passed,
-# N failed", counting test cases; a target that does not build, dies or has no case counts as one
-# failed. ", N skipped" follows if cases could not run here, for want of rights for example; each is
-# named above. Exit code 0 only if nothing failed. Needs no input and leaves nothing running.
+# At the end it prints what it left out, the slowest tests, and the time of each phase. The
+# processor time of a phase in the background is its own, and otherwise that of the whole machine.
+# The last line is "N passed, N failed", counting test cases; a target that does not build, dies or
+# has no case counts as one failed. ", N skipped" follows if cases could not run here, for want of
+# rights for example; each is named above. Exit code 0 only if nothing failed. Needs no input and
+# leaves nothing running.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 here="$PWD"
@@ -44,6 +46,9 @@ public_client="kind(cc_library, $public + deps(kind(alias, $public), 1))"
 tests_without_tools=(//kv/... //range/... //server/front/...)
 # A long run on the system's toolchain repeats these on the locked RocksDB.
 engine_tests=(//kv/engine:all)
+# The tests with the tag "grpc" mostly wait for servers, so more of them run than there are cores.
+further_waiting_tests=5
+clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
 
 usage_error() { echo "test.sh: $1 (see --help)" >&2; exit 2; }
 
@@ -112,7 +117,23 @@ stop_other_bazels() {
 skip() { echo "skipped ${*:2}" >>"$events/$1.steps"; }  # NAME REASON...
 query() { first_bazel query --noshow_progress "$1" | sort; }
 leave_out() { echo "LEFT OUT: $*" | fold -sw 100 | sed '2,$s/^/  /; s/ $//' >>"$events/left_out"; }
-note_time() { printf 'TIME: %3d:%02d  %s\n' $(($1 / 60)) $(($1 % 60)) "$2" >>"$events/times"; }
+
+processor_seconds() {  # PROCESS: what its ended children have used, or for this script the machine
+  local ticks
+  if [[ "$1" == "$$" ]]; then
+    read -ra ticks </proc/stat
+    echo $(((ticks[1] + ticks[2] + ticks[3] + ticks[6] + ticks[7]) / 100))
+  else
+    read -ra ticks <"/proc/$1/stat"
+    echo $(((ticks[15] + ticks[16]) / 100))
+  fi
+}
+used_before="$(processor_seconds $$)"
+
+note_time() {  # SECONDS PROCESSOR_SECONDS TITLE
+  printf 'TIME: %3d:%02d, processor %3d:%02d  %s\n' $(($1 / 60)) $(($1 % 60)) $(($2 / 60)) \
+    $(($2 % 60)) "$3" >>"$events/times"
+}
 
 fail_early() {
   echo "test.sh: $1" >&2
@@ -121,10 +142,11 @@ fail_early() {
 }
 
 phase() {  # TITLE COMMAND...
-  local began=$SECONDS status=0
+  local began=$SECONDS status=0 process=$BASHPID used
+  used="$(processor_seconds "$process")"
   echo "test.sh: $1"
   "${@:2}" || status=$?
-  note_time $((SECONDS - began)) "$1"
+  note_time $((SECONDS - began)) $(($(processor_seconds "$process") - used)) "$1"
   return "$status"
 }
 
@@ -244,6 +266,8 @@ locked_engine() {
   fi
 }
 
+client_libraries() { phase "client libraries (in the background)" steps clients "${clients[@]}"; }
+
 judges_of_etcd() {
   phase "judges of etcd's API (in the background)" \
     steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
@@ -261,8 +285,10 @@ exclude_users_of_coq() {
 }
 
 summarize() {
-  note_time "$SECONDS" "in all"
-  cat "$events/left_out" "$events/times" 2>/dev/null || true
+  note_time "$SECONDS" $(($(processor_seconds $$) - used_before)) "in all"
+  cat "$events/left_out" 2>/dev/null || true
+  "$python" -B tests/tools/summary/costs.py "$events" bazel-testlogs/costs.tsv || true
+  cat "$events/times"
   "$python" tests/tools/summary/summarize.py "$events"
 }
 
@@ -294,9 +320,9 @@ name_what_is_left_out() {
   $with_engine || [[ "$RASPUTIN_TOOLCHAIN" == locked ]] ||
     leave_out "(./test.sh --locked-engine runs them) the engine's tests on the locked RocksDB"
   [[ "$tier" == long ]] || leave_out "(./test.sh --long runs them) the long tier of the client" \
-    "libraries, tests/long with the other judges of etcd's API, clang-tidy on files that have" \
-    "passed before, the address sanitizer on the parsers, and the build of programs that no test" \
-    "needs"
+    "libraries with their installations from a clone, tests/long with the judges that need a real" \
+    "etcd, clang-tidy and go vet on files that have passed before, the address sanitizer on the" \
+    "parsers, and the build of programs that no test needs"
 }
 
 RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)" || fail_early "there is no toolchain"
@@ -341,16 +367,22 @@ tags=""
 choice=(--build_tests_only "--test_tag_filters=$tags")
 if $whole || [[ "$tier" == quick ]]; then choice[1]+="${tags:+,}-long_tier"; fi
 [[ "$tier" != quick ]] || choice+=(--test_size_filters=small)
+measured=(--run_under=//tests/tools/summary:with_cost)
+[[ "${configs[*]}" != *tsan* ]] || measured=()  # That configuration has a wrapper of its own.
 # Like `bazel test`, the builds leave the commit out of the programs.
-building=(--keep_going --workspace_status_command=/bin/true "${configs[@]}")
+building=(--keep_going --workspace_status_command=/bin/true "${configs[@]}" "${measured[@]}")
 progress=(--show_progress)
 [[ -t 2 ]] || progress+=(--show_progress_rate_limit=60 --progress_report_interval=60)
 
-# Compiling comes first, because a test that waits would keep one of Bazel's jobs idle. The run of
-# the tests reports what does not build.
+run_tests() {  # NAME FURTHER_TAGS
+  record "$1" first_bazel test "${configs[@]}" "${measured[@]}" "${tools[@]}" "${choice[@]}" \
+    ${2:+"${choice[1]},$2"} -- "${targets[@]}" "${excluded[@]}"
+}
+
+# The run of the tests reports what does not build.
 if $full; then
-  phase "compiling the product" first_bazel build "${building[@]}" "${progress[@]}" \
-    //server:rasputind //client:rasputin || true
+  phase "compiling the product and the libraries' drivers" record drivers first_bazel build \
+    "${building[@]}" "${progress[@]}" //server:rasputind //client:rasputin //tests/clients:programs
   phase "compiling the first tests" first_bazel build "${building[@]}" "${progress[@]}" \
     "${choice[@]}" -- "${tests_without_tools[@]}" || true
 fi
@@ -359,31 +391,34 @@ await_background || fail_early "the packages could not be installed"
 mapfile -t tools <"$events/tools"
 mapfile -t long_tools <"$events/long_tools"
 $whole || tools+=("${long_tools[@]}")
-if $whole && ! $full; then in_background 19 linters; fi
-# The judges mostly wait, and need only the product.
-if $full; then in_background 0 judges_of_etcd; fi
-phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
-  "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
 
-# The system tests and the clients often wait, which leaves time for other work.
-if $full; then in_background 19 other_checks; fi
+if $full; then
+  # These often wait, and need neither Bazel nor the tests' programs.
+  in_background 0 judges_of_etcd
+  [[ "$tier" == long ]] || in_background 0 client_libraries
+  # With the many jobs of the tests that wait, compilers would take all memory.
+  phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
+    "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
+  cores="${RASPUTIN_JOBS:-$(nproc)}"
+  RASPUTIN_JOBS=$((cores + 1)) phase "running the tests that compute" run_tests tests -grpc
+  in_background 19 other_checks
+  RASPUTIN_JOBS=$((cores + further_waiting_tests)) phase "running the tests that wait" \
+    run_tests waiting-tests grpc
+else
+  if $whole; then in_background 19 linters; fi
+  phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
+    "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
+  phase "running the tests" run_tests tests
+fi
 
-# For the same reason, a whole run has one test more than it has cores.
-test_jobs="${RASPUTIN_JOBS:-}"
-if $full; then test_jobs=$((${test_jobs:-$(nproc)} + 1)); fi
-RASPUTIN_JOBS="$test_jobs" phase "running the tests" record tests first_bazel test "${configs[@]}" \
-  "${tools[@]}" "${choice[@]}" -- "${targets[@]}" "${excluded[@]}"
-
-clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
 if $whole && [[ "$tier" == long ]]; then
   phase "compiling all other programs" record programs first_bazel build "${building[@]}" \
     "${progress[@]}" -- //... "${excluded[@]}"
-  phase "running the long tests" record long-tests first_bazel test "${configs[@]}" "${tools[@]}" \
-    "${long_tools[@]}" --build_tests_only "--test_tag_filters=long_tier${tags:+,}$tags" \
-    -- //... "${excluded[@]}"
-  clients+=(--long)
+  phase "running the long tests" record long-tests first_bazel test "${configs[@]}" \
+    "${measured[@]}" "${tools[@]}" "${long_tools[@]}" --build_tests_only \
+    "--test_tag_filters=long_tier${tags:+,}$tags" -- //... "${excluded[@]}"
+  if $full; then phase "client libraries" steps clients "${clients[@]}" --long; fi
 fi
-if $full; then phase "client libraries" steps clients "${clients[@]}"; fi
 finish_background
 stop_other_bazels
 name_what_is_left_out || leave_out "Bazel could not list the tests"

@@ -29,8 +29,12 @@ _LIBC = ctypes.CDLL(None, use_errno=True)
 _CLONE_NEWNS, _CLONE_NEWUSER, _CLONE_NEWNET = 0x20000, 0x10000000, 0x40000000
 _SIOCGIFFLAGS, _SIOCSIFFLAGS, _IFF_UP = 0x8913, 0x8914, 1
 # Outgoing connections get higher ports, so that none of them takes a port before its server does.
-_UNUSED_PORTS = itertools.cycle(random.SystemRandom().sample(range(10_000, 20_000), 10_000))
+# The gap belongs to the harness in C++.
+_PORTS = [*range(10_000, 12_000), *range(18_000, 20_000)]
+_UNUSED_PORTS = itertools.cycle(random.SystemRandom().sample(_PORTS, len(_PORTS)))
 _UNUSED_BLOCKS = itertools.cycle(random.SystemRandom().sample(range(20_000, 30_000, 16), 625))
+_RESERVATIONS: list[int] = []
+_RESERVATIONS_MAX = 128  # Each takes a file descriptor.
 
 
 @functools.cache
@@ -112,13 +116,23 @@ class NameServer:
             self._socket.sendto(answer, client)
 
 
+def _reserve(port: int) -> int:
+    """Keeps other tests off the port, also while its node is down. Raises if one has it."""
+    with socket.socket(socket.AF_UNIX) as reservation:
+        reservation.bind(f"\0rasputin-tests-port-{port}")
+        _RESERVATIONS.append(reservation.detach())
+    if len(_RESERVATIONS) > _RESERVATIONS_MAX:
+        os.close(_RESERVATIONS.pop(0))
+    return port
+
+
 def free_ports(count: int) -> list[int]:
-    """Returns ports in ascending order that are free now, and that no recent call has returned."""
+    """Returns ports in ascending order that are free now, and that no other test gets soon."""
     ports: list[int] = []
     while len(ports) < count:
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind(("", next(_UNUSED_PORTS)))
-            ports.append(probe.getsockname()[1])
+            ports.append(_reserve(probe.getsockname()[1]))
     return sorted(ports)
 
 
@@ -131,7 +145,7 @@ def free_port_blocks(count: int) -> list[int]:
             for port in range(first, first + 16):
                 with socket.socket() as probe:
                     probe.bind(("", port))
-            firsts.append(first)
+            firsts.append(_reserve(first))
     return sorted(firsts)
 
 

@@ -2,8 +2,9 @@
 """Runs the usual linter of each language on the files that are new since version 0.1.0.
 
 Older files are left as they are, also after a move. Types are checked in source code, not in tests.
-clang-tidy needs a quarter of an hour for all files. So without arguments, it leaves out those that
-are as they were in a commit that passed as a whole. The exit code is 1 if there is a finding.
+clang-tidy needs a quarter of an hour for all files, and go vet compiles all that a module imports.
+So without arguments, these two leave out what is as it was in a commit that passed as a whole. The
+exit code is 1 if there is a finding.
 """
 
 import argparse
@@ -19,7 +20,7 @@ import new_files
 import pinned
 
 _FIRST_RELEASE = "fef9d64"
-# clang-tidy found nothing in this commit. After --all has passed, name that later commit here.
+# The linters found nothing in this commit. After --all has passed, name that later commit here.
 _CLEAN_COMMIT = "6885d183"
 _CPP = (".h", ".hpp", ".cc")
 # After a change of one of these, a clean file may have findings.
@@ -109,13 +110,19 @@ def _is_test(path: str) -> bool:
     return "_test." in path or (path.startswith("tests/") and not path.startswith(_TOOLS))
 
 
-def without_clean_cpp(root: str, paths: list[str], clean_commit: str) -> list[str]:
+def without_clean(root: str, paths: list[str], clean_commit: str) -> list[str]:
     if not new_files.has_commit(root, clean_commit):
         return paths
     changed = new_files.changed_since(root, clean_commit)
     if changed & _CPP_RULES:
         return paths
-    return [path for path in paths if path in changed or not path.endswith(_CPP)]
+
+    def is_needed(path: str) -> bool:
+        if path.endswith("/go.mod"):
+            return any(one.startswith(path.removesuffix("go.mod")) for one in changed)
+        return path in changed or not path.endswith(_CPP)
+
+    return list(filter(is_needed, paths))
 
 
 def lint(root: str, paths: list[str]) -> list[str]:
@@ -153,9 +160,9 @@ def main() -> int:
             print(f"left out: the linters on {len(paths) - len(changed)} unchanged files")
             paths = changed
         elif not options.all and not options.prefix:
-            needed = without_clean_cpp(root, paths, _CLEAN_COMMIT)
-            print(f"left out: clang-tidy on {len(paths) - len(needed)} files that passed in "
-                  f"{_CLEAN_COMMIT}")
+            needed = without_clean(root, paths, _CLEAN_COMMIT)
+            print(f"left out: clang-tidy and go vet on {len(paths) - len(needed)} files that "
+                  f"passed in {_CLEAN_COMMIT}")
             paths = needed
         results = lint(root, paths)
     else:

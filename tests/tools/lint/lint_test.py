@@ -173,11 +173,19 @@ class LintTest(unittest.TestCase):
         self.commit()
         self.write("edited.cc", "new\n")
         self.write("new.h", "")
-        self.assertEqual(lint.without_clean_cpp(self.root, paths, "HEAD"),
+        self.assertEqual(lint.without_clean(self.root, paths, "HEAD"),
                          ["edited.cc", "new.h", "same.py"])
-        self.assertEqual(lint.without_clean_cpp(self.root, paths, "unknown"), paths)
+        self.assertEqual(lint.without_clean(self.root, paths, "unknown"), paths)
         self.write(".clang-tidy", "Checks: '*'\n")
-        self.assertEqual(lint.without_clean_cpp(self.root, paths, "HEAD"), paths)
+        self.assertEqual(lint.without_clean(self.root, paths, "HEAD"), paths)
+
+    def test_a_go_module_of_a_clean_commit_is_left_out_until_one_of_its_files_changes(self):
+        paths = ["edited/go.mod", "same/go.mod"]
+        for name in paths:
+            self.write(name, "old\n")
+        self.commit()
+        self.write("edited/inner/new.go", "")
+        self.assertEqual(lint.without_clean(self.root, paths, "HEAD"), ["edited/go.mod"])
 
     def test_a_clean_result_is_forgotten_when_a_header_changes(self):
         self.write("a.h", "inline double Two() { return 2; }\n")

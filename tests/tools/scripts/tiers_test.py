@@ -27,6 +27,7 @@ _STARTED = ("client/test.sh", "tests/etcd/run.sh", "tests/long/run.sh",
             *(f"third_party/{name}.sh" for name in
               ("axe", "bazel", "buf", "conda", "h2spec", "install", "kubernetes_types",
                "kustomize", "linters", "toolchain")))
+_BOTH_HALVES = [f"sh test .*=-long_tier,{tag} -- //..." for tag in ("grpc", "-grpc")]
 
 
 class TiersTest(unittest.TestCase):
@@ -37,7 +38,8 @@ class TiersTest(unittest.TestCase):
         for path in _STARTED:
             (self.root / path).write_text(_PYTHON_STAND_IN if path.endswith(".py") else _STAND_IN)
             (self.root / path).chmod(0o755)
-        for path in ("test.sh", "third_party/test_tools.sh", "tests/tools/summary/summarize.py"):
+        for path in ("test.sh", "third_party/test_tools.sh", "tests/tools/summary/summarize.py",
+                     "tests/tools/summary/costs.py"):
             shutil.copy(path, self.root / path)
         (self.root / "locked/bin").mkdir(parents=True)
         (self.root / "locked/bin/python3").symlink_to(sys.executable)
@@ -68,7 +70,7 @@ class TiersTest(unittest.TestCase):
 
     def test_the_default_leaves_out_only_the_long_tier_and_says_so(self):
         output, calls = self.run_script()
-        self.assert_calls(calls, ["sh test .*=-long_tier -- //...", "client/test.sh --events",
+        self.assert_calls(calls, [*_BOTH_HALVES, "client/test.sh --events",
                                   "lint.py --events", "config=includes",
                                   "etcd/run.sh --light --events"],
                           ["fetch.sh", "h2spec", "tests/long", "size_filters", "locked-engine",
@@ -77,11 +79,11 @@ class TiersTest(unittest.TestCase):
         self.assertIn("(./test.sh --long runs them) tests tagged long_tier: //some:test", output)
         self.assertNotIn("(./test.sh runs them)", output)
         self.assertNotIn("SKIPPED", output)
-        self.assertRegex(output, r"TIME: +\d+:\d\d  running the tests\n")
+        self.assertRegex(output, r"TIME: +\d+:\d\d, processor +\d+:\d\d  running the tests that")
 
     def test_long_leaves_out_nothing(self):
         output, calls = self.run_script("--long", "--ledger", "/some/file")
-        self.assert_calls(calls, ["sh test .*=-long_tier -- //...",
+        self.assert_calls(calls, [*_BOTH_HALVES,
                                   "sh test .*filters=long_tier -- //...",
                                   "client/test.sh --long", "run.sh --ledger /some/file", "fetch.sh",
                                   "sh test .*config=parsers", "config=includes", "lint.py --all",
@@ -126,9 +128,13 @@ class TiersTest(unittest.TestCase):
     def test_each_part_fails_the_run_even_if_it_reported_only_passes(self):
         for part in ("/tests.json", "sanitizer.json", "programs.json", "config=includes",
                      "lint.py", "client/test.sh", "etcd/run.sh", "long/run.sh", "install.sh test",
-                     "toolchain.sh install", "linters.sh", "locked-engine.json"):
+                     "toolchain.sh install", "linters.sh", "locked-engine.json",
+                     "waiting-tests.json", "drivers.json"):
             with self.subTest(part):
                 self.run_script("--long", code=1, FAIL=part)
+
+    def test_the_libraries_fail_the_run_from_the_background(self):
+        self.run_script(code=1, FAIL="client/test.sh")
 
     def test_an_interrupt_ends_the_jobs_in_the_background(self):
         os.mkfifo(self.root / "hanging")
