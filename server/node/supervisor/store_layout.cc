@@ -10,6 +10,8 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <optional>
+#include <sstream>
 #include <system_error>
 #include <utility>
 
@@ -29,6 +31,15 @@ std::string CanonicalDir(const std::string& directory) {
   const std::filesystem::path absolute = std::filesystem::absolute(directory, error) / "";
   const std::filesystem::path canonical = std::filesystem::weakly_canonical(absolute, error);
   return ((error ? absolute.lexically_normal() : canonical) / "").parent_path().string();
+}
+
+// Returns as much as can be read. An iterator over the file would end the process at an error.
+std::optional<std::string> ReadableContent(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file.good()) return std::nullopt;
+  std::ostringstream content;
+  content << file.rdbuf();
+  return content.str();
 }
 
 std::string FolderOfStore(const Flags& node, uint32_t number) {
@@ -83,9 +94,9 @@ absl::Status CheckOneCluster(const std::vector<Flags>& stores) {
   const Flags* first = nullptr;
   uint64_t cluster = 0;
   for (const Flags& store : stores) {
-    std::ifstream file(store.storage_dir + "/log/MANIFEST", std::ios::binary);
+    const auto bytes = ReadableContent(store.storage_dir + "/log/MANIFEST");
     storage::v1::StoreManifest manifest;
-    if (!range::ParseManifest({std::istreambuf_iterator<char>(file), {}}, &manifest)) continue;
+    if (!bytes || !range::ParseManifest(*bytes, &manifest)) continue;
     if (first == nullptr) {
       first = &store;
       cluster = manifest.cluster_id();
@@ -150,10 +161,7 @@ absl::Status RecordStoreDirs(const Flags& node) {
   }
   const std::string path = node.storage_dir + kStoreDirsFile;
   // A full disk must not keep a node from starting as it did before.
-  std::ifstream file(path);
-  if (file.good() && std::string(std::istreambuf_iterator<char>(file), {}) == lines) {
-    return absl::OkStatus();
-  }
+  if (ReadableContent(path) == lines) return absl::OkStatus();
   std::error_code made;
   const bool is_new = std::filesystem::create_directories(node.storage_dir, made);
   int error = made ? made.value() : api::ReplaceFileDurably(path, lines);

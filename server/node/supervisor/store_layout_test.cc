@@ -57,6 +57,11 @@ TEST_F(StoreLayoutTest, SurplusStoresRunUntilTheyAreGone) {
   EXPECT_EQ(Start({}), "@/a @/a/store-3(given up) ");
 }
 
+TEST_F(StoreLayoutTest, AManifestThatCannotBeReadIsLeftToItsStore) {
+  std::filesystem::create_directories(folder_ + "/b/log/MANIFEST");
+  EXPECT_EQ(Start({"--store-dirs=@/b"}), "@/a @/b ");
+}
+
 TEST_F(StoreLayoutTest, RefusesToLeaveAStoreOut) {
   Start({"--stores=3", "--store-dirs=@/b"});
   EXPECT_THAT(Start({}), HasSubstr("/b holds a store of this node"));
