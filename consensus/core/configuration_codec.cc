@@ -42,7 +42,7 @@ bool IsSorted(const std::vector<Member>& members) {
   return true;
 }
 
-absl::Status Malformed() {
+absl::Status MalformedConfiguration() {
   return absl::DataLossError("a configuration entry of the log is malformed");
 }
 
@@ -96,21 +96,21 @@ absl::StatusOr<Configuration> DecodeConfiguration(const absl::Cord& bytes) {
   const size_t time_bytes = !bytes.empty() && bytes[0] == kDatedFormat ? sizeof(uint64_t) : 0;
   if (bytes.size() < kHeaderBytes + time_bytes ||
       bytes.size() > kHeaderBytes + time_bytes + 3 * kConfigurationMembersMax * kMemberBytes) {
-    return Malformed();
+    return MalformedConfiguration();
   }
   const std::string flat(bytes);
   absl::string_view left = flat;
-  if (left[0] != kFormat && !IsForcedConfiguration(bytes)) return Malformed();
+  if (left[0] != kFormat && !IsForcedConfiguration(bytes)) return MalformedConfiguration();
   left.remove_prefix(1);
   left.remove_suffix(time_bytes);
   std::array<uint64_t, 3> counts{};
   uint64_t members = 0;
   for (uint64_t& count : counts) {
     count = TakeBigEndian(sizeof(uint32_t), &left);
-    if (count > kConfigurationMembersMax) return Malformed();
+    if (count > kConfigurationMembersMax) return MalformedConfiguration();
     members += count;
   }
-  if (counts[0] == 0 || left.size() != members * kMemberBytes) return Malformed();
+  if (counts[0] == 0 || left.size() != members * kMemberBytes) return MalformedConfiguration();
   Configuration configuration;
   const std::array<std::vector<Member>*, 3> lists = {&configuration.voters, &configuration.outgoing,
                                                      &configuration.learners};
@@ -120,7 +120,7 @@ absl::StatusOr<Configuration> DecodeConfiguration(const absl::Cord& bytes) {
       const StoreId store(TakeBigEndian(sizeof(uint64_t), &left));
       lists[i]->push_back({replica, store});
     }
-    if (!IsSorted(*lists[i])) return Malformed();
+    if (!IsSorted(*lists[i])) return MalformedConfiguration();
   }
   return configuration;
 }

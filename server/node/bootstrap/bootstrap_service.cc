@@ -26,7 +26,7 @@ namespace {
 
 // This is long because opening a store for the first time writes its log segments.
 constexpr consensus::Duration kPeerCallTimeout = std::chrono::seconds(20);
-constexpr consensus::Duration kProbeTimeout = std::chrono::seconds(3);
+constexpr consensus::Duration kSeedProbeTimeout = std::chrono::seconds(3);
 // Init waits this long for the first ranges to get leaders, and then answers anyway.
 constexpr consensus::Duration kFirstLeadersWait = std::chrono::seconds(10);
 // Join is answered within this time, which is less than its caller waits.
@@ -49,7 +49,7 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
 
 ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store, const PeerCaller& call_peer) {
   ClusterInit::Ports ports;
-  ports.call_peer = BindPeerService(call_peer, kProbeTimeout, kPeerCallTimeout);
+  ports.call_peer = BindPeerService(call_peer, kSeedProbeTimeout, kPeerCallTimeout);
   ports.manifest = [store] { return store->manifest(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };
   ports.is_complete = [store] { return store->storage_dir()->IsInitializationComplete(); };

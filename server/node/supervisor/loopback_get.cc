@@ -45,9 +45,9 @@ HttpParser NewResponseParser() {
 }
 
 // One request and its answer, on a socket that does not block.
-class Exchange {
+class ExchangeOnLoopback {
  public:
-  Exchange(int port, absl::string_view request)
+  ExchangeOnLoopback(int port, absl::string_view request)
       : socket_(socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)), unsent_(request) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -56,8 +56,8 @@ class Exchange {
     const auto* target = reinterpret_cast<const sockaddr*>(&address);
     if (connect(socket_, target, sizeof(address)) != 0 && errno != EINPROGRESS) Close();
   }
-  Exchange(const Exchange&) = delete;
-  ~Exchange() { Close(); }
+  ExchangeOnLoopback(const ExchangeOnLoopback&) = delete;
+  ~ExchangeOnLoopback() { Close(); }
 
   bool is_over() const { return socket_ < 0; }
   pollfd Interest() const { return {socket_, unsent_.empty() ? short{POLLIN} : short{POLLOUT}, 0}; }
@@ -117,21 +117,21 @@ std::vector<std::optional<client::HttpResponse>> GetFromLoopback(
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + timeout;
   const std::string bytes = EncodeRequest(request);
-  std::deque<Exchange> exchanges;
+  std::deque<ExchangeOnLoopback> exchanges;
   for (const int port : ports) exchanges.emplace_back(port, bytes);
-  const auto is_over = [](const Exchange& one) { return one.is_over(); };
+  const auto is_over = [](const ExchangeOnLoopback& one) { return one.is_over(); };
   while (!std::all_of(exchanges.begin(), exchanges.end(), is_over)) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
     if (left.count() <= 0) break;
     std::vector<pollfd> sockets;
-    for (const Exchange& one : exchanges) sockets.push_back(one.Interest());
+    for (const ExchangeOnLoopback& one : exchanges) sockets.push_back(one.Interest());
     poll(sockets.data(), sockets.size(), static_cast<int>(left.count()));
     for (size_t i = 0; i < sockets.size(); ++i) {
       if (sockets[i].revents != 0) exchanges[i].OnReady();
     }
   }
   std::vector<std::optional<client::HttpResponse>> responses;
-  for (Exchange& one : exchanges) responses.push_back(one.TakeResponse());
+  for (ExchangeOnLoopback& one : exchanges) responses.push_back(one.TakeResponse());
   return responses;
 }
 

@@ -61,34 +61,29 @@ def _defined_twice(tree: _Tree) -> Iterator[Finding]:
     for path, declared in tree.declared.items():
         program = _OWN_PROGRAM.match(path)
         for one in declared:
-            # The linker itself refuses two functions or variables of sources.
-            merged = one.kind == "type" or path.endswith(".h")
-            if one.is_definition and merged and not one.is_local:
+            if one.is_merged and not one.is_local:
                 key = (program[0] if program else "", one.namespace, one.name, one.detail)
                 if first.setdefault(key, path) != path:
                     yield Finding(path, one.line, "name", f"{first[key]} also defines "
                                   f"{one.namespace}{one.name}; rename one of the two")
 
 
-def _disturbs(local: Declaration, other: Declaration, in_header: bool) -> bool:
+def _disturbs(local: Declaration, other: Declaration) -> bool:
     if local.kind == "alias" and (local.detail == other.detail or
                                   f"::{other.namespace}{other.name}".endswith(f"::{local.detail}")):
         return False
-    if in_header:
-        return local.is_local and local.namespace.startswith(other.namespace)
-    return local.namespace == other.namespace and (local.is_local or local.kind != "function")
+    return (local.is_local or local.kind == "alias") and local.namespace.startswith(other.namespace)
 
 
 def _clashes_of_sources(tree: _Tree, paths: list[str]) -> Iterator[Finding]:
-    headers = tree.headers(paths)
     by_name = collections.defaultdict(list)
-    for path in sorted(headers) + paths:
+    for path in sorted(tree.headers(paths)) + paths:
         for one in tree.declared[path]:
             by_name[one.name].append((path, one))
     for path in paths:
         for one in tree.declared[path]:
             for other_path, other in by_name[one.name]:
-                if other_path != path and _disturbs(one, other, other_path in headers):
+                if other_path != path and _disturbs(one, other):
                     yield Finding(path, one.line, "name", f"{other_path} is compiled with this "
                                   f"file, and also declares {one.name}; rename the newer one")
                     break

@@ -27,16 +27,21 @@ class NameClashesTest(unittest.TestCase):
     def test_refuses_two_definitions_that_the_linker_would_merge(self):
         for text in ("class Uses : public Part {\n};", "struct [[nodiscard]] Uses final {};",
                      "template <typename T>\nclass Uses {};", "enum class Uses : int {};",
+                     "struct Outer::Uses {};", "class ABSL_MUST_USE_RESULT Uses {};",
+                     "template <typename T>\n  requires Small<T>\nclass Uses {};",
+                     "inline bool operator<(Use a, Use b) { return true; }",
                      "inline constexpr int kUses = 1;", "inline int Uses(int a) { return a; }"):
             with self.subTest(text):
                 first = {"a/x.h": inside("n", text)}
                 self.assertEqual(flagged({**first, "c/y.h": inside("n", text)}), ["c/y.h"])
+                self.assertEqual(flagged({**first, "c/y.cc": inside("n", text)}), ["c/y.cc"])
                 self.assertEqual(flagged({**first, "c/y.h": inside("m", text)}), [])
                 self.assertEqual(flagged({**first, "c/y.cc": local(text)}), [])
 
-    def test_refuses_a_class_of_a_source_that_is_not_local(self):
-        text = inside("n", "struct Uses {};")
-        self.assertEqual(flagged({"a/x.h": text, "c/y_test.cc": text}), ["c/y_test.cc"])
+    def test_refuses_what_hides_the_name_of_an_outer_namespace(self):
+        for inner in (local("struct Row {};", "n::m"), inside("n::m", "using other::Row;")):
+            files = {"a/x.cc": inner, "b/y.cc": local("struct Row {};")}
+            self.assertEqual(flagged(files), ["a/x.cc"])
 
     def test_allows_announcements_overloads_and_members(self):
         self.assertEqual(flagged({

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Checks the source tree against those rules of STYLE.md that a test can measure.
 
-Usage: tidy.py [--fix] [PATH_PREFIX...], from anywhere; without prefixes, everything.
+Usage: tidy.py [--fix] [--changed | PATH_PREFIX...], from anywhere; without prefixes, everything.
+With --changed, the rules for single files look only at what differs from the upstream branch.
 Prints one line for each finding, `path:line: [rule] message`, and exits with 1 if there was any;
 --fix lets clang-format rewrite C++ first. The rules are in the other files of this folder; this
 file only applies them.
@@ -13,6 +14,7 @@ import os
 import sys
 
 sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../lint"))
 # pylint: disable=wrong-import-position
 import awaits
 import determinism
@@ -21,6 +23,7 @@ import folders
 import formatting
 import layers
 import name_clashes
+import new_files
 import references
 import shape
 import source_file
@@ -50,8 +53,11 @@ def has_header(path, paths):
     return stem + ".h" in paths
 
 
-def check(sources):
-    """The findings of every rule that needs no tool and no file system."""
+def check(sources, prefixes=""):
+    """The findings of every rule that needs no tool and no file system.
+
+    The rules that look at a single file leave out those that begin with none of the prefixes.
+    """
     texts = {source.path: source.text for source in sources}
     existing = set(texts)
     for path in texts:
@@ -60,9 +66,11 @@ def check(sources):
             existing.add(path)
     findings = []
     for source in sources:
+        findings += shape.check_links(source, existing)
+        if not source.path.startswith(prefixes):
+            continue
         for rule in _RULES:
             findings += rule(source)
-        findings += shape.check_links(source, existing)
         header = source.path[:-len(".cc")] + ".h" if source.path.endswith(".cc") else ""
         findings += shape.check_head(source, has_header(source.path, texts))
         findings += determinism.check_hash_order(source, texts.get(header, ""))
@@ -71,13 +79,14 @@ def check(sources):
 
 def main(arguments):
     root = os.path.realpath(os.path.join(os.path.realpath(__file__), "../../../.."))
-    prefixes = tuple(argument for argument in arguments if argument != "--fix")
+    prefixes = tuple(argument for argument in arguments if argument not in ("--fix", "--changed"))
+    looked_at = tuple(new_files.changed_files(root)) if "--changed" in arguments else prefixes or ""
     if "--fix" in arguments:
         formatting.fix_formatting(root, [source for source in source_file.read_tree(root)
-                                         if source.path.startswith(prefixes or "")])
+                                         if source.path.startswith(looked_at)])
     sources = source_file.read_tree(root)
-    chosen = [source for source in sources if source.path.startswith(prefixes or "")]
-    findings = check(sources) + formatting.check_formatting(root, chosen)
+    chosen = [source for source in sources if source.path.startswith(looked_at)]
+    findings = check(sources, looked_at) + formatting.check_formatting(root, chosen)
     findings += folders.check_folders(sources) + folders.check_order(sources)
     findings += references.check_references(sources) + documents.check_documents(sources)
     findings += name_clashes.check_name_clashes(sources)
