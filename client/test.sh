@@ -2,11 +2,11 @@
 # Tests the client libraries. See tests/clients/README.md, or pass --help.
 #
 # It installs the tools. It builds the servers too, unless RASPUTIN_BIN names a folder that has
-# server/rasputind and client/rasputin, and for the kills also judge_history. If that folder has all
-# of //tests/clients:programs, Bazel is not called for the drivers of C and C++ either.
+# server/rasputind and client/rasputin, and for the kills also judge_history. Whoever has just built
+# //tests/clients:programs names bazel-bin in RASPUTIN_CLIENT_BUILT, by its absolute path. Bazel is
+# then not called for the drivers of C and C++ either.
 set -euo pipefail
 [[ -z "${RASPUTIN_BIN:-}" ]] || RASPUTIN_BIN="$(realpath "$RASPUTIN_BIN")"
-export RASPUTIN_CLIENT_BUILT="${RASPUTIN_BIN:-}"
 cd "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/.."
 
 source third_party/test_tools.sh

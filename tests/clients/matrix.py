@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import pathlib
 import re
+import signal
 import threading
 import time
 import traceback
@@ -86,10 +87,10 @@ def _enter_own_session():
     threading.Thread(target=end_with_the_suite, daemon=True).start()
 
 
-def interrupt(number, _):
-    """Handles SIGINT, which the terminal does not send to the sessions of the players."""
+def interrupt(*_):
+    """Handles SIGINT and SIGTERM, which do not reach the sessions of the players."""
     for player in multiprocessing.active_children():
-        os.kill(player.pid, number)
+        os.kill(player.pid, signal.SIGINT)
     raise KeyboardInterrupt
 
 

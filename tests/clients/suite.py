@@ -268,7 +268,8 @@ def _parse():
 def main():
     options, began = _parse(), time.monotonic()
     os.environ["RASPUTIN_CLIENT_LONG"] = "true" if options.long else "false"
-    signal.signal(signal.SIGINT, matrix.interrupt)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, matrix.interrupt)
     with contextlib.ExitStack() as stack:
         suite = Suite(options, stack)
         suite.run()

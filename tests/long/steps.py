@@ -238,7 +238,7 @@ STEPS = (
           "--folder={folder}", "--rounds={amount}", "--large-gb=12", "--large-nodes=1"],
          alone=True, seconds_max=4 * 3600),
     Step("client-kills", "kills", 30,
-         ("//server:rasputind", "//client:rasputin", "//tests/clients:programs",
+         ("//server:rasputind", "//client:rasputin",
           "//tests/harness/linearizability:judge_history"),
          ["env", "RASPUTIN_BIN={bin}", "client/test.sh", "--steps=kills", "--kills={amount}"],
          alone=True, violations=r"^clients: \d+ passed, (\d+) failed",

@@ -45,6 +45,8 @@ if [[ "$libraries" == today ]]; then
     breaks+='|a_file_that_changes_meanwhile_is_not_published'
     echo "left out, because they demand what broke programs of 0.2.0: ${breaks/|/ and }"
     chosen=(--only "^(?!$breaks)")
+  fi
+  if [[ "$(git show "$commit:VERSION")" != 0.2.0 ]]; then
     # Today's BUILD files need today's rules, so the C library is built with CMake, as it ships.
     sed -i 's/^long=.*/long=true/' "$tree/tests/clients/c/run.sh"
   fi

@@ -135,6 +135,7 @@ class BadInput:
         self.slowest = max(self.slowest, (time.monotonic() - begun, name))
         seconds = (self._ticks() - ticks) / os.sysconf("SC_CLK_TCK")
         assert seconds < REFUSAL_SECONDS_MAX, f"the refusal took {seconds:.1f} s of a processor"
+        assert time.monotonic() - begun < 10 * REFUSAL_SECONDS_MAX, "the refusal has waited"
 
     def _refuses_grpc(self, name, rpc, message, codes, text, token=None):
         with self._timed("gRPC: " + name):
