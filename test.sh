@@ -4,13 +4,14 @@
 #   ./test.sh [--quick | --long [--ledger FILE]] [--asan | --tsan | --clang]
 #             [--toolchain system|locked] [TARGET...]
 #
-#   --quick  the tests of size "small", tidy, and the linters on changed files
+#   --quick  the tests of size "small", and tidy and the linters on changed files
 #   default  what CI runs: all tests without the tag "long_tier", the linters, the client libraries,
-#            the light judges of etcd's API, and clang's check of the public client's includes
-#   --long   everything, for hours: also the tests with the tag "long_tier", clang-tidy on unchanged
-#            files, the address sanitizer on the parsers, the engine's tests on the locked RocksDB,
-#            the long tier of the client libraries, and tests/long, which adds its runs to the
-#            totals in FILE (default: tests/long/ledger/ledger.jsonl) and never uses a sanitizer
+#            and the light judges of etcd's API
+#   --long   everything, for hours: also the tests with the tag "long_tier", the linters on
+#            unchanged files, clang's check of the public client's includes, the address sanitizer
+#            on the parsers, the engine's tests on the locked RocksDB, the long tier of the client
+#            libraries, and tests/long, which adds its runs to the totals in FILE (default:
+#            tests/long/ledger/ledger.jsonl) and never uses a sanitizer
 #   --asan   builds everything with the address and undefined behaviour sanitizers
 #   --tsan   builds the targets without gRPC with the thread sanitizer
 #   --clang  builds each file alone with clang, which refuses missing and undeclared includes
@@ -21,7 +22,9 @@
 #   --locked-engine  runs only the step that tests the engine on the locked RocksDB
 #
 # At the end it prints what it left out, the slowest tests, and the time of each phase. The
-# processor time of a phase in the background is its own, and otherwise that of the whole machine.
+# processor time of a phase in the background is its own without Bazel's, and otherwise that of the
+# whole machine.
+#
 # The last line is "N passed, N failed", counting test cases; a target that does not build, dies or
 # has no case counts as one failed. ", N skipped" follows if cases could not run here, for want of
 # rights for example; each is named above. Exit code 0 only if nothing failed. Needs no input and
@@ -48,7 +51,7 @@ tests_without_tools=(//kv/... //range/... //server/front/...)
 engine_tests=(//kv/engine:all)
 # The tests with the tag "grpc" mostly wait for servers, so more of them run than there are cores.
 further_waiting_tests=5
-clients=(env RASPUTIN_BIN=bazel-bin client/test.sh)
+clients=(env RASPUTIN_BIN=bazel-bin "RASPUTIN_CLIENT_BUILT=$PWD/bazel-bin" client/test.sh)
 
 usage_error() { echo "test.sh: $1 (see --help)" >&2; exit 2; }
 
@@ -84,7 +87,7 @@ while [[ $# -gt 0 ]]; do
 done
 whole=false  # No TARGET was given.
 [[ ${#targets[@]} -gt 0 ]] || { targets=(//...); whole=true; }
-full=false  # The client libraries, etcd's API and the includes are checked too.
+full=false  # The client libraries and etcd's API are checked too.
 if $whole && [[ "$tier" != quick && ${#configs[@]} -eq 0 ]]; then full=true; fi
 ! $only_engine || $full || usage_error "--locked-engine takes no TARGET, --quick or sanitizer"
 
@@ -194,7 +197,7 @@ install_tools() {
   local groups=(test go lint)
   [[ "$tier" == quick ]] || groups+=(watch deploy proof)
   ! $full || groups+=(clients)
-  if $full || [[ "${configs[*]}" == *clang* ]]; then groups+=(clang); fi
+  if [[ "$tier" == long || "${configs[*]}" == *clang* ]]; then groups+=(clang); fi
   ! $with_long_tools || groups+=(stubs)
   install_test_tools "${groups[@]}" || return
   local linters
@@ -217,7 +220,7 @@ installation() { phase "installing the tools of the tests" install_tools; }
 linters() {
   local lint=(tests/tools/lint/lint.py)
   if [[ "$tier" == quick ]]; then
-    phase "tidy (in the background)" one_step tidy "$python" tests/tools/tidy/tidy.py
+    phase "tidy (in the background)" one_step tidy "$python" tests/tools/tidy/tidy.py --changed
     lint+=(--changed)
   fi
   [[ "$tier" != long ]] || lint+=(--all)
@@ -235,15 +238,15 @@ check_includes() {
 # Bazel starts each action in a session of its own, and between sessions Linux may ignore niceness.
 # So only one action runs at a time.
 other_checks() {
+  linters
+  [[ "$tier" == long ]] || return 0
   if [[ "$RASPUTIN_TEST_TOOLS" == system ]]; then
     RASPUTIN_JOBS=1 phase "clang on the public client (in the background)" \
       one_step includes check_includes
   else
     skip includes "clang on the public client: it needs the packages of Debian 12 or 13"
   fi
-  linters
-  [[ "$tier" != long ]] ||
-    RASPUTIN_JOBS=1 phase "the parsers under the sanitizer (in the background)" sanitized_parsers
+  RASPUTIN_JOBS=1 phase "the parsers under the sanitizer (in the background)" sanitized_parsers
   ! $with_engine || phase "the engine on the locked RocksDB (in the background)" locked_engine
 }
 
@@ -313,16 +316,15 @@ name_what_is_left_out() {
     leave_out "(./test.sh runs them) tests with the tags grpc and no-tsan"
   $whole || leave_out "(./test.sh runs them) all other tests, and the linters"
   if $whole && [[ "$tier" == quick ]]; then
-    leave_out "(./test.sh runs them) the linters on unchanged files"
+    leave_out "(./test.sh runs them) tidy and the linters on unchanged files"
   fi
-  $full || leave_out "(./test.sh runs them) the client libraries, the light judges of etcd's" \
-    "API, clang on the public client"
+  $full || leave_out "(./test.sh runs them) the client libraries, the light judges of etcd's API"
   $with_engine || [[ "$RASPUTIN_TOOLCHAIN" == locked ]] ||
     leave_out "(./test.sh --locked-engine runs them) the engine's tests on the locked RocksDB"
   [[ "$tier" == long ]] || leave_out "(./test.sh --long runs them) the long tier of the client" \
     "libraries with their installations from a clone, tests/long with the judges that need a real" \
     "etcd, clang-tidy and go vet on files that have passed before, the address sanitizer on the" \
-    "parsers, and the build of programs that no test needs"
+    "parsers, clang on the public client, and the build of programs that no test needs"
 }
 
 RASPUTIN_TOOLCHAIN="$(third_party/toolchain.sh which)" || fail_early "there is no toolchain"

@@ -71,10 +71,9 @@ class TiersTest(unittest.TestCase):
     def test_the_default_leaves_out_only_the_long_tier_and_says_so(self):
         output, calls = self.run_script()
         self.assert_calls(calls, [*_BOTH_HALVES, "client/test.sh --events",
-                                  "lint.py --events", "config=includes",
-                                  "etcd/run.sh --light --events"],
+                                  "lint.py --events", "etcd/run.sh --light --events"],
                           ["fetch.sh", "h2spec", "tests/long", "size_filters", "locked-engine",
-                           "config=parsers"])
+                           "config=parsers", "config=includes"])
         self.assertIn("(./test.sh --locked-engine runs them)", output)
         self.assertIn("(./test.sh --long runs them) tests tagged long_tier: //some:test", output)
         self.assertNotIn("(./test.sh runs them)", output)
@@ -100,7 +99,7 @@ class TiersTest(unittest.TestCase):
                           ["config=parsers"])
 
     def test_the_locked_toolchain_keeps_debians_tools_and_skips_nothing(self):
-        output, calls = self.run_script("--toolchain", "locked")
+        output, calls = self.run_script("--long", "--toolchain", "locked")
         self.assert_calls(calls, ["locked: .*toolchain.sh install", "install.sh test",
                                   "locked: .*sh test .*/tests.json", "locked: client/test.sh",
                                   "system: .*config=includes"],
@@ -108,7 +107,7 @@ class TiersTest(unittest.TestCase):
         self.assertNotIn("SKIPPED", output)
 
     def test_without_debians_packages_the_tools_come_from_the_lock(self):
-        output, calls = self.run_script(FAIL="install.sh", RASPUTIN_TEST_TOOLS="",
+        output, calls = self.run_script("--long", FAIL="install.sh", RASPUTIN_TEST_TOOLS="",
                                         RASPUTIN_TEST_PYTHON="")
         self.assert_calls(calls, ["conda.sh --lock tests", r"test_env=PATH=\S*/locked/bin:"],
                           ["install.sh test"])
