@@ -17,7 +17,7 @@ def _program(ctx):
     ctx.actions.run_shell(
         outputs = [out],
         command = "for i in $(seq 1200); do [ -e %s ] && break; sleep 0.1; done; exit 1",
-        arguments = ["%%s/%%s_unit.cc" %% (ctx.label.package, ctx.label.name)],
+        arguments = ["-c", "%%s/%%s_unit.cc" %% (ctx.label.package, ctx.label.name)],
     )
     return [DefaultInfo(files = depset([out]))]
 
