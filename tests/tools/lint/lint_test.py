@@ -69,6 +69,7 @@ class LintTest(unittest.TestCase):
                         *arguments], cwd=self.root, check=True, capture_output=True)
 
     def write(self, path, text):
+        pathlib.Path(self.root, path).parent.mkdir(parents=True, exist_ok=True)
         pathlib.Path(self.root, path).write_text(text)
 
     def commit(self):
