@@ -29,7 +29,8 @@ struct FieldHead {
 
 // These three return where the next bytes begin, or null if [at, end) does not begin with what they
 // read.
-inline const char* DecodeVarint(const char* at, const char* end, int bytes_max, uint64_t* value) {
+[[gnu::always_inline]] inline const char* DecodeVarint(const char* at, const char* end,
+                                                       int bytes_max, uint64_t* value) {
   uint64_t sum = 0;
   for (int i = 0; i < bytes_max && at != end; ++i) {
     const auto byte = static_cast<uint8_t>(*at++);

@@ -48,9 +48,8 @@ absl::Status DecodeWithFlags(absl::string_view row, uint8_t allowed, RowView* vi
 }  // namespace
 
 void AppendFixed64(uint64_t value, std::string* out) {
-  char bytes[8];
-  for (int i = 0; i < 8; ++i) bytes[i] = static_cast<char>(value >> (56 - 8 * i));
-  out->append(bytes, sizeof(bytes));
+  const uint64_t big_endian = htobe64(value);
+  out->append(reinterpret_cast<const char*>(&big_endian), sizeof(big_endian));
 }
 
 uint64_t ReadFixed64(absl::string_view bytes) {
