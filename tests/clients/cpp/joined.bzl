@@ -2,11 +2,6 @@
 
 load("//third_party/cc:defs.bzl", "cc_library")
 
-UNOPTIMISED = [
-    "-O0",
-    "-U_FORTIFY_SOURCE",
-]
-
 # GCC takes each included source for a header, whose classes must not use local types. The first
 # option lets clang ignore the second.
 _JOINED = [
@@ -27,7 +22,8 @@ def joined_library(name, srcs, copts = [], **kwargs):
         name = name,
         testonly = True,
         srcs = [name + "_unit.cc"],
-        copts = UNOPTIMISED + _JOINED + copts,
+        copts = _JOINED + copts,
+        optimised = False,
         precompiled = False,
         textual_hdrs = srcs,
         **kwargs
