@@ -76,8 +76,10 @@ absl::Status StoreRecovery::Run(const ClockReading& now, const StoreManifest& ma
     }
     if (absl::Status status = RecoverReplica(descriptor, &recovered); !status.ok()) return status;
   }
-  if (absl::Status status = RecoverTombstones(&recovered); !status.ok()) return status;
+  // An absorbed range may also have the tombstone of an earlier replica, beside which its log would
+  // look like a rollback. So its log goes first.
   if (absl::Status status = absorbed_->Recover(&recovered); !status.ok()) return status;
+  if (absl::Status status = RecoverTombstones(&recovered); !status.ok()) return status;
   if (absl::Status status = WriteLogNow(log_); !status.ok()) return status;
   return StartRecovered(recovered, now);
 }
