@@ -534,6 +534,12 @@ void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {
   impl_->versions.SetSiblings(impl_->siblings);
   impl_->witness.SetSiblings(impl_->siblings);
 }
+void Store::ForceCommit(const ClockReading& now, RangeId range, consensus::LogPosition position) {
+  Replica* replica = impl_->replicas.Find(range);
+  CHECK(replica != nullptr && replica->started()) << "range " << range;
+  replica->group().core().LearnCommitted(now, position);
+  impl_->replicas.Wake(replica);
+}
 const Siblings& Store::siblings() const { return impl_->siblings; }
 void Store::OnLogDurable(const ClockReading& now, Lsn durable) {
   impl_->pace.OnSynced(now.boot);

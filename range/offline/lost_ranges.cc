@@ -16,7 +16,6 @@
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "kv/types/table.h"
-#include "range/offline/recovery_plan.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
@@ -25,7 +24,6 @@ namespace rasputin::range {
 namespace {
 
 using storage::v1::DirectoryReport;
-using storage::v1::ReplicaReport;
 using storage::v1::SurvivorReport;
 using type::v1::Collection;
 
@@ -58,15 +56,22 @@ void PutRow(const std::string& user_key, const std::string& payload, NewRange* m
 
 class LossPlanner {
  public:
-  LossPlanner(const std::vector<SurvivorReport>& reports,
-              const std::vector<consensus::StoreId>& lost,
-              const std::vector<RangeVerdict>& verdicts, uint32_t cluster_version)
-      : reports_(reports), raises_terms_(cluster_version >= kKeyspaceUsersClusterVersion) {
-    for (const consensus::StoreId store : lost) lost_.insert(store.value());
-    for (const RangeVerdict& verdict : verdicts) verdicts_[verdict.range.value()] = verdict;
+  LossPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, uint32_t cluster_version,
+              std::string* obstacle)
+      : survivors_(survivors),
+        verdicts_(verdicts),
+        raises_terms_(cluster_version >= kKeyspaceUsersClusterVersion),
+        obstacle_(obstacle) {
+    for (const auto& [id, verdict] : verdicts) {
+      known_ids_.insert(id);
+      generation_max_ = std::max(generation_max_, verdict.generation_max);
+      if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
+      kept_[verdict.outcome.range().start_key()] = &verdict;
+    }
     std::vector<uint64_t> clocks;
-    for (const SurvivorReport& report : reports) {
-      Gather(report);
+    for (const SurvivorReport& report : reports_) {
+      known_ids_.insert(report.other_range_ids().begin(), report.other_range_ids().end());
+      known_ids_.insert(report.absorbed_range_ids().begin(), report.absorbed_range_ids().end());
       clocks.push_back(report.taken_at_ms());
     }
     // One clock that is ahead must not put the new ranges into the future [T-1].
@@ -74,93 +79,63 @@ class LossPlanner {
     version_ = kv::VersionAfter(0, clocks[(clocks.size() - 1) / 2]);
     for (const RangeDescriptor& range : directory_->ranges()) {
       listed_[range.start_key()] = &range;
-      Note(range);
+      known_ids_.insert(range.range_id());
+      generation_max_ = std::max(generation_max_, range.generation());
     }
     for (const Collection& one : directory_->collections()) collections_[one.id()] = &one;
   }
 
-  LossPlan Plan() {
-    LossPlan plan;
-    const std::string missing = MissingReports();
+  std::vector<NewRange> Plan() {
     const std::vector<Gap> gaps = FindGaps();
-    if (verdicts_.count(kMetaRangeId) == 0) {
-      if (missing.empty()) plan.obstacle = kMetaIsLost;
-      return plan;
+    if (gaps.empty() || !survivors_.ListUnreported().empty()) return Suspects(gaps);
+    if (!verdicts_.contains(kMetaRangeId)) {
+      *obstacle_ = kMetaIsLost;
+      return {};
     }
-    if (!missing.empty()) {
-      plan.ranges = Suspects(gaps);
-      if (!plan.ranges.empty()) plan.obstacle = missing;
-      return plan;
+    for (const SurvivorReport& report : reports_) {
+      if (report.taken_at_ms() != 0) continue;
+      *obstacle_ =
+          absl::StrCat("ranges have lost all replicas, but the report of store ", report.store_id(),
+                       " is not complete: inspect it with this program, or call it lost too");
+      return Suspects(gaps);
     }
-    for (const Gap& gap : gaps) Divide(gap, &plan.ranges);
-    for (NewRange& made : plan.ranges) {
+    std::vector<NewRange> ranges;
+    for (const Gap& gap : gaps) Divide(gap, &ranges);
+    for (NewRange& made : ranges) {
       Complete(&made);
       if (made.lost.range().range_id() != 0) continue;
-      plan.obstacle =
+      *obstacle_ =
           "the directory lacks a range and has no id left for it: start the survivors, split any "
           "range, and begin again";
     }
-    return plan;
+    return ranges;
   }
 
  private:
-  void Note(const RangeDescriptor& range) {
-    known_ids_.insert(range.range_id());
-    generation_max_ = std::max(generation_max_, range.generation());
-  }
-
-  void Gather(const SurvivorReport& report) {
-    reported_.insert(report.store_id());
-    known_ids_.insert(report.other_range_ids().begin(), report.other_range_ids().end());
-    known_ids_.insert(report.absorbed_range_ids().begin(), report.absorbed_range_ids().end());
-    absorbed_.insert(report.absorbed_range_ids().begin(), report.absorbed_range_ids().end());
-    for (const ReplicaReport& replica : report.replicas()) {
-      const RangeDescriptor& range = replica.range();
-      Note(range);
-      const RangeVerdict& verdict = verdicts_.at(range.range_id());
-      if (verdict.keeps_majority || verdict.survivor.value() == report.store_id()) {
-        kept_.emplace(range.start_key(), &range);
-      }
-      const std::pair position(replica.last_term(), replica.last_index());
-      if (range.range_id() == kMetaRangeId && position >= meta_position_) {
-        meta_position_ = position;
-        directory_ = &report.directory();
+  consensus::StoreId ChooseStore(const RangeDescriptor& made) {
+    std::set<uint64_t> stores = survivors_.reported();
+    for (const auto& [id, verdict] : verdicts_) {
+      for (const auto& [store, replica] : survivors_.ranges().at(id).replicas) {
+        const bool stays =
+            verdict.fate == RangeVerdict::Fate::kKeepsMajority || verdict.spared.contains(store);
+        if (stays && replica.applied != nullptr && Overlaps(*replica.applied, made))
+          stores.erase(store.value());
       }
     }
+    if (!stores.empty()) return consensus::StoreId(*stores.begin());
+    *obstacle_ =
+        "all survivors lag in ranges that have a majority: let them run for a minute, and begin "
+        "again";
+    return consensus::StoreId(*survivors_.reported().begin());
   }
 
-  // Returns "" if every store is lost or has a complete report.
-  std::string MissingReports() const {
-    std::set<uint64_t> stores(directory_->store_ids().begin(), directory_->store_ids().end());
-    std::set<uint64_t> missing;
-    for (const SurvivorReport& report : reports_) {
-      if (report.taken_at_ms() == 0) missing.insert(report.store_id());
-      // A node's own list may be old. It only adds what a lagging directory has not heard of.
-      const auto& listed = report.listed_store_ids();
-      const uint64_t newest =
-          directory_->store_ids().empty() ? 0 : *directory_->store_ids().rbegin();
-      for (const uint64_t store : listed) {
-        if (store > newest) stores.insert(store);
-      }
-    }
-    for (const uint64_t store : stores) {
-      if (lost_.count(store) == 0 && reported_.count(store) == 0) missing.insert(store);
-    }
-    if (missing.empty()) return "";
-    return absl::StrCat("ranges seem to have lost all replicas, but the stores ",
-                        absl::StrJoin(missing, ","),
-                        " may hold some: stop and inspect them with this program, and pass their "
-                        "reports, or call them lost if they are");
-  }
-
-  // Stale replicas may overlap others.
   std::vector<Gap> FindGaps() const {
     std::vector<Gap> gaps;
     std::string covered = CollectionPrefix(kMetaCollectionId);
-    for (const auto& [start, range] : kept_) {
+    for (const auto& [start, verdict] : kept_) {
       if (start > covered) gaps.push_back({covered, start});
-      if (range->end_key().empty()) return gaps;
-      covered = std::max(covered, range->end_key());
+      covered = verdict->end_key;
+      if (covered.empty()) return gaps;
     }
     gaps.push_back({covered, ""});
     return gaps;
@@ -169,7 +144,9 @@ class LossPlanner {
   // Returns the ranges that begin in a gap, and that the directory lists only on lost stores.
   std::vector<NewRange> Suspects(const std::vector<Gap>& gaps) const {
     std::vector<NewRange> suspects;
-    const auto is_lost = [this](const auto& member) { return lost_.count(member.store_id()) > 0; };
+    const auto is_lost = [this](const auto& member) {
+      return survivors_.IsGone(member.store_id());
+    };
     for (const Gap& gap : gaps) {
       const auto end = gap.end.empty() ? listed_.end() : listed_.lower_bound(gap.end);
       for (auto it = listed_.lower_bound(gap.start); it != end; ++it) {
@@ -213,7 +190,8 @@ class LossPlanner {
   uint64_t TakeUnknownId() {
     uint64_t id = kMetaRangeId;
     while (!known_ids_.insert(id).second) ++id;
-    const uint64_t skipped = verdicts_.at(kMetaRangeId).keeps_majority ? 0 : kIdsSkipped;
+    const uint64_t skipped =
+        verdicts_.at(kMetaRangeId).fate == RangeVerdict::Fate::kRevived ? kIdsSkipped : 0;
     return id < directory_->next_range_id() + skipped ? id : 0;
   }
 
@@ -221,14 +199,13 @@ class LossPlanner {
     RangeDescriptor* range = made->lost.mutable_range();
     const auto found = listed_.find(range->start_key());
     const RangeDescriptor old = found == listed_.end() ? RangeDescriptor() : *found->second;
-    CHECK_EQ(verdicts_.count(old.range_id()), 0u) << "a replica has another start than its range";
-    const bool keeps_id = old.range_id() != 0 && absorbed_.count(old.range_id()) == 0;
+    const bool keeps_id = old.range_id() != 0 && !survivors_.IsAbsorbed(old.range_id());
     range->set_range_id(keeps_id ? old.range_id() : TakeUnknownId());
     range->set_generation(generation_max_ + kIdsSkipped);
     // Generations count every change of members, so no replica id has ever been that high.
     const uint64_t replica = std::max(old.next_replica_id() + kIdsSkipped, range->generation());
     consensus::Configuration lone;
-    lone.voters = {{consensus::ReplicaId(replica), consensus::StoreId(*reported_.begin())}};
+    lone.voters = {{consensus::ReplicaId(replica), ChooseStore(*range)}};
     SetMembers(lone, range);
     range->set_collection_id(kv::ReadFixed64(range->start_key()));
     made->lost.set_version(version_);
@@ -253,14 +230,13 @@ class LossPlanner {
 
   // Only the note of an abandoned merge makes a leader thaw its neighbour.
   void ThawNeighbour(RangeDescriptor* range) const {
-    const auto [first, end] = kept_.equal_range(range->end_key());
-    for (auto it = first; it != end; ++it) {
-      const RangeDescriptor& right = *it->second;
-      if (!right.has_frozen_by()) continue;
-      range->mutable_merge()->set_right_range_id(right.range_id());
-      range->mutable_merge()->set_right_generation(right.generation() - 1);
-      range->mutable_merge()->set_abandoned(true);
-    }
+    const auto next = kept_.find(range->end_key());
+    if (next == kept_.end() || next->second->fate != RangeVerdict::Fate::kKeepsMajority) return;
+    const RangeDescriptor& right = next->second->outcome.range();
+    if (!right.has_frozen_by()) return;
+    range->mutable_merge()->set_right_range_id(right.range_id());
+    range->mutable_merge()->set_right_generation(right.generation() - 1);
+    range->mutable_merge()->set_abandoned(true);
   }
 
   // Without its row a lease never ends, and a lock that is attached to it would stay for ever.
@@ -298,44 +274,25 @@ class LossPlanner {
     PutRow(kv::LogHeadKey(partition), head.SerializeAsString(), made);
   }
 
-  const std::vector<SurvivorReport>& reports_;
+  const Survivors& survivors_;
+  const std::vector<SurvivorReport>& reports_ = survivors_.reports();
+  const DirectoryReport* const directory_ = &survivors_.directory();
+  const RangeVerdicts& verdicts_;
   const bool raises_terms_;
-  std::set<uint64_t> lost_;
-  std::set<uint64_t> reported_;
-  std::map<uint64_t, RangeVerdict> verdicts_;
-  // The replicas that the recovery keeps, by start key.
-  std::multimap<std::string, const RangeDescriptor*> kept_;
+  std::string* const obstacle_;
+  std::map<std::string, const RangeVerdict*> kept_;  // By start key.
   std::set<uint64_t> known_ids_;
-  std::set<uint64_t> absorbed_;
   uint64_t generation_max_ = 0;
   uint64_t version_ = 0;
-  // The directory is that of the meta range's longest log, which ends at this term and index.
-  std::pair<uint64_t, uint64_t> meta_position_;
-  const DirectoryReport* directory_ = &DirectoryReport::default_instance();
   std::map<std::string, const RangeDescriptor*> listed_;  // By start key.
   std::map<uint64_t, const Collection*> collections_;
 };
 
 }  // namespace
 
-std::vector<storage::v1::StoreReport> StoreReportsOf(const std::vector<SurvivorReport>& reports) {
-  std::vector<storage::v1::StoreReport> plain;
-  for (const SurvivorReport& report : reports) {
-    storage::v1::StoreReport& one = plain.emplace_back();
-    one.set_cluster_id(report.cluster_id());
-    one.set_store_id(report.store_id());
-    *one.mutable_replicas() = report.replicas();
-  }
-  return plain;
-}
-
-absl::StatusOr<LossPlan> PlanLostRanges(const std::vector<SurvivorReport>& reports,
-                                        const std::vector<consensus::StoreId>& lost,
-                                        uint32_t cluster_version) {
-  const absl::StatusOr<std::vector<RangeVerdict>> verdicts =
-      PlanRecovery(StoreReportsOf(reports), lost);
-  if (!verdicts.ok()) return verdicts.status();
-  return LossPlanner(reports, lost, *verdicts, cluster_version).Plan();
+std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
+                                     uint32_t cluster_version, std::string* obstacle) {
+  return LossPlanner(survivors, verdicts, cluster_version, obstacle).Plan();
 }
 
 }  // namespace rasputin::range

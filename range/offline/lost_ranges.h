@@ -14,12 +14,14 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
+#include "range/offline/range_verdicts.h"
+#include "range/offline/survivors.h"
 #include "rasputin/storage/v1/recovery.pb.h"
 
 namespace rasputin::range {
 
 struct NewRange {
-  // Its only member is on the reported store with the lowest id.
+  // Its only member is on the lowest store that keeps no stale replica with some of its keys.
   storage::v1::LostRange lost;
   // The rows that it begins with, by engine key. They keep what has survived elsewhere consistent.
   std::map<std::string, std::string> rows;
@@ -27,21 +29,10 @@ struct NewRange {
   bool lacks_leased_keys = false;
 };
 
-struct LossPlan {
-  std::vector<NewRange> ranges;  // They are in key order.
-  // If this is not empty, it says why the ranges cannot be made, and what to do. They are then only
-  // those that the reports suggest to be lost.
-  std::string obstacle;
-};
-
-// Returns what PlanRecovery needs of the reports.
-std::vector<storage::v1::StoreReport> StoreReportsOf(
-    const std::vector<storage::v1::SurvivorReport>& reports);
-
-// Fails as PlanRecovery does. `cluster_version` is that of the store which makes the ranges.
-absl::StatusOr<LossPlan> PlanLostRanges(const std::vector<storage::v1::SurvivorReport>& reports,
-                                        const std::vector<consensus::StoreId>& lost,
-                                        uint32_t cluster_version);
+// Returns the ranges in key order. It sets `obstacle`, with advice, if they cannot be made. While
+// reports are missing, it returns only those that the directory lists on lost stores.
+std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
+                                     uint32_t cluster_version, std::string* obstacle);
 
 }  // namespace rasputin::range
 

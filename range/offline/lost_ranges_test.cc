@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
+#include "range/offline/recovery_plan.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
 
@@ -63,6 +64,12 @@ class LostRangesTest : public testing::Test {
     *replica->mutable_members() = range.replicas();
     replica->set_replica_id(range.replicas(0).replica_id());
   }
+  // The other voter is lost, and the descriptor is older than all others.
+  void HoldStale(RangeDescriptor range) {
+    range.set_generation(1);
+    *range.add_replicas() = Range(0, "", "", 3).replicas(0);
+    Hold(range);
+  }
   void AddCollection(uint64_t id) {
     type::v1::Collection* collection = directory()->add_collections();
     collection->set_id(id);
@@ -72,9 +79,9 @@ class LostRangesTest : public testing::Test {
 
   // Returns "ID COLLECTION:START" for each new range.
   std::vector<std::string> Plan() {
-    plan_ = PlanLostRanges(reports_, {consensus::StoreId(3)}, kNewestClusterVersion).value();
+    plan_ = PlanRecovery(reports_, {consensus::StoreId(3)}, kNewestClusterVersion).value();
     std::vector<std::string> lines;
-    for (const NewRange& made : plan_.ranges) {
+    for (const NewRange& made : plan_.new_ranges) {
       lines.push_back(absl::StrCat(made.lost.range().range_id(), " ", made.lost.collection(), ":",
                                    UserKey(made.lost.range().start_key())));
     }
@@ -82,19 +89,19 @@ class LostRangesTest : public testing::Test {
   }
 
   std::vector<SurvivorReport> reports_;
-  LossPlan plan_;
+  RecoveryPlan plan_;
 };
 
 TEST_F(LostRangesTest, KeepsTheIdAndOutranksTheLostReplicas) {
   List(Range(2, "", "m", 3));
   Hold(Range(7, "m", "", 2));
   ASSERT_THAT(Plan(), ElementsAre("2 c2:"));
-  const RangeDescriptor& range = plan_.ranges[0].lost.range();
+  const RangeDescriptor& range = plan_.new_ranges[0].lost.range();
   EXPECT_EQ(range.end_key(), kv::FullKey(2, "m"));
   EXPECT_GT(range.generation(), kIdsSkipped);
   EXPECT_GT(range.replicas(0).replica_id(), kIdsSkipped);
   EXPECT_EQ(range.replicas(0).store_id(), 1u);
-  EXPECT_EQ(plan_.ranges[0].lost.version(), kv::VersionAfter(0, 1000)) << "the lower median";
+  EXPECT_EQ(plan_.new_ranges[0].lost.version(), kv::VersionAfter(0, 1000)) << "the lower median";
   EXPECT_THAT(plan_.obstacle, IsEmpty());
 }
 
@@ -127,7 +134,7 @@ TEST_F(LostRangesTest, MarksTheRangeOfARemovedCollectionAsDropped) {
   List(Range(2, "", "", 3));
   directory()->clear_collections();
   ASSERT_THAT(Plan(), ElementsAre("2 :"));
-  EXPECT_TRUE(plan_.ranges[0].lost.range().dropped());
+  EXPECT_TRUE(plan_.new_ranges[0].lost.range().dropped());
 }
 
 TEST_F(LostRangesTest, ThawsANeighbourThatWasFrozenForTheLostRange) {
@@ -136,8 +143,8 @@ TEST_F(LostRangesTest, ThawsANeighbourThatWasFrozenForTheLostRange) {
   right.mutable_frozen_by()->set_left_range_id(2);
   Hold(right);
   ASSERT_THAT(Plan(), ElementsAre("2 c2:"));
-  EXPECT_TRUE(plan_.ranges[0].lost.range().merge().abandoned());
-  EXPECT_EQ(plan_.ranges[0].lost.range().merge().right_generation(), 4u);
+  EXPECT_TRUE(plan_.new_ranges[0].lost.range().merge().abandoned());
+  EXPECT_EQ(plan_.new_ranges[0].lost.range().merge().right_generation(), 4u);
 }
 
 TEST_F(LostRangesTest, JoinsTheLostRangesOfOnePartition) {
@@ -157,7 +164,39 @@ TEST_F(LostRangesTest, NeedsEveryStoreOnlyIfARangeSeemsLost) {
   List(Range(3, "m", "", 3));
   reports_[0].add_listed_store_ids(4);
   EXPECT_THAT(Plan(), ElementsAre("3 c2:m"));
-  EXPECT_THAT(plan_.obstacle, HasSubstr("the stores 2,4 may hold some"));
+  EXPECT_THAT(plan_.obstacle, HasSubstr("the stores 2,4 may hold newer ones"));
+}
+
+TEST_F(LostRangesTest, CutsAStaleRangeAtANewerOneAndNamesWhatLiesBehindThat) {
+  HoldStale(Range(2, "", "", 1));
+  Hold(Range(3, "m", "p", 2));
+  EXPECT_THAT(Plan(), ElementsAre("4 c2:p"));
+  EXPECT_EQ(plan_.verdicts.at(2).end_key, kv::FullKey(2, "m"));
+  EXPECT_THAT(plan_.obstacle, IsEmpty());
+}
+
+TEST_F(LostRangesTest, NamesACollectionWhoseCreationTheSurvivorHasMissed) {
+  HoldStale(Range(2, "", "", 1));
+  RangeDescriptor created = Range(7, "", "", 3);
+  created.set_collection_id(3);
+  created.set_start_key(CollectionPrefix(3));
+  List(created);
+  AddCollection(3);
+  EXPECT_THAT(Plan(), ElementsAre("7 c3:"));
+}
+
+TEST_F(LostRangesTest, RevivesNothingWhileAnyStoreIsUnreported) {
+  HoldStale(Range(2, "", "", 1));
+  reports_.pop_back();
+  Plan();
+  EXPECT_THAT(plan_.obstacle, HasSubstr("store 2 may hold newer ones"));
+}
+
+TEST_F(LostRangesTest, RefusesTwoMajoritiesForOneKey) {
+  Hold(Range(2, "", "", 1));
+  Hold(Range(3, "m", "", 2));
+  Plan();
+  EXPECT_THAT(plan_.obstacle, HasSubstr("range 3 holds some of its keys"));
 }
 
 TEST_F(LostRangesTest, RefusesWithoutTheMetaRange) {

@@ -16,6 +16,7 @@
 #include "kv/history/history_start.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
+#include "range/offline/log_outcome.h"
 #include "range/offline/rehearsal.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -35,7 +36,6 @@ using storage::v1::ReplicaReport;
 using storage::v1::StoreReport;
 using storage::v1::SurvivorReport;
 
-constexpr uint64_t kReadBytes = 1 << 20;
 // Limits the turns that replay committed entries. Each turn replays at least one split.
 constexpr int kTurnsMax = 100'000;
 
@@ -61,44 +61,46 @@ absl::Status WriteNow(SharedLog* log) {
   return absl::OkStatus();
 }
 
-bool IsLone(const Configuration& configuration, StoreId self) {
-  const std::vector<consensus::Member> members = configuration.AllMembers();
-  return members.size() == 1 && members[0].store == self && !configuration.voters.empty();
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
     const StoreOptions& options, consensus::log::SegmentDirectory* directory, kv::Engine* engine,
     const ClockReading& now) {
-  const auto now_ms = static_cast<uint64_t>(std::max<int64_t>(now.wall_us / 1000, 0));
-  auto store = std::unique_ptr<OfflineStore>(new OfflineStore(directory, engine, now_ms));
+  auto store = std::unique_ptr<OfflineStore>(new OfflineStore(options, directory, engine, now));
   absl::StatusOr<storage::v1::StoreManifest> manifest = Store::ReadManifest(directory);
   if (!manifest.ok()) return manifest.status();
   store->manifest_ = *std::move(manifest);
-  if (absl::Status status = store->Settle(options, now); !status.ok()) return status;
-  consensus::log::LogOptions log;
-  log.store = StoreId(store->manifest_.store_id());
-  log.segment_bytes = options.log_segment_bytes;
-  log.reserve_bytes = options.log_reserve_bytes;
-  absl::StatusOr<std::unique_ptr<SharedLog>> opened =
-      SharedLog::Open(log, directory, &store->recovered_);
-  if (!opened.ok()) return opened.status();
-  store->log_ = *std::move(opened);
+  if (absl::Status status = store->Commit({}); !status.ok()) return status;
   return store;
+}
+
+absl::Status OfflineStore::Commit(const std::map<RangeId, LogPosition>& positions) {
+  log_.reset();
+  if (absl::Status status = Settle(positions); !status.ok()) return status;
+  consensus::log::LogOptions log;
+  log.store = StoreId(manifest_.store_id());
+  log.segment_bytes = options_.log_segment_bytes;
+  log.reserve_bytes = options_.log_reserve_bytes;
+  recovered_ = {};
+  absl::StatusOr<std::unique_ptr<SharedLog>> opened = SharedLog::Open(log, directory_, &recovered_);
+  if (!opened.ok()) return opened.status();
+  log_ = *std::move(opened);
+  return absl::OkStatus();
 }
 
 // The child of a split may exist only in the log until its parent replays the split. So this opens
 // the store and runs it until it can do nothing more without peers.
-absl::Status OfflineStore::Settle(const StoreOptions& options, const ClockReading& now) {
+absl::Status OfflineStore::Settle(const std::map<RangeId, LogPosition>& committed) {
+  const ClockReading& now = now_;
   IsolatedPorts isolated(now);
   // Time stands still here, so a replay must not pause between slices for an engine that stalls.
-  StoreOptions unsliced = options;
+  StoreOptions unsliced = options_;
   unsliced.slice_rows = uint64_t{1} << 40;
   absl::StatusOr<std::unique_ptr<Store>> opened =
       Store::Open(unsliced, Ports{directory_, engine_, &isolated, &isolated, &isolated}, now);
   if (!opened.ok()) return opened.status();
   Store* store = opened->get();
+  for (const auto& [range, position] : committed) store->ForceCommit(now, range, position);
   for (int turn = 0; turn < kTurnsMax; ++turn) {
     if (absl::Status status = store->RunTurn(now); !status.ok()) return status;
     const bool written = store->log()->HasPending();
@@ -124,23 +126,16 @@ absl::StatusOr<std::vector<RangeDescriptor>> OfflineStore::Descriptors() const {
   return descriptors;
 }
 
-absl::StatusOr<Configuration> OfflineStore::InForce(const RangeDescriptor& descriptor,
-                                                    Index applied) const {
-  const RangeId range(descriptor.range_id());
-  Configuration configuration = ToConfiguration(descriptor);
-  const Index last = log_->Last(range).index;
-  for (Index next = applied.Next(); next <= last;) {
-    absl::StatusOr<std::vector<Entry>> entries = log_->ReadEntries(range, next, last, kReadBytes);
-    if (!entries.ok()) return entries.status();
-    for (const Entry& entry : *entries) {
-      if (entry.type != consensus::EntryType::kConfig) continue;
-      absl::StatusOr<Configuration> decoded = consensus::DecodeConfiguration(entry.payload);
-      if (!decoded.ok()) return decoded.status();
-      configuration = *std::move(decoded);
-    }
-    next = entries->back().index.Next();
-  }
-  return configuration;
+absl::StatusOr<std::optional<ReplicaReport>> OfflineStore::Find(RangeId range) const {
+  const auto row = engine_->Get(kv::RangeRowKey(range.value(), kv::kDescriptorRow));
+  if (!row.ok()) return row.status();
+  RangeDescriptor descriptor;
+  CHECK(descriptor.ParseFromString(row->value_or(""))) << "the store has opened with it";
+  if (FindStore(descriptor, StoreId(manifest_.store_id())) == nullptr)
+    return std::optional<ReplicaReport>();
+  absl::StatusOr<ReplicaReport> report = Report(descriptor);
+  if (!report.ok()) return report.status();
+  return std::optional(*std::move(report));
 }
 
 absl::StatusOr<ReplicaReport> OfflineStore::Report(const RangeDescriptor& descriptor) const {
@@ -151,20 +146,18 @@ absl::StatusOr<ReplicaReport> OfflineStore::Report(const RangeDescriptor& descri
   if (!applied->has_value() || known == recovered_.ranges.end()) {
     return absl::DataLossError(absl::StrCat("range ", range.value(), " is not in the log"));
   }
-  const Index applied_index((*applied)->index);
-  const absl::StatusOr<Configuration> in_force = InForce(descriptor, applied_index);
-  if (!in_force.ok()) return in_force.status();
   const LogPosition last = log_->Last(range);
   ReplicaReport report;
   *report.mutable_range() = descriptor;
   report.set_replica_id(FindStore(descriptor, StoreId(manifest_.store_id()))->replica_id());
   report.set_term(std::max(known->second.hard_state.term, last.term).value());
-  report.set_applied_index(applied_index.value());
+  report.set_applied_index((*applied)->index);
   report.set_last_term(last.term.value());
   report.set_last_index(last.index.value());
-  RangeDescriptor members;
-  SetMembers(*in_force, &members);
-  *report.mutable_members() = members.replicas();
+  const auto outcome = PredictOutcome(report, *log_, engine_);
+  if (!outcome.ok()) return outcome.status();
+  *report.mutable_outcome() = *outcome;
+  *report.mutable_members() = outcome->range().replicas();
   return report;
 }
 
@@ -273,61 +266,89 @@ bool OfflineStore::BeginsHistories() const {
   return manifest_.cluster_version() >= kRecoveryClusterVersion;
 }
 
-absl::Status OfflineStore::MakeLone(RangeId range) {
-  const StoreId self(manifest_.store_id());
-  const absl::StatusOr<std::vector<RangeDescriptor>> descriptors = Descriptors();
-  if (!descriptors.ok()) return descriptors.status();
-  for (const RangeDescriptor& descriptor : *descriptors) {
-    if (descriptor.range_id() != range.value()) continue;
-    const absl::StatusOr<ReplicaReport> report = Report(descriptor);
-    if (!report.ok()) return report.status();
-    const auto in_force = InForce(descriptor, Index(report->applied_index()));
-    if (!in_force.ok()) return in_force.status();
-    if (IsLone(*in_force, self)) return absl::OkStatus();
-    Configuration lone;
-    lone.voters = {{ReplicaId(report->replica_id()), self}};
-    RangeAppend append;
-    append.range = range;
-    HardState hard_state;
-    hard_state.term = consensus::Term(report->term()).Next();
-    hard_state.released_term = recovered_.ranges.at(range).hard_state.released_term;
-    append.hard_state = hard_state;
-    const bool is_dated = manifest_.cluster_version() >= kKeyspaceUsersClusterVersion;
-    append.entries.push_back(
-        {hard_state.term, Index(report->last_index()).Next(), consensus::EntryType::kConfig,
-         consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? opened_ms_ : 0)});
-    recovered_.ranges.at(range).hard_state = hard_state;
-    log_->Append({std::move(append)});
-    return WriteNow(log_.get());
+absl::Status OfflineStore::KeepMember(const ReplicaReport& replica) {
+  const consensus::Member self{ReplicaId(replica.replica_id()), StoreId(manifest_.store_id())};
+  RangeAppend append;
+  append.range = RangeId(replica.range().range_id());
+  absl::Status read = VisitUnapplied(replica, *log_, [&](Entry entry) {
+    bool is_rewritten = !append.entries.empty();
+    if (entry.type == consensus::EntryType::kConfig) {
+      absl::StatusOr<Configuration> members = consensus::DecodeConfiguration(entry.payload);
+      if (!members.ok()) return members.status();
+      if (members->Find(self.replica) == nullptr) {
+        members->learners = {self};
+        entry.payload = consensus::EncodeConfiguration(*members);
+        is_rewritten = true;
+      }
+    }
+    if (is_rewritten) append.entries.push_back(std::move(entry));
+    return absl::OkStatus();
+  });
+  if (!read.ok() || append.entries.empty()) return read;
+  log_->Append({std::move(append)});
+  return WriteNow(log_.get());
+}
+
+absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::string& end_key) {
+  CHECK_EQ(replica.applied_index(), replica.last_index()) << "an entry could write beyond the end";
+  RangeDescriptor range = replica.range();
+  std::vector<kv::KeySpan> spans;
+  if (end_key != range.end_key()) {
+    CHECK(Contains(range, end_key) && end_key != range.start_key());
+    spans = kv::SpansOf({range.range_id(), end_key, range.end_key()});
+    spans.pop_back();  // The range's own rows stay.
+    range.clear_merge();
   }
-  return absl::NotFoundError(absl::StrCat("no replica of range ", range.value(), " is here"));
+  range.set_end_key(end_key);
+  range.clear_frozen_by();
+  const std::string row = kv::RangeRowKey(range.range_id(), kv::kDescriptorRow);
+  spans.push_back({row, row + '\0'});
+  absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged = engine_->NewIngest(std::move(spans));
+  if (!staged.ok()) return staged.status();
+  absl::Status status = (*staged)->Put(row, range.SerializeAsString());
+  return status.ok() ? engine_->Ingest(staged->get()) : status;
+}
+
+absl::Status OfflineStore::MakeLone(const ReplicaReport& replica) {
+  const RangeId range(replica.range().range_id());
+  const auto now_ms = static_cast<uint64_t>(std::max<int64_t>(now_.wall_us / 1000, 0));
+  Configuration lone;
+  lone.voters = {{ReplicaId(replica.replica_id()), StoreId(manifest_.store_id())}};
+  RangeAppend append;
+  append.range = range;
+  HardState hard_state;
+  hard_state.term = consensus::Term(replica.term()).Next();
+  hard_state.released_term = recovered_.ranges.at(range).hard_state.released_term;
+  append.hard_state = hard_state;
+  const bool is_dated = manifest_.cluster_version() >= kKeyspaceUsersClusterVersion;
+  append.entries.push_back(
+      {hard_state.term, Index(replica.last_index()).Next(), consensus::EntryType::kConfig,
+       consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? now_ms : 0)});
+  recovered_.ranges.at(range).hard_state = hard_state;
+  log_->Append({std::move(append)});
+  return WriteNow(log_.get());
 }
 
 // The engine is changed first, as in Tombstones::DeleteState. The next start removes a log that a
 // crash leaves behind.
-absl::Status OfflineStore::Remove(RangeId range) {
-  const absl::StatusOr<std::vector<RangeDescriptor>> descriptors = Descriptors();
-  if (!descriptors.ok()) return descriptors.status();
-  for (const RangeDescriptor& descriptor : *descriptors) {
-    if (descriptor.range_id() != range.value()) continue;
-    const uint64_t replica = FindStore(descriptor, StoreId(manifest_.store_id()))->replica_id();
-    std::vector<kv::KeySpan> spans =
-        kv::SpansOf({range.value(), descriptor.start_key(), descriptor.end_key()});
-    const std::string tombstone = kv::TombstoneKey(range.value());
-    spans.back().begin = tombstone;
-    absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged = engine_->NewIngest(std::move(spans));
-    if (!staged.ok()) return staged.status();
-    absl::Status status = (*staged)->Put(tombstone, kv::EncodeTombstone(replica));
-    if (status.ok()) status = engine_->Ingest(staged->get());
-    if (!status.ok()) return status;
-    RangeAppend append;
-    append.range = range;
-    append.removed = true;
-    log_->Append({std::move(append)});
-    recovered_.ranges.erase(range);
-    return WriteNow(log_.get());
-  }
-  return absl::OkStatus();
+absl::Status OfflineStore::Remove(const ReplicaReport& replica) {
+  const RangeDescriptor& descriptor = replica.range();
+  const RangeId range(descriptor.range_id());
+  std::vector<kv::KeySpan> spans =
+      kv::SpansOf({range.value(), descriptor.start_key(), descriptor.end_key()});
+  const std::string tombstone = kv::TombstoneKey(range.value());
+  spans.back().begin = tombstone;
+  absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged = engine_->NewIngest(std::move(spans));
+  if (!staged.ok()) return staged.status();
+  absl::Status status = (*staged)->Put(tombstone, kv::EncodeTombstone(replica.replica_id()));
+  if (status.ok()) status = engine_->Ingest(staged->get());
+  if (!status.ok()) return status;
+  RangeAppend append;
+  append.range = range;
+  append.removed = true;
+  log_->Append({std::move(append)});
+  recovered_.ranges.erase(range);
+  return WriteNow(log_.get());
 }
 
 }  // namespace rasputin::range

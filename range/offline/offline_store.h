@@ -2,14 +2,17 @@
 // majority or all replicas for good.
 //
 // Reviving breaks the protocol's promise on purpose: acknowledged writes that the survivor's log
-// lacks are lost. An operator asks for it (server/node/recovery), and recovery_plan.h chooses the
-// survivor. Every step is durable when it returns and may be repeated. A crash leaves each replica
+// lacks are lost. An operator asks for it (server/node/recovery), and plan_execution.h orders the
+// steps. Every step is durable when it returns and may be repeated. A crash leaves each replica
 // in its old or its new state. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_OFFLINE_OFFLINE_STORE_H_
 #define RASPUTIN_RANGE_OFFLINE_OFFLINE_STORE_H_
 
+#include <map>
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -39,36 +42,46 @@ class OfflineStore {
   // Returns the locks and outcome rows that the replica will have if its log is committed. It does
   // not look beyond a step of a split or merge in that log.
   absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
-  // Returns what PlanLostRanges needs, apart from the time and the node's list of stores. The
+  // Returns what PlanRecovery needs, apart from the time and the node's list of stores. The
   // leased keys take a pass over all rows.
   absl::StatusOr<storage::v1::SurvivorReport> Survey(bool with_leased_keys) const;
 
+  // Returns nullopt if this store has no replica of the range.
+  absl::StatusOr<std::optional<storage::v1::ReplicaReport>> Find(RangeId range) const;
+
+  // Adds the replica as a learner to each configuration in its log that would remove it.
+  absl::Status KeepMember(const storage::v1::ReplicaReport& replica);
+  // Applies the logs of these replicas up to the positions, with their splits and merges. The next
+  // step that changes rows makes that durable.
+  absl::Status Commit(const std::map<RangeId, consensus::LogPosition>& positions);
+  // Thaws a replica that has applied its whole log, and deletes its rows from `end_key` on.
+  absl::Status Confine(const storage::v1::ReplicaReport& replica, const std::string& end_key);
   // Appends a configuration whose only member is the local replica, in a term above any that it
-  // knows, and ends its binding. Returns NOT_FOUND if there is no such replica.
-  absl::Status MakeLone(RangeId range);
+  // knows, and ends its binding.
+  absl::Status MakeLone(const storage::v1::ReplicaReport& replica);
   // Returns whether the cluster version lets such a range disown older positions [T-40].
   bool BeginsHistories() const;
-  // Removes the replica, if there is one, with its state, and leaves a tombstone.
-  absl::Status Remove(RangeId range);
+  // Removes the replica with its state, and leaves a tombstone.
+  absl::Status Remove(const storage::v1::ReplicaReport& replica);
   // Creates the range's only replica, which must be on this store. It does nothing if the store has
   // ever had that replica. Returns FAILED_PRECONDITION if another one here has some of its keys.
   absl::Status MakeAnew(const NewRange& made);
 
  private:
-  OfflineStore(consensus::log::SegmentDirectory* directory, kv::Engine* engine, uint64_t opened_ms)
-      : directory_(directory), engine_(engine), opened_ms_(opened_ms) {}
+  OfflineStore(const StoreOptions& options, consensus::log::SegmentDirectory* directory,
+               kv::Engine* engine, const ClockReading& now)
+      : options_(options), directory_(directory), engine_(engine), now_(now) {}
 
-  absl::Status Settle(const StoreOptions& options, const ClockReading& now);
-  absl::StatusOr<consensus::Configuration> InForce(const RangeDescriptor& descriptor,
-                                                   consensus::Index applied) const;
+  absl::Status Settle(const std::map<RangeId, consensus::LogPosition>& committed);
   absl::StatusOr<storage::v1::ReplicaReport> Report(const RangeDescriptor& descriptor) const;
   absl::StatusOr<bool> HasHad(const RangeDescriptor& range) const;
   // Returns the descriptors of this store's replicas.
   absl::StatusOr<std::vector<RangeDescriptor>> Descriptors() const;
 
+  const StoreOptions options_;
   consensus::log::SegmentDirectory* const directory_;
   kv::Engine* const engine_;
-  const uint64_t opened_ms_;  // This is a Unix time.
+  const ClockReading now_;
   storage::v1::StoreManifest manifest_;
   consensus::log::Recovered recovered_;
   std::unique_ptr<consensus::log::SharedLog> log_;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
@@ -14,7 +15,7 @@
 namespace rasputin::range {
 namespace {
 
-using storage::v1::StoreReport;
+using storage::v1::SurvivorReport;
 
 constexpr int kFaultsMax = 200;
 
@@ -62,34 +63,27 @@ class OfflineStoreTest : public testing::Test {
                               cluster_->Now());
   }
 
-  absl::StatusOr<StoreReport> Inspect(int store) {
+  absl::StatusOr<SurvivorReport> Inspect(int store) {
     const auto opened = Open(store);
     if (!opened.ok()) return opened.status();
-    return (*opened)->Inspect();
+    return (*opened)->Survey(/*with_leased_keys=*/false);
   }
 
   // Does what the recovery command does on one survivor. All survivors are stopped.
   absl::Status Recover(int store, const std::vector<int>& survivors) {
-    std::vector<StoreReport> reports;
+    std::vector<SurvivorReport> reports;
     for (const int survivor : survivors) {
-      absl::StatusOr<StoreReport> report = Inspect(survivor);
+      absl::StatusOr<SurvivorReport> report = Inspect(survivor);
       if (!report.ok()) return report.status();
       reports.push_back(*std::move(report));
     }
-    const auto verdicts = PlanRecovery(reports, lost_);
-    if (!verdicts.ok()) return verdicts.status();
+    const auto plan = PlanRecovery(reports, lost_, /*cluster_version=*/0);
+    if (!plan.ok()) return plan.status();
     absl::Status status = Store::ForgetStores(&cluster_->directory(store), lost_);
     if (!status.ok()) return status;
     const auto opened = Open(store);
     if (!opened.ok()) return opened.status();
-    const StoreId self(static_cast<uint64_t>(store));
-    for (const RangeVerdict& verdict : *verdicts) {
-      if (verdict.keeps_majority) continue;
-      status = verdict.survivor == self ? (*opened)->MakeLone(verdict.range)
-                                        : (*opened)->Remove(verdict.range);
-      if (!status.ok()) return status;
-    }
-    return absl::OkStatus();
+    return ExecutePlan(*plan, opened->get(), [](const auto&) { return absl::OkStatus(); });
   }
 
   std::unique_ptr<TestCluster> cluster_;

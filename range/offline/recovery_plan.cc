@@ -1,130 +1,69 @@
-// Judging ranges by reports; see recovery_plan.h.
+// See recovery_plan.h.
 
 #include "range/offline/recovery_plan.h"
 
-#include <map>
+#include <algorithm>
+#include <cstdint>
 #include <set>
+#include <string>
+#include <utility>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "consensus/core/configuration.h"
-#include "range/types/descriptor.h"
+#include "absl/strings/str_join.h"
+#include "glog/logging.h"
+#include "range/offline/survivors.h"
 
 namespace rasputin::range {
 namespace {
 
-using consensus::Configuration;
-using consensus::LogPosition;
-using consensus::Member;
-using consensus::RangeId;
-using consensus::ReplicaId;
-using consensus::StoreId;
-using storage::v1::ReplicaReport;
-using storage::v1::StoreReport;
-
-struct Survivors {
-  std::set<StoreId> lost;
-  std::set<StoreId> reported;
-  // Holds the reports by range and store.
-  std::map<RangeId, std::map<StoreId, const ReplicaReport*>> replicas;
-};
-
-absl::StatusOr<Survivors> Gather(const std::vector<StoreReport>& reports,
-                                 const std::vector<StoreId>& lost) {
-  if (reports.empty()) return absl::InvalidArgumentError("no store was inspected");
-  Survivors survivors;
-  survivors.lost = {lost.begin(), lost.end()};
-  for (const StoreReport& report : reports) {
-    const StoreId store(report.store_id());
-    if (report.cluster_id() != reports.front().cluster_id()) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("store ", reports.front().store_id(), " belongs to cluster ",
-                       reports.front().cluster_id(), ", but store ", report.store_id(),
-                       " to cluster ", report.cluster_id(), ": these are not of one cluster"));
-    }
-    if (!survivors.reported.insert(store).second) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("store ", report.store_id(), " is reported twice"));
-    }
-    if (survivors.lost.count(store) != 0) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("store ", report.store_id(), " is called lost, but here it is"));
-    }
-    for (const ReplicaReport& replica : report.replicas()) {
-      survivors.replicas[RangeId(replica.range().range_id())][store] = &replica;
-    }
+void CheckEachKeyHasOneRange(const RecoveryPlan& plan) {
+  std::multimap<std::string, std::string> spans;
+  for (const auto& [id, verdict] : plan.verdicts) {
+    if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
+    spans.emplace(verdict.outcome.range().start_key(), verdict.end_key);
   }
-  return survivors;
-}
-
-Configuration InForce(const ReplicaReport& replica) {
-  RangeDescriptor members;
-  *members.mutable_replicas() = replica.members();
-  return ToConfiguration(members);
-}
-
-absl::StatusOr<RangeVerdict> Judge(RangeId range, const Survivors& survivors) {
-  const std::map<StoreId, const ReplicaReport*>& replicas = survivors.replicas.at(range);
-  RangeVerdict verdict;
-  verdict.range = range;
-  StoreId unknown;
-  for (const auto& [store, replica] : replicas) {
-    const Configuration members = InForce(*replica);
-    // A store that lives and no longer holds the replica does not vote for it.
-    const bool quorum = HasQuorum(members, [&](ReplicaId id) {
-      const StoreId holder = members.Find(id)->store;
-      if (survivors.lost.count(holder) != 0) return false;
-      const auto found = replicas.find(holder);
-      if (found != replicas.end()) return found->second->replica_id() == id.value();
-      return survivors.reported.count(holder) == 0;
-    });
-    if (quorum) verdict.keeps_majority = true;
-    for (const Member& member : members.AllMembers()) {
-      const bool known =
-          survivors.lost.count(member.store) != 0 || survivors.reported.count(member.store) != 0;
-      if (!known && !unknown.IsSet()) unknown = member.store;
-    }
-    const LogPosition position{consensus::Term(replica->last_term()),
-                               consensus::Index(replica->last_index())};
-    if (verdict.survivor.IsSet() && !(verdict.position < position)) continue;
-    verdict.survivor = store;
-    verdict.position = position;
+  for (const NewRange& made : plan.new_ranges) {
+    spans.emplace(made.lost.range().start_key(), made.lost.range().end_key());
   }
-  if (verdict.keeps_majority) {
-    verdict.survivor = StoreId();
-    verdict.position = LogPosition();
-    return verdict;
+  std::string covered = CollectionPrefix(kMetaCollectionId);
+  for (const auto& [start, end] : spans) {
+    CHECK(std::exchange(covered, end) == start) << "[R-30] the plan has a gap or an overlap";
   }
-  if (unknown.IsSet()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("range ", range.value(), " has lost its majority, and store ", unknown.value(),
-                     ", which may hold more of it than the stores inspected, is neither lost nor "
-                     "inspected: pass "
-                     "its report, or call it lost if it is"));
-  }
-  for (const auto& [store, replica] : replicas) {
-    if (store != verdict.survivor) verdict.others.push_back(store);
-  }
-  return verdict;
+  CHECK(covered.empty()) << "[R-30] the plan ends before the key space";
 }
 
 }  // namespace
 
-bool operator==(const RangeVerdict& a, const RangeVerdict& b) {
-  return a.range == b.range && a.keeps_majority == b.keeps_majority && a.survivor == b.survivor &&
-         a.position == b.position && a.others == b.others;
+bool RecoveryPlan::HasWork() const {
+  const auto is_revived = [](const auto& one) {
+    return one.second.fate == RangeVerdict::Fate::kRevived;
+  };
+  return !new_ranges.empty() || std::any_of(verdicts.begin(), verdicts.end(), is_revived);
 }
 
-absl::StatusOr<std::vector<RangeVerdict>> PlanRecovery(const std::vector<StoreReport>& reports,
-                                                       const std::vector<StoreId>& lost) {
-  const absl::StatusOr<Survivors> survivors = Gather(reports, lost);
+absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::SurvivorReport>& reports,
+                                          const std::vector<consensus::StoreId>& lost,
+                                          uint32_t cluster_version) {
+  const absl::StatusOr<Survivors> survivors = Survivors::Of(&reports, lost);
   if (!survivors.ok()) return survivors.status();
-  std::vector<RangeVerdict> verdicts;
-  for (const auto& [range, replicas] : survivors->replicas) {
-    const absl::StatusOr<RangeVerdict> verdict = Judge(range, *survivors);
-    if (!verdict.ok()) return verdict.status();
-    verdicts.push_back(*verdict);
+  RecoveryPlan plan;
+  plan.verdicts = JudgeRanges(*survivors, &plan.obstacle);
+  plan.new_ranges = PlanLostRanges(*survivors, plan.verdicts, cluster_version, &plan.obstacle);
+  // Even a store that no surviving descriptor names may have got a part of a range since.
+  if (const std::set<uint64_t> unreported = survivors->ListUnreported(); !unreported.empty()) {
+    plan.obstacle = !plan.HasWork()
+                        ? ""
+                        : absl::StrCat("ranges seem to have lost replicas, but ",
+                                       unreported.size() == 1 ? "store " : "the stores ",
+                                       absl::StrJoin(unreported, ","),
+                                       " may hold newer ones: stop and inspect all survivors, and "
+                                       "pass their reports, or call them lost if they are");
+  } else if (plan.obstacle.empty()) {
+    CheckEachKeyHasOneRange(plan);
   }
-  return verdicts;
+  return plan;
 }
 
 }  // namespace rasputin::range

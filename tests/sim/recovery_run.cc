@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "etcd/rpc.pb.h"
 #include "range/offline/offline_store.h"
+#include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -300,13 +301,16 @@ class RecoveryRun {
     auto store = range::OfflineStore::Open(cluster_.options().store, node.directory(),
                                            node.mutable_engine(), node.clock()->At(stage_.now()))
                      .value();
-    const auto verdicts = range::PlanRecovery({store->Inspect().value()}, lost_).value();
+    const range::RecoveryPlan plan =
+        range::PlanRecovery({store->Survey(/*with_leased_keys=*/false).value()}, lost_,
+                            store->manifest().cluster_version())
+            .value();
     CHECK(range::Store::ForgetStores(node.directory(), lost_).ok());
-    for (const range::RangeVerdict& verdict : verdicts) {
+    for (const auto& [id, verdict] : plan.verdicts) {
       stage_.totals["ranges that lost entries"] +=
-          verdict.position.index < cluster_.checkers().AppliedOf(verdict.range);
-      CHECK(store->MakeLone(verdict.range).ok());
+          verdict.position.index < cluster_.checkers().AppliedOf(RangeId(id));
     }
+    CHECK(range::ExecutePlan(plan, store.get(), [](const auto&) { return absl::OkStatus(); }).ok());
     // The checkers must forget the entries and terms that the operator has given up.
     const Checkers former = std::exchange(cluster_.checkers(), first_checkers_);
     for (const auto& [id, known] : former.ranges()) cluster_.checkers().OnDescriptor(0, known);

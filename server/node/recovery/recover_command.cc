@@ -30,10 +30,12 @@
 #include "kv/locks/lock_table.h"
 #include "range/offline/lost_ranges.h"
 #include "range/offline/offline_store.h"
+#include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
 #include "server/node/recovery/audit_file.h"
-#include "server/node/recovery/loss_recovery.h"
+#include "server/node/recovery/loss_file.h"
 #include "server/node/recovery/node_directories.h"
+#include "server/node/recovery/report_choice.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 #include "server/os/clock/clock.h"
@@ -45,6 +47,7 @@ namespace {
 
 using consensus::StoreId;
 using range::RangeVerdict;
+using range::RecoveryPlan;
 using storage::v1::ReplicaReport;
 using storage::v1::StoreReport;
 using storage::v1::SurvivorReport;
@@ -215,7 +218,6 @@ struct Opened {
   std::unique_ptr<range::OfflineStore> store;
   StoreReport report;
   storage::v1::StoreBook book;
-  std::unique_ptr<LossRecovery> loss;
 };
 
 absl::StatusOr<Opened> Open(const std::string& path) {
@@ -312,51 +314,21 @@ SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ost
   return *std::move(report);
 }
 
-// Returns the reports of --reports. If they know of no other node, the present state of this one
-// takes their place, as it does for a single store in LossRecovery::Plan.
-absl::StatusOr<std::vector<SurvivorReport>> GatherReports(const Options& options,
-                                                          const std::vector<SurvivorReport>& own) {
-  std::vector<SurvivorReport> files;
-  bool is_alone = true;
-  for (const std::string& path : options.reports) {
-    const size_t before = files.size();
-    if (absl::Status status = ReadReports(path, &files); !status.ok()) return status;
-    for (size_t i = before; i < files.size(); ++i) {
-      const auto same = std::find_if(own.begin(), own.end(), [&](const SurvivorReport& report) {
-        return report.store_id() == files[i].store_id();
-      });
-      is_alone &= same != own.end();
-      if (same == own.end() || same->cluster_id() == files[i].cluster_id()) continue;
-      return absl::FailedPreconditionError(
-          absl::StrCat(path, " is of cluster ", files[i].cluster_id(), ", this store of cluster ",
-                       same->cluster_id(), ": these are not of one cluster"));
-    }
-  }
-  return is_alone ? own : files;
-}
-
-// What the directories say now counts, so the same files may be given everywhere.
-absl::StatusOr<std::vector<RangeVerdict>> JudgeRanges(const Options& options,
-                                                      const std::vector<SurvivorReport>& own,
-                                                      const std::vector<SurvivorReport>& files) {
-  std::vector<SurvivorReport> reports = own;
-  for (const SurvivorReport& file : files) {
-    const auto is_same = [&file](const auto& one) { return one.store_id() == file.store_id(); };
-    if (std::none_of(own.begin(), own.end(), is_same)) reports.push_back(file);
-  }
-  return range::PlanRecovery(range::StoreReportsOf(reports), options.lost);
-}
-
 // A mistyped id must not be forgotten in place of the store that is meant.
-absl::Status CheckLostAreKnown(const Options& options, const Opened& opened) {
+absl::Status CheckLostAreKnown(const Options& options, const Opened& opened,
+                               const std::vector<SurvivorReport>& reports) {
   std::set<uint64_t> known;
   for (const auto& store : opened.book.stores()) known.insert(store.store_id());
   // The list is saved when it differs from that of the first stores.
   for (const auto& store : opened.store->manifest().bootstrap().stores()) {
     known.insert(store.store_id());
   }
-  for (const ReplicaReport& replica : opened.report.replicas()) {
-    for (const auto& member : replica.members()) known.insert(member.store_id());
+  for (const SurvivorReport& report : reports) {
+    known.insert(report.listed_store_ids().begin(), report.listed_store_ids().end());
+    known.insert(report.directory().store_ids().begin(), report.directory().store_ids().end());
+    for (const ReplicaReport& replica : report.replicas()) {
+      for (const auto& member : replica.members()) known.insert(member.store_id());
+    }
   }
   // A repetition may come after `rasputin store forget`.
   known.insert(opened.report.forgotten_store_ids().begin(),
@@ -370,28 +342,71 @@ absl::Status CheckLostAreKnown(const Options& options, const Opened& opened) {
   return absl::OkStatus();
 }
 
+struct NodePlan : RecoveryPlan {
+  bool lags = false;  // Another survivor has forgotten the lost stores, and one here has not.
+};
+
+bool LacksLeasedKeys(const RecoveryPlan& plan) {
+  return std::any_of(plan.new_ranges.begin(), plan.new_ranges.end(),
+                     [](const range::NewRange& made) { return made.lacks_leased_keys; });
+}
+
 // `own` has the present state of each of `stores`.
-absl::StatusOr<std::vector<RangeVerdict>> Plan(const Options& options,
-                                               const std::vector<Opened>& stores,
-                                               const std::vector<SurvivorReport>& own) {
-  if (absl::Status known = CheckLostAreKnown(options, stores[0]); !known.ok()) return known;
-  const absl::StatusOr<std::vector<SurvivorReport>> files = GatherReports(options, own);
-  if (!files.ok()) return files.status();
-  for (size_t i = 0; i < stores.size(); ++i) {
-    if (absl::Status status = stores[i].loss->Plan(own[i], *files); !status.ok()) return status;
+absl::StatusOr<NodePlan> Plan(const Options& options, const std::vector<Opened>& stores,
+                              const std::vector<SurvivorReport>& own, std::ostream* out) {
+  std::vector<SurvivorReport> files;
+  for (const std::string& path : options.reports) {
+    if (absl::Status status = ReadReports(path, &files); !status.ok()) return status;
   }
-  return JudgeRanges(options, own, *files);
+  absl::StatusOr<ChosenReports> chosen = ChooseReports(own, std::move(files), options.lost);
+  if (!chosen.ok()) return chosen.status();
+  std::vector<SurvivorReport>& reports = chosen->reports;
+  if (absl::Status known = CheckLostAreKnown(options, stores[0], reports); !known.ok())
+    return known;
+  const uint32_t version = stores[0].store->manifest().cluster_version();
+  absl::StatusOr<RecoveryPlan> plan = range::PlanRecovery(reports, options.lost, version);
+  if (plan.ok() && chosen->is_alone && LacksLeasedKeys(*plan)) {
+    reports.clear();
+    for (const Opened& one : stores)
+      reports.push_back(SurveyStore(one, /*with_leased_keys=*/true, out));
+    plan = range::PlanRecovery(reports, options.lost, version);
+  }
+  if (!plan.ok()) return plan.status();
+  const auto has_begun = [&](const auto& report) { return HasForgottenAll(report, options.lost); };
+  const bool repeats = std::all_of(own.begin(), own.end(), has_begun);
+  const auto is_unfinished = [](const Opened& one) {
+    return AuditFile(one.path).RecoveryUnfinished();
+  };
+  const bool may_have_run = repeats && std::none_of(stores.begin(), stores.end(), is_unfinished);
+  if (plan->obstacle.empty() && plan->HasWork()) {
+    plan->obstacle = chosen->obstacle;
+    if (chosen->lacks_own && (may_have_run || !plan->new_ranges.empty())) {
+      plan->obstacle = "--reports must name the report of this store too";
+    } else if (plan->obstacle.empty() && LacksLeasedKeys(*plan)) {
+      plan->obstacle = "client leases are lost: inspect all survivors again, without --quick";
+    }
+  }
+  return NodePlan{*std::move(plan),
+                  !repeats && std::any_of(reports.begin(), reports.end(), has_begun)};
 }
 
-absl::Status CheckLosses(const std::vector<Opened>& stores) {
-  absl::Status status;
-  for (const Opened& opened : stores) status.Update(opened.loss->Check());
-  return status;
+void ShowVerdict(const RangeVerdict& verdict, uint64_t store, std::ostream* out) {
+  if (verdict.fate == RangeVerdict::Fate::kKeepsMajority) {
+    *out << "  keeps its majority: nothing may be done to it\n";
+  } else if (verdict.fate == RangeVerdict::Fate::kSuperseded) {
+    *out << "  IS OUT OF DATE: its keys belong to other ranges by now; the replica here goes\n";
+  } else if (verdict.survivor.value() != store) {
+    *out << "  HAS LOST ITS MAJORITY: goes on from the replica of store " << verdict.survivor
+         << ", which holds more; the one here is removed\n";
+  } else {
+    *out << "  HAS LOST ITS MAJORITY: goes on from this store's replica alone\n";
+    if (!verdict.is_cut()) return;
+    *out << "  HAS MISSED A SPLIT: ends before " << KeyText(verdict.end_key)
+         << "; its older rows from there on are deleted\n";
+  }
 }
 
-void Show(const StoreReport& report, const std::vector<RangeVerdict>& verdicts, std::ostream* out) {
-  std::map<uint64_t, const RangeVerdict*> by_range;
-  for (const RangeVerdict& verdict : verdicts) by_range[verdict.range.value()] = &verdict;
+void Show(const StoreReport& report, const range::RangeVerdicts& verdicts, std::ostream* out) {
   *out << "store " << report.store_id() << " of cluster " << report.cluster_id() << ", "
        << report.replicas_size() << (report.replicas_size() == 1 ? " range\n" : " ranges\n");
   for (const ReplicaReport& replica : report.replicas()) {
@@ -404,16 +419,8 @@ void Show(const StoreReport& report, const std::vector<RangeVerdict>& verdicts, 
          << ", members on the stores " << absl::StrJoin(members, ",") << ", term " << replica.term()
          << ", log ends at term " << replica.last_term() << " index " << replica.last_index()
          << ", applied up to " << replica.applied_index() << "\n";
-    const auto verdict = by_range.find(descriptor.range_id());
-    if (verdict == by_range.end()) continue;
-    if (verdict->second->keeps_majority) {
-      *out << "  keeps its majority: nothing may be done to it\n";
-    } else if (verdict->second->survivor.value() == report.store_id()) {
-      *out << "  HAS LOST ITS MAJORITY: goes on from this store's replica alone\n";
-    } else {
-      *out << "  HAS LOST ITS MAJORITY: goes on from the replica of store "
-           << verdict->second->survivor << ", which holds more; the one here is removed\n";
-    }
+    const auto verdict = verdicts.find(descriptor.range_id());
+    if (verdict != verdicts.end()) ShowVerdict(verdict->second, report.store_id(), out);
   }
 }
 
@@ -451,55 +458,38 @@ int Fail(const absl::Status& status, std::ostream* err) {
   return refused ? kRefused : kFailed;
 }
 
-absl::Status Operate(const Options& options, const std::vector<RangeVerdict>& verdicts,
+absl::Status Operate(const Options& options, const RecoveryPlan& plan, const LossFile& loss,
                      Opened* opened, std::ostream* out) {
   const AuditFile audit(opened->path);
   const auto note = [&audit](const std::string& text) {
     return audit.Append(ReadClocks().wall_us, text);
   };
-  const StoreId self(opened->report.store_id());
   absl::Status status =
       note(absl::StrCat(kRecoveryBegun, ": an operator called the stores ", Names(options.lost),
                         " lost for good and accepted the ", "loss of acknowledged writes"));
   if (!status.ok()) return status;
   // First, so that no lost store that comes back is heard by what is recovered.
   status = range::Store::ForgetStores(opened->log.get(), options.lost);
-  for (const RangeVerdict& verdict : verdicts) {
-    if (!status.ok()) return status;
-    const bool here = std::any_of(opened->report.replicas().begin(),
-                                  opened->report.replicas().end(), [&verdict](const auto& replica) {
-                                    return replica.range().range_id() == verdict.range.value();
-                                  });
-    if (verdict.keeps_majority || !here) continue;
-    const std::string text =
-        verdict.survivor == self
-            ? absl::StrCat("range ", verdict.range.value(),
-                           " goes on from this replica alone, from term ",
-                           verdict.position.term.value(), " index ", verdict.position.index.value())
-            : absl::StrCat("range ", verdict.range.value(), ": the replica here is removed, store ",
-                           verdict.survivor.value(), " holds more");
-    status = verdict.survivor == self ? opened->store->MakeLone(verdict.range)
-                                      : opened->store->Remove(verdict.range);
-    if (status.ok()) status = note(text);
-    if (status.ok()) *out << text << "\n";
-  }
-  if (status.ok()) status = opened->loss->CarryOut(out);
+  if (status.ok()) status = loss.Add(plan.new_ranges);
+  if (!status.ok()) return status;
+  status = range::ExecutePlan(plan, opened->store.get(), [&](const std::string& text) {
+    *out << text << "\n";
+    return note(text);
+  });
   if (status.ok()) status = note(kRecoveryFinished);
   return status;
 }
 
-int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdicts,
-                 std::vector<Opened>* stores, std::ostream* out, std::ostream* err) {
-  if (const absl::Status status = CheckLosses(*stores); !status.ok()) return Fail(status, err);
-  bool has_work = std::any_of(verdicts.begin(), verdicts.end(),
-                              [](const RangeVerdict& one) { return !one.keeps_majority; });
-  for (const Opened& opened : *stores) has_work |= opened.loss->has_work();
-  if (!has_work) {
+int LostMajority(const Options& options, const NodePlan& plan, std::vector<Opened>* stores,
+                 std::ostream* out, std::ostream* err) {
+  if (!plan.obstacle.empty()) return Fail(absl::FailedPreconditionError(plan.obstacle), err);
+  const Opened& first = stores->front();
+  const LossFile loss(first.path, first.report.cluster_id(), options.lost);
+  if (!plan.HasWork() && !plan.lags) {
     bool was_begun = false;
     for (const Opened& opened : *stores) {
       const AuditFile audit(opened.path);
-      if (!options.accepts_loss || !(audit.RecoveryUnfinished() || opened.loss->WasDone()))
-        continue;
+      if (!options.accepts_loss || !(audit.RecoveryUnfinished() || loss.HasRanges())) continue;
       const absl::Status status = audit.Append(ReadClocks().wall_us, kRecoveryFinished);
       if (!status.ok()) return Fail(status, err);
       was_begun = true;
@@ -528,13 +518,12 @@ int LostMajority(const Options& options, const std::vector<RangeVerdict>& verdic
   for (Opened& opened : *stores) {
     if (stores->size() > 1)
       *out << "store " << opened.report.store_id() << " in " << opened.path << ":\n";
-    const absl::Status done = Operate(options, verdicts, &opened, out);
+    const absl::Status done = Operate(options, plan, loss, &opened, out);
     if (done.ok()) continue;
     *err << "rasputind recover: broken off, repeat the command: " << done.message() << "\n";
     return kFailed;
   }
-  const Opened& first = stores->front();
-  first.loss->AdviseRestore(out);
+  if (!plan.new_ranges.empty()) loss.AdviseRestore(out);
   *out << "\nDone; noted in " << first.path << "/" << kAuditFileName
        << ". Writes that were only on the stores " << Names(options.lost)
        << " are lost.\nNext: the same command at every other survivor; start the survivors; add "
@@ -560,30 +549,20 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
   if (!options.ok()) return Fail(options.status(), err);
   absl::StatusOr<std::vector<Opened>> stores = OpenNode(options->storage_dir, out);
   if (!stores.ok()) return Fail(stores.status(), err);
-  // Siblings plan from each other's reports, so these must be as thorough as a file.
-  const bool is_read_by_others =
-      !options->report.empty() || (stores->size() > 1 && !options->lost.empty());
   std::vector<SurvivorReport> own;
-  for (Opened& opened : *stores) {
-    own.push_back(SurveyStore(opened, is_read_by_others && !options->quick, out));
-    opened.loss = std::make_unique<LossRecovery>(opened.path, stores->front().path, options->lost,
-                                                 opened.store.get());
+  for (const Opened& opened : *stores) {
+    own.push_back(SurveyStore(opened, !options->report.empty() && !options->quick, out));
   }
-  std::vector<RangeVerdict> verdicts;
-  if (!options->lost.empty()) {
-    absl::StatusOr<std::vector<RangeVerdict>> plan = Plan(*options, *stores, own);
-    if (!plan.ok()) return Fail(plan.status(), err);
-    verdicts = *std::move(plan);
-  }
-  for (const Opened& opened : *stores) Show(opened.report, verdicts, out);
-  stores->front().loss->Show(out);
+  const absl::StatusOr<NodePlan> plan =
+      options->lost.empty() ? NodePlan() : Plan(*options, *stores, own, out);
+  if (!plan.ok()) return Fail(plan.status(), err);
+  for (const Opened& opened : *stores) Show(opened.report, plan->verdicts, out);
+  ShowLostRanges(plan->new_ranges, /*are_made=*/plan->obstacle.empty(), out);
   for (const Opened& opened : *stores) ShowLocks(opened, out);
   if (options->command == "lost-majority") {
-    return LostMajority(*options, verdicts, &*stores, out, err);
+    return LostMajority(*options, *plan, &*stores, out, err);
   }
-  if (const absl::Status status = CheckLosses(*stores); !status.ok()) {
-    *out << status.message() << "\n";
-  }
+  if (!plan->obstacle.empty()) *out << plan->obstacle << "\n";
   if (options->report.empty()) return kDone;
   const absl::Status written = WriteReports(own, options->report);
   return written.ok() ? kDone : Fail(written, err);

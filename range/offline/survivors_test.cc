@@ -1,6 +1,6 @@
 // Tests which ranges are recovered from which survivor, and which inputs are refused.
 
-#include "range/offline/recovery_plan.h"
+#include "range/offline/survivors.h"
 
 #include <gtest/gtest.h>
 
@@ -13,11 +13,10 @@ namespace {
 
 using consensus::Index;
 using consensus::LogPosition;
-using consensus::RangeId;
 using consensus::StoreId;
 using consensus::Term;
 using storage::v1::ReplicaReport;
-using storage::v1::StoreReport;
+using storage::v1::SurvivorReport;
 
 struct Replica {
   uint64_t range = 7;
@@ -29,11 +28,11 @@ struct Replica {
 
 LogPosition At(uint64_t term, uint64_t index) { return {Term(term), Index(index)}; }
 
-std::vector<StoreReport> Reports(const std::vector<uint64_t>& stores,
-                                 const std::vector<Replica>& replicas) {
-  std::vector<StoreReport> reports;
+std::vector<SurvivorReport> Reports(const std::vector<uint64_t>& stores,
+                                    const std::vector<Replica>& replicas) {
+  std::vector<SurvivorReport> reports;
   for (const uint64_t store : stores) {
-    StoreReport report;
+    SurvivorReport report;
     report.set_cluster_id(42);
     report.set_store_id(store);
     for (const Replica& replica : replicas) {
@@ -66,128 +65,109 @@ struct Case {
   std::vector<uint64_t> inspected;
   std::vector<Replica> replicas;
   std::vector<StoreId> lost;
-  RangeVerdict expected;
+  uint64_t survivor;
 };
 
-RangeVerdict Keeps() {
-  RangeVerdict verdict;
-  verdict.range = RangeId(7);
-  verdict.keeps_majority = true;
-  return verdict;
-}
-
-RangeVerdict From(uint64_t store, LogPosition position, std::vector<StoreId> others = {}) {
-  RangeVerdict verdict;
-  verdict.range = RangeId(7);
-  verdict.survivor = StoreId(store);
-  verdict.position = position;
-  verdict.others = std::move(others);
-  return verdict;
-}
+constexpr uint64_t kKeeps = 0;
 
 std::vector<Case> Cases() {
-  const StoreId s1(1), s2(2), s3(3), s4(4), s5(5);
+  const StoreId s2(2), s3(3), s4(4), s5(5);
   return {
-      {"the last of three", {1}, {{7, 1, At(3, 9), {1, 2, 3}}}, {s2, s3}, From(1, At(3, 9))},
+      {"the last of three", {1}, {{7, 1, At(3, 9), {1, 2, 3}}}, {s2, s3}, 1},
       {"one of three is lost",
        {1, 2},
        {{7, 1, At(3, 9), {1, 2, 3}}, {7, 2, At(3, 8), {1, 2, 3}}},
        {s3},
-       Keeps()},
-      {"a store that was not inspected may live",
-       {1},
-       {{7, 1, At(3, 9), {1, 2, 3}}},
-       {s3},
-       Keeps()},
+       kKeeps},
+      {"a store that was not inspected may live", {1}, {{7, 1, At(3, 9), {1, 2, 3}}}, {s3}, kKeeps},
       {"the longer log of two",
        {1, 2},
        {{7, 1, At(3, 8), {1, 2, 3, 4, 5}}, {7, 2, At(3, 9), {1, 2, 3, 4, 5}}},
        {s3, s4, s5},
-       From(2, At(3, 9), {s1})},
+       2},
       {"the later term before the longer log",
        {1, 2},
        {{7, 1, At(4, 5), {1, 2, 3, 4, 5}}, {7, 2, At(3, 9), {1, 2, 3, 4, 5}}},
        {s3, s4, s5},
-       From(1, At(4, 5), {s2})},
+       1},
       {"of equals the lowest store",
        {2, 1},
        {{7, 1, At(3, 9), {1, 2, 3, 4, 5}}, {7, 2, At(3, 9), {1, 2, 3, 4, 5}}},
        {s3, s4, s5},
-       From(1, At(3, 9), {s2})},
+       1},
       {"a replica that is no member by the chosen one's log goes",
        {1, 4},
        {{7, 1, At(3, 9), {1, 2, 3}}, {7, 4, At(2, 5), {3, 4, 5}}},
        {s2, s3, s5},
-       From(1, At(3, 9), {s4})},
+       1},
       {"both halves of a joint configuration must live",
        {1, 2, 4},
        {{7, 1, At(3, 9), {1, 4, 5}, {2, 3}}, {7, 4, At(3, 9), {1, 4, 5}, {2, 3}}},
        {s3, s5},
-       From(1, At(3, 9), {s4})},
+       1},
       {"a joint configuration that lives",
        {1, 2, 4},
        {{7, 1, At(3, 9), {1, 4}, {1, 2}},
         {7, 4, At(3, 9), {1, 4}, {2}},
         {7, 2, At(3, 9), {1, 4}, {2}}},
        {s3, s5},
-       Keeps()},
+       kKeeps},
       {"whoever was recovered already is its own majority",
        {1},
        {{7, 1, At(4, 10), {1}}},
        {s2, s3},
-       Keeps()},
+       kKeeps},
       {"a fellow of the recovered one is left to it",
        {1, 2},
        {{7, 1, At(4, 10), {1}}, {7, 2, At(3, 8), {1, 2, 3, 4, 5}}},
        {s3, s4, s5},
-       Keeps()},
+       kKeeps},
+      {"a quorum of an older configuration elects nobody",
+       {1, 2},
+       {{7, 1, At(3, 5), {1, 2, 3}}, {7, 2, At(3, 9), {2, 4, 5}}},
+       {s3, s4, s5},
+       2},
       {"stores that live without the replica do not vote",
        {1, 2, 3, 6},
        {{7, 1, At(2, 5), {1, 2, 3}}, {7, 6, At(3, 9), {4, 5, 6}}},
        {s4, s5},
-       From(6, At(3, 9), {s1})},
+       6},
   };
 }
 
-TEST(RecoveryPlan, ChoosesTheSurvivorThatHoldsMostWhereTheMajorityIsLost) {
+TEST(Survivors, ChoosesTheReplicaThatHoldsMostWhereTheMajorityIsLost) {
   for (const Case& one : Cases()) {
-    const auto verdicts = PlanRecovery(Reports(one.inspected, one.replicas), one.lost);
-    ASSERT_TRUE(verdicts.ok()) << one.name << ": " << verdicts.status();
-    ASSERT_EQ(verdicts->size(), 1u) << one.name;
-    const RangeVerdict& verdict = verdicts->front();
-    EXPECT_TRUE(verdict == one.expected)
-        << one.name << ": from store " << verdict.survivor << ", keeps " << verdict.keeps_majority;
+    const auto reports = Reports(one.inspected, one.replicas);
+    const SurvivingRange range = Survivors::Of(&reports, one.lost).value().ranges().at(7);
+    EXPECT_EQ(range.keeps_majority ? kKeeps : range.best().store.value(), one.survivor) << one.name;
   }
 }
 
-TEST(RecoveryPlan, RefusesWhileAStoreThatMayHoldMoreIsNeitherLostNorInspected) {
-  const auto verdicts = PlanRecovery(Reports({1}, {{7, 1, At(3, 9), {1, 2, 3, 4, 5}}}),
-                                     {StoreId(3), StoreId(4), StoreId(5)});
-  EXPECT_TRUE(absl::IsFailedPrecondition(verdicts.status()));
-  EXPECT_TRUE(absl::StrContains(verdicts.status().message(), "store 2")) << verdicts.status();
+TEST(Survivors, ListsAMemberThatIsNeitherLostNorInspected) {
+  const auto reports = Reports({1}, {{7, 1, At(3, 9), {1, 2, 3, 4}}});
+  EXPECT_EQ(Survivors::Of(&reports, {StoreId(3), StoreId(4)})->ListUnreported(),
+            std::set<uint64_t>{2});
 }
 
-TEST(RecoveryPlan, RefusesReportsOfDifferentClusters) {
-  std::vector<StoreReport> reports = Reports({1, 2}, {});
+TEST(Survivors, RefusesReportsOfDifferentClusters) {
+  std::vector<SurvivorReport> reports = Reports({1, 2}, {});
   reports[1].set_cluster_id(43);
-  EXPECT_TRUE(absl::IsFailedPrecondition(PlanRecovery(reports, {StoreId(3)}).status()));
+  EXPECT_TRUE(absl::IsFailedPrecondition(Survivors::Of(&reports, {StoreId(3)}).status()));
 }
 
-TEST(RecoveryPlan, RefusesNoReportTwoOfOneStoreAndOneOfALostStore) {
-  EXPECT_TRUE(absl::IsInvalidArgument(PlanRecovery({}, {StoreId(3)}).status()));
-  EXPECT_TRUE(absl::IsInvalidArgument(PlanRecovery(Reports({1, 1}, {}), {StoreId(3)}).status()));
-  EXPECT_TRUE(absl::IsInvalidArgument(PlanRecovery(Reports({3}, {}), {StoreId(3)}).status()));
+TEST(Survivors, RefusesNoReportTwoOfOneStoreAndOneOfALostStore) {
+  for (const auto& reports : {Reports({}, {}), Reports({1, 1}, {}), Reports({3}, {})}) {
+    EXPECT_TRUE(absl::IsInvalidArgument(Survivors::Of(&reports, {StoreId(3)}).status()));
+  }
 }
 
-TEST(RecoveryPlan, JudgesEachRangeByItself) {
-  const auto verdicts = PlanRecovery(Reports({1, 2}, {{7, 1, At(3, 9), {1, 3, 4}},
-                                                      {8, 1, At(3, 9), {1, 2, 3}},
-                                                      {8, 2, At(3, 9), {1, 2, 3}}}),
-                                     {StoreId(3), StoreId(4)});
-  ASSERT_TRUE(verdicts.ok()) << verdicts.status();
-  ASSERT_EQ(verdicts->size(), 2u);
-  EXPECT_FALSE(verdicts->at(0).keeps_majority);
-  EXPECT_TRUE(verdicts->at(1).keeps_majority);
+TEST(Survivors, JudgesEachRangeByItself) {
+  const auto reports = Reports(
+      {1, 2},
+      {{7, 1, At(3, 9), {1, 3, 4}}, {8, 1, At(3, 9), {1, 2, 3}}, {8, 2, At(3, 9), {1, 2, 3}}});
+  const Survivors survivors = Survivors::Of(&reports, {StoreId(3), StoreId(4)}).value();
+  EXPECT_FALSE(survivors.ranges().at(7).keeps_majority);
+  EXPECT_TRUE(survivors.ranges().at(8).keeps_majority);
 }
 
 }  // namespace
