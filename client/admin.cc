@@ -414,6 +414,26 @@ absl::StatusOr<admin::v1::GetPlanResponse> Admin::GetPlan() {
                                      admin::v1::GetPlanRequest());
 }
 
+absl::StatusOr<admin::v1::CheckStopResponse> Admin::CheckStop(
+    const std::vector<uint64_t>& store_ids) {
+  admin::v1::CheckStopRequest request;
+  request.mutable_store_ids()->Add(store_ids.begin(), store_ids.end());
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::CheckStop, request);
+}
+
+absl::StatusOr<admin::v1::ListSettingsResponse> Admin::ListSettings() {
+  return impl_->Call<ClusterService>(false, &ClusterService::Stub::ListSettings,
+                                     admin::v1::ListSettingsRequest());
+}
+
+absl::StatusOr<admin::v1::ChangeSettingResponse> Admin::ChangeSetting(const std::string& name,
+                                                                      const std::string& value) {
+  admin::v1::ChangeSettingRequest request;
+  request.set_name(name);
+  request.set_value(value);
+  return impl_->Call<ClusterService>(true, &ClusterService::Stub::ChangeSetting, request);
+}
+
 absl::StatusOr<admin::v1::SetPlacementResponse> Admin::SetPlacement(bool paused) {
   admin::v1::SetPlacementRequest request;
   request.set_paused(paused);

@@ -89,6 +89,12 @@ class Admin {
                                                            type::v1::StoreState state);
   absl::StatusOr<admin::v1::GetPlanResponse> GetPlan();
   absl::StatusOr<admin::v1::SetPlacementResponse> SetPlacement(bool paused);
+  // Says whether all ranges would keep a quorum of sound replicas without these stores.
+  absl::StatusOr<admin::v1::CheckStopResponse> CheckStop(const std::vector<uint64_t>& store_ids);
+  absl::StatusOr<admin::v1::ListSettingsResponse> ListSettings();
+  // An empty value lets the nodes' flags decide again.
+  absl::StatusOr<admin::v1::ChangeSettingResponse> ChangeSetting(const std::string& name,
+                                                                 const std::string& value);
   absl::StatusOr<admin::v1::WithdrawPromisesResponse> WithdrawPromises(
       const admin::v1::WithdrawPromisesRequest& request);
   absl::StatusOr<admin::v1::ListAuditResponse> ListAudit();

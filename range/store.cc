@@ -113,7 +113,7 @@ class Store::Impl {
   // Judges the store, and lets leaderships go and writes in accordingly.
   void TendHealth(const ClockReading& now);
 
-  const StoreOptions options;
+  StoreOptions options;  // Only Reconfigure changes them.
   InlineReaders inline_readers;
   const Ports ports;
   const ClockReading opened_at;
@@ -422,6 +422,8 @@ StoreCounters Store::counters() const {
   counters.snapshot_bytes_staged = impl_->incoming.bytes_staged();
   counters.snapshots_installed = impl_->installer.installed_count();
   counters.replicas_removed = impl_->removals.removed_count();
+  if (const auto* bulk = impl_->ports.engine->bulk())
+    counters.damaged_values_found = bulk->damaged_total();
   const ReplicaContext& context = impl_->replicas.context();
   counters.lock_waits = context.lock_waits.begun;
   counters.locks_met_when_applied = context.locks_met_when_applied;
@@ -539,6 +541,19 @@ void Store::ForceCommit(const ClockReading& now, RangeId range, consensus::LogPo
   CHECK(replica != nullptr && replica->started()) << "range " << range;
   replica->group().core().LearnCommitted(now, position);
   impl_->replicas.Wake(replica);
+}
+void Store::Reconfigure(const StoreOptions& options) {
+  impl_->options.split = options.split;
+  impl_->options.compare_interval = options.compare_interval;
+  impl_->replicas.context().history_yields = options.history_yields;
+}
+bool Store::LacksValues() const {
+  const auto& damaged = impl_->replicas.damaged().values();
+  kv::BulkValues* bulk = impl_->ports.engine->bulk();
+  if (bulk == nullptr) return false;
+  if (bulk->SeeksMissing() || bulk->ListDamaged().size() > damaged.size()) return true;
+  return std::any_of(damaged.begin(), damaged.end(),
+                     [](const auto& one) { return !one.second.lost; });
 }
 const Siblings& Store::siblings() const { return impl_->siblings; }
 void Store::OnLogDurable(const ClockReading& now, Lsn durable) {

@@ -48,6 +48,7 @@ struct StoreCounters {
   uint64_t snapshot_bytes_staged = 0;
   uint64_t snapshots_installed = 0;
   uint64_t replicas_removed = 0;
+  uint64_t damaged_values_found = 0;
   ChangeCounters changes;
   EarlyCounters early;
   uint64_t lock_waits = 0;              // Counts requests that began to wait for a lock.
@@ -98,6 +99,11 @@ class Store {
   // before the first input of either side, and with each new one.
   void SetStores(const std::vector<type::v1::StoreDescriptor>& stores);
   const Siblings& siblings() const;
+  // Takes over the options that are settings of the cluster: `split`, `history_yields` and
+  // `compare_interval`.
+  void Reconfigure(const StoreOptions& options);
+  // Returns whether large values are known to be missing or damaged, and may yet be repaired [C-6].
+  bool LacksValues() const;
   // Everything up to `durable` is synced.
   void OnLogDurable(const ClockReading& now, consensus::log::Lsn durable);
   // Does the due work of all groups woken since the last turn. An error stops the process [H-18].

@@ -26,6 +26,8 @@
 #include "client/cli/cluster/kubernetes_commands.h"
 #include "client/cli/cluster/member_commands.h"
 #include "client/cli/cluster/placement_commands.h"
+#include "client/cli/cluster/settings_command.h"
+#include "client/cli/cluster/stop_command.h"
 #include "client/cli/cluster/value_lookup.h"
 #include "client/cli/cluster/verify_command.h"
 #include "client/cli/cluster/withdraw_commands.h"
@@ -87,6 +89,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"cluster init", ClusterInit},
     {"cluster status", ClusterStatus},
     {"cluster upgrade", ClusterUpgrade},
+    {"cluster settings", ClusterSettings},
     {"collection create", CollectionCreate},
     {"collection describe", CollectionDescribe},
     {"collection drop", CollectionDrop},
@@ -137,6 +140,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"store audit", StoreAudit},
     {"store drain", StoreDrain},
     {"store undrain", StoreUndrain},
+    {"store ok-to-stop", StoreOkToStop},
     {"store decommission", StoreDecommission},
     {"plan", ShowPlan},
     {"store forget", StoreForget},

@@ -106,6 +106,14 @@ absl::StatusOr<ClusterView> ClusterLook::Look() {
     if (has_siblings) view.stores.back().node = api::NodeOf(one.store());
   }
   view.obstacle = ObstacleOf(others_->GetPlan());
+  std::vector<uint64_t> own;
+  for (const auto& store : list->stores()) {
+    if (api::NodeOf(store) == node_name_) own.push_back(store.store_id());
+  }
+  // Without this answer, which older programs lack, the view still shows the stores that are down.
+  const auto verdict = others_->CheckStop(own);
+  if (verdict.ok() && !verdict->awaited_store_ids().empty())
+    view.awaited_store = verdict->awaited_store_ids(0);
   return view;
 }
 

@@ -120,10 +120,10 @@ class DepartureWait {
   std::string last_sentence_;
 };
 
-// Returns a store of another pod that is down and still has replicas, or 0. If the own stores are
-// down themselves, or hold nothing, their stop makes nothing worse.
+// Returns a store of another pod that is down and still has replicas, or is not sound yet, or 0. If
+// the own stores are down themselves, or hold nothing, their stop makes nothing worse.
 uint64_t FindStoreToAwait(const ClusterView& view) {
-  uint64_t down = 0;
+  uint64_t down = view.awaited_store;
   bool is_needed = false;
   for (const StoreView& store : view.stores) {
     if (store.ranges == 0) continue;
@@ -149,7 +149,9 @@ void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience
       if (down != 0) settled_at = answered_at + kSettlingTime;
       if (answered_at >= settled_at) return;
       if (down != 0 && std::exchange(reported, down) != down) {
-        ports.say(absl::StrCat("Store ", down, " is down, so this pod restarts only when that is ",
+        ports.say(absl::StrCat("Store ", down,
+                               down == view->awaited_store ? " is down or behind" : " is down",
+                               ", so this pod restarts only when that is ",
                                "back or replaced. Mend or delete that store's pod."),
                   "pod-stop-waits");
       }

@@ -32,6 +32,8 @@ struct ClusterView {
   std::vector<StoreView> stores;  // It lacks the own store once that is off the list.
   std::string obstacle;           // It says why nothing moves, if that is known.
   std::string own_node{};         // All stores of this node are the pod's, unless it is empty.
+  // A range of the pod would have no sound quorum until this store has caught up. It may be 0.
+  uint64_t awaited_store = 0;
 };
 
 struct StopPorts {

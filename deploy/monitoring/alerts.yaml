@@ -92,6 +92,15 @@ groups:
             its keys are unavailable until you act.
           runbook: docs/operate/troubleshooting.md#replica-halted
 
+      - alert: RasputinSplitBrain
+        expr: max by (job) (rasputin_problem{id="split-brain"}) > 0
+        for: 1m
+        labels: {id: split-brain, severity: critical}
+        annotations:
+          summary: Some keys of {{ $labels.job }} are served twice after a recovery.
+          description: Run `rasputin doctor` to see both sides, and stop one of them.
+          runbook: docs/operate/troubleshooting.md#split-brain
+
       - alert: RasputinReplicasDiffer
         expr: max by (job) (rasputin_problem{id="replicas-differ"}) > 0
         for: 1m

@@ -110,7 +110,8 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
 
   absl::Status Run(Time now) override;
   Time NextRun() const override {
-    const bool is_idle = ledger_.file_count() == 0 && sweeper_.IsIdle() && reserve_.IsIdle();
+    const bool is_idle =
+        ledger_.file_count() == 0 && sweeper_.IsIdle() && reserve_.IsIdle() && !SeeksMissing();
     return is_idle ? Time::max() : next_run_;
   }
   uint64_t value_bytes_min() const override { return options_.value_bytes_min; }
@@ -125,6 +126,10 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   bool ReserveIsLow() const override { return reserve_.IsLow(*rows_); }
   bool HasRoomForTombstones() override { return reserve_.HasRoomForTombstones(*rows_); }
   std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
+  bool SeeksMissing() const override {
+    return sought_to_.has_value() && !ledger_.short_files().empty();
+  }
+  uint64_t missing_total() const override { return missing_total_; }
   uint64_t damaged_total() const override { return reader_.damaged_total(); }
   absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
   absl::StatusOr<uint64_t> VerifyNext(std::string* last) override {
@@ -167,6 +172,9 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
 
   std::atomic<bool> has_places_{false};  // It is set before the first place is written.
   std::atomic<uint64_t> bytes_since_flush_{0};
+  // The search for missing values has come to this key of the ledger, unless it has ended.
+  std::optional<std::string> sought_to_ = "";
+  uint64_t missing_total_ = 0;
   Time next_run_ = Time::min();
   Time next_tending_ = Time::min();
   uint64_t bytes_since_tending_ = 0;
@@ -442,6 +450,7 @@ absl::StatusOr<std::unique_ptr<EngineIngest>> SeparatingEngine::NewIngest(
 }
 
 absl::Status SeparatingEngine::Ingest(EngineIngest* staged) {
+  if (ledger_.last_lost() != 0) sought_to_ = "";  // The snapshot may lack values.
   return static_cast<Staged*>(staged)->Install();
 }
 
@@ -466,6 +475,14 @@ absl::Status SeparatingEngine::Run(Time now) {
   const bool urgent = !sweeper_.IsIdle() && Room(true) != DiskRoom::kAmple;
   const absl::StatusOr<Time> pause = sweeper_.Run(now, urgent);
   next_run_ = now + pause.value_or(options_.sweep_interval);
+  if (SeeksMissing()) {
+    const uint64_t before = damaged_total();
+    const absl::StatusOr<bool> more = reader_.SeekMissing(ledger_.short_files(), &*sought_to_);
+    missing_total_ += damaged_total() - before;
+    if (!more.ok()) return more.status();
+    if (!*more) sought_to_.reset();
+    next_run_ = std::min<Time>(next_run_, now + options_.sweep_interval / 10);
+  }
   return absl::IsResourceExhausted(pause.status()) ? absl::OkStatus() : pause.status();
 }
 

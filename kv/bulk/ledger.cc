@@ -19,6 +19,8 @@
 namespace rasputin::kv {
 
 absl::StatusOr<uint64_t> Ledger::Load(SizeSample* sizes) {
+  const absl::StatusOr<std::map<BulkFileId, uint64_t>> lengths = files_->List();
+  if (!lengths.ok()) return lengths.status();
   uint64_t count = 0;
   std::map<BulkFileId, uint64_t> ends;
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(kLedgerBegin, kLedgerEnd);
@@ -28,17 +30,19 @@ absl::StatusOr<uint64_t> Ledger::Load(SizeSample* sizes) {
     sizes->Set(row->key, row->location.size);
     if (row->location.file == 0) {
       last_lost_ = std::max(last_lost_, row->location.offset);
+      short_files_.insert({BulkCollectionOf(row->key), 0});
       continue;
     }
     const Extent blocks = BlocksOf(row->key, row->location, options_->block_bytes);
     Count(blocks);
+    if (const auto length = lengths->find(blocks.file);
+        length == lengths->end() || length->second < PayloadOf(row->key, row->location).end())
+      short_files_.insert(blocks.file);
     uint64_t& end = ends[blocks.file];
     end = std::max(end, blocks.end());
     last_number_ = std::max(last_number_, blocks.file.number);
   }
   if (!at->status().ok()) return at->status();
-  const absl::StatusOr<std::map<BulkFileId, uint64_t>> lengths = files_->List();
-  if (!lengths.ok()) return lengths.status();
   for (const auto& [file, length] : *lengths) {
     last_number_ = std::max(last_number_, file.number);
     if (const uint64_t end = ends[file]; end == 0) {
@@ -89,6 +93,7 @@ absl::StatusOr<Place> Ledger::Append(AppendMethod append, absl::string_view key,
 }
 
 Place Ledger::AddLost(absl::string_view key, const ValueHead& name) {
+  short_files_.insert({BulkCollectionOf(key), 0});
   const Location nowhere = {0, ++last_lost_, static_cast<uint32_t>(name.size)};
   unlisted_.push_back({std::string(key), nowhere});
   return {nowhere, name};

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -33,6 +34,9 @@ class Ledger {
   // Reads all rows, enters them in `sizes`, and frees what they do not list. Returns their number.
   absl::StatusOr<uint64_t> Load(SizeSample* sizes);
 
+  // Returns the files that Load has found missing or too short, and file 0 for values that came
+  // without bytes. Their values may also have been freed just before a crash.
+  const std::set<BulkFileId>& short_files() const { return short_files_; }
   // Names either BulkFiles::Append or BulkFiles::Queue.
   using AppendMethod = decltype(&BulkFiles::Append);
   // Appends the value to the open file of its collection. Errors are those of BulkFiles::Append.
@@ -49,6 +53,7 @@ class Ledger {
   // Ends the files that are too old [C-3].
   void EndOldFiles(std::chrono::nanoseconds now);
 
+  uint32_t last_lost() const { return last_lost_; }
   uint64_t file_count() const { return file_count_; }
   uint64_t held_bytes() const { return held_bytes_; }
   uint64_t written_bytes() const { return written_bytes_; }
@@ -70,6 +75,7 @@ class Ledger {
   BulkFiles* const files_;
   std::map<BulkFileId, uint64_t> value_counts_;  // No count is 0.
   std::map<uint64_t, OpenFile> open_;            // The key is the collection.
+  std::set<BulkFileId> short_files_;
   std::vector<LedgerRow> unlisted_;
   uint64_t last_number_ = 0;
   uint32_t last_lost_ = 0;  // Lost values get offsets that differ, so that no row is used twice.

@@ -24,6 +24,8 @@ namespace rasputin::kv {
 namespace {
 
 constexpr size_t kDamagedMax = 1024;
+// A slice of the search passes so many rows of the ledger, or reads 16 values.
+constexpr uint64_t kSeekStepsMax = 8192;
 
 }  // namespace
 
@@ -196,6 +198,36 @@ std::vector<DamagedValue> ValueReader::ListDamaged() {
   return listed;
 }
 
+absl::StatusOr<uint64_t> ValueReader::Verify(const LedgerRow& row) {
+  const absl::StatusOr<std::optional<Place>> place = ReadPlace(*rows_, row.key);
+  if (!place.ok()) return place.status();
+  if (!place->has_value() || !((*place)->location == row.location)) return 0;
+  absl::Status read = ReadFrom(BulkFiles::Source::kDisk, row.key, **place).status();
+  if (absl::IsUnavailable(read)) return read;
+  return row.location.size;
+}
+
+absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BulkFileId>& files,
+                                              std::string* last) {
+  if (ListDamaged().size() >= kDamagedMax / 2) return true;
+  const std::unique_ptr<EngineIterator> at = rows_->NewIterator(LedgerBound(""), kLedgerEnd);
+  uint64_t steps = 0;
+  for (at->Seek(*last + '\0'); at->Valid(); at->Next(), ++steps) {
+    if (steps >= kSeekStepsMax) return true;
+    const absl::StatusOr<LedgerRow> row = DecodeLedgerRow(*at);
+    if (!row.ok()) return row.status();
+    if (files.contains(PayloadOf(row->key, row->location).file)) {
+      const absl::StatusOr<uint64_t> read = Verify(*row);
+      if (absl::IsUnavailable(read.status())) return true;
+      if (!read.ok()) return read.status();
+      if (*read != 0) steps += kSeekStepsMax / 16;
+    }
+    *last = std::string(at->key());
+  }
+  if (!at->status().ok()) return at->status();
+  return false;
+}
+
 absl::StatusOr<uint64_t> ValueReader::VerifyNext(std::string* last) {
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(LedgerBound(""), kLedgerEnd);
   uint64_t bytes = 0;
@@ -204,12 +236,9 @@ absl::StatusOr<uint64_t> ValueReader::VerifyNext(std::string* last) {
     *last = std::string(at->key());
     const absl::StatusOr<LedgerRow> row = DecodeLedgerRow(*at);
     if (!row.ok()) return row.status();
-    const absl::StatusOr<std::optional<Place>> place = ReadPlace(*rows_, row->key);
-    if (!place.ok()) return place.status();
-    if (!place->has_value() || !((*place)->location == row->location)) continue;
-    absl::Status read = ReadFrom(BulkFiles::Source::kDisk, row->key, **place).status();
-    if (absl::IsUnavailable(read)) return read;
-    bytes += row->location.size;
+    const absl::StatusOr<uint64_t> read = Verify(*row);
+    if (!read.ok()) return read.status();
+    bytes += *read;
   }
   if (!at->status().ok()) return at->status();
   last->clear();

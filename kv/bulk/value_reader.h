@@ -12,6 +12,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,9 @@ class ValueReader {
                                               std::unique_ptr<EngineIterator> rows);
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last);
+  // Checks the next values of `files` after the ledger's key `*last`, as far as the list of damage
+  // has room. Returns false at the end.
+  absl::StatusOr<bool> SeekMissing(const std::set<BulkFileId>& files, std::string* last);
   bool IsDamaged(const std::string& key, const Location& location) const;
   std::vector<DamagedValue> ListDamaged();
   void ForgetDamage(const std::string& key);
@@ -58,6 +62,8 @@ class ValueReader {
   absl::StatusOr<std::string> Read(absl::string_view key, const Place& place);
   absl::StatusOr<std::string> ReadFrom(BulkFiles::Source source, absl::string_view key,
                                        const Place& place);
+  // Reads the value of a ledger's row from the disk, and returns its size, or 0 if it is dead.
+  absl::StatusOr<uint64_t> Verify(const LedgerRow& row);
   void NoteDamage(absl::string_view key, Damage damage);
 
   const BulkOptions* const options_;

@@ -56,6 +56,10 @@ class BulkValues {
   // Lists, in key order, the values that reads have found damaged and that rows still name. It
   // costs nothing if there are none. At most 1,024 are remembered.
   virtual std::vector<DamagedValue> ListDamaged() = 0;
+  // Returns true while the values of files that were missing or too short at the start are being
+  // listed as damaged.
+  virtual bool SeeksMissing() const = 0;
+  virtual uint64_t missing_total() const = 0;  // Counts the values that this search has found.
   // Counts the distinct damaged values that were found since the start. Any thread may call it.
   virtual uint64_t damaged_total() const = 0;
   // Writes the value of `key` anew and changes its place. Returns false, and does nothing, unless

@@ -144,6 +144,17 @@ void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
       !std::all_of(told.others().begin(), told.others().end(), IsWellFormed)) {
     return;
   }
+  // [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
+  if (const auto sender = known_.find(from);
+      sender != known_.end() && AreForked(sender->second, told.own())) {
+    contact->forked = from;
+    // A starting store cannot tell which of the two is the copy, so it waits for other witnesses.
+    for (const Lineage& lineage : told.others()) {
+      if (lineage.store_id() == self_.value() && AreForked(own_, lineage))
+        probation_left_ = std::max(probation_left_, lease_duration_ * 4 / 5);
+    }
+    return;
+  }
   contact->forked = StoreId();
   const auto compare = [&](const Lineage& lineage) {
     const StoreId store(lineage.store_id());

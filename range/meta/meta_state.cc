@@ -16,6 +16,7 @@
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
+#include "range/meta/meta_settings.h"
 #include "range/meta/meta_version.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
@@ -126,7 +127,7 @@ absl::StatusOr<uint64_t> NewStoreId(uint64_t token, kv::IndexedBatch* batch) {
 
 absl::StatusOr<kv::Outcome> PutStore(const storage::v1::PutStore& command,
                                      kv::IndexedBatch* batch) {
-  absl::StatusOr<uint64_t> cluster = LoadNumber(Row("k"), *batch);
+  absl::StatusOr<uint64_t> cluster = ReadClusterId(*batch);
   if (!cluster.ok()) return cluster.status();
   const uint64_t cluster_id = *cluster;
   if (command.cluster_id() != 0 && command.cluster_id() != cluster_id) {
@@ -306,6 +307,7 @@ absl::Status WriteFirstMetaState(const BootstrapRecord& record, kv::IndexedBatch
     ids.range = std::max(ids.range, range.range_id() + 1);
   }
   StoreAllocator(ids, batch);
+  for (const auto& setting : record.settings()) meta::WriteSetting(setting, batch);
   batch->Put(Row("k"), CollectionPrefix(record.cluster_id()));
   meta::WriteClusterVersion(record.cluster_version(), batch);
   return absl::OkStatus();
@@ -353,6 +355,8 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return SetStoreState(command.set_store_state(), batch);
     case MetaCommand::kSetPlacement:
       return SetPlacement(command.set_placement(), batch);
+    case MetaCommand::kPutSettings:
+      return meta::PutSettings(command.put_settings(), batch);
     case MetaCommand::kAccess:
       return meta::ApplyAccess(command.access(), proposed_at_seconds, batch);
     case MetaCommand::kPutBackup:
@@ -364,6 +368,10 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
   }
   return Refusal(kv::OutcomeCode::kInvalidArgument,
                  "the meta command is empty or of a newer version");
+}
+
+absl::StatusOr<uint64_t> ReadClusterId(const kv::IndexedBatch& batch) {
+  return LoadNumber(Row("k"), batch);
 }
 
 absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch) {
@@ -409,6 +417,9 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
       break;
     case MetaQuery::kPlacement:
       status = QueryPlacement(engine, &result);
+      status.Update(ReadRows<type::v1::Setting>(Row("o"), EndOfKind('o'), kMetaRowsMax, engine,
+                                                &more,
+                                                [&result] { return result.add_settings(); }));
       break;
     case MetaQuery::kAccess:
       status = meta::QueryAccess(query.access(), limit, engine, result.mutable_access());

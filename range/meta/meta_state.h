@@ -37,6 +37,9 @@ absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch);
 // `body` is an encoded MetaQuery. The response is an encoded MetaQueryResult.
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine);
 
+// Returns 0 if the engine has no replica of the meta range.
+absl::StatusOr<uint64_t> ReadClusterId(const kv::IndexedBatch& batch);
+
 }  // namespace rasputin::range
 
 #endif  // RASPUTIN_RANGE_META_META_STATE_H_

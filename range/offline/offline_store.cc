@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
+#include "kv/engine/bulk_values.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/history/history_start.h"
@@ -61,6 +62,13 @@ absl::Status WriteNow(SharedLog* log) {
   return absl::OkStatus();
 }
 
+// An ingest makes all earlier writes durable. No range has the id 0, so this one changes nothing.
+absl::Status FlushNow(kv::Engine* engine) {
+  const std::string row = kv::RangeRowKey(0, kv::kDescriptorRow);
+  const auto staged = engine->NewIngest({kv::KeySpan{row, row + '\0'}});
+  return staged.ok() ? engine->Ingest(staged->get()) : staged.status();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
@@ -75,6 +83,10 @@ absl::StatusOr<std::unique_ptr<OfflineStore>> OfflineStore::Open(
 }
 
 absl::Status OfflineStore::Commit(const std::map<RangeId, LogPosition>& positions) {
+  // A store that opens takes all rows for durable, and so removes the logs of absorbed ranges.
+  if (log_ != nullptr) {
+    if (absl::Status status = FlushNow(engine_); !status.ok()) return status;
+  }
   log_.reset();
   if (absl::Status status = Settle(positions); !status.ok()) return status;
   consensus::log::LogOptions log;
@@ -85,7 +97,8 @@ absl::Status OfflineStore::Commit(const std::map<RangeId, LogPosition>& position
   absl::StatusOr<std::unique_ptr<SharedLog>> opened = SharedLog::Open(log, directory_, &recovered_);
   if (!opened.ok()) return opened.status();
   log_ = *std::move(opened);
-  return absl::OkStatus();
+  // The next steps rest on what was applied, so a crash must not take it back.
+  return positions.empty() ? absl::OkStatus() : FlushNow(engine_);
 }
 
 // The child of a split may exist only in the log until its parent replays the split. So this opens
@@ -189,6 +202,12 @@ absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const
   SurvivorReport report;
   CHECK(report.ParseFromString(plain->SerializeAsString())) << "its fields are the first ones";
   report.set_lists_leased_keys(with_leased_keys);
+  if (kv::BulkValues* bulk = engine_->bulk()) {
+    while (bulk->SeeksMissing() && bulk->damaged_total() == 0) {
+      if (absl::Status status = bulk->Run(bulk->NextRun()); !status.ok()) return status;
+    }
+    report.set_lacks_values(bulk->damaged_total() != 0);
+  }
   for (const ReplicaReport& replica : plain->replicas()) {
     Rehearsal rehearsal(&replica.range(), engine_);
     absl::Status status = rehearsal.Run(*log_);

@@ -63,6 +63,7 @@ class KeyAllotter {
     const uint64_t rival = CutAtTaken(&kept);
     if (!range.keeps_majority) {
       CutAtNewerCollection(&kept);
+      CheckIsWhole(range);
       for (const auto& merge : best.outcome.merges()) CheckMayBeCommitted(best, merge);
     }
     const bool is_superseded =
@@ -114,6 +115,17 @@ class KeyAllotter {
       const bool is_other = range->vacant() || listed.collection_id() != range->collection_id();
       if (is_other && !listed.dropped() && listed.generation() > range->generation())
         range->set_end_key(it->first);
+    }
+  }
+
+  void CheckIsWhole(const SurvivingRange& range) {
+    const SurvivingReplica& best = range.best();
+    for (const auto& [store, other] : range.replicas) {
+      if (best.is_whole || !other.is_whole || best.range().range_id() == kMetaRangeId) continue;
+      *obstacle_ = absl::StrCat("store ", best.store.value(), " has the newest log of range ",
+                                best.range().range_id(),
+                                ", but lacks bulk files whose values store ", store.value(),
+                                " may have: put those files back, or call one of the two lost too");
     }
   }
 

@@ -53,6 +53,9 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
   plan.new_ranges = PlanLostRanges(*survivors, plan.verdicts, cluster_version, &plan.obstacle);
   // Even a store that no surviving descriptor names may have got a part of a range since.
   if (const std::set<uint64_t> unreported = survivors->ListUnreported(); !unreported.empty()) {
+    std::erase_if(plan.verdicts, [](const auto& one) {
+      return one.second.fate == RangeVerdict::Fate::kSuperseded;
+    });
     plan.obstacle = !plan.HasWork()
                         ? ""
                         : absl::StrCat("ranges seem to have lost replicas, but ",

@@ -24,7 +24,7 @@ const SurvivingReplica& SurvivingRange::best() const {
   // A range that an earlier recovery has made anew counts its terms from 1 again.
   const auto rank = [](const SurvivingReplica& one) {
     return std::tuple(one.range().generation() / kIdsSkipped, one.position.term.value(),
-                      one.position.index.value());
+                      one.position.index.value(), one.is_whole);
   };
   const auto is_lower = [&](const auto& a, const auto& b) {
     return rank(a.second) < rank(b.second);
@@ -83,7 +83,8 @@ absl::Status Survivors::Add(const SurvivorReport& report) {
                told.replica_id(),
                {consensus::Term(told.last_term()), consensus::Index(told.last_index())},
                &told.range(),
-               told.outcome()};
+               told.outcome(),
+               !report.lacks_values()};
     if (!told.has_outcome()) *replica.outcome.mutable_range() = told.range();
     *replica.outcome.mutable_range()->mutable_replicas() = told.members();
     if (told.range().range_id() == kMetaRangeId && range.best().store == store)

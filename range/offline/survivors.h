@@ -28,10 +28,11 @@ struct SurvivingReplica {
   // This is null if the replica exists only as a split in its parent's log.
   const RangeDescriptor* applied = nullptr;
   storage::v1::LogOutcome outcome;
+  bool is_whole = true;  // Its store has all bulk files.
 };
 
 struct SurvivingRange {
-  // Returns the replica whose log ranks highest. The lowest store breaks a tie.
+  // Returns the replica whose log ranks highest. A whole store breaks a tie, and then the lowest.
   const SurvivingReplica& best() const;
 
   std::map<consensus::StoreId, SurvivingReplica> replicas;

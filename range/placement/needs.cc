@@ -60,12 +60,14 @@ std::optional<PlacementNeed> Wait(const Range& range, PlacementObstacles* obstac
   return std::nullopt;
 }
 
-// The voter that the range can spare: one that a merge does not want where it is, then one whose
-// absence leaves the fewest collisions, of equals the one on the fullest store; never the leader.
+// The voter that the range can spare: a silent one, then one that a merge does not want where it
+// is, then one whose absence leaves the fewest collisions, of equals the one on the fullest store;
+// never the leader.
 uint32_t FindSpare(const PlacementModel& model, const Range& range) {
   uint32_t best = kNoStore;
   const auto key_of = [&](uint32_t store) {
-    return std::make_tuple(HoldsLeft(model, range, store), model.Spread(range, store, kNoStore),
+    return std::make_tuple(model.stores()[store].answers, HoldsLeft(model, range, store),
+                           model.Spread(range, store, kNoStore),
                            model.LosesPreferredVoter(range, store, kNoStore),
                            -model.Fill(model.stores()[store]));
   };

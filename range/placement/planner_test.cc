@@ -49,6 +49,18 @@ TEST(SystemRanges, TheVacantOneFollowsTheMetaRangeDespiteAnUnmetRequirement) {
             "replace 9 4->3 align\n");
 }
 
+TEST(LowerFactor, RemovesASilentReplicaBeforeALivingOne) {
+  for (const std::string silent : {"2", "3", "4", "5"}) {
+    std::string cluster;
+    for (const std::string store : {"1", "2", "3", "4", "5"}) {
+      cluster += "store " + store + (store == silent ? " silent=20\n" : "\n");
+    }
+    const PlacementSnapshot snapshot = ParseSnapshot(cluster + "range 7 1* 2 3 4 5\n");
+    EXPECT_THAT(PrintPlan(PlanPlacement(snapshot, PlacementRules())),
+                testing::StartsWith("remove 7 " + silent));
+  }
+}
+
 // Three nodes have the stores 1 to 3, and as their second ones 4 to 6.
 std::string PlanWithSiblings(const std::string& cluster, const std::string& of_store_3 = "") {
   return PrintPlan(PlanPlacement(

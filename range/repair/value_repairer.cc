@@ -258,7 +258,9 @@ absl::StatusOr<bool> ValueRepairer::Rewrite(const Replica& replica, StoreId from
 absl::Status ValueRepairer::CountRepair(const ClockReading& now) {
   repaired_at_.push_back(now.boot);
   while (repaired_at_.front() + kDay <= now.boot) repaired_at_.pop_front();
-  if (repaired_at_.size() <= options_->repairs_per_day_max) return absl::OkStatus();
+  // Files that were left out of a copy say nothing against the disk.
+  if (repaired_at_.size() <= options_->repairs_per_day_max + bulk_->missing_total())
+    return absl::OkStatus();
   repaired_at_.pop_front();
   if (!MayGiveUp(now)) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("more than ", options_->repairs_per_day_max,

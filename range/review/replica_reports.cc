@@ -77,6 +77,7 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
     }
     census.led_range_ids.push_back(range.value());
     const RangeDescriptor& descriptor = replica->descriptor();
+    census.led_ranges.push_back(&descriptor);
     if (!descriptor.vacant()) {
       Census::Collection& collection = census.collections[descriptor.collection_id()];
       ++collection.ranges;

@@ -61,6 +61,14 @@ StoreRecovery::StoreRecovery(const kv::Engine* engine, kv::IndexedBatch* batch,
 
 absl::Status StoreRecovery::Run(const ClockReading& now, const StoreManifest& manifest,
                                 Recovered recovered) {
+  // The folders of older releases name no owner, but their meta range does.
+  const absl::StatusOr<uint64_t> cluster = ReadClusterId(*batch_);
+  if (!cluster.ok()) return cluster.status();
+  if (*cluster != 0 && *cluster != manifest.cluster_id()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("state/ belongs to cluster ", *cluster, ", but log/ to cluster ",
+                     manifest.cluster_id(), ": mount this node's own volumes"));
+  }
   if (absl::Status status = CreateFirstRanges(manifest); !status.ok()) return status;
   absl::StatusOr<std::vector<std::string>> rows = kv::ListDescriptors(*engine_);
   if (!rows.ok()) return rows.status();

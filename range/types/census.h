@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "range/types/halt.h"
+#include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::range {
 
@@ -33,7 +34,8 @@ struct Census {
   // Both lists ascend. The store leads the first ranges with a valid lease.
   std::vector<uint64_t> led_range_ids;
   std::vector<uint64_t> other_range_ids;
-  // These three cover the ranges that the store leads.
+  // These four cover the ranges that the store leads. The pointers last until its next turn.
+  std::vector<const type::v1::RangeDescriptor*> led_ranges;
   std::map<uint64_t, Collection> collections;
   std::vector<Lagging> lagging;
   std::vector<LockQueue> lock_queues;

@@ -210,4 +210,10 @@ bool IsJoint(const RangeDescriptor& descriptor) {
   });
 }
 
+bool HasQuorumOn(const RangeDescriptor& descriptor, absl::FunctionRef<bool(uint64_t)> counts) {
+  const consensus::Configuration members = ToConfiguration(descriptor);
+  return HasQuorum(
+      members, [&](consensus::ReplicaId id) { return counts(members.Find(id)->store.value()); });
+}
+
 }  // namespace rasputin::range

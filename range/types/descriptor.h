@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "consensus/core/configuration.h"
@@ -25,6 +26,9 @@ inline constexpr uint64_t kDefaultCollectionId = 2;
 // When an operator recovers a range from one survivor [H-14], generations and ids jump by this
 // much, to get past any that the lost replicas gave out.
 inline constexpr uint64_t kIdsSkipped = 1'000'000;
+
+// This setting of the cluster is the number of replicas for collections that name none.
+inline constexpr char kReplicasSetting[] = "replicas";
 
 // The first full key of a collection.
 std::string CollectionPrefix(uint64_t collection_id);
@@ -77,6 +81,8 @@ bool WillVote(const type::v1::ReplicaDescriptor& replica);
 size_t CountFutureVoters(const RangeDescriptor& descriptor);
 // A change of voters is under way: the configuration is joint.
 bool IsJoint(const RangeDescriptor& descriptor);
+// Returns whether the voters on the stores that `counts` accepts are a quorum.
+bool HasQuorumOn(const RangeDescriptor& descriptor, absl::FunctionRef<bool(uint64_t)> counts);
 
 }  // namespace rasputin::range
 

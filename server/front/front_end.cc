@@ -21,6 +21,7 @@
 #include "server/front/autopilot/headroom_watch.h"
 #include "server/front/autopilot/placement_controller.h"
 #include "server/front/autopilot/quota_watch.h"
+#include "server/front/autopilot/settings_keeper.h"
 #include "server/front/calls/call_deadline.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
@@ -34,6 +35,7 @@
 #include "server/front/directory/directory_follower.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/directory/rights_follower.h"
+#include "server/front/directory/settings_follower.h"
 #include "server/front/directory/slot_watch.h"
 #include "server/front/directory/store_watch.h"
 #include "server/front/directory/upgrader.h"
@@ -56,6 +58,7 @@
 #include "server/front/services/admin/cluster_placement_calls.h"
 #include "server/front/services/admin/cluster_range_calls.h"
 #include "server/front/services/admin/cluster_replica_calls.h"
+#include "server/front/services/admin/cluster_setting_calls.h"
 #include "server/front/services/admin/cluster_status_calls.h"
 #include "server/front/services/admin/cluster_upgrade_calls.h"
 #include "server/front/services/admin/cluster_verify_calls.h"
@@ -108,7 +111,7 @@ class FrontEnd::Impl {
     RowOf(rpc).start(part_of_rpc[static_cast<size_t>(rpc)], now, std::move(call));
   }
 
-  const FrontOptions options;
+  FrontOptions options;  // Only `settings` changes them.
   const FrontPorts ports;
   FrontCounters counters;
   client::Router router;
@@ -149,6 +152,7 @@ class FrontEnd::Impl {
   DirectoryFollower follower{context};
   SlotWatch slot_watch{&options, &follower, &router};
   StoreWatch store_watch{context, ports.stores};
+  SettingsFollower settings{context, &options, &store_watch};
   DescriptorPublisher publisher{context};
   RightsFollower rights_follower{context, ports.rights};
 
@@ -202,6 +206,7 @@ class FrontEnd::Impl {
   ClusterUpgradeCalls upgrade_calls{context, &upgrader};
   ClusterLoadCalls load_calls{context};
   ClusterPlacementCalls placement_calls{context};
+  ClusterSettingCalls setting_calls{context, &settings};
   CollectionFounder founder{context, &leaders, &splitter, &replica_calls};
   CollectionCalls collection_calls{context, &founder, &dropper, &retention, &holds, &order};
   ClientLeaseIds client_lease_ids{context, &founder, &lease_ranges};
@@ -216,8 +221,9 @@ class FrontEnd::Impl {
   DropWatch drop_watch{context, &dropper};
   QuotaWatch quota_watch{context};
   BackupWatch backup_watch{context};
-  PlacementController placement{context,      ports.decisions, &decisions,
-                                &lease_calls, &replica_calls,  &splitter};
+  SettingsKeeper settings_keeper{context, &settings};
+  PlacementController placement{context,        ports.decisions, &decisions, &lease_calls,
+                                &replica_calls, &splitter,       &settings};
 };
 
 FrontEnd::Impl::Impl(const FrontOptions& front_options, const FrontPorts& front_ports)
@@ -348,6 +354,21 @@ Instant FrontEnd::NextDeadline() const {
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }
 
 const client::Router& FrontEnd::router() const { return impl_->router; }
+
+const FrontOptions& FrontEnd::options() const { return impl_->options; }
+const SettingsFollower& FrontEnd::settings() const { return impl_->settings; }
+
+bool FrontEnd::HasReadDirectory() const { return impl_->follower.copy()->loaded(); }
+void FrontEnd::ReadDirectorySoon() { impl_->follower.ReadSoon(); }
+
+std::vector<range::RangeDescriptor> FrontEnd::ListRanges() const {
+  std::vector<range::RangeDescriptor> ranges;
+  impl_->router.VisitRanges([&ranges](const auto& range) { ranges.push_back(range); });
+  for (const auto& [id, encoded] : impl_->follower.copy()->encoded_ranges()) {
+    if (impl_->router.Find(id) == nullptr) CHECK(ranges.emplace_back().ParseFromString(encoded));
+  }
+  return ranges;
+}
 
 std::vector<type::v1::Collection> FrontEnd::ListCollections() const {
   std::vector<type::v1::Collection> collections = impl_->router.Collections();

@@ -33,6 +33,7 @@ class StoreHealth;
 namespace rasputin::server {
 
 class HeatRecorder;
+class SettingsFollower;
 struct KeyspaceReport;
 class WaitTally;
 
@@ -95,6 +96,13 @@ class FrontEnd {
 
   // The rest serves server/status/inspection.
   const client::Router& router() const;
+  const SettingsFollower& settings() const;
+  const FrontOptions& options() const;  // They follow the settings.
+  // Returns whether this process has read the whole directory.
+  bool HasReadDirectory() const;
+  void ReadDirectorySoon();
+  // Returns all known ranges, also those that the router has forgotten for lack of a leader.
+  std::vector<range::RangeDescriptor> ListRanges() const;
   // Unlike the router, this also lists the collections that are being created.
   std::vector<type::v1::Collection> ListCollections() const;
   admin::v1::StoreVersion DescribeVersion(const ClockReading& now) const;

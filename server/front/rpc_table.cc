@@ -13,6 +13,7 @@
 #include "server/front/services/admin/cluster_placement_calls.h"
 #include "server/front/services/admin/cluster_range_calls.h"
 #include "server/front/services/admin/cluster_replica_calls.h"
+#include "server/front/services/admin/cluster_setting_calls.h"
 #include "server/front/services/admin/cluster_status_calls.h"
 #include "server/front/services/admin/cluster_upgrade_calls.h"
 #include "server/front/services/admin/cluster_verify_calls.h"
@@ -196,6 +197,11 @@ constexpr RpcRow kRows[] = {
     Pass<Target::kSlow>(Rpc::kClusterListProblems, {Demand::kInspect, Effect::kNone}),
     Pass<Target::kSlow>(Rpc::kClusterGetOverview, {Demand::kInspect, Effect::kNone}),
     Pass<Target::kSlow>(Rpc::kClusterGetHeatMap, {Demand::kInspect, Effect::kNone}),
+    Pass<Target::kSlow>(Rpc::kClusterCheckStop, {Demand::kInspect, Effect::kNone}),
+    Serve<&ClusterSettingCalls::ListSettings>(Rpc::kClusterListSettings,
+                                              {Demand::kInspect, Effect::kNone}),
+    Serve<&ClusterSettingCalls::ChangeSetting>(Rpc::kClusterChangeSetting,
+                                               {Demand::kOperate, Effect::kCluster}),
     Serve<&ClusterUpgradeCalls::HoldUpgrade>(Rpc::kClusterHoldUpgrade,
                                              {Demand::kOperate, Effect::kCluster}),
     Pass<Target::kInit>(Rpc::kClusterInit, {Demand::kOperate, Effect::kCluster}),

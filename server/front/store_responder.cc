@@ -108,6 +108,11 @@ Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   *status.mutable_load() = ReportTotals(now, *options_, store_);
   *status.mutable_version() = version_->Describe(now);
   if (options_->security) *status.mutable_security() = options_->security();
+  for (const auto& [name, value] : options_->settings.flags) {
+    type::v1::Setting* flag = status.add_flags();
+    flag->set_name(name);
+    flag->set_value(value);
+  }
   return Success(status);
 }
 
@@ -120,6 +125,7 @@ Response StoreResponder::DescribeHeadroom() const {
 Response StoreResponder::DescribeLoad(const ClockReading& now) {
   type::v1::StoreLoad load = ReportLoad(now, *options_, store_);
   autopilot_.headroom(&load);
+  load.set_lacks_data(options_->lacks_data && options_->lacks_data());
   for (auto& decision : decisions_->Newest(kDecisionsReported)) {
     *load.add_decisions() = std::move(decision);
   }

@@ -27,6 +27,7 @@
 #include "range/store.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
+#include "server/front/directory/settings_follower.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_options.h"
 #include "server/loop/direct/direct_metrics.h"
@@ -38,6 +39,7 @@
 #include "server/net/peer/peer_listener.h"
 #include "server/node/bootstrap/init_permit.h"
 #include "server/node/bootstrap/random_id.h"
+#include "server/node/recovery/node_directories.h"
 #include "server/node/recovery/skipped_entries.h"
 #include "server/node/storage/snapshot_folder.h"
 #include "server/os/clock/clock.h"
@@ -123,7 +125,10 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       metrics_page_(&registry_, &runtime_, /*shows_names=*/flags.certs_dir.empty()),
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
-      inspector_(&reporter_, &clients_, tls_.caller(), &registry_) {
+      inspector_(
+          &reporter_, &clients_, tls_.caller(),
+          [this] { return store_.is_blocked() ? others_.ListProblems() : std::nullopt; },
+          &registry_) {
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max, WaitingCallBytes(flags.memory_bytes));
   dispatch_.SetRights(&rights_);
@@ -169,6 +174,7 @@ absl::Status Node::Start() {
   if (store_.is_open()) identity_check_.WatchLateSeeds(*store_.manifest());
   UseInitPermit(flags_.init_permit, &slow_work_,
                 [this] { return bootstrap_.cluster_init()->Init().status(); });
+  room_maker_.Start();
   tls_.Start();
   PollHealth();
   PreferHugePages(HugePageBytes(flags_.memory_bytes));
@@ -226,6 +232,10 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   if (!opened.ok()) return opened.status();
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
+  front.settings = SettingsOptionsOf(flags_, opened->get());
+  front.lacks_data = [this, store = opened->get()] {
+    return store->LacksValues() || !file_watch_.ListMissing().empty();
+  };
   front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   front.own_key_id = [this] { return tls_.KeyId(); };
   front.passwords = std::make_shared<BcryptHasher>();
@@ -252,8 +262,9 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
     store_list_.Update(stores);
     membership_.OnStoreList(stores);
     reporter_.OnStores(stores);
-    const client::Router& router = runtime_.loop()->front()->router();
-    store_list_.Save(stores, meta_range, KeyspacesToSave(flags_, router));
+    const FrontEnd& known = *runtime_.loop()->front();
+    store_list_.Save(stores, meta_range, KeyspacesToSave(flags_, known.router()),
+                     known.settings().stored());
   };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);
@@ -262,7 +273,11 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks),
                   [this] { dispatch_.ReconsiderHeld(); });
   metrics_page_.AddStoreMetrics();
-  if (flags_.replace_lost_store) replacement_.AddPredecessors(manifest, store_.ReadBook(manifest));
+  if (flags_.replace_lost_store) {
+    const std::string& node_dir =
+        flags_.place.number > 1 ? flags_.place.node_dir : flags_.storage_dir;
+    replacement_.AddPredecessors(manifest, store_.ReadBook(manifest), ListPresentStores(node_dir));
+  }
   readiness_.WatchCatchUp(StoreId(manifest.store_id()));
   return absl::OkStatus();
 }
@@ -399,7 +414,7 @@ Readiness::Ports Node::ReadinessPorts() {
     if (trouble.empty() && is_first) trouble = runtime_.loop()->health_watch().Trouble();
     if (trouble.empty()) trouble = listeners_.Trouble();
     if (trouble.empty()) trouble = rights_keeper_.Trouble();
-    if (trouble.empty()) trouble = replacement_.NotReadyText();
+    if (trouble.empty()) trouble = inspector_.Trouble();
     return trouble.empty() ? keyspace_ports_.NotReadyText() : trouble;
   };
   ports.arrival = runtime_.access()->ArrivalPorts();
@@ -534,10 +549,9 @@ Listeners::Handlers Node::PortHandlers() {
   handlers.replication = runtime_.loop();
   handlers.leases = runtime_.lease_thread();
   handlers.peer_calls = bootstrap_.PeerMethods();
-  for (InboundCallMethod& method : operator_service_.PeerMethods()) {
-    handlers.peer_calls.push_back(std::move(method));
+  for (const auto& methods : {operator_service_.PeerMethods(), inspector_.PeerMethods()}) {
+    handlers.peer_calls.insert(handlers.peer_calls.end(), methods.begin(), methods.end());
   }
-  handlers.peer_calls.push_back(inspector_.PeerMethod());
   handlers.peer_calls.push_back(keyspace_pages_.PeerMethod());
   handlers.handshaker = tls_.handshaker();
   handlers.keyspace_tls = tls_.keyspaces();

@@ -43,7 +43,9 @@
 #include "server/node/repair/file_watch.h"
 #include "server/node/repair/rejoiner.h"
 #include "server/node/repair/replacement_loop.h"
+#include "server/node/repair/room_maker.h"
 #include "server/node/repair/scrubber.h"
+#include "server/node/repair/second_opinion.h"
 #include "server/node/rights/rights_keeper.h"
 #include "server/node/storage/local_store.h"
 #include "server/os/background/slow_work.h"
@@ -143,6 +145,8 @@ class Node {
   Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};
   ClockRecord clock_record_{&flags_, &slow_work_, [this] { return reporter_.StoreTimeUs(); }};
+  const SecondOpinion others_{info_, &store_, tls_.caller()};
+  RoomMaker room_maker_{&store_, &others_, &slow_work_};
   Rejoiner rejoiner_;
   ReplacementLoop replacement_;
   Scrubber scrubber_;

@@ -35,7 +35,7 @@ def bin_folder() -> str:
 
 
 @functools.cache
-def released(commit: str = "055c51e") -> Programs:
+def released(commit: str = "56288b8") -> Programs:
     """Returns those of a release. The first use builds them.
 
     The default is the last release with an older cluster version, whose upgrade can be finished.

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <map>
 #include <memory>
 
 #include "consensus/core/testing/core_runs.h"
@@ -19,8 +20,10 @@
 #include "tests/mutants/switch.h"
 #include "tests/sim/clock_run.h"
 #include "tests/sim/compare/scenarios.h"
+#include "tests/sim/disasters/disaster_run.h"
 #include "tests/sim/founding_run.h"
 #include "tests/sim/recovery_run.h"
+#include "tests/sim/settings_run.h"
 #include "tests/sim/sickness_run.h"
 #include "tests/sim/simulation.h"
 #include "tests/sim/upgrade_run.h"
@@ -122,6 +125,12 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
       return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
+    case Instrument::kDisasters: {
+      std::map<std::string, uint64_t> totals;
+      return sim::RunDisaster(seed, &totals);
+    }
+    case Instrument::kSettings:
+      return sim::RunSettings(seed);
     case Instrument::kRecoveries:
       return sim::RunRecovery(seed, /*trace=*/false, /*keyspace=*/*hunt.with != '\0').violation;
     case Instrument::kFoundings:

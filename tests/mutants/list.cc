@@ -383,6 +383,18 @@ constexpr MutantInfo kMutants[] = {
     {361, "a new collection stays on forbidden stores", {Instrument::kFoundings, "", 100, true}},
     {362, "a creation needs the newest collection", {Instrument::kFoundings, "", 100, true}},
     {363, "the meta range keeps three replicas", {Instrument::kFoundings, "", 100, true}},
+    {590,
+     "a stale range is revived with its old bounds",
+     {Instrument::kDisasters, "", 3000, false}},
+    {591, "a recovery prefers the older descriptor", {Instrument::kDisasters, "", 3000, false}},
+    {592, "a recovery overlooks a split in the log", {Instrument::kDisasters, "", 3000, false}},
+    {593, "a recovery overlooks a merge in the log", {Instrument::kDisasters, "", 3000, false}},
+    {594, "a revived range stays frozen", {Instrument::kDisasters, "", 3000, false}},
+    {595, "a repeated recovery removes a new range", {Instrument::kDisasters, "", 3000, false}},
+    {596, "a survivor applies its own removal", {Instrument::kDisasters, "", 3000, false}},
+    {597, "the leader's flag becomes the setting", {Instrument::kSettings, "", 300, false}},
+    {598, "an upgrade takes the replicas from the flags", {Instrument::kSettings, "", 300, false}},
+    {599, "flags overwrite a pinned setting", {Instrument::kSettings, "", 300, false}},
 };
 
 }  // namespace
@@ -401,6 +413,10 @@ const char* ToString(Instrument instrument) {
       return "simulator, transactions";
     case Instrument::kUpgrades:
       return "simulator, upgrades";
+    case Instrument::kDisasters:
+      return "simulator, disasters";
+    case Instrument::kSettings:
+      return "simulator, settings";
     case Instrument::kRecoveries:
       return "simulator, recoveries";
     case Instrument::kSickness:

@@ -16,6 +16,8 @@ enum class Instrument : uint8_t {
   kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,    // The simulator's liveness mode.
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
+  kDisasters,     // tests/sim/disasters/disaster_run.h
+  kSettings,      // tests/sim/settings_run.h
   kRecoveries,    // A lost majority (tests/sim/recovery_run.h); `with`: "keyspace" or empty.
   kFoundings,     // New collections in the simulator (tests/sim/founding_run.h).
   kSickness,      // Gray failures (tests/sim/sickness_run.h); `with`: "machines" or empty.

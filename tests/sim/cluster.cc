@@ -104,6 +104,7 @@ void Cluster::AddNode(const ClockErrors& clock, int machine) {
   node.front.placement = options_.placement;
   node.front.placement_rules = options_.placement_rules;
   node.front.stores_period = options_.stores_period;
+  if (options_.settings) node.front.settings = options_.settings(node.number);
   node.clock = clock;
   node.before_start = [this](int number) {
     if (start_listener_ != nullptr) start_listener_(number);

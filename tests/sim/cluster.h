@@ -55,12 +55,13 @@ struct ClusterOptions {
   server::FairOptions fair;            // Of the front ends.
   bool placement = false;              // Front ends move replicas and leaderships by themselves.
   range::PlacementRules placement_rules;
-  consensus::Duration stores_period{};  // See server::FrontOptions.
-  uint64_t zones = 0;                   // Named by the stores' labels, in turn; 0: no labels.
-  bool prefers_zones = false;           // See ZonePreferences.
-  server::FrontOptions front;           // The fields above replace their namesakes in it.
-  uint32_t cluster_version = 0;         // The cluster begins with it; 0 is the first.
-  bool patient_connections = false;     // See NodeOptions.
+  std::function<server::SettingsOptions(int node)> settings;  // It may be null.
+  consensus::Duration stores_period{};                        // See server::FrontOptions.
+  uint64_t zones = 0;                // Named by the stores' labels, in turn; 0: no labels.
+  bool prefers_zones = false;        // See ZonePreferences.
+  server::FrontOptions front;        // The fields above replace their namesakes in it.
+  uint32_t cluster_version = 0;      // The cluster begins with it; 0 is the first.
+  bool patient_connections = false;  // See NodeOptions.
   RealTime sample_interval = 25 * kMillisecond;  // How often all stores are looked at.
   bool tells_clocks = false;  // Each lease message carries its sender's time, as in the server.
   bool trace = false;

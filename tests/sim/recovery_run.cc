@@ -308,7 +308,7 @@ class RecoveryRun {
     CHECK(range::Store::ForgetStores(node.directory(), lost_).ok());
     for (const auto& [id, verdict] : plan.verdicts) {
       stage_.totals["ranges that lost entries"] +=
-          verdict.position.index < cluster_.checkers().AppliedOf(RangeId(id));
+          verdict.position.index < cluster_.checkers().AppliedOf(consensus::RangeId(id));
     }
     CHECK(range::ExecutePlan(plan, store.get(), [](const auto&) { return absl::OkStatus(); }).ok());
     // The checkers must forget the entries and terms that the operator has given up.

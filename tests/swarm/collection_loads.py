@@ -192,7 +192,7 @@ def _tls_of(cluster: Cluster) -> Optional[ssl.SSLContext]:
 class Samples(Series):
     """Writes as Prometheus does, so that most samples pass through the journal."""
 
-    step_seconds_min, fits_last_release = 0.3, False
+    step_seconds_min = 0.3
     keys = (1, 100, 3000)
 
     def prepare(self, client: Client) -> None:

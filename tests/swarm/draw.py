@@ -63,8 +63,7 @@ def _with_stores(dice: random.Random, shape: Shape) -> Shape:
 
 def _loads(dice: random.Random, shape: Shape, is_short: bool,
            numbers: Iterator[int]) -> Iterator[Work]:
-    names = [name for name, load in LOADS.items() if load.fits_last_release or not shape.mixed]
-    names = dice.sample(names, len(names) if is_short else dice.randint(1, 3))
+    names = dice.sample(list(LOADS), len(LOADS) if is_short else dice.randint(1, 3))
     # The first load may be heavy. On small disks, it fills them.
     rate = 100_000 if is_short else dice.choice((100_000, 1_500_000, 9_000_000 // shape.nodes))
     if shape.has_small_disks:

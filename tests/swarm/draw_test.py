@@ -19,7 +19,8 @@ WORKS = [work for plan in PLANS for work in plan.loads]
 EXCUSES = {
     "It only reads.": (
         "watch", "client-lease get", "log describe", "log ls", "object stat", "object ls",
-        "metrics query", "metrics series", "role ls", "user ls", "token ls", "console"),
+        "metrics query", "metrics series", "role ls", "user ls", "token ls", "console",
+        "store ok-to-stop"),
     "It calls no cluster.": (
         "help", "version", "completion bash", "completion zsh", "completion fish", "certs create",
         "certs show"),

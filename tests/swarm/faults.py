@@ -279,14 +279,9 @@ def flip_files(scene: Scene) -> None:
         _await_successors(scene, [stores[number]])
 
 
-def _is_new(shape: Shape) -> bool:
-    """Version 0.3.0 is known to fail under these faults."""
-    return not shape.mixed
-
-
 def _heals(shape: Shape) -> bool:
     """A store that is set aside needs room beside its successor."""
-    return _is_new(shape) and shape.is_redundant and not shape.has_small_disks
+    return shape.is_redundant and not shape.has_small_disks
 
 
 _ANY = (*ONE_NODE, "minority", "host", "zone", "all")
@@ -296,25 +291,25 @@ FAULTS = by_name(
     Kind(crash_loop, targets=_ANY),
     Kind(stop, targets=_ANY),
     Kind(pause, targets=_ANY),
-    Kind(stutter, _is_new, levels=(100, 500), is_lasting=True),
+    Kind(stutter, levels=(100, 500), is_lasting=True),
     Kind(partition, lambda shape: shape.hosts > 1, ("host", "leader-host"), (1, 2, 7, 7)),
-    Kind(lose_packets, lambda shape: shape.hosts > 1 and _is_new(shape), ("host", "leader-host"),
+    Kind(lose_packets, lambda shape: shape.hosts > 1, ("host", "leader-host"),
          (10, 25), is_lasting=True),
-    Kind(slow_syncs, _is_new, _ONE_OR_ALL, (400, 1200), is_lasting=True),
+    Kind(slow_syncs, targets=_ONE_OR_ALL, levels=(400, 1200), is_lasting=True),
     Kind(hang_syncs, targets=_ONE_OR_ALL),
-    Kind(hang_tables, _is_new, _ONE_OR_ALL, is_lasting=True),
-    Kind(hang_reads, _is_new, _ONE_OR_ALL),
-    Kind(fill_disk, _is_new, _ONE_OR_ALL, (0, 1), is_lasting=True),
+    Kind(hang_tables, targets=_ONE_OR_ALL, is_lasting=True),
+    Kind(hang_reads, targets=_ONE_OR_ALL),
+    Kind(fill_disk, targets=_ONE_OR_ALL, levels=(0, 1), is_lasting=True),
     Kind(wrong_clock, lambda shape: shape.nodes >= 3, levels=(-900, -3, 3, 90, 400 * 86400)),
-    Kind(flip_messages, lambda shape: shape.nodes > 1 and _is_new(shape), (*ONE_NODE, "all")),
-    Kind(flip_reads, _is_new, (*ONE_NODE, "all")),
+    Kind(flip_messages, lambda shape: shape.nodes > 1, (*ONE_NODE, "all")),
+    Kind(flip_reads, targets=(*ONE_NODE, "all")),
     Kind(flip_files, _heals),
     Kind(lose_disk, lambda shape: shape.is_redundant, levels=(0, 1)),
     # Only a peer that is up can notice a rollback.
     Kind(old_disk, _heals, is_alone=True),
-    Kind(lose_large_packets, lambda shape: shape.hosts > 1 and _is_new(shape),
+    Kind(lose_large_packets, lambda shape: shape.hosts > 1,
          ("host", "leader-host"), is_lasting=True),
-    Kind(slow_reads, _is_new, levels=(150,), is_lasting=True),
+    Kind(slow_reads, levels=(150,), is_lasting=True),
     Kind(kill_store, lambda shape: bool(shape.stores), ("siblings",)),
     Kind(kill_supervisor, lambda shape: bool(shape.stores), ("siblings",)),
     Kind(lose_machine, lambda shape: bool(shape.stores) and shape.is_redundant, ("siblings",),

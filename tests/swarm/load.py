@@ -28,7 +28,6 @@ class Load:
     shunned_options: tuple[str, ...] = ()
     # The load has a collection for each of these. It creates those whose suffix begins with a dot.
     suffixes: tuple[str, ...] = ("",)
-    fits_last_release = True
     # A plan chooses among these.
     clients: tuple[int, ...] = (1, 4, 16)
     keys: tuple[int, ...] = (1, 16, 1000)

@@ -43,7 +43,7 @@ def _collection(scene: Scene, kind: str) -> Iterator[str]:
     with _undoing(scene, "collection drop", scene.name, "--yes"):
         cluster.ask("collection create", scene.name, *flags_of(options), seconds=20)
         for one in cluster.list_ranges():
-            if one.collection == scene.name and not cluster.shape.mixed:
+            if one.collection == scene.name:
                 for text in judges.misplaced(one, options, cluster.shape, cluster.nodes_of):
                     cluster.record.find("placement", f"the new {text}")
         yield f"--collection={scene.name}"
@@ -242,6 +242,12 @@ def pause_plan(scene: Scene) -> None:
         scene.linger()
 
 
+def change_setting(scene: Scene) -> None:
+    with _undoing(scene, "cluster settings", "autopilot", "--reset"):
+        scene.cluster.ask("cluster settings", "autopilot", "false")
+        scene.linger()
+
+
 def add_and_remove(scene: Scene) -> None:
     cluster, spare = scene.cluster, scene.cluster.spare
     with cluster.redundancy, cluster.record.judging(scene.name):
@@ -377,8 +383,9 @@ OPERATIONS = by_name(
         create, use_keys, use_log, use_objects, use_metrics, copy_keyspace, back_up, hold_history,
         update, merge, transfer, verify, pause_plan, hold_upgrade, look)),
     Kind(split, targets=_NOBODY, levels=(1, 3, 12)),
-    Kind(follow, lambda shape: not shape.mixed and not shape.has_small_disks, _NOBODY,
+    Kind(follow, lambda shape: not shape.has_small_disks, _NOBODY,
          tuple(range(16)), is_lasting=True),
+    Kind(change_setting, lambda shape: not shape.mixed, _NOBODY),
     Kind(bench, targets=_NOBODY, levels=(1, 100)),
     Kind(lower_quota, targets=_NOBODY, is_lasting=True),
     Kind(withdraw, lambda shape: shape.nodes >= 3, _NOBODY, is_lasting=True),

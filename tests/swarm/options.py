@@ -49,14 +49,10 @@ def draw_options(dice: random.Random, shape: Shape, kind: str, is_new: bool,
         drawn.pop("no-real-time-order", None)
     replicas = dice.choice(shape.replicas)
     requires = replicas <= 3 <= shape.nodes and dice.random() < 0.25
-    if shape.mixed:  # Version 0.3.0 has lower limits.
-        drawn.pop("request-bytes-max", None)
-        drawn.pop("operations-max", None)
-    else:
-        zones = [labels["zone"] for labels in map(shape.labels_of, range(shape.nodes))
-                 if not requires or labels["disk"] == "fast"]
-        prefers = shape.zones > 1 and dice.random() < 0.5
-        drawn["prefer-leaders"] = f"zone={dice.choice(zones)}" if prefers else "none"
+    zones = [labels["zone"] for labels in map(shape.labels_of, range(shape.nodes))
+             if not requires or labels["disk"] == "fast"]
+    prefers = shape.zones > 1 and dice.random() < 0.5
+    drawn["prefer-leaders"] = f"zone={dice.choice(zones)}" if prefers else "none"
     return {**({"type": kind} if is_new else {}), "replicas": str(replicas),
             "require": "disk=fast" if requires else "none", **drawn}
 

@@ -22,7 +22,7 @@ class Orders(Load):
     """
 
     writers, has_reader, step_seconds_min = 2, True, 1
-    suffixes, fits_last_release = ("", _LOG), False
+    suffixes = ("", _LOG)
     clients, value_bytes = (1, 3, 8), (8, 3000, 70_000)
     keys = (1, 4)  # These are the partitions.
 

@@ -17,7 +17,7 @@ class Shape:
     tls: bool
     memory_mib: int  # A node has this much for each store.
     disk_mib: int
-    mixed: bool  # The nodes begin with version 0.3.0.
+    mixed: bool  # The nodes begin with the last release.
     replicas: list[int]  # Collections choose among these factors.
     flags: list[str]
     # Each node begins with so many stores, and the spare comes last. If it is empty, all keep one.

@@ -8,4 +8,9 @@ if [[ -z "${RASPUTIN_BIN:-}" ]]; then
   (cd "$root" && third_party/bazel.sh build //tests/swarm:programs)
   export RASPUTIN_BIN="$root/bazel-bin"
 fi
-PYTHONPATH="$root" exec "$RASPUTIN_TEST_PYTHON" -B -m tests.swarm.swarm "$@"
+module=swarm
+if [[ "${1:-}" == --careless ]]; then
+  module=careless.shift
+  shift
+fi
+PYTHONPATH="$root" exec "$RASPUTIN_TEST_PYTHON" -B -m "tests.swarm.$module" "$@"

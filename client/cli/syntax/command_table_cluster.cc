@@ -81,6 +81,11 @@ std::vector<CommandRow> AdminCommands() {
         {"finish", "", "",
          "Finishes the upgrade now, even if it is held. The older program cannot run "
          "afterwards."}}},
+      {"cluster settings",
+       "[NAME] [VALUE]",
+       "Lists the settings that hold for the whole cluster, or changes one. Flags then no longer "
+       "change it.",
+       {{"reset", "", "", "Lets the flag change the setting again, once all nodes agree."}}},
       {"doctor",
        "",
        "Lists what needs an operator, with advice and a command for each problem. Exit code 1 if "
@@ -146,6 +151,11 @@ std::vector<CommandRow> StoreCommands() {
        "STORE",
        "Lets the store take leaderships and replicas again. It also cancels a decommissioning. "
        "A host or an address in the place of STORE names all stores of that node.",
+       {}},
+      {"store ok-to-stop",
+       "STORES",
+       "Says whether every range would keep a quorum of sound replicas without these stores. Exit "
+       "code 1 if not. STORES is a list of ids, hosts or addresses, with commas.",
        {}},
       {"store decommission",
        "STORE",

@@ -1,10 +1,10 @@
-// Writes the top of the page: the headline, the notices and the problems.
+// Writes the headline, the notices and the problems.
 
 import {META_COLLECTION, requestsOf} from './cluster.js';
 import {byId, command, html, pill, quiet, rangeLink, show} from './dom.js';
 import {capital, clock, count, duration, named, number, sum} from './text.js';
 
-// `who` names the stores concerned, and `many` says whether there are several.
+// `who` names one store, or several with `many`.
 const TITLES = {
   'store-silent': (who, many) => `${who} ${many ? 'do' : 'does'} not answer`,
   'range-without-leader': () => 'some keys cannot be read or written',
@@ -14,6 +14,7 @@ const TITLES = {
   'requirement-unmet': () => 'a collection lacks required stores',
   'replica-damaged': (who) => `data on ${who} is damaged`,
   'replica-halted': () => 'a replica has halted',
+  'split-brain': () => 'keys are served twice',
   'replicas-differ': () => 'the replicas of a range differ',
   'replica-replaced': (who) => `${who} had to halt a replica`,
   'store-sick': (who) => `${who} fares much worse than the others`,

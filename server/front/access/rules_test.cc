@@ -177,6 +177,8 @@ const Fields kJudged = {
     {"MergeRangesRequest", "range_id right_range_id"},
     {"DrainStoreRequest", "store_id state"},
     {"SetPlacementRequest", "paused"},
+    {"CheckStopRequest", "store_ids"},
+    {"ChangeSettingRequest", "name value"},
     {"ListLoadsRequest", "limit"},
     {"HoldUpgradeRequest", "release"},
     {"GetHeatMapRequest", "span_seconds columns rows measure collection_id"},

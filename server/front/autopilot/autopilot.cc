@@ -96,11 +96,13 @@ Autopilot::Autopilot(const FrontContext& context, DecisionsPort* port, DecisionL
       splitter_(splitter),
       merger_(merger),
       headroom_(headroom) {
-  if (options_->autopilot.enabled) tasks_.Spawn(ReviewPeriodically());
+  if (options_->autopilot.enabled || !options_->settings.flags.empty())
+    tasks_.Spawn(ReviewPeriodically());
 }
 
 Task<> Autopilot::ReviewPeriodically() {
   while (true) {
+    while (!options_->autopilot.enabled) co_await Sleep(options_->autopilot.period);
     const Instant began = now().boot;
     std::erase_if(failures_, [began](const auto& failed) {
       return began >= failed.second.not_before + kPauseAfterFailureMax;

@@ -11,6 +11,7 @@
 #include "range/types/formats.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/services/admin/cluster_placement_calls.h"
 
 namespace rasputin::server {
 
@@ -52,17 +53,18 @@ constexpr size_t kDoneMax = 100;
 PlacementController::PlacementController(const FrontContext& context, DecisionsPort* port,
                                          DecisionLog* log, ClusterLeaseCalls* lease_calls,
                                          ClusterReplicaCalls* replica_calls,
-                                         RangeSplitter* splitter)
+                                         RangeSplitter* splitter, SettingsFollower* settings)
     : MetaLeaderPart(context),
       port_(port),
       log_(log),
       lease_calls_(lease_calls),
       replica_calls_(replica_calls),
-      splitter_(splitter) {}
+      splitter_(splitter),
+      settings_(settings) {}
 
 Task<> PlacementController::Lead() {
   ForgetLastLeadership();
-  if (!options_->placement) co_return;
+  if (!options_->placement && options_->settings.flags.empty()) co_return;
   // Running moves are not undone. The next controller finds them in the directory.
   const absl::Cleanup abandon_moves = [this] {
     move_tasks_.clear();
@@ -97,8 +99,10 @@ void PlacementController::ScheduleRound(Duration wait) {
 }
 
 Task<> PlacementController::RunRound() {
+  // The times at which stores were heard must not age while nobody asks them.
+  if (!options_->placement) co_return ForgetLastLeadership();
   const bool is_read = co_await ReadDirectory();
-  if (!is_read) co_return;
+  if (!is_read || !options_->placement) co_return;
   // A split may have been made for relief, which comes only with a move.
   const Duration pause = ranges_changed_ || IsBusy() ? kLoadsBusy : IdleInterval(kLoadsIdle);
   co_await GatherLoads(pause);
@@ -124,9 +128,7 @@ Task<bool> PlacementController::ReadDirectory() {
     collections_changed_ = false;
   }
 
-  storage::v1::MetaQuery query;
-  query.set_placement(true);
-  const auto result = co_await meta_->Query(query, now().boot + kReadDuration);
+  const auto result = co_await settings_->Read(now().boot + kReadDuration);
   if (!result.ok()) co_return false;
   paused_ = result->placement().paused();
   co_return true;
@@ -422,9 +424,7 @@ std::optional<admin::v1::GetPlanResponse> PlacementController::Describe(
   }
   response.set_off(!options_->placement);
   if (!options_->placement) {
-    response.add_obstacles(absl::StrCat(
-        "the node of store ", self_.value(),
-        ", which leads the meta range, was started with --placement=false: nothing is moved"));
+    response.add_obstacles(kPlacementIsOff);
   } else if (!Ready(now)) {
     response.add_obstacles("the controller has just begun and waits for the stores to answer");
   }

@@ -24,6 +24,7 @@
 #include "server/front/autopilot/decision_log.h"
 #include "server/front/autopilot/meta_leader_part.h"
 #include "server/front/autopilot/placement_view.h"
+#include "server/front/directory/settings_follower.h"
 #include "server/front/range_changes/range_splitter.h"
 #include "server/front/services/admin/cluster_lease_calls.h"
 #include "server/front/services/admin/cluster_replica_calls.h"
@@ -36,7 +37,7 @@ class PlacementController : public MetaLeaderPart {
   // `port` may be null.
   PlacementController(const FrontContext& context, DecisionsPort* port, DecisionLog* log,
                       ClusterLeaseCalls* lease_calls, ClusterReplicaCalls* replica_calls,
-                      RangeSplitter* splitter);
+                      RangeSplitter* splitter, SettingsFollower* settings);
 
   // Returns the plan, or nullopt if this store does not lead the meta range.
   std::optional<admin::v1::GetPlanResponse> Describe(const ClockReading& now) const;
@@ -102,6 +103,7 @@ class PlacementController : public MetaLeaderPart {
   ClusterLeaseCalls* const lease_calls_;
   ClusterReplicaCalls* const replica_calls_;
   RangeSplitter* const splitter_;
+  SettingsFollower* const settings_;
 
   Instant began_;
   Instant next_round_ = Instant::max();

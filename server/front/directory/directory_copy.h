@@ -51,6 +51,7 @@ class DirectoryCopy {
   bool loaded() const { return loaded_; }
   uint64_t version() const { return version_; }
   size_t RangeCount() const { return ranges_.size(); }
+  const std::map<uint64_t, std::string>& encoded_ranges() const { return ranges_; }
 
   // Returns the page that leads from `version` to the next version, or null if it was forgotten.
   // `version` must be below version(). The pointer is valid until the next change.

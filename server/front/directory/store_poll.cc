@@ -47,6 +47,7 @@ Task<> StorePoll::Ask(admin::v1::StoreStatus* store, ForwardKind kind, absl::Cor
   }
   store->set_reachable(answer.ok());
   if (answer.ok()) store->set_allocated_version(said.release_version());
+  if (kind == ForwardKind::kStoreStatus) *store->mutable_flags() = said.flags();
 }
 
 }  // namespace rasputin::server

@@ -25,7 +25,7 @@ class StorePoll : private FrontContext {
   StorePoll(const FrontContext& context, const std::vector<type::v1::StoreDescriptor>& stores);
 
   // Notes who answers within FrontOptions::status_wait and before `deadline`, and with which
-  // versions.
+  // versions and flags.
   Task<> Survey(Instant deadline);
   // Does the same with the request `wanted`; see ClusterVersion::Save. An older program ends the
   // whole stream at a kind of request that it does not know. So only those stores are asked that

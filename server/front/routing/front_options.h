@@ -8,11 +8,13 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "client/route/retry_policy.h"
 #include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
@@ -184,6 +186,20 @@ struct FreshToken {
   std::string secret_hash;
 };
 
+struct FrontOptions;
+using SettingValues = std::map<std::string, std::string>;  // The key is the name.
+
+// Connects the settings of the cluster with the options that they set. No function may block.
+struct SettingsOptions {
+  // What this node's flags ask for. If it is empty, the front end ignores all settings.
+  SettingValues flags;
+  // Returns a value in its one stored form, or INVALID_ARGUMENT.
+  std::function<absl::StatusOr<std::string>(const std::string& name, const std::string& text)>
+      parse;
+  // Puts values into force, in these options and in the store.
+  std::function<void(const SettingValues&, FrontOptions*)> apply;
+};
+
 struct FrontOptions {
   uint64_t seed = 1;
   kv::Limits limits;
@@ -241,6 +257,9 @@ struct FrontOptions {
   // server/front/autopilot/placement_controller.h.
   bool placement = false;
   range::PlacementRules placement_rules;
+  SettingsOptions settings;
+  // Says whether the store has lost files or values. The function may be null, and must not block.
+  std::function<bool()> lacks_data;
   // Describes how the node's ports are protected. The function may be null, and must not block.
   std::function<admin::v1::StoreSecurity()> security;
   // Measures the disk. The function may be null, and must not block.

@@ -15,6 +15,7 @@
 #include "server/loop/runtime/executor_count.h"
 #include "server/loop/runtime/memory_options.h"
 #include "server/net/accept/descriptor_limit.h"
+#include "server/os/flags/cluster_flags.h"
 #include "server/os/processor/processor_gauge.h"
 
 namespace rasputin::server {
@@ -93,6 +94,19 @@ void SetPlacement(const Flags& flags, FrontOptions* front) {
   rules.moves_in_max = static_cast<uint32_t>(flags.moves_per_store_max);
   rules.moves_out_max = static_cast<uint32_t>(flags.moves_per_store_max);
   rules.transfers_max = static_cast<uint32_t>(flags.transfers_max);
+}
+
+// These may change while the node runs.
+void SetClusterOptions(const Flags& flags, FrontOptions* front) {
+  front->history = HistoryOptionsOf(flags);
+  front->timeseries.metric_series_max = flags.metric_series_max;
+  // A lane of a journal is never split, and has up to two runs.
+  front->timeseries.run_bytes_max =
+      std::min(TimeseriesOptions().run_bytes_max, flags.split_size_bytes / 2);
+  front->logs.stall_duration = std::chrono::seconds(flags.group_stall_seconds);
+  front->objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
+  front->autopilot = AutopilotOptionsOf(flags);
+  SetPlacement(flags, front);
 }
 
 // The kernel answers from memory, so this may be called inside the event loop.
@@ -190,19 +204,11 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.directory_period = kDirectoryPeriod;
   front.upgrade.period = kStoresPeriod;
   front.upgrade.finish_after = std::chrono::seconds(flags.finish_upgrade_after_seconds);
-  front.history = HistoryOptionsOf(flags);
-  front.timeseries.metric_series_max = flags.metric_series_max;
-  // A lane of a journal is never split, and has up to two runs.
-  front.timeseries.run_bytes_max =
-      std::min(front.timeseries.run_bytes_max, flags.split_size_bytes / 2);
-  front.logs.stall_duration = std::chrono::seconds(flags.group_stall_seconds);
-  front.objects.upload_duration = std::chrono::seconds(flags.object_upload_seconds);
   front.objects.piece_bytes = static_cast<uint32_t>(flags.object_piece_bytes);
   front.etcd_answers_bytes_max = flags.client_memory_bytes / 2;
   front.objects.memory_bytes = flags.object_memory_bytes;
   front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;
-  front.autopilot = AutopilotOptionsOf(flags);
-  SetPlacement(flags, &front);
+  SetClusterOptions(flags, &front);
   SetRights(flags, &front);
   FitToMemory(flags.memory_bytes, &front);
   front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
@@ -210,6 +216,16 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
     return gauge.Measure(now);
   };
   return front;
+}
+
+SettingsOptions SettingsOptionsOf(const Flags& flags, range::Store* store) {
+  const auto apply = [flags, store](const SettingValues& settings, FrontOptions* front) {
+    const Flags in_force = WithSettings(flags, settings);
+    SetClusterOptions(in_force, front);
+    FitToMemory(flags.memory_bytes, front);
+    store->Reconfigure(StoreOptionsOf(in_force, /*seed=*/0));
+  };
+  return {SettingsOf(flags), ParseSetting, apply};
 }
 
 LeaseRules LeaseRulesOf(const Flags& flags) {

@@ -23,6 +23,8 @@ kv::BulkOptions BulkOptionsOf(const Flags& flags);
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed);
 // The caller still has to fill in `own_store` and `book`.
 FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed);
+// The store must outlive the result.
+SettingsOptions SettingsOptionsOf(const Flags& flags, range::Store* store);
 LeaseRules LeaseRulesOf(const Flags& flags);
 
 }  // namespace rasputin::server

@@ -4,9 +4,11 @@
 
 #include <future>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
+#include "range/types/descriptor.h"
 #include "server/loop/runtime/callback_completion.h"
 #include "server/os/clock/clock.h"
 
@@ -21,6 +23,33 @@ CallResult Unavailable(const char* message) {
   result.code = absl::StatusCode::kUnavailable;
   result.message = message;
   return result;
+}
+
+// Adds the voters that the directory expects here beyond those in `held`, and the predecessor.
+void AddDirectory(FrontEnd* front, const std::set<uint64_t>& held, Arrival::View* view) {
+  const type::v1::StoreDescriptor& own = front->options().own_store;
+  const bool is_read = front->HasReadDirectory();
+  front->ReadDirectorySoon();
+  std::set<uint64_t> holders;
+  for (const range::RangeDescriptor& range : front->ListRanges()) {
+    if (!is_read && range.range_id() == range::kMetaRangeId) view->unread_directory = range;
+    for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
+      if (!range::IsVoter(replica)) continue;
+      // No wait brings back a range that has no quorum without the predecessor.
+      const auto is_other = [&replica](uint64_t store) { return store != replica.store_id(); };
+      if (!holders.contains(replica.store_id()) && range::HasQuorumOn(range, is_other))
+        holders.insert(replica.store_id());
+      if (is_read && replica.store_id() == own.store_id() && !held.contains(range.range_id()))
+        view->ranges.push_back(range);
+    }
+  }
+  for (const PeerContact& peer : view->peers) {
+    const uint64_t id = peer.store.value();
+    const type::v1::StoreDescriptor* store = front->router().FindStore(id);
+    if (store == nullptr || store->peer_address() != own.peer_address() || peer.reaches_us)
+      continue;
+    if (id < own.store_id() && (!is_read || holders.contains(id))) view->predecessor = id;
+  }
 }
 
 }  // namespace
@@ -92,11 +121,16 @@ std::optional<Arrival::View> LoopAccess::ArrivalView() {
     if (!loop_->attached()) return;
     view.emplace().peers = loop_->Contacts();
     view->snapshot_bytes_staged = loop_->store()->counters().snapshot_bytes_staged;
+    view->lacks_values = loop_->store()->LacksValues();
+    view->damaged_values_found = loop_->store()->counters().damaged_values_found;
+    std::set<uint64_t> held;
     for (const range::ReplicaStatus& replica : loop_->store()->ListReplicas(ReadClocks())) {
+      held.insert(replica.descriptor.range_id());
       if (replica.serving || replica.stuck || replica.descriptor.replicas_size() < 2) continue;
       view->ranges.push_back(replica.descriptor);
       view->applied[replica.descriptor.range_id()] = replica.applied.value();
     }
+    AddDirectory(loop_->front(), held, &*view);
   });
   return view;
 }

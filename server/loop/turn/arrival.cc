@@ -17,7 +17,7 @@ Arrival::Arrival(consensus::StoreId self, consensus::Instant opened, Ports ports
       text_("the store was opened a moment ago") {}
 
 bool Arrival::Look(consensus::Instant now) {
-  std::string text = now - copied_at_ >= kWaitMax ? "" : WaitsFor(now);
+  std::string text = WaitsFor(now);
   const std::lock_guard<std::mutex> lock(mutex_);
   text_ = std::move(text);
   return text_.empty();
@@ -31,10 +31,21 @@ std::string Arrival::Text() const {
 std::string Arrival::WaitsFor(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
   if (!view.has_value()) return "the store is busy";
-  if (view->snapshot_bytes_staged > snapshot_bytes_staged_) copied_at_ = now;
-  snapshot_bytes_staged_ = view->snapshot_bytes_staged;
+  if (view->predecessor != 0) {
+    return absl::StrCat("this node has lost its store ", view->predecessor,
+                        ", which still holds replicas: restart no other node; mount its disk, or "
+                        "wait while it is replaced, which `rasputin store replace ",
+                        view->predecessor, " ", self_.value(), "` starts");
+  }
+  const uint64_t progress = view->snapshot_bytes_staged + view->damaged_values_found;
+  if (progress > std::exchange(progress_, progress)) copied_at_ = now;
+  if (now - copied_at_ >= kWaitMax) return "";
   std::string text = WaitsForPeers(now, view->peers);
-  return text.empty() ? WaitsForRanges(*view) : text;
+  if (text.empty()) text = WaitsForRanges(*view);
+  if (!text.empty() || view->peers.empty()) return text;
+  if (view->unread_directory.has_value() && !HasNoMajority(*view->unread_directory))
+    return "the directory has not said yet which replicas this store ought to have";
+  return view->lacks_values ? "the store lacks large values, and fetches them from the others" : "";
 }
 
 std::string Arrival::WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers) {
@@ -74,8 +85,7 @@ std::string Arrival::WaitsForRanges(const View& view) {
     asks = report.has_value() && behind < kLaggingPerLookMax && ports_.now() < ends;
   }
   if (behind == 0) return "";
-  return absl::StrCat("catching up with the others: ", behind,
-                      behind == 1 ? " range is left" : " ranges are left");
+  return absl::StrCat(kCatchingUp, behind, behind == 1 ? " range is left" : " ranges are left");
 }
 
 bool Arrival::HasNoMajority(const type::v1::RangeDescriptor& range) const {

@@ -5,8 +5,9 @@
 // so: what happens later is for clients and leases to notice, not for restarts. A cluster must be
 // able to form, so nothing here waits for ever: stores whose process is known to be down are not
 // waited for, nor those that are silent while most others are there, and nobody is after ten
-// minutes in which no snapshot has advanced [E-17]. Not responsible for asking (ports) nor for
-// when. Look is for one thread at a time, Text for any.
+// minutes in which no snapshot has advanced [E-17]. Only a store that this one replaces is awaited
+// without a limit. Not responsible for asking (ports) nor for when. Look is for one thread at a
+// time, Text for any.
 
 #ifndef RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
 #define RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
@@ -38,6 +39,8 @@ struct PeerContact {
 
 class Arrival {
  public:
+  // The text begins with these words, in all releases, while replicas lag.
+  static constexpr char kCatchingUp[] = "catching up with the others: ";
   // A silent store is waited for so long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
@@ -48,11 +51,17 @@ class Arrival {
 
   struct View {
     std::vector<PeerContact> peers;
-    // Of the replicas that this store has and does not lead.
+    // Of the replicas that this store has or ought to have, and does not lead.
     std::vector<type::v1::RangeDescriptor> ranges;
     // By range: the index that this store's replica has applied.
     std::map<uint64_t, uint64_t> applied;
     uint64_t snapshot_bytes_staged = 0;  // It grows while the store receives a copy.
+    // This is the meta range until the store has read the directory.
+    std::optional<type::v1::RangeDescriptor> unread_directory{};
+    // An earlier store at this one's address that may still hold replicas, or 0.
+    uint64_t predecessor = 0;
+    bool lacks_values = false;
+    uint64_t damaged_values_found = 0;  // It grows while missing values are fetched.
   };
   struct Ports {
     // nullopt: the store is busy.
@@ -83,7 +92,7 @@ class Arrival {
   const consensus::Instant opened_;
   const Ports ports_;
   consensus::Instant copied_at_ = opened_;  // A snapshot was last seen to advance then.
-  uint64_t snapshot_bytes_staged_ = 0;
+  uint64_t progress_ = 0;
   std::set<uint64_t> away_;  // Stores that are not waited for.
   std::map<uint64_t, uint64_t>
       targets_;                   // By range: the index that was committed when asked first.

@@ -66,6 +66,26 @@ TEST_F(ArrivalTest, AClusterOfOneHasArrivedAtOnce) {
   EXPECT_EQ(arrival_.Text(), "");
 }
 
+TEST_F(ArrivalTest, WaitsWithoutALimitWhileItsPredecessorHoldsReplicas) {
+  view_.predecessor = 2;
+  EXPECT_FALSE(Look(2 * Arrival::kWaitMax));
+  EXPECT_THAT(arrival_.Text(), HasSubstr("store replace 2 3"));
+}
+
+TEST_F(ArrivalTest, WaitsForTheDirectoryOnlyWhileThatHasAMajority) {
+  view_.unread_directory = RangeOn({1, 2, 3});
+  EXPECT_FALSE(Look(seconds(1)));
+  view_.peers = {{StoreId(1), false, false, true}, {StoreId(2), false, false, true}};
+  EXPECT_TRUE(Look(seconds(2)));
+}
+
+TEST_F(ArrivalTest, WaitsForMissingValuesAsLongAsTheirRepairAdvances) {
+  view_.lacks_values = true;
+  view_.damaged_values_found = 1;
+  EXPECT_FALSE(Look(Arrival::kWaitMax));
+  EXPECT_TRUE(Look(2 * Arrival::kWaitMax));
+}
+
 TEST_F(ArrivalTest, WaitsForEachStoreThatItReachesToReachIt) {
   view_.peers[1].reaches_us = false;
   EXPECT_FALSE(Look(seconds(1)));

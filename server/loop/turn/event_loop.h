@@ -111,6 +111,7 @@ class EventLoop final : public range::Transport,
   // Ends the link to a store and listens to it no more.
   void DropLink(StoreId store);
   bool attached() const { return store_ != nullptr; }
+  const GreetingCheck& greetings() const { return greetings_; }
   // The other stores that this one has links to.
   std::vector<PeerContact> Contacts() const;
   range::Store* store() { return store_.get(); }

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +15,8 @@ namespace {
 
 using consensus::wire::Hello;
 using consensus::wire::kFormat;
+
+constexpr consensus::Duration kKnockMemory = std::chrono::seconds(10);
 
 // Empty: nothing is.
 std::string WhatIsWrong(const storage::v1::StoreManifest& manifest, bool known, const Hello& hello,
@@ -47,6 +50,11 @@ std::string WhatIsWrong(const storage::v1::StoreManifest& manifest, bool known, 
 absl::Status GreetingCheck::Check(const storage::v1::StoreManifest& manifest, bool known,
                                   const Hello& hello, consensus::Instant now,
                                   const VersionPort* versions) {
+  const auto& lost = manifest.forgotten_store_ids();
+  if (hello.cluster.value() == manifest.cluster_id() &&
+      std::count(lost.begin(), lost.end(), hello.store.value()) > 0) {
+    lost_callers_[hello.store.value()] = {now, hello.peer_address};
+  }
   const std::string wrong =
       WhatIsWrong(manifest, known, hello, versions == nullptr ? 0 : versions->recorded().in_force);
   if (wrong.empty()) return absl::OkStatus();
@@ -57,6 +65,14 @@ absl::Status GreetingCheck::Check(const storage::v1::StoreManifest& manifest, bo
                  << hello.cluster << ": " << wrong << ". event=store-refused";
   }
   return absl::FailedPreconditionError(wrong);
+}
+
+std::map<uint64_t, std::string> GreetingCheck::ListLostCallers(consensus::Instant now) const {
+  std::map<uint64_t, std::string> callers;
+  for (const auto& [store, knock] : lost_callers_) {
+    if (now < knock.first + kKnockMemory) callers[store] = knock.second;
+  }
+  return callers;
 }
 
 }  // namespace rasputin::server

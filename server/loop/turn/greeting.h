@@ -9,6 +9,10 @@
 #ifndef RASPUTIN_SERVER_LOOP_TURN_GREETING_H_
 #define RASPUTIN_SERVER_LOOP_TURN_GREETING_H_
 
+#include <map>
+#include <string>
+#include <utility>
+
 #include "absl/status/status.h"
 #include "consensus/core/types.h"
 #include "consensus/wire/frame.h"
@@ -30,10 +34,13 @@ class GreetingCheck {
                      const VersionPort* versions = nullptr);
 
   uint64_t logged() const { return logged_; }
+  // Returns the addresses of the stores that were declared lost, and have just knocked.
+  std::map<uint64_t, std::string> ListLostCallers(consensus::Instant now) const;
 
  private:
   consensus::Instant next_log_ = consensus::Instant::min();
   uint64_t logged_ = 0;
+  std::map<uint64_t, std::pair<consensus::Instant, std::string>> lost_callers_;
 };
 
 }  // namespace rasputin::server

@@ -40,6 +40,15 @@ TEST(Greeting, AKnownStoreIsLetIn) {
   EXPECT_EQ(check.logged(), 0u);
 }
 
+TEST(Greeting, AStoreThatWasDeclaredLostIsRememberedWhileItKnocks) {
+  storage::v1::StoreManifest manifest = StoreTwo();
+  manifest.add_forgotten_store_ids(1);
+  GreetingCheck check;
+  EXPECT_FALSE(check.Check(manifest, false, FromOneToTwo(), Instant()).ok());
+  EXPECT_TRUE(check.ListLostCallers(Instant()).contains(1));
+  EXPECT_TRUE(check.ListLostCallers(Instant() + std::chrono::minutes(1)).empty());
+}
+
 TEST(Greeting, AnOlderProgramIsRefusedOnlyWhenTheVersionIsInForce) {
   struct Versions final : VersionPort {
     void Record(uint32_t prepared, uint32_t in_force) override { value = {prepared, in_force, ""}; }

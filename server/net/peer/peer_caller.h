@@ -22,6 +22,10 @@ inline constexpr char kJoinPath[] = "/rasputin.peer.v1.PeerService/Join";
 inline constexpr char kReplicatePath[] = "/rasputin.peer.v1.PeerService/Replicate";
 inline constexpr char kLeasesPath[] = "/rasputin.peer.v1.PeerService/Leases";
 inline constexpr char kGetStatusPath[] = "/rasputin.admin.v1.ClusterService/GetStatus";
+inline constexpr char kListProblemsPath[] = "/rasputin.admin.v1.ClusterService/ListProblems";
+// The peer port has that call under this path, so that `doctor` can tell the two ports apart.
+inline constexpr char kPeerProblemsPath[] = "/rasputin.admin.v1.ClusterService/ListProblemsForPeer";
+inline constexpr char kCheckStopPath[] = "/rasputin.admin.v1.ClusterService/CheckStop";
 inline constexpr char kListStoresPath[] = "/rasputin.admin.v1.ClusterService/ListStores";
 
 // Makes the unary call `path` at `address`, and waits at most `timeout`.

@@ -115,6 +115,12 @@ storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
   uint32_t version = range::kNewestClusterVersion;
   for (const auto& probe : probes) version = std::min(version, probe.known_version());
   record.set_cluster_version(version);
+  if (version >= range::kSettingsClusterVersion) {
+    type::v1::Setting* replicas = record.add_settings();
+    replicas->set_name(range::kReplicasSetting);
+    replicas->set_value(absl::StrCat(members));
+    replicas->set_pinned(true);
+  }
   const std::set<uint64_t> stores = PickFirstStores(record, members);
   *record.add_ranges() =
       FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), stores);

@@ -40,6 +40,7 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
   self.as_new_store = node.join_as_new_store;
   self.probe.set_peer_address(node.peer_address);
   self.probe.set_client_address(node.client_address);
+  self.probe.set_process_id(node.process_id);
   self.probe.set_version(api::Version());
   self.probe.set_known_version(range::kNewestClusterVersion);
   for (const std::string& seed : node.seeds) self.probe.add_seed_peers(seed);
@@ -63,7 +64,8 @@ ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store, const Peer
 
 BootstrapService::BootstrapService(const NodeInfo& node, int first_replicas, LocalStore* store,
                                    WorkScheduler* scheduler, Ports ports)
-    : scheduler_(scheduler),
+    : store_(store),
+      scheduler_(scheduler),
       ports_(std::move(ports)),
       cluster_init_(InitSelf(node, first_replicas), InitPorts(node, store, ports_.call_peer)) {}
 
@@ -99,7 +101,11 @@ bool BootstrapService::AwaitLeaders() const {
 std::vector<InboundCallMethod> BootstrapService::PeerMethods() {
   return {
       {kProbePath,
-       [this](const absl::Cord&, const Done& done) { done(ToResult(cluster_init_.Probe())); }},
+       [this](const absl::Cord&, const Done& done) {
+         peer::v1::ProbeResponse probe = cluster_init_.Probe();
+         probe.set_is_closed(!store_->is_open());
+         done(ToResult(probe));
+       }},
       {absl::StrCat(kPeerService, "Initialize"),
        [this](const absl::Cord&, const Done& done) {
          AnswerInBackground(done, [this] { return Initialize(); });

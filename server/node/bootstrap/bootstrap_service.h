@@ -58,6 +58,7 @@ class BootstrapService {
   void OnJoin(const absl::Cord& body, const Done& done);
   void AnswerInBackground(const Done& done, std::function<CallResult()> work);
 
+  const LocalStore* const store_;
   WorkScheduler* const scheduler_;
   const Ports ports_;
   ClusterInit cluster_init_;

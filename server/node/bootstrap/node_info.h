@@ -13,6 +13,7 @@
 #include "client/route/host_port.h"
 #include "rasputin/type/v1/range.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
+#include "server/node/bootstrap/random_id.h"
 #include "server/os/flags/flags.h"
 
 namespace rasputin::server {
@@ -48,6 +49,7 @@ struct NodeInfo {
   std::string init_permit;
   bool join_as_new_store;
   StorePlace place;
+  uint64_t process_id = RandomId();  // The copies of this value share it.
 };
 
 }  // namespace rasputin::server

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <fstream>
 #include <string>
 #include <tuple>
@@ -18,6 +19,7 @@
 #include "api/base/files/durable_file.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/net/peer/probe_all.h"
+#include "server/node/recovery/node_directories.h"
 
 namespace rasputin::server {
 namespace {
@@ -38,20 +40,28 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
 
 // This file in the first store's directory names the directory in which a further store has run.
 // So an empty mount point is not taken for a new disk.
-std::string JoinedMarkOf(const NodeInfo& node) {
-  return absl::StrCat(node.place.node_dir, "/JOINED-", node.place.number);
+std::string JoinedMarkOf(const NodeInfo& node, uint32_t number = 0) {
+  return absl::StrCat(node.place.node_dir, "/JOINED-", number == 0 ? node.place.number : number);
 }
 
+// While a store of the node is missing, its disk may have got another name or number.
 absl::Status CheckDirectoryIsNew(const NodeInfo& node) {
   if (node.place.number <= 1 || node.join_as_new_store) return absl::OkStatus();
-  std::string directory;
-  std::getline(std::ifstream(JoinedMarkOf(node)), directory);
-  if (directory != node.storage_dir) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat(directory,
-                   " has held a store, and is empty now: mount its disk; if that is lost, "
-                   "restart with --replace-lost-store or delete the file ",
-                   JoinedMarkOf(node), ", and a new store joins"));
+  const bool misses_one = !HasAllListedStores(node.place.node_dir);
+  for (uint32_t number = 2; number <= kStoresMax; ++number) {
+    std::string directory;
+    if (!std::getline(std::ifstream(JoinedMarkOf(node, number)), directory)) continue;
+    std::error_code error;
+    const bool is_same = std::filesystem::equivalent(directory, node.storage_dir, error);
+    const bool is_own = number == node.place.number;
+    if (misses_one ? !is_same && !is_own : !is_same || !is_own) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        node.storage_dir, is_same ? " has held a store" : " stands in the place of a missing store",
+        ", and is empty now: mount its disk; if that is lost, "
+        "restart with --replace-lost-store or delete the file ",
+        JoinedMarkOf(node, number), ", and a new store joins"));
+  }
+  return absl::OkStatus();
 }
 
 // A store that was given up makes this file when it learns that it is off the list.

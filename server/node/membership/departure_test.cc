@@ -107,7 +107,7 @@ TEST_F(DepartureTest, AFurtherStoreTakesNoEmptyMountPointForANewDisk) {
   place_.number = 2;
   place_.node_dir = MakeTempDir();
   StartNode();
-  std::filesystem::remove(path + "/log/MANIFEST");
+  for (const char* folder : {"/log", "/state"}) std::filesystem::remove_all(path + folder);
   EXPECT_THAT(std::string(departure_->Inspect().status().message()), HasSubstr("mount its disk"));
   std::filesystem::remove(place_.node_dir + "/JOINED-2");
   EXPECT_TRUE(departure_->Inspect().ok());

@@ -45,7 +45,12 @@ absl::Status IdentityCheck::Check(const StoreManifest& manifest,
     if (store.store_id() == manifest.store_id()) old_address = store.peer_address();
   }
   moved_ = old_address != node_.peer_address;
-  first_probes_ = ProbeOthers(call_peer_, addresses, node_.peer_address);
+  // A clone with unchanged flags finds the original at the address that it takes for its own.
+  first_probes_ =
+      ProbeOthers(call_peer_, addresses, book.stores_size() > 1 ? "" : node_.peer_address);
+  if (const auto own = first_probes_.extract(node_.peer_address);
+      own && IsTwin(manifest, own.mapped()))
+    return RefuseTwin(manifest, node_.peer_address);
   absl::Status status = CheckClaims(manifest, first_probes_);
   if (status.ok()) status = CheckNotForgotten(manifest);
   if (!status.ok()) return status;
@@ -104,6 +109,18 @@ bool IdentityCheck::ClaimsThisNode(const peer::v1::ProbeResponse& probe) const {
   });
 }
 
+// The recovery may have been a trial on a clone. `doctor` then reports the split brain.
+bool IdentityCheck::LostStoresStillServe(const peer::v1::ProbeResponse& survivor) const {
+  const auto& lost = survivor.forgotten_store_ids();
+  return std::any_of(first_probes_.begin(), first_probes_.end(), [&](const auto& other) {
+    const peer::v1::ProbeResponse& probe = other.second;
+    admin::v1::ListStoresResponse list;
+    return probe.cluster_id() == survivor.cluster_id() && !probe.is_closed() &&
+           std::count(lost.begin(), lost.end(), probe.store_id()) > 0 &&
+           ListStoresOf(call_peer_, probe, &list, 3 * kIdentityListTimeout).ok();
+  });
+}
+
 // A store from which ranges were recovered lists the stores that were declared lost.
 absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) const {
   for (const auto& [address, probe] : first_probes_) {
@@ -112,14 +129,29 @@ absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) con
         std::find(forgotten.begin(), forgotten.end(), manifest.store_id()) == forgotten.end()) {
       continue;
     }
+    if (LostStoresStillServe(probe)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
         ", which an operator declared lost for good when ranges were recovered from store ",
         probe.store_id(), " at ", address,
         ": it must not serve its old state; keep the directory if it may hold lost writes, and "
-        "start with an empty one as a new store"));
+        "start with an empty one as a new store; if that other store is a clone, stop it instead"));
   }
   return absl::OkStatus();
+}
+
+bool IdentityCheck::IsTwin(const StoreManifest& manifest,
+                           const peer::v1::ProbeResponse& probe) const {
+  return probe.cluster_id() == manifest.cluster_id() && probe.store_id() == manifest.store_id() &&
+         probe.process_id() != node_.process_id;
+}
+
+absl::Status IdentityCheck::RefuseTwin(const StoreManifest& manifest,
+                                       const std::string& address) const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
+      " of cluster ", manifest.cluster_id(), ", which runs at ", address,
+      ": a directory must not be used by two nodes; stop the other, or use another one"));
 }
 
 // Two processes with one identity would vote twice [S-6].
@@ -128,13 +160,7 @@ absl::Status IdentityCheck::CheckRunsNowhereElse(const StoreManifest& manifest,
   peer::v1::ProbeResponse probe;
   const absl::Status answered =
       call_peer_(old_address, kProbePath, peer::v1::ProbeRequest(), &probe, kOldAddressTimeout);
-  if (answered.ok() && probe.cluster_id() == manifest.cluster_id() &&
-      probe.store_id() == manifest.store_id()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
-        " of cluster ", manifest.cluster_id(), ", which runs at ", old_address,
-        ": a directory must not be used by two nodes; stop the other, or use another one"));
-  }
+  if (answered.ok() && IsTwin(manifest, probe)) return RefuseTwin(manifest, old_address);
   LOG(WARNING) << "Store " << manifest.store_id() << " was at " << old_address << " and is at "
                << node_.peer_address << " now. The others will be told. event=store-moved";
   return absl::OkStatus();

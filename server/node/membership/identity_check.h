@@ -48,9 +48,16 @@ class IdentityCheck {
   // than are silent.
   absl::Status CheckClaims(const storage::v1::StoreManifest& manifest, const Probes& probes) const;
   bool ClaimsThisNode(const peer::v1::ProbeResponse& probe) const;
+  // Returns whether the stores that `survivor` calls lost have a quorum of the meta range.
+  bool LostStoresStillServe(const peer::v1::ProbeResponse& survivor) const;
   absl::Status CheckNotForgotten(const storage::v1::StoreManifest& manifest) const;
   absl::Status CheckRunsNowhereElse(const storage::v1::StoreManifest& manifest,
                                     const std::string& old_address) const;
+  // Returns whether another process has answered for this store.
+  bool IsTwin(const storage::v1::StoreManifest& manifest,
+              const peer::v1::ProbeResponse& probe) const;
+  absl::Status RefuseTwin(const storage::v1::StoreManifest& manifest,
+                          const std::string& address) const;
   void ScheduleRecheck(const storage::v1::StoreManifest& manifest, int rechecks_left);
 
   const NodeInfo node_;

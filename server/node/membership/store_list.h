@@ -45,7 +45,8 @@ class StoreList {
   // Writes that list to disk in the background, with the other two, if any of them has changed.
   void Save(const std::vector<type::v1::StoreDescriptor>& stores,
             const type::v1::RangeDescriptor& meta_range,
-            const std::vector<type::v1::Collection>& keyspaces = {});
+            const std::vector<type::v1::Collection>& keyspaces = {},
+            const std::map<std::string, type::v1::Setting>& settings = {});
   // Applies the address that a store has given for itself.
   void OnAnnounced(consensus::StoreId store, const std::string& address);
 

@@ -50,6 +50,32 @@ std::vector<std::string> ListStoreDirectories(const std::string& storage_dir) {
   return directories;
 }
 
+std::set<uint64_t> ListPresentStores(const std::string& storage_dir) {
+  std::set<uint64_t> stores;
+  for (const std::string& directory : ListStoreDirectories(storage_dir)) {
+    stores.insert(StoreOfSegments(directory + "/log"));
+    const auto replacement = Quarantine(directory).ReadReplacement().value_or(std::nullopt);
+    if (replacement.has_value())
+      stores.insert(replacement->stores.begin(), replacement->stores.end());
+  }
+  return stores;
+}
+
+bool HasAllListedStores(const std::string& storage_dir) {
+  storage::v1::StoreBook book;
+  std::ifstream file(storage_dir + "/STORES", std::ios::binary);
+  if (!book.ParseFromIstream(&file)) return false;
+  const std::set<uint64_t> present = ListPresentStores(storage_dir);
+  const auto is_present = [&present](const auto* store) {
+    return present.contains(store->store_id());
+  };
+  for (const auto& node : api::GroupByNode(book.stores())) {
+    if (std::any_of(node.begin(), node.end(), is_present))
+      return std::all_of(node.begin(), node.end(), is_present);
+  }
+  return false;
+}
+
 size_t CountListedStoresOfNode(const StorageDir& directory) {
   storage::v1::StoreBook book;
   if (!book.ParseFromString(directory.ReadStores())) return 1;

@@ -36,6 +36,7 @@
 #include "server/node/recovery/loss_file.h"
 #include "server/node/recovery/node_directories.h"
 #include "server/node/recovery/report_choice.h"
+#include "server/node/storage/owner_marks.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 #include "server/os/clock/clock.h"
@@ -233,7 +234,8 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   opened.directory = *std::move(directory);
   if (const std::optional<std::string> damage = Quarantine(path).Damage()) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "--storage-dir ", path, " is of a damaged store, whose word does not count: ", *damage));
+        "--storage-dir ", path, " is of a damaged store, whose word does not count: ", *damage,
+        "; try `rasputind verify --clear`"));
   }
   absl::StatusOr<std::unique_ptr<PosixDirectory>> log =
       PosixDirectory::At(opened.directory->log_path());
@@ -241,6 +243,9 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   opened.log = *std::move(log);
   // Nothing is made in place of a disk that is not mounted.
   absl::Status there = opened.directory->CheckStateIsThere();
+  const auto manifest = range::Store::ReadManifest(opened.log.get());
+  there.Update(manifest.ok() ? CheckOwner(*opened.directory, *manifest) : manifest.status());
+  there.Update(CheckMarksAreThere(*opened.directory));
   if (there.ok()) there = opened.directory->PrepareState();
   if (!there.ok()) return there;
   kv::RocksOptions rocks;

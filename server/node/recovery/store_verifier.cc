@@ -19,6 +19,7 @@
 #include "range/types/file_checksum.h"
 #include "server/node/recovery/dry_run_files.h"
 #include "server/node/rights/access_file.h"
+#include "server/node/storage/owner_marks.h"
 #include "server/node/storage/quarantine.h"
 #include "server/os/clock/clock.h"
 #include "server/os/disk/posix_bulk_files.h"
@@ -122,6 +123,7 @@ uint64_t StoreVerifier::CheckSmallFiles() {
   const auto manifest = range::Store::ReadManifest(log_.get());
   if (Passes(kSmallFilesPart, manifest.status())) {
     *out_ << "store " << manifest->store_id() << " of cluster " << manifest->cluster_id() << "\n";
+    Passes(kSmallFilesPart, CheckOwner(*directory_, *manifest));
   }
   for (const auto& [name, advice] :
        {std::pair("CLOCK", "the node writes it anew"),

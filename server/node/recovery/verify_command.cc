@@ -26,7 +26,7 @@ Reads the log, the tables, the bulk files and the small files of a store, and ch
 changes no data. Stop the store's rasputind first, and run this as the same user. If DIR is the
 --storage-dir of a node with several stores, it checks them all.
 
-  --clear    Removes the file DAMAGED if the checks refute it and no replacement has begun.
+  --clear    Removes the file DAMAGED if the checks refute it and the store has not been set aside.
 
 Exit codes: 0 the store is sound and not marked, 1 the work could not be finished, 2 wrong usage,
 3 the store is damaged or still marked, 4 refused.

@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 
 #include <cstddef>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -60,21 +59,17 @@ absl::Status Rejoiner::Start(const std::string& damage,
 
 void Rejoiner::IdentifyStore(const std::optional<storage::v1::StoreManifest>& manifest) {
   const StorageDir& directory = *store_->storage_dir();
-  cluster_id_ = manifest.has_value() ? manifest->cluster_id() : 0;
+  cluster_id_ = manifest.has_value() ? manifest->cluster_id() : others_.FindClusterId();
   store_id_ = manifest.has_value() ? manifest->store_id() : StoreOfSegments(directory.log_path());
-  std::set<std::string> contacts(node_.seeds.begin(), node_.seeds.end());
-  storage::v1::StoreBook book;
-  if (book.ParseFromString(directory.ReadStores())) {
-    if (cluster_id_ == 0) cluster_id_ = book.cluster_id();
-    for (const auto& store : book.stores()) contacts.insert(store.peer_address());
-  }
-  contacts.erase(node_.peer_address);
-  contacts_.assign(contacts.begin(), contacts.end());
+  contacts_ = others_.ListContacts();
 }
 
 std::string Rejoiner::Obstacle() const {
   if (!enabled_) return "--quarantine-rejoin is off: start without it to have the store replaced";
   if (contacts_.empty()) return "there is no other node to ask in --seed-peers";
+  if (const std::string folder = store_->quarantine().FindMountPoint(); !folder.empty()) {
+    return folder + " is a mount point, and cannot be set aside: replace the node as a dead one";
+  }
   const size_t kept = store_->quarantine().Kept().size();
   if (damage_.empty() || kept < Quarantine::kKeptMax) return "";
   return absl::StrCat(
@@ -87,20 +82,30 @@ void Rejoiner::Schedule(std::chrono::milliseconds wait) {
 
 void Rejoiner::Attempt() {
   if (scheduler_->shutting_down() || !store_->is_blocked()) return;
-  const absl::Status prepared = join_ == nullptr ? PrepareJoin() : absl::OkStatus();
-  std::string state(prepared.message());
-  if (prepared.ok()) {
-    const ClusterJoin::Result result = join_->Try();
-    state = result.outcome == ClusterJoin::Outcome::kNoCluster
-                ? "no other node of the cluster answers"
-                : result.text;
-  }
+  const std::string state = TryToJoin();
   if (!store_->is_blocked()) {
     if (!store_->is_open()) ports_.retry_open(kRejoinPeriod);
     return;
   }
   Report(state);
   Schedule(kRejoinPeriod);
+}
+
+std::string Rejoiner::TryToJoin() {
+  const Quarantine& quarantine = store_->quarantine();
+  const bool has_begun =
+      quarantine.IsSetAside() && quarantine.ReadReplacement().value_or(std::nullopt).has_value();
+  if (quarantine.Damage().has_value() && !has_begun) {
+    std::string objection =
+        others_.ObjectToGivingUp(store_id_ == 0 ? others_.ListStoresHere() : std::vector{store_id_},
+                                 /*is_ordered=*/damage_ == Quarantine::kNoReason);
+    if (!objection.empty()) return objection;
+  }
+  const absl::Status prepared = join_ == nullptr ? PrepareJoin() : absl::OkStatus();
+  if (!prepared.ok()) return std::string(prepared.message());
+  const ClusterJoin::Result result = join_->Try();
+  return result.outcome == ClusterJoin::Outcome::kNoCluster ? "no other node of the cluster answers"
+                                                            : result.text;
 }
 
 absl::StatusOr<Replacement> Rejoiner::RecordReplacement() const {
@@ -153,7 +158,7 @@ void Rejoiner::Report(const std::string& state) {
   if (!damage_.empty()) {
     text = absl::StrCat(
         "the store in ", node_.storage_dir, " is damaged and not in service: ", damage_,
-        "; as soon as its cluster gives this node another store id, the store is set aside and "
+        "; as soon as other stores are known to have its data, the store is set aside and "
         "replaced; if its cluster cannot live without it, ",
         range::TellsOfRollback(damage_)
             ? "bring its newest directory back, or recover from a survivor"

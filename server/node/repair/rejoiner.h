@@ -1,10 +1,10 @@
 // Makes a node whose store is damaged join its cluster again as a new store [H-18].
 //
-// The order of the steps makes this safe. First the store is marked, and is never opened again.
-// Then the file REPLACES names it. Then the cluster gives a new id. Only then is the old store set
-// aside, durably, before the new one sends anything. So a store that its cluster cannot live
-// without, as in a cluster of one, stays where an operator finds it. ReplacementLoop later replaces
-// the old store's replicas.
+// The order of the steps makes this safe. First the store is marked, and stays closed. Then another
+// node confirms that its data lives elsewhere. Then the file REPLACES names it, and the
+// cluster gives a new id. Only then is the old store set aside, durably, before the new one sends
+// anything. Until that, an operator can undo every step. ReplacementLoop later replaces the old
+// store's replicas.
 //
 // The starting thread calls Start, and the attempts then run one after another on the scheduler.
 // Any thread may call damage_text().
@@ -27,6 +27,7 @@
 #include "server/net/peer/peer_caller.h"
 #include "server/node/bootstrap/cluster_join.h"
 #include "server/node/bootstrap/node_info.h"
+#include "server/node/repair/second_opinion.h"
 #include "server/node/storage/local_store.h"
 #include "server/os/background/work_scheduler.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -63,6 +64,8 @@ class Rejoiner {
   std::string Obstacle() const;
   void Schedule(std::chrono::milliseconds wait);
   void Attempt();
+  // Returns what the node waits for.
+  std::string TryToJoin();
   // Durably records the store to be replaced and the token with which its successor joins.
   absl::StatusOr<Replacement> RecordReplacement() const;
   absl::Status PrepareJoin();
@@ -74,6 +77,7 @@ class Rejoiner {
   LocalStore* const store_;
   WorkScheduler* const scheduler_;
   const Ports ports_;
+  const SecondOpinion others_{node_, store_, ports_.call_peer};
 
   std::string damage_;
   uint64_t cluster_id_ = 0;  // It is 0 if it is unknown.

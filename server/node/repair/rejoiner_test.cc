@@ -15,6 +15,7 @@
 #include "gtest/gtest.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/bootstrap/testing/test_node.h"
+#include "server/node/repair/room_maker.h"
 #include "server/node/storage/local_store.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/testing/temp_store.h"
@@ -85,6 +86,44 @@ TEST_F(RejoinerTest, AsksWithTheSameTokenAfterEachCrash) {
   StartProcess("");
   EXPECT_THAT(peers_.join_tokens, ElementsAre(token, token, token));
   EXPECT_TRUE(store->is_open());
+}
+
+TEST_F(RejoinerTest, KeepsItsIdAndItsFilesUntilOthersHaveTheData) {
+  peers_.new_store_id = 4;
+  peers_.stop.set_obstacle("no leader answers for range 7");
+  StartProcess();
+  EXPECT_THAT(lost_, HasSubstr("range 7"));
+  EXPECT_THAT(peers_.join_tokens, IsEmpty());
+  EXPECT_FALSE(store->quarantine().ReadReplacement().value().has_value());
+  peers_.stop.Clear();
+  scheduler_.Advance(1000);
+  EXPECT_TRUE(store->is_open());
+}
+
+TEST_F(RejoinerTest, ACloneDoesNotReplaceItsOriginal) {
+  peers_.new_store_id = 4;
+  peers_.stop.add_running_store_ids(1);
+  StartProcess();
+  EXPECT_THAT(lost_, HasSubstr("runs at another node"));
+  EXPECT_THAT(peers_.join_tokens, IsEmpty());
+}
+
+TEST_F(RejoinerTest, TheOldFilesGoOnlyIfRoomIsShortAndOthersHaveTheData) {
+  peers_.new_store_id = 4;
+  StartProcess();
+  std::filesystem::space_info disk{1 << 30, 1 << 30, 1 << 30};
+  const SecondOpinion others(TestNode(seeds_), store.get(), peers_.Caller());
+  RoomMaker maker(store.get(), &others, &scheduler_, [&disk](const auto&) { return disk; });
+  maker.Start();
+  scheduler_.Advance(1000);
+  disk.available = 1 << 20;
+  peers_.stop.set_obstacle("no leader answers for range 7");
+  scheduler_.Advance(1000);
+  EXPECT_THAT(store->quarantine().FoldersWithData(1), SizeIs(1));
+  peers_.stop.Clear();
+  scheduler_.Advance(1000);
+  EXPECT_THAT(store->quarantine().FoldersWithData(1), IsEmpty());
+  EXPECT_THAT(store->quarantine().Kept(), SizeIs(1));
 }
 
 TEST_F(RejoinerTest, NeverJoinsAnotherCluster) {

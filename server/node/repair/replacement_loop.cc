@@ -47,23 +47,18 @@ void ReplacementLoop::LogQuarantinedFolders() const {
 }
 
 void ReplacementLoop::AddPredecessors(const storage::v1::StoreManifest& manifest,
-                                      const storage::v1::StoreBook& book) {
+                                      const storage::v1::StoreBook& book,
+                                      const std::set<uint64_t>& present) {
   predecessors_.clear();
   const auto& at_join = manifest.bootstrap().stores();
   const std::string address = ListedAddressOf(at_join, manifest.store_id());
   for (const auto& store : at_join) {
     if (store.store_id() < manifest.store_id() && store.peer_address() == address &&
+        !present.contains(store.store_id()) &&
         ListedAddressOf(book.stores(), store.store_id()) == address) {
       predecessors_.push_back(store.store_id());
     }
   }
-  has_predecessors_ = !predecessors_.empty();
-}
-
-std::string ReplacementLoop::NotReadyText() const {
-  if (!has_predecessors_) return "";
-  return "this node has lost its store, and copies the replicas to a new one: restart no other "
-         "node meanwhile";
 }
 
 void ReplacementLoop::Start(uint64_t own_store) {
@@ -104,7 +99,6 @@ void ReplacementLoop::Step() {
   }
   last_step_text_ = step.text;
   if (step.progress == StoreReplacer::Progress::kDone) {
-    has_predecessors_ = false;
     const absl::Status removed = has_file_ ? quarantine_->RemoveReplacement() : absl::OkStatus();
     if (removed.ok()) {
       LOG(INFO) << "The damaged store is replaced: " << ranges_replaced_

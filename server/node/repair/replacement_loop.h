@@ -2,8 +2,7 @@
 // file. It also replaces the stores whose disks this node has lost. It logs the progress and
 // retries failed steps.
 //
-// The steps run one after another on the scheduler. Any thread may read the metric, and call
-// NotReadyText.
+// The steps run one after another on the scheduler. Any thread may read the metric.
 
 #ifndef RASPUTIN_SERVER_NODE_REPAIR_REPLACEMENT_LOOP_H_
 #define RASPUTIN_SERVER_NODE_REPAIR_REPLACEMENT_LOOP_H_
@@ -12,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,15 +36,14 @@ class ReplacementLoop {
   ReplacementLoop(const Quarantine* quarantine, WorkScheduler* scheduler, Call call);
 
   void AddMetrics(MetricsRegistry* registry) const;
-  // Reminds the operator of the quarantined folders, which the node never deletes.
+  // Reminds the operator of the quarantined folders.
   void LogQuarantinedFolders() const;
   // Has Start also replace the stores that were listed at this store's address when it joined, and
-  // that `book`, the saved list, still has there. So a restart needs no file to go on.
+  // that `book`, the saved list, still has there. So a restart needs no file to go on. It spares
+  // those in `present`, which lie in other directories of this node.
   void AddPredecessors(const storage::v1::StoreManifest& manifest,
-                       const storage::v1::StoreBook& book);
-  // Is empty unless predecessors are still to be replaced. Until then their ranges lack a replica,
-  // and no other node should be restarted.
-  std::string NotReadyText() const;
+                       const storage::v1::StoreBook& book, const std::set<uint64_t>& present = {});
+
   // Starts replacing if there is anything to replace. Call it once, when `own_store` is open.
   void Start(uint64_t own_store);
 
@@ -57,7 +56,7 @@ class ReplacementLoop {
   std::unique_ptr<StoreReplacer> replacer_;
   bool has_file_ = false;
   std::vector<uint64_t> predecessors_;
-  std::atomic<bool> has_predecessors_{false};
+
   std::string last_step_text_;
   std::atomic<uint64_t> ranges_replaced_{0};
 };

@@ -56,7 +56,7 @@ TEST_F(ReplacementLoopTest, RetriesEverySecondAndRemovesTheFileLast) {
   EXPECT_TRUE(scheduler_.idle());
 }
 
-TEST_F(ReplacementLoopTest, IsNotReadyUntilTheStoreThatWasAtItsAddressIsReplaced) {
+TEST_F(ReplacementLoopTest, ReplacesTheStoreThatWasAtItsAddressUnlessThatIsElsewhere) {
   storage::v1::StoreManifest manifest;
   manifest.set_store_id(4);
   for (const char* address : {"a:1", "b:1", "c:1", "b:1"}) {
@@ -69,18 +69,22 @@ TEST_F(ReplacementLoopTest, IsNotReadyUntilTheStoreThatWasAtItsAddressIsReplaced
   book.mutable_stores(1)->set_peer_address("moved:1");
   book.mutable_stores(2)->set_peer_address("b:1");
   loop_.AddPredecessors(manifest, book);
-  EXPECT_EQ(loop_.NotReadyText(), "") << "a store that has moved is not lost";
+  loop_.Start(4);
+  EXPECT_TRUE(scheduler_.idle()) << "a store that has moved is not lost";
 
   *book.mutable_stores() = manifest.bootstrap().stores();
+  loop_.AddPredecessors(manifest, book, /*present=*/{2});
+  loop_.Start(4);
+  EXPECT_TRUE(scheduler_.idle()) << "nor is one in another directory of the node";
+
   loop_.AddPredecessors(manifest, book);
   answer_.code = absl::StatusCode::kUnavailable;
   loop_.Start(4);
   scheduler_.Advance(1000);
-  EXPECT_NE(loop_.NotReadyText(), "");
   answer_.code = absl::StatusCode::kOk;
   scheduler_.Advance(1000);
   EXPECT_EQ(std::count(calls_.begin(), calls_.end(), Rpc::kClusterDecommissionStore), 1);
-  EXPECT_EQ(loop_.NotReadyText(), "");
+  EXPECT_TRUE(scheduler_.idle());
 }
 
 TEST_F(ReplacementLoopTest, LeavesTheFileForTheNextProcessAtShutdown) {

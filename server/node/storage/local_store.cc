@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/store.h"
+#include "server/node/storage/owner_marks.h"
 
 namespace rasputin::server {
 
@@ -29,6 +30,7 @@ absl::StatusOr<LocalStore::Contents> LocalStore::Inspect() {
   Contents contents;
   contents.damage = quarantine_.Damage().value_or("");
   if (read.ok()) {
+    if (absl::Status owned = CheckOwner(*storage_dir_, *read); !owned.ok()) return owned;
     contents.manifest = *read;
   } else if (absl::IsDataLoss(read.status())) {
     if (contents.damage.empty()) contents.damage = std::string(read.status().message());
@@ -48,6 +50,7 @@ absl::Status LocalStore::OpenLogDirectory() {
   } else {
     absl::Status status = storage_dir_->CheckManifestIsThere();
     if (status.ok()) status = storage_dir_->CheckStateIsThere();
+    if (status.ok()) status = CheckMarksAreThere(*storage_dir_);
     if (!status.ok()) return status;
   }
   absl::StatusOr<std::unique_ptr<PosixDirectory>> log =
@@ -93,6 +96,10 @@ absl::Status LocalStore::Adopt(const StoreManifest& manifest) {
   status = quarantine_.NoteOpened(written->store_id(), ports_.new_join_token());
   if (status.ok()) status = ports_.open(*written, log_directory_.get());
   if (!status.ok()) return status;
+  // A full disk must not keep the node from starting.
+  const absl::Status marked = MarkOwner(*storage_dir_, *written);
+  LOG_IF(WARNING, !marked.ok()) << "The store cannot mark its folders until its next start: "
+                                << marked.message() << ". Check the disk. event=owner-not-marked";
   open_ = true;
   ports_.opened(*written);
   return absl::OkStatus();
@@ -133,10 +140,10 @@ absl::Status LocalStore::MarkIfDamaged(const absl::Status& error) const {
   if (!absl::IsDataLoss(error) || storage_dir_ == nullptr) return error;
   const absl::Status marked = quarantine_.MarkDamaged(std::string(error.message()));
   return absl::DataLossError(absl::StrCat(
-      error.message(), marked.ok()
-                           ? "; the store is marked as damaged: the next start sets it "
-                             "aside and has it replaced; `rasputind verify` checks it before that"
-                           : absl::StrCat("; it cannot be marked: ", marked.message())));
+      error.message(), marked.ok() ? "; the store is marked as damaged: the next start sets it "
+                                     "aside and has it replaced, if other stores have its data; "
+                                     "`rasputind verify` checks it before that"
+                                   : absl::StrCat("; it cannot be marked: ", marked.message())));
 }
 
 std::optional<StoreManifest> LocalStore::manifest() const {

@@ -15,6 +15,7 @@
 #include <fstream>
 #include <sstream>
 #include <system_error>
+#include <tuple>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -88,7 +89,8 @@ bool ChecksumsCanRefute(absl::string_view reason) {
   if (has("went back in time") || has("checksums cannot refute this")) return false;
   return has(": Corruption: ") || has("reading the engine: ") || has("the log is damaged: ") ||
          has("the engine directory ") || has("/FORMAT is damaged") ||
-         has("log/MANIFEST is damaged") || has("log/ASYNC is damaged");
+         has("log/MANIFEST is damaged") || has("log/ASYNC is damaged") ||
+         has("values in bulk files were damaged");
 }
 
 }  // namespace
@@ -103,7 +105,9 @@ std::optional<std::string> Quarantine::Damage() const {
   const std::string path = path_ + kDamaged;
   if (!Exists(path)) return std::nullopt;
   const absl::StatusOr<std::string> reason = ReadAll(path);
-  if (!reason.ok() || reason->empty()) return "the file DAMAGED is there";
+  if (reason.ok() && reason->empty()) return kNoReason;
+  if (!reason.ok() || reason->front() == '\0')
+    return absl::StrCat(kNoReason, ", but its reason is lost");
   return std::string(absl::StripSuffix(*reason, "\n"));
 }
 
@@ -114,19 +118,19 @@ absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
   }
   const std::string mark = path_ + kDamaged;
   const int error = api::WriteAndSyncFile(mark, O_CREAT | O_TRUNC, absl::StrCat(reason, "\n"));
-  // An empty file also counts as a mark.
+  // A hole needs no space, and tells this mark from the empty one of an operator.
+  if (error != 0) std::ignore = truncate(mark.c_str(), 1);
   if (error != 0 && !Exists(mark)) return Failed(absl::StrCat("write ", mark), error);
   return SyncFolder(path_);
 }
 
 absl::Status Quarantine::CheckMayClear() const {
-  // The token in REPLACES may have been used without any further trace in the directory.
-  for (const char* name : {kReplaces, kPartial}) {
-    const std::string path = path_ + name;
-    if (!Exists(path) && errno == ENOENT) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a replacement has begun (", path,
-        "), so the cluster may have given this store up: start the node to finish it"));
+  // An id that the token in REPLACES has obtained does no harm, as long as no store has opened with
+  // it.
+  if (Exists(path_ + kPartial) || errno != ENOENT) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a replacement has begun (", path_, kPartial,
+                     "), and has moved files: start the node to finish it"));
   }
   const std::optional<std::string> reason = Damage();
   if (!reason.has_value() || ChecksumsCanRefute(*reason)) return absl::OkStatus();
@@ -254,6 +258,17 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   return path;
 }
 
+std::string Quarantine::FindMountPoint() const {
+  for (const char* name : kStoreFiles) {
+    struct stat parent = {};
+    struct stat child = {};
+    if (stat(path_.c_str(), &parent) == 0 && lstat((path_ + name).c_str(), &child) == 0 &&
+        S_ISDIR(child.st_mode) && child.st_dev != parent.st_dev)
+      return path_ + name;
+  }
+  return "";
+}
+
 bool Quarantine::IsSetAside() const { return !Exists(path_ + kStoreFiles[0]); }
 
 std::vector<std::string> Quarantine::Kept() const {
@@ -266,6 +281,25 @@ std::vector<std::string> Quarantine::Kept() const {
   }
   std::sort(names.begin(), names.end());
   return names;
+}
+
+std::vector<std::string> Quarantine::FoldersWithData(uint64_t store) const {
+  std::vector<std::string> folders = Kept();
+  std::erase_if(folders, [store](const std::string& folder) {
+    const std::string name = std::filesystem::path(folder).filename().string();
+    return !absl::StartsWith(name, absl::StrCat(kPrefix, store, "-")) ||
+           !(Exists(folder + "/log") || Exists(folder + "/state"));
+  });
+  return folders;
+}
+
+absl::Status Quarantine::DeleteData(const std::string& folder) {
+  for (const char* name : kStoreFiles) {
+    std::error_code error;
+    std::filesystem::remove_all(folder + name, error);
+    if (error) return Failed(absl::StrCat("remove ", folder, name), error.value());
+  }
+  return SyncFolder(folder);
 }
 
 uint64_t Quarantine::BytesOf(const std::string& folder) {

@@ -2,7 +2,7 @@
 //
 // The file DAMAGED says why the store must not be opened again. The file REPLACES lists the stores
 // whose replicas are to be replaced, and the token with which the node asks for a new id. A folder
-// quarantined-STORE-TIME holds a store that was set aside; the node never deletes it. Every step is
+// quarantined-STORE-TIME holds a store that was set aside. Every step is
 // durable before the next begins, and may be repeated after a crash.
 //
 // server/node/repair decides when to take these steps. Damage and MarkDamaged are thread-safe. The
@@ -36,6 +36,9 @@ class Quarantine {
   // At most this many stores are set aside. A disk that damages more should be replaced.
   static constexpr size_t kKeptMax = 10;
 
+  // Damage returns this for an empty file, as an operator makes it.
+  static constexpr char kNoReason[] = "the file DAMAGED is there";
+
   // The storage directory must exist and be locked before any method is called.
   explicit Quarantine(std::string storage_dir);
 
@@ -43,7 +46,7 @@ class Quarantine {
   // the file DAMAGED to have the store replaced.
   std::optional<std::string> Damage() const;
   // Durably marks the store as damaged. An earlier reason is kept, unless checksums could refute
-  // only that one. On a full disk the file stays empty, which still counts as a mark.
+  // only that one. On a full disk the file gets no text, and still counts as a mark.
   absl::Status MarkDamaged(const std::string& reason) const;
   // Returns FAILED_PRECONDITION, with advice, if the mark must stay even on sound files [C-33].
   absl::Status CheckMayClear() const;
@@ -66,11 +69,18 @@ class Quarantine {
   // DAMAGED moves last, so a restart before that repeats this step. `store` is 0 if it is unknown.
   absl::StatusOr<std::string> SetAside(uint64_t store) const;
 
+  // Returns a folder that SetAside cannot move, or an empty string.
+  std::string FindMountPoint() const;
   // Returns whether the store's log has been moved away. The file DAMAGED may still be there.
   bool IsSetAside() const;
 
   // Returns the sorted paths of the folders that hold quarantined stores.
   std::vector<std::string> Kept() const;
+  // Returns those of them that hold the log or the state of this store.
+  std::vector<std::string> FoldersWithData(uint64_t store) const;
+  // Deletes the log and the state in such a folder. Its file DAMAGED stays, and tells of the
+  // damage.
+  static absl::Status DeleteData(const std::string& folder);
   // Returns the total size of the files in a folder and its subfolders.
   static uint64_t BytesOf(const std::string& folder);
 

@@ -90,13 +90,19 @@ Flag Number(const char* name, const char* unit, uint64_t Flags::*field, uint64_t
 }
 
 Flag Switch(const char* name, bool Flags::*field, const char* sentence) {
-  return {name, "", sentence, [](const Flags&) { return std::string(); },
+  return {name,
+          "",
+          sentence,
+          [](const Flags&) { return std::string(); },
           [field](const std::string& text, Flags* flags) -> std::string {
             const std::optional<bool> on = text.empty() ? true : ParseSwitch(text);
             if (!on.has_value()) return "must be true or false";
             flags->*field = *on;
             return "";
-          }};
+          },
+          /*is_path=*/false,
+          /*number=*/nullptr,
+          field};
 }
 
 bool IsHostPort(absl::string_view text) {

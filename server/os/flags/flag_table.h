@@ -23,6 +23,7 @@ struct Flag {
   std::function<std::string(const std::string&, Flags*)> set;
   bool is_path = false;  // May hold any bytes, and what would elsewhere be a quote or a comment.
   uint64_t Flags::*number = nullptr;
+  bool Flags::*is_on = nullptr;
 };
 
 std::vector<Flag> AllFlags();

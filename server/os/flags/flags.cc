@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/host_port.h"
+#include "server/os/flags/cluster_flags.h"
 #include "server/os/flags/config_file.h"
 #include "server/os/flags/flag_table.h"
 #include "server/os/flags/memory_share.h"
@@ -292,6 +293,7 @@ std::string DescribeFlags() {
     }
     absl::StrAppend(&text, "  --", flag.name, flag.value.empty() ? "" : "=" + flag.value,
                     "\n      ", flag.sentence,
+                    IsClusterFlag(flag.name) ? " See `cluster settings`." : "",
                     value.empty() ? "" : absl::StrCat(" Default: ", value, "."), "\n");
   }
   return text;

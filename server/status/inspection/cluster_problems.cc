@@ -31,21 +31,35 @@ std::string WhoHasWhat(const StoresByValue& stores) {
 
 void CompareFlags(const Survey& survey, Problems* problems) {
   std::map<std::string, StoresByValue> flags;
+  std::set<std::string> waiting;
+  bool all_answer = true;
   for (const SurveyedStore& store : survey.stores) {
+    all_answer &= store.answered() || store.declared_lost;
     if (!store.answered()) continue;
+    const auto& own = store.answer.health().waiting_flags();
+    waiting.insert(own.begin(), own.end());
     for (const auto& [flag, value] : store.answer.health().flags()) {  // Any order will do.
       flags[flag][value].insert(store.id());
     }
   }
   for (const auto& [flag, stores] : flags) {
+    if (stores.size() == 1 && !all_answer && waiting.contains(flag)) {
+      problems->push_back(MakeProblem(
+          "flags-differ", 0,
+          absl::StrCat("The flag --", flag,
+                       " has no effect yet, because not all listed stores have agreed to it."),
+          "Start the others with it, or change the setting by its command.",
+          "rasputin cluster settings"));
+    }
     if (stores.size() < 2) continue;
     const bool of_leases = flag == "lease-duration-ms" || flag == "clock-rate-error-max";
     problems->push_back(MakeProblem(
         "flags-differ", 0, absl::StrCat("The flag --", flag, " differs: ", WhoHasWhat(stores), "."),
-        of_leases ? "Nodes with different values refuse each other's leases. Restart those that "
-                    "differ with the value of the others."
-                  : "What the cluster does now depends on which node leads. Restart the nodes that "
-                    "differ, one at a time, with the value of the others."));
+        of_leases
+            ? "Nodes with different values refuse each other's leases. Restart those that "
+              "differ with the value of the others."
+            : "Such a flag changes the cluster's setting only when all nodes agree. Restart those "
+              "that differ, one at a time, or set the value with `rasputin cluster settings`."));
   }
 }
 

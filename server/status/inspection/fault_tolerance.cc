@@ -83,8 +83,7 @@ void DescribeTolerance(const Survey& survey, admin::v1::ListProblemsResponse* re
   std::vector<std::vector<uint64_t>> working = ListWorkingVoters(survey);
   for (const SurveyedStore& store : survey.stores) {
     // These take no writes, would not survive a restart, or could not connect again.
-    const inspection::v1::Health& health = store.answer.health();
-    if (!health.store().disk_full() && health.missing_files().empty() && !store.lacks_tls())
+    if (!store.answer.health().store().disk_full() && !store.lacks_data() && !store.lacks_tls())
       continue;
     for (std::vector<uint64_t>& voters : working) std::erase(voters, store.id());
   }

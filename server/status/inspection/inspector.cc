@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <optional>
@@ -24,18 +25,23 @@
 #include "server/status/inspection/call_figures.h"
 #include "server/status/inspection/log_problems.h"
 #include "server/status/inspection/overview.h"
+#include "server/status/inspection/stop_check.h"
+#include "server/status/inspection/surveyed_nodes.h"
 
 namespace rasputin::server {
 namespace {
 
 using inspection::v1::InspectRequest;
 
-constexpr char kListProblemsPath[] = "/rasputin.admin.v1.ClusterService/ListProblems";
 constexpr char kGetOverviewPath[] = "/rasputin.admin.v1.ClusterService/GetOverview";
 constexpr char kGetHeatMapPath[] = "/rasputin.admin.v1.ClusterService/GetHeatMap";
 
 // Of the past of a store that dies, the console's first map lacks at most so much.
 constexpr std::chrono::seconds kHeatMemoryPeriod(30);
+constexpr std::chrono::seconds kTlsRetryPeriod(1);
+// A handover or a split may hide a leader from one survey.
+constexpr std::chrono::milliseconds kStopRetryDuration(200);
+constexpr std::chrono::milliseconds kStopSurveyPause(100);
 constexpr std::chrono::seconds kGroupReviewPeriod(30);
 constexpr uint64_t kGroupReviewsPerLine = 10;
 
@@ -71,6 +77,17 @@ void MarkSilentStores(const Survey& survey, admin::v1::HeatColumn* last) {
   last->mutable_unknown_store_ids()->Assign(unknown.begin(), unknown.end());
 }
 
+// The streams from before a change of certificates last, so only a new connection shows this. An
+// expired certificate may be the other side's.
+bool LacksTlsWithMost(const Survey& survey) {
+  const std::vector<SurveyedNode> nodes = ListSurveyedNodes(survey);
+  const auto lacks_tls = [](const SurveyedNode& node) {
+    return node[0]->lacks_tls() && !absl::StrContains(node[0]->failure, "expired");
+  };
+  return 2 * static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), lacks_tls)) >
+         nodes.size();
+}
+
 void FindClues(const ClockReading& now, const FrontEnd& front, ClientMonitor::Clues* clues) {
   WaitTally tally;
   front.CountWaits(now, &tally);
@@ -91,15 +108,16 @@ void FindClues(const ClockReading& now, const FrontEnd& front, ClientMonitor::Cl
 }  // namespace
 
 Inspector::Inspector(NodeReporter* reporter, ClientMonitor* clients, PeerCaller call_peer,
-                     MetricsRegistry* registry)
+                     AskOthers ask_others, MetricsRegistry* registry)
     : reporter_(reporter),
       clients_(clients),
+      ask_others_(std::move(ask_others)),
       calls_(registry, WallMs()),
       surveyor_(SurveyorPorts(
           reporter, [this](const InspectRequest& request) { return Report(request); },
           std::move(call_peer))),
       finder_(FinderPorts(&surveyor_)),
-      problems_(&surveys_, Now, [this] { return ToResult(finder_.List()); }),
+      problems_(&surveys_, Now, [this] { return ToResult(ListProblems()); }),
       overview_(&surveys_, Now, [this] { return SurveyOverview(surveyor_); }) {
   finder_.AddMetrics(registry);
   KeepSamplingCalls();
@@ -143,8 +161,8 @@ void Inspector::KeepSamplingCalls() {
 }
 
 void Inspector::KeepRememberingHeat() {
-  heat_maps_.AddAfter(kHeatMemoryPeriod, [this] {
-    SurveyHeat({});
+  heat_maps_.AddAfter(lacks_tls_ ? kTlsRetryPeriod : kHeatMemoryPeriod, [this] {
+    lacks_tls_ = LacksTlsWithMost(SurveyHeat({}));
     KeepRememberingHeat();
   });
 }
@@ -167,7 +185,8 @@ Survey Inspector::SurveyHeat(const admin::v1::GetHeatMapRequest& request) {
 }
 
 bool Inspector::Serves(absl::string_view path) {
-  return path == kListProblemsPath || path == kGetOverviewPath || path == kGetHeatMapPath;
+  return path == kListProblemsPath || path == kCheckStopPath || path == kGetOverviewPath ||
+         path == kGetHeatMapPath;
 }
 
 bool Inspector::StartClientCall(const std::string& path, const absl::Cord& request,
@@ -175,6 +194,8 @@ bool Inspector::StartClientCall(const std::string& path, const absl::Cord& reque
   if (path == kGetHeatMapPath) {
     return heat_maps_.Add([this, request, done] { done(MapHeat(request)); });
   }
+  if (path == kCheckStopPath)
+    return stop_checks_.Add([this, request, done] { done(JudgeStop(request)); });
   admin::v1::ListProblemsRequest problems;
   admin::v1::GetOverviewRequest overview;
   const absl::Status parsed = path == kListProblemsPath
@@ -182,6 +203,41 @@ bool Inspector::StartClientCall(const std::string& path, const absl::Cord& reque
                                   : ParseRequest(std::string(request), &overview);
   if (!parsed.ok()) return heat_maps_.Add([parsed, done] { done(RefuseInvalid(parsed)); });
   return (path == kListProblemsPath ? problems_ : overview_).Get(done);
+}
+
+std::string Inspector::Trouble() const {
+  return lacks_tls_ ? "this node has no TLS with most others: give it the current certificates"
+                    : "";
+}
+
+admin::v1::ListProblemsResponse Inspector::ListProblems() {
+  admin::v1::ListProblemsResponse own = finder_.List();
+  auto others = own.store_id() == 0 ? ask_others_() : std::nullopt;
+  if (!others.has_value()) return own;
+  others->set_store_id(0);
+  // The others do not ask a node whose store they no longer list.
+  for (const admin::v1::Problem& problem : own.problems()) {
+    const auto is_same = [&](const auto& other) {
+      return other.id() == problem.id() && other.advice() == problem.advice();
+    };
+    if (std::none_of(others->problems().begin(), others->problems().end(), is_same))
+      *others->add_problems() = problem;
+  }
+  return *std::move(others);
+}
+
+CallResult Inspector::JudgeStop(const absl::Cord& request) const {
+  admin::v1::CheckStopRequest wanted;
+  if (absl::Status parsed = ParseRequest(std::string(request), &wanted); !parsed.ok())
+    return RefuseInvalid(parsed);
+  InspectRequest question;
+  question.set_health(true);
+  for (const Instant end = Now() + kStopRetryDuration;;) {
+    const admin::v1::CheckStopResponse verdict =
+        CheckStop(surveyor_.Ask(question), {wanted.store_ids().begin(), wanted.store_ids().end()});
+    if (verdict.may_stop() || Now() >= end) return ToResult(verdict);
+    std::this_thread::sleep_for(kStopSurveyPause);
+  }
 }
 
 CallResult Inspector::MapHeat(const absl::Cord& request) {
@@ -206,7 +262,7 @@ CallResult Inspector::MapHeat(const absl::Cord& request) {
   return ToResult(map);
 }
 
-InboundCallMethod Inspector::PeerMethod() {
+std::vector<InboundCallMethod> Inspector::PeerMethods() {
   const auto handle = [this](const absl::Cord& bytes, const Done& done) {
     InspectRequest request;
     if (!request.ParseFromString(std::string(bytes))) {
@@ -216,7 +272,16 @@ InboundCallMethod Inspector::PeerMethod() {
       done(ToResult(absl::UnavailableError("too many questions wait at its node")));
     }
   };
-  return {kInspectPath, handle};
+  std::vector<InboundCallMethod> methods = {{kInspectPath, handle}};
+  for (const char* path : {kCheckStopPath, kListProblemsPath}) {
+    methods.push_back(
+        {path == kCheckStopPath ? path : kPeerProblemsPath,
+         [this, path](const absl::Cord& request, const Done& done) {
+           if (!StartClientCall(path, request, done))
+             done(ToResult(absl::UnavailableError("too many questions wait at its node")));
+         }});
+  }
+  return methods;
 }
 
 }  // namespace rasputin::server

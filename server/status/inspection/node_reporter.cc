@@ -16,6 +16,7 @@
 #include "range/placement/demands.h"
 #include "range/types/census.h"
 #include "range/types/descriptor.h"
+#include "server/front/directory/settings_follower.h"
 #include "server/front/heat/heat_map.h"
 #include "server/front/heat/heat_recorder.h"
 #include "server/front/ports/wait_tally.h"
@@ -23,6 +24,7 @@
 #include "server/net/accept/descriptor_limit.h"
 #include "server/net/peer/damaged_messages.h"
 #include "server/os/clock/clock.h"
+#include "server/os/flags/cluster_flags.h"
 #include "server/os/flags/plaintext_warning.h"
 #include "server/os/flags/text.h"
 #include "server/status/inspection/integrity_problems.h"
@@ -37,24 +39,23 @@ namespace {
 constexpr Duration kLoopWaitMax = std::chrono::milliseconds(400);
 constexpr Duration kExecutorWaitMax = std::chrono::milliseconds(200);
 constexpr size_t kBusyRangesSummed = 2000;
-constexpr size_t kLaggingListed = 10'000;
 
 uint64_t WholeSeconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
 }
 
-std::map<std::string, std::string> FlagsThatMustAgree(const Flags& flags) {
-  return {{"lease-duration-ms", absl::StrCat(flags.lease_duration_ms)},
-          {"clock-rate-error-max", absl::StrCat(flags.clock_rate_error_max)},
-          {"clock-distance-max-us", absl::StrCat(flags.clock_distance_max_us)},
-          {"first-replicas", absl::StrCat(flags.first_replicas)},
-          {"subscription-hold-seconds", absl::StrCat(flags.subscription_hold_seconds)},
-          {"history-age-max-seconds", absl::StrCat(flags.history_age_max_seconds)},
-          {"store-dead-after-seconds", absl::StrCat(flags.store_dead_after_seconds)},
-          {"split-size-bytes", absl::StrCat(flags.split_size_bytes)},
-          {"history-yields", flags.history_yields ? "true" : "false"},
-          {"autopilot", flags.autopilot ? "true" : "false"},
-          {"placement", flags.placement ? "true" : "false"}};
+// A flag no longer matters once a command has set its value.
+std::map<std::string, std::string> FlagsThatMustAgree(
+    const Flags& flags, const std::map<std::string, type::v1::Setting>& stored) {
+  std::map<std::string, std::string> values = SettingsOf(flags);
+  for (const auto& [name, setting] : stored) {
+    if (setting.pinned()) values.erase(name);
+  }
+  if (const auto replicas = values.extract(range::kReplicasSetting))
+    values["first-replicas"] = replicas.mapped();
+  values["lease-duration-ms"] = absl::StrCat(flags.lease_duration_ms);
+  values["clock-rate-error-max"] = absl::StrCat(flags.clock_rate_error_max);
+  return values;
 }
 
 // A limit that leaves half of the wanted connections is worth a line of the log, but no alert.
@@ -71,9 +72,9 @@ std::string DescribeFileShortage(const Flags& flags) {
 // `unset` is the number of voters of a collection that names none.
 void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore>& stores,
                   uint32_t unset, Survey* survey) {
-  const client::Router& router = front.router();
   std::vector<SurveyedRange>& ranges = survey->ranges;
-  ranges.reserve(router.RangeCount());
+  survey->directory = front.ListRanges();
+  ranges.reserve(survey->directory.size());
   survey->collections = front.ListCollections();
   std::vector<range::PlacementCollection> demands;
   for (const type::v1::Collection& collection : survey->collections) {
@@ -83,7 +84,7 @@ void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore
   const uint32_t system = range::SystemFactor(demands, stores, unset);
   std::map<uint64_t, uint32_t> wanted{{range::kMetaCollectionId, system}};
   for (const auto& one : demands) wanted[one.id] = range::FactorOf(one, unset, system);
-  router.VisitRanges([&](const type::v1::RangeDescriptor& descriptor) {
+  for (const type::v1::RangeDescriptor& descriptor : survey->directory) {
     SurveyedRange& surveyed = ranges.emplace_back();
     surveyed.id = descriptor.range_id();
     for (const type::v1::ReplicaDescriptor& replica : descriptor.replicas()) {
@@ -94,7 +95,7 @@ void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore
     if (range::IsVacantEnd(descriptor)) surveyed.collection_id = range::kMetaCollectionId;
     const auto known = wanted.find(surveyed.collection_id);
     surveyed.voters_wanted = known != wanted.end() ? known->second : surveyed.voters.size();
-  });
+  }
 }
 
 void SumUpCollections(const range::Census& census, const std::vector<type::v1::RangeLoad>& loads,
@@ -196,14 +197,16 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
     survey.own_store_id = manifest->store_id();
     lost.insert(manifest->forgotten_store_ids().begin(), manifest->forgotten_store_ids().end());
     std::map<uint64_t, std::string> addresses;
-    ReadLoop([&](const ClockReading&, EventLoop* loop) {
+    ReadLoop([&](const ClockReading& now, EventLoop* loop) {
       const client::Router& router = loop->front()->router();
       addresses = ports_.addresses();
+      addresses.merge(loop->greetings().ListLostCallers(now.boot));
       // A single node is meant to have one replica of each range.
       const std::lock_guard<std::mutex> lock(mutex_);
       const bool are_all_siblings = stores_.size() > 1 && api::GroupByNode(stores_).size() == 1;
       const bool single = (addresses.empty() || are_all_siblings) && lost.empty();
-      const uint32_t unset = single ? 1 : flags_.first_replicas;
+      const uint32_t unset =
+          single ? 1 : loop->front()->options().placement_rules.replication_factor;
       std::vector<range::PlacementStore> listed;
       for (const auto& store : stores_) listed.push_back(range::ToPlacementStore(store));
       if (with_ranges) SurveyRanges(*loop->front(), listed, unset, &survey);
@@ -235,6 +238,7 @@ inspection::v1::InspectResponse NodeReporter::Report(
     response.set_cluster_id(manifest->cluster_id());
     response.set_store_id(manifest->store_id());
     if (request.cluster_id() != manifest->cluster_id()) return response;
+    *response.mutable_forgotten_store_ids() = manifest->forgotten_store_ids();
   }
   response.set_not_ready(ToUtf8(ports_.not_ready()));
   if (request.has_health()) *response.mutable_health() = DescribeHealth();
@@ -251,8 +255,10 @@ inspection::v1::InspectResponse NodeReporter::Report(
 
 inspection::v1::Health NodeReporter::DescribeHealth() {
   inspection::v1::Health health;
+  std::map<std::string, type::v1::Setting> settings;
   const bool loop_runs = ReadLoop([&](const ClockReading& now, EventLoop* loop) {
     *health.mutable_store() = DescribeStoreHealth(now, loop);
+    settings = loop->front()->settings().stored();
   });
   health.set_damage(ToUtf8(ports_.damage()));
   for (const std::string& file : ports_.missing_files()) health.add_missing_files(ToUtf8(file));
@@ -289,8 +295,9 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
     if (port.has_authority) health.add_authority_keyspace_ids(port.keyspace);
   }
   health.set_admits_anybody(flags_.certs_dir.empty() || flags_.tls == TlsMode::kOptional);
-  for (const auto& [flag, value] : FlagsThatMustAgree(flags_)) {
+  for (const auto& [flag, value] : FlagsThatMustAgree(flags_, settings)) {
     (*health.mutable_flags())[flag] = value;
+    if (settings.contains(flag) && settings[flag].value() != value) health.add_waiting_flags(flag);
   }
   return health;
 }
@@ -303,7 +310,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.mutable_led_range_ids()->Add(census.led_range_ids.begin(), census.led_range_ids.end());
   health.mutable_other_range_ids()->Add(census.other_range_ids.begin(),
                                         census.other_range_ids.end());
-  census.lagging.resize(std::min(census.lagging.size(), kLaggingListed));
+  for (const auto* range : census.led_ranges) *health.add_led_ranges() = *range;
   for (const range::Census::Lagging& member : census.lagging) {
     health.add_lagging_range_ids(member.range_id);
     health.add_lagging_store_ids(member.store_id);
@@ -312,6 +319,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
     health.add_supporting_store_ids(other.value());
   }
   health.set_damaged_values(census.damaged_values);
+  health.set_lacks_values(store->LacksValues());
   health.set_lost_values(census.lost_values);
   ReportIntegrity(census, &health);
   ReportSickness(store->health(), runtime_->engine()->Debt(), &health);
@@ -326,6 +334,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_disk_bytes(disk.capacity_bytes);
   health.set_disk_free_bytes(disk.available_bytes);
   *health.mutable_version() = loop->front()->DescribeVersion(now);
+  health.set_placement_off(!loop->front()->options().placement);
   health.set_placement_paused(loop->front()->IsPlacementPaused(now));
   JudgeCollections(*loop->front(), census, &health);
   for (inspection::v1::LargeMetric& metric : loop->front()->ListLargeMetrics(now))

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_of_store.h"
 #include "range/types/descriptor.h"
+#include "server/status/inspection/coverage.h"
 #include "server/status/inspection/lost_replicas.h"
 #include "server/status/inspection/surveyed_nodes.h"
 
@@ -42,6 +43,7 @@ struct Evidence {
   void Add(const Survey& survey, const SurveyedStore& store) {
     const inspection::v1::Health& health = store.answer.health();
     const bool is_gone = store.contact == Contact::kAbsent ||
+                         store.contact == Contact::kOtherSide ||
                          (store.contact == Contact::kSilent && WitnessOf(survey, store.id()) == 0);
     if (is_gone || health.shard_hung() || health.disk_stalled()) {
       down.insert(store.id());
@@ -267,7 +269,7 @@ bool IsPlacementHalted(const Survey& survey) {
   return std::any_of(survey.stores.begin(), survey.stores.end(), [](const SurveyedStore& store) {
     const inspection::v1::Health& health = store.answer.health();
     const auto flag = health.flags().find("placement");
-    return health.store().placement_paused() ||
+    return health.store().placement_paused() || health.store().placement_off() ||
            (flag != health.flags().end() && flag->second == "false");
   });
 }
@@ -341,6 +343,31 @@ admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
   return problem;
 }
 
+void DescribeSplitBrain(const Survey& survey, const std::set<uint64_t>& overlapping,
+                        Problems* problems) {
+  for (const SurveyedStore& store : survey.stores) {
+    if (store.contact != Contact::kOtherSide) continue;
+    const uint64_t lost = store.declared_lost ? store.id() : survey.own_store_id;
+    const uint64_t survivor = store.declared_lost ? survey.own_store_id : store.id();
+    problems->push_back(
+        MakeProblem("split-brain", store.id(),
+                    absl::StrCat("Store ", lost, " was declared lost in a recovery from store ",
+                                 survivor, ", but both run. Their clients may see different data."),
+                    absl::StrCat("Stop the nodes of one side now, and keep their directories. Stop "
+                                 "those that were declared lost, unless store ",
+                                 survivor, " is a clone or the recovery was a mistake."),
+                    "rasputin store audit"));
+  }
+  if (overlapping.empty()) return;
+  problems->push_back(MakeProblem(
+      "split-brain", 0,
+      absl::StrCat("Some keys are served twice, by ", NameIds("range", overlapping),
+                   ". Clients may see old values or miss keys."),
+      "Stop the clients, and follow \"split-brain\" in docs/operate/troubleshooting.md.",
+      "rasputin range ls"));
+  ListRangeIds(overlapping, &problems->back());
+}
+
 std::set<uint64_t> InBoth(const std::set<uint64_t>& one, const std::set<uint64_t>& other) {
   std::set<uint64_t> both;
   std::set_intersection(one.begin(), one.end(), other.begin(), other.end(),
@@ -367,6 +394,7 @@ Outages FindOutages(const Survey& survey) {
       outages.short_ranges.insert(range.id);
     }
   }
+  outages.overlapping_ranges = FindCoverage(survey).overlapping;
   return outages;
 }
 
@@ -387,13 +415,15 @@ std::vector<std::vector<uint64_t>> ListWorkingVoters(const Survey& survey) {
 Outages Lasting(const Outages& before, const Outages& now) {
   return {InBoth(before.silent_stores, now.silent_stores),
           InBoth(before.unled_ranges, now.unled_ranges),
-          InBoth(before.short_ranges, now.short_ranges)};
+          InBoth(before.short_ranges, now.short_ranges),
+          InBoth(before.overlapping_ranges, now.overlapping_ranges)};
 }
 
 void DescribeOutages(const Survey& survey, const Outages& outages, Problems* problems) {
   for (const SurveyedNode& node : ListSurveyedNodes(survey)) {
     DescribeSilentStores(survey, node, outages, problems);
   }
+  DescribeSplitBrain(survey, outages.overlapping_ranges, problems);
   if (outages.unled_ranges.empty() && outages.short_ranges.empty()) return;
   const Evidence evidence(survey);
   if (!outages.unled_ranges.empty()) {

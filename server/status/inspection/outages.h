@@ -16,11 +16,15 @@
 namespace rasputin::server {
 
 struct Outages {
-  size_t size() const { return silent_stores.size() + unled_ranges.size() + short_ranges.size(); }
+  size_t size() const {
+    return silent_stores.size() + unled_ranges.size() + short_ranges.size() +
+           overlapping_ranges.size();
+  }
 
   std::set<uint64_t> silent_stores;
   std::set<uint64_t> unled_ranges;
   std::set<uint64_t> short_ranges;
+  std::set<uint64_t> overlapping_ranges{};
 };
 
 Outages FindOutages(const Survey& survey);

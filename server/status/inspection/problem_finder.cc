@@ -92,6 +92,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   });
 
   admin::v1::ListProblemsResponse response;
+  response.set_cluster_id(survey.cluster_id);
   response.set_store_id(survey.own_store_id);
   response.set_stores(survey.stores.size());
   response.set_ranges(survey.range_count);

@@ -23,6 +23,7 @@ struct ProblemKind {
 
 // Problems are reported in this order, which puts causes before their effects.
 inline constexpr ProblemKind kProblemKinds[] = {
+    {"split-brain", true},
     {"store-silent", true},
     {"shard-hung", true},
     {"disk-stalled", true},

@@ -2,6 +2,9 @@
 
 #include "server/status/inspection/sickness_problems.h"
 
+#include <algorithm>
+#include <chrono>
+
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
 
@@ -11,6 +14,16 @@ void ReportSickness(const range::Health& health, const kv::EngineDebt& debt,
                     inspection::v1::StoreHealth* report) {
   if (range::IsSick(health.own.fitness) && health.own.sickness != range::Sickness::kDiskFull) {
     report->set_slowness(health.symptom);
+  }
+  // Only a minority counts as sick, but a slow majority delays every write.
+  for (const auto& [id, peer] : health.peers) {
+    if (peer.sync == consensus::Duration::zero() ||
+        health.own.sync <
+            std::max<consensus::Duration>(10 * peer.sync, std::chrono::milliseconds(100)))
+      continue;
+    report->set_shared_slowness(
+        absl::StrCat("its disk takes ", health.own.sync / std::chrono::milliseconds(1),
+                     " ms, more than ten times as long as that of store ", id.value()));
   }
   if (!health.is_backlogged) return;
   if (debt.pending_bytes == 0) return report->set_backlog("memtables that are full");
@@ -27,6 +40,13 @@ void FindSicknessProblems(uint64_t store_id, const inspection::v1::StoreHealth& 
         "It hands its leaderships to stores that fare better, and gets them back when it has been "
         "well for a while. Mend that part of its machine, or replace the node.",
         "rasputin cluster status"));
+  } else if (!report.shared_slowness().empty()) {
+    problems->push_back(
+        MakeProblem("store-sick", store_id,
+                    absl::StrCat("Store ", store_id, " is slow: ", report.shared_slowness(), "."),
+                    "It cannot step aside while most stores are as slow. Mend those disks, or "
+                    "replace the nodes.",
+                    "rasputin cluster status"));
   }
   if (!report.backlog().empty()) {
     problems->push_back(MakeProblem(

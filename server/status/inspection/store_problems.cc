@@ -95,11 +95,12 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
                      "). Their readers get DATA_LOSS."),
         "The node's log names the ranges in its lines with event=value-lost. Write those values "
         "anew, or restore their collection from a backup, under another name or after a drop."));
-  } else if (const uint64_t damaged = health.store().damaged_values(); damaged > 0) {
+  } else if (const uint64_t damaged = health.store().damaged_values();
+             damaged > 0 || health.store().lacks_values()) {
     problems->push_back(MakeProblem(
         "replica-damaged", id,
-        absl::StrCat(name, " has damaged large values that no other store has sent yet (", damaged,
-                     ")."),
+        absl::StrCat(name, " has damaged large values that no other store has sent yet (",
+                     damaged > 0 ? absl::StrCat(damaged) : "it is still counting", ")."),
         "Start the stores that are down, so that the values can be repaired. Then check the disk.",
         "rasputin cluster status"));
   }

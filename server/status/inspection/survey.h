@@ -25,12 +25,19 @@ struct SurveyedStore {
     kOldProgram,  // Its node answers, but does not know the question.
     kAbsent,      // `answer` comes from a node at its address that does not have it open.
     kSilent,      // `failure` says why no answer came.
+    kOtherSide,   // It runs, but a recovery has declared it lost, or the asking store.
   };
 
   uint64_t id() const { return descriptor.store_id(); }
   bool answered() const { return contact == Contact::kAnswered; }
   bool lacks_tls() const {
     return absl::StrContains(failure, "certificate") || absl::StrContains(failure, "TLS");
+  }
+
+  bool lacks_data() const {
+    const inspection::v1::Health& health = answer.health();
+    return !health.missing_files().empty() || health.store().lacks_values() ||
+           health.store().damaged_values() > 0;
   }
 
   type::v1::StoreDescriptor descriptor;
@@ -61,6 +68,7 @@ struct Survey {
   uint64_t range_count = 0;
   // Only a survey of health has the rest.
   std::vector<SurveyedRange> ranges;
+  std::vector<type::v1::RangeDescriptor> directory;  // `ranges` is made from this.
   std::set<uint64_t> collections_over_quota;
   std::vector<type::v1::Collection> collections;
   bool knows_labels = true;  // This is false until the node has read the list of all these stores.

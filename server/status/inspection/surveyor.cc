@@ -24,6 +24,15 @@ std::string ReasonOfSilence(const absl::Status& status) {
                                           : ToUtf8(status.message());
 }
 
+// What the other side of a recovery says of ranges belongs to another history.
+void SeparateSides(uint64_t own_store, SurveyedStore* store) {
+  const auto& lost = store->answer.forgotten_store_ids();
+  if (!store->declared_lost && std::count(lost.begin(), lost.end(), own_store) == 0) return;
+  store->contact =
+      store->answered() ? SurveyedStore::Contact::kOtherSide : SurveyedStore::Contact::kSilent;
+  store->answer.Clear();
+}
+
 }  // namespace
 
 Survey Surveyor::Ask(inspection::v1::InspectRequest request) const {
@@ -36,7 +45,9 @@ Survey Surveyor::Ask(inspection::v1::InspectRequest request) const {
     pthread_setname_np(pthread_self(), "survey-call");
     for (size_t i = next++; i < survey.stores.size(); i = next++) {
       SurveyedStore& store = survey.stores[i];
-      if (store.id() != survey.own_store_id && !store.declared_lost) AskOther(request, &store);
+      if (store.id() == survey.own_store_id) continue;
+      AskOther(request, &store);
+      SeparateSides(survey.own_store_id, &store);
     }
   };
   std::vector<std::thread> askers;

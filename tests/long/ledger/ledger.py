@@ -45,6 +45,7 @@ GOALS = (
     ("etcd-cases", "cases of outside judges of etcd's API that passed", None, False),
     ("benchmark-rounds", "rounds of a keyspace's benchmark beside etcd", None, False),
     ("released-scenarios", "scenarios of a release that its own drivers played", None, False),
+    ("careless-seeds", "shifts of the careless operator", None, False),
     ("swarm-seeds", "seeds of the swarm test of real processes", None, False),
     ("swarm-minutes", "minutes of those seeds", None, False),
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),

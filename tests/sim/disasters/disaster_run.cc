@@ -116,11 +116,10 @@ class DisasterRun {
   }
 
   uint64_t LeastValueOf(char key) {
-    const consensus::Configuration members = range::ToConfiguration(churn_.NewestRange(key));
-    const auto lives = [&](consensus::ReplicaId id) {
-      return std::count(lost_.begin(), lost_.end(), members.Find(id)->store) == 0;
+    const auto lives = [this](uint64_t store) {
+      return std::count(survivors_.begin(), survivors_.end(), static_cast<int>(store)) > 0;
     };
-    if (consensus::HasQuorum(members, lives)) return churn_.AcknowledgedValue(key);
+    if (range::HasQuorumOn(churn_.NewestRange(key), lives)) return churn_.AcknowledgedValue(key);
     const auto names_it = [key](const range::NewRange& made) {
       return range::Contains(made.lost.range(), range::DefaultKey({key}));
     };

@@ -208,7 +208,7 @@ class LostRangesTest(harness.Test):
 
         cluster.kill([1, 2])
         lost = ["lost-majority", "--lost-stores=3"]
-        cluster.recover(1, *lost, ACCEPT, code=4, message="the stores 2 may hold some")
+        cluster.recover(1, *lost, ACCEPT, code=4, message="store 2 may hold newer ones")
         cluster.recover(1, *lost, ACCEPT, cluster.inspect([1, 2], "--quick"), code=4,
                         message="without --quick")
         reports = cluster.inspect([1, 2])

@@ -4,7 +4,6 @@ import os
 import pathlib
 import shutil
 import tempfile
-import time
 import unittest
 
 from tests.harness.waiting import until
@@ -65,11 +64,6 @@ class Drill(unittest.TestCase):
     def sell(self, count):
         for _ in range(count):
             self.shop.sell()
-
-    def sell_slowly(self):
-        """Is the step of a load that leaves the processors to the cluster."""
-        self.shop.sell()
-        time.sleep(0.2)
 
     def copies(self):
         """Returns the balances that the subscriber has had at each of its marks."""

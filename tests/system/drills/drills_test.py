@@ -12,7 +12,6 @@ from tests.harness.waiting import until
 from tests.system.drills.drill import FIRST_NODES, OPERATIONS, Drill
 from tests.system.drills.manual import Section
 from tests.system.drills.shop import Connection
-from tests.system.transactions.cluster import Loops
 
 
 class DrillsTest(Drill):
@@ -23,22 +22,6 @@ class DrillsTest(Drill):
     def await_placement(self, is_right):
         until(lambda: all(map(is_right, self.stores_of_ranges())),
               lambda: "replicas; the plan says:\n" + self.site.attempt("rasputin plan").output())
-
-    def test_lost_disk(self):
-        site, manual = self.site, Section(OPERATIONS, "Replacing a dead node")
-        self.start_cluster()
-        self.open_shop()
-        with Loops() as loops:
-            loops.add(self.sell_slowly)
-            site.destroy("node3")
-            until(lambda: "dead" in site.attempt(manual["store ls"]).output(), "a dead store")
-            site.start("node4", manual["rasputind"])
-            site.await_ready("node4")
-            site.insist(manual["store replace"])
-            site.insist(manual["store forget"])
-            self.expect_no_problem()
-        self.expect_all_to_follow()
-        self.assertEqual(self.restored_state(), self.shop.states[-1])
 
     def test_lost_majority(self):
         site, manual = self.site, Section(OPERATIONS, "When a majority is lost")

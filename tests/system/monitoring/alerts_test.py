@@ -24,7 +24,7 @@ RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
 NODES = ("a", "b", "c")
 CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung",
                 "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future",
-                "replica-halted", "replicas-differ", "clients-suffer")
+                "replica-halted", "replicas-differ", "split-brain", "clients-suffer")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "range-badly-spread": 30, "requirement-unmet": 30, "preference-unmet": 30,

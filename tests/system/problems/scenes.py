@@ -266,6 +266,26 @@ def _replica_halted(stage: Stage, watch: Watch) -> None:
     watch.see_end("replica-halted", remaining=["replica-replaced"])
 
 
+@scene("split-brain")
+def _split_brain(stage: Stage, watch: Watch) -> None:
+    """Store 3 is recovered by mistake, and then gets its directory back."""
+    stage.stop(2)
+    with tempfile.TemporaryDirectory() as kept:
+        shutil.copytree(stage.storage(2), kept, dirs_exist_ok=True)
+        subprocess.run([stage.programs.rasputind, "recover", "lost-majority", "--lost-stores=1,2",
+                        f"--storage-dir={stage.storage(2)}",
+                        "--accept-loss-of-acknowledged-writes"], check=True)
+        stage.restart(2)
+        watch.see("split-brain", "Store 1 was declared lost", store=3, also=[SHORT])
+        assert b"split-brain" in stage.attempt("doctor", node=2).stdout
+        stage.stop(2)
+        for folder in "log", "state":
+            shutil.rmtree(stage.storage(2) / folder)
+        shutil.copytree(kept, stage.storage(2), dirs_exist_ok=True)
+    stage.restart(2)
+    watch.see_end("split-brain")
+
+
 @scene("flags-differ")
 def _flags_differ(stage: Stage, watch: Watch) -> None:
     stage.restart(2, "--store-dead-after-seconds=77")
@@ -713,7 +733,7 @@ PLAYS = {
     "upgrade": Play(26000, _released,
                     ["upgrade-not-finished", "replica-damaged", "store-quarantined"]),
     "ranges": Play(26100, _plain("--placement=false"),
-                   [SHORT, "store-silent", "range-without-leader"]),
+                   [SHORT, "split-brain", "store-silent", "range-without-leader"]),
     "domains": Play(26150, _plain("--placement=false"),
                     ["requirement-unmet", "preference-unmet", "range-badly-spread"], node_count=4),
     "disks": Play(26200, _plain("--placement=false"),

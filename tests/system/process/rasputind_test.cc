@@ -430,7 +430,7 @@ TEST_F(RasputindTest, AWipedSeedJoinsAsAnotherStoreIfItIsTold) {
   EXPECT_EQ(nodes_[2].process->Kill(SIGTERM), 0);
   nodes_[2].more = {"--join-as-new-store"};
   nodes_[2].Start();
-  AwaitReady(nodes_[2]);
+  AwaitHttp(nodes_[2].http_port, "/readyz", "still holds replicas");
   EXPECT_EQ(Get(2, "k"), "v");
   const std::vector<admin::v1::StoreStatus> stores = AwaitStores(0, 3);
   ASSERT_EQ(stores.size(), 4u);

@@ -147,8 +147,10 @@ class OperationTest(SecurityCase):
 
         until(lambda: "runs, but has no TLS with store" in report(), "the cause")
         self.assertIn("can lose 0 nodes", report())
+        cluster.await_page(2, "readyz", 503)
         cluster.reload(2, lambda: cluster.copy_certs(2))
         until(lambda: "No problems" in report(), "the cure")
+        cluster.await_page(2, "readyz")
 
     def test_unusable_files_stop_nothing(self):
         cluster = self.cluster

@@ -357,11 +357,12 @@ def _cluster_cases():
     yield Case("DirectoryService/ListRanges", has("inspect"), dict(collection="orders"))
     for name, fields in dict(GetStatus={}, ListStores={}, DescribeRange=dict(range_id=1),
                              ListAudit={}, GetPlan={}, ListLoads=dict(limit=1), ListProblems={},
-                             GetOverview={},
+                             GetOverview={}, CheckStop=dict(store_ids=[1]), ListSettings={},
                              GetHeatMap=dict(span_seconds=60, columns=2, rows=2, collection_id=2,
                                              measure="HEAT_MEASURE_READS")).items():
         yield Case("ClusterService/" + name, has("inspect"), fields)
     for name, fields in dict(Init={}, FinishUpgrade={}, HoldUpgrade=dict(release=True),
+                             ChangeSetting=dict(name="moves-max", value="8"),
                              SetPlacement=dict(paused=True)).items():
         yield Case("ClusterService/" + name, has("operate"), fields)
     for name, fields in dict(

@@ -84,7 +84,12 @@ class SavedRightsTest(SecurityCase):
         until(lambda: cluster.caller(3, token=lost).get(b"k").code == "OK", "the new token")
         cluster.kill(1)
         cluster.kill(2)
-        subprocess.run([RASPUTIND, "recover", "lost-majority", lost_stores,
+        cluster.stop(3)
+        report = cluster.storage(3) / "report.json"
+        subprocess.run([RASPUTIND, "recover", "inspect", f"--storage-dir={cluster.storage(3)}",
+                        f"--report={report}"], check=True, stdout=subprocess.DEVNULL)
+        cluster.launch(3)
+        subprocess.run([RASPUTIND, "recover", "lost-majority", lost_stores, f"--reports={report}",
                         f"--storage-dir={cluster.storage(0)}",
                         "--accept-loss-of-acknowledged-writes"],
                        check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)

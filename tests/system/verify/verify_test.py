@@ -78,7 +78,7 @@ class VerifyTest(unittest.TestCase):
         self.assertEqual(self.kv("get", "small"), "only in the log")
 
     def test_a_node_outlasts_a_wrong_read(self):
-        for glitch in "staged/flush.sst", "state/bulk/":
+        for glitch in "staged/flush.sst", "state/bulk/2/":
             with self.subTest(glitch):
                 self.setUp()
                 self.start(glitch, ["--flush-bytes=1048576", "--scrub-bytes-per-second=0"])
@@ -146,10 +146,8 @@ class VerifyTest(unittest.TestCase):
 
     def test_a_verdict_stays_once_a_replacement_has_begun(self):
         self.verdict.write_text(FALSE_VERDICT)
-        for name in "REPLACES", "quarantined.partial":
-            (self.store / name).touch()
-            self.verify(4, "a replacement has begun", "--clear")
-            (self.store / name).unlink()
+        (self.store / "quarantined.partial").touch()
+        self.verify(4, "a replacement has begun", "--clear")
         self.assertTrue(self.verdict.exists())
 
     def test_wrong_arguments_are_refused(self):

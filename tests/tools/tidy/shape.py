@@ -15,6 +15,8 @@ FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
 FILE_BYTES_MAX = 1 << 20
 DOCUMENT_LINES_MAX = {"STYLE.md": 150, "ARCHITECTURE.md": 300}
+# Released programs import its services and messages by the file's name, so it cannot be split.
+UNSPLITTABLE_LINES_MAX = {"api/rasputin/admin/v1/admin.proto": 900}
 HEAD_LINES_MIN = 3
 HEAD_LINES_MAX = 12
 
@@ -33,6 +35,7 @@ def check_file_size(source):
             limit = HEADER_LINES_MAX
         else:
             limit = TEST_LINES_MAX if source.is_test else SOURCE_LINES_MAX
+    limit = UNSPLITTABLE_LINES_MAX.get(source.path, limit)
     if limit is not None and len(source.lines) > limit:
         message = "file has %d lines, limit %d: split it by concern" % (len(source.lines), limit)
         findings.append(source.finding(limit + 1, "size", message))

@@ -54,9 +54,7 @@ void WarnOfIdlePlacement(const AnswerOr<admin::v1::GetPlanResponse>& plan,
     response->add_obstacles(
         "the store that leads the meta range, and so moves everything, does not answer now");
   } else if (plan->off()) {
-    response->add_obstacles(absl::StrCat("the node of store ", plan->controller_store_id(),
-                                         ", which leads the meta range, was started with "
-                                         "--placement=false: nothing is moved"));
+    response->add_obstacles(kPlacementIsOff);
   } else if (plan->paused()) {
     response->add_obstacles("placement is paused: nothing is moved until `rasputin plan resume`");
   }
@@ -113,6 +111,17 @@ Task<CallResult> ClusterPlacementCalls::SetPlacement(OpenCall call,
 Task<CallResult> ClusterPlacementCalls::DrainStore(OpenCall call,
                                                    admin::v1::DrainStoreRequest request) {
   const auto store = co_await CheckNewState(request.store_id(), request.state(), call.deadline);
+  if (!store.ok() && store.refusal.code == absl::StatusCode::kNotFound &&
+      request.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
+    // Only the meta range can tell a store that has left from one that never was.
+    admin::v1::DecommissionStoreRequest retire;
+    retire.set_store_id(request.store_id());
+    const CallResult retired = co_await DecommissionStore(call, retire);
+    admin::v1::DrainStoreResponse gone;
+    gone.mutable_store()->set_store_id(request.store_id());
+    gone.mutable_store()->set_state(request.state());
+    co_return retired.code == absl::StatusCode::kOk ? OkResult(gone) : retired;
+  }
   if (!store.ok()) co_return store.refusal;
   storage::v1::MetaCommand command;
   command.mutable_set_store_state()->set_store_id(request.store_id());

@@ -18,6 +18,10 @@
 
 namespace rasputin::server {
 
+inline constexpr char kPlacementIsOff[] =
+    "the cluster has --placement=false: nothing is moved until `rasputin cluster settings "
+    "placement true`";
+
 class ClusterPlacementCalls : public FrontPart {
  public:
   using FrontPart::FrontPart;

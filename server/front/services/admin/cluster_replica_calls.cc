@@ -11,6 +11,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -73,7 +74,10 @@ class ReplicaChanger : public FrontContext {
   Task<Ending> CheckSiblings(RangeDescriptor range);
   // Checks that the store to be added answers. Otherwise its learner would never catch up.
   Task<Ending> AskAddedStore();
+  Task<RangeAnswer> AskForLoad(uint64_t store);
   Task<Ending> PublishLearner(RangeDescriptor range);
+  // Returns whether enough stores have all their data, so that a voter may go.
+  Task<bool> KeepsWholeCopies(RangeDescriptor range, bool replaces);
   // Writes the range to the directory. A success carries the response for the range.
   Task<CallResult> Publish(RangeDescriptor range);
   // Waits before the next round. If no time is left, it tells the user what the change waits for.
@@ -153,7 +157,51 @@ Task<ReplicaChanger::Ending> ReplicaChanger::Round() {
   if (promotes && published_generation_ != range.generation()) {
     co_return co_await PublishLearner(range);
   }
+  if (remove_ != 0 && step.change.kind == range::ReplicaChange::Kind::kSetVoters) {
+    const bool is_safe = co_await KeepsWholeCopies(range, /*replaces=*/promotes);
+    if (!is_safe)
+      co_return co_await Pause(
+          "too many of the other replicas are silent or lack files; see `rasputin doctor`");
+  }
   co_return co_await TakeStep(step, range, StoreId(leader->store_id()));
+}
+
+// A new copy lacks the values that only an absent store has. So the cluster replaces a voter by
+// itself only if some voter is whole. An operator who names the store has given those values up.
+Task<bool> ReplicaChanger::KeepsWholeCopies(RangeDescriptor range, bool replaces) {
+  const type::v1::StoreDescriptor* removed = router_->FindStore(remove_);
+  const bool is_ordered =
+      voters_min_ == 0 ||
+      (removed != nullptr && removed->state() == type::v1::STORE_STATE_DECOMMISSIONING);
+  if (replaces && is_ordered) co_return true;
+  RangeDescriptor after;
+  std::vector<uint64_t> asked;
+  for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
+    if (replica.store_id() == remove_ || !range::IsVoter(replica)) continue;
+    *after.add_replicas() = replica;
+    asked.push_back(replica.store_id());
+  }
+  if (replaces) asked.push_back(remove_);
+  std::set<uint64_t> whole;
+  for (const uint64_t store : asked) {
+    const RangeAnswer answer = co_await AskForLoad(store);
+    const auto load = DecodeAnswer<type::v1::StoreLoad>(answer);
+    if (!load.ok() || load->lacks_data()) continue;
+    whole.insert(store);
+    if (replaces || range::HasQuorumOn(after, [&whole](uint64_t id) { return whole.contains(id); }))
+      co_return true;
+  }
+  co_return false;
+}
+
+// Unlike a status request, a load request is relayed if only other stores can reach the store.
+Task<RangeAnswer> ReplicaChanger::AskForLoad(uint64_t store) {
+  RangeCall call;
+  call.kind = ForwardKind::kStoreLoad;
+  call.store = StoreId(store);
+  call.repeatable = true;
+  call.deadline = std::min(deadline_, now().boot + options_->attempt_wait);
+  co_return co_await dispatcher_->Send(std::move(call));
 }
 
 Task<ReplicaChanger::Ending> ReplicaChanger::TakeStep(MemberStep step, RangeDescriptor range,
@@ -215,6 +263,13 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckSiblings(RangeDescriptor range
   }
   for (const type::v1::StoreDescriptor& store : stores) {
     const uint64_t id = store.store_id();
+    // The added store may lie under the mount point of this one, and vanish when that is mounted.
+    if (voters_min_ != 0 && remove_ != 0 && range::CountFutureVoters(range) < 3 && id < add_ &&
+        store.peer_address() == added_.peer_address()) {
+      co_return RefusePrecondition(
+          absl::StrCat("store ", add_, " gets no only copy while it stands in the place of store ",
+                       id, ": mount that disk, or use `rasputin store forget ", id, "`"));
+    }
     const type::v1::ReplicaDescriptor* replica = range::FindStore(range, StoreId(id));
     if (replica == nullptr || !range::IsVoter(*replica) || id == remove_) continue;
     // A store of the same number is the lost one that the added store succeeds.
@@ -230,13 +285,7 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckSiblings(RangeDescriptor range
 
 Task<ReplicaChanger::Ending> ReplicaChanger::AskAddedStore() {
   if (!asked_since_.has_value()) asked_since_ = now().boot;
-  RangeCall call;
-  // Unlike a status request, a load request is relayed if only other stores can reach the store.
-  call.kind = ForwardKind::kStoreLoad;
-  call.store = StoreId(add_);
-  call.repeatable = true;
-  call.deadline = std::min(deadline_, now().boot + options_->attempt_wait);
-  const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
+  const RangeAnswer answer = co_await AskForLoad(add_);
   answered_ = answer.ok();
   if (answered_) co_return std::nullopt;
   const std::string silence = absl::StrCat("store ", add_, " does not answer");

@@ -41,6 +41,11 @@ struct FakePeers {
       } else if (path == kGetStatusPath) {
         static_cast<admin::v1::GetStatusResponse*>(response)->set_cluster_id(
             node->second.cluster_id());
+      } else if (path == kCheckStopPath) {
+        auto* verdict = static_cast<admin::v1::CheckStopResponse*>(response);
+        *verdict = stop;
+        verdict->set_cluster_id(node->second.cluster_id());
+        verdict->set_may_stop(stop.obstacle().empty());
       } else if (path == kListStoresPath) {
         response->CheckTypeAndMergeFrom(list);
       } else if (path == std::string(kPeerService) + "Join") {
@@ -58,6 +63,7 @@ struct FakePeers {
   }
 
   std::map<std::string, peer::v1::ProbeResponse> nodes;
+  admin::v1::CheckStopResponse stop;  // Without an obstacle it is a yes.
   admin::v1::ListStoresResponse list;
   uint64_t new_store_id = 0;  // Join gives this id, or fails if it is 0.
   std::vector<uint64_t> join_tokens;

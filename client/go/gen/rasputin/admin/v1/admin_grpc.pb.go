@@ -596,6 +596,9 @@ const (
 	ClusterService_ListProblems_FullMethodName      = "/rasputin.admin.v1.ClusterService/ListProblems"
 	ClusterService_GetOverview_FullMethodName       = "/rasputin.admin.v1.ClusterService/GetOverview"
 	ClusterService_GetHeatMap_FullMethodName        = "/rasputin.admin.v1.ClusterService/GetHeatMap"
+	ClusterService_CheckStop_FullMethodName         = "/rasputin.admin.v1.ClusterService/CheckStop"
+	ClusterService_ListSettings_FullMethodName      = "/rasputin.admin.v1.ClusterService/ListSettings"
+	ClusterService_ChangeSetting_FullMethodName     = "/rasputin.admin.v1.ClusterService/ChangeSetting"
 )
 
 // ClusterServiceClient is the client API for ClusterService service.
@@ -687,6 +690,15 @@ type ClusterServiceClient interface {
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
 	// The load of the key space over time, with splits, merges and changes of leaders.
 	GetHeatMap(ctx context.Context, in *GetHeatMapRequest, opts ...grpc.CallOption) (*GetHeatMapResponse, error)
+	// Says whether every range would keep a quorum of sound replicas without some stores. It asks all
+	// leaders, and reserves nothing.
+	CheckStop(ctx context.Context, in *CheckStopRequest, opts ...grpc.CallOption) (*CheckStopResponse, error)
+	// Lists the settings that hold for the whole cluster.
+	ListSettings(ctx context.Context, in *ListSettingsRequest, opts ...grpc.CallOption) (*ListSettingsResponse, error)
+	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
+	// fails with INVALID_ARGUMENT for an unknown name or an unfit value, and with FAILED_PRECONDITION
+	// before cluster version 12.
+	ChangeSetting(ctx context.Context, in *ChangeSettingRequest, opts ...grpc.CallOption) (*ChangeSettingResponse, error)
 }
 
 type clusterServiceClient struct {
@@ -886,6 +898,33 @@ func (c *clusterServiceClient) GetHeatMap(ctx context.Context, in *GetHeatMapReq
 	return out, nil
 }
 
+func (c *clusterServiceClient) CheckStop(ctx context.Context, in *CheckStopRequest, opts ...grpc.CallOption) (*CheckStopResponse, error) {
+	out := new(CheckStopResponse)
+	err := c.cc.Invoke(ctx, ClusterService_CheckStop_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) ListSettings(ctx context.Context, in *ListSettingsRequest, opts ...grpc.CallOption) (*ListSettingsResponse, error) {
+	out := new(ListSettingsResponse)
+	err := c.cc.Invoke(ctx, ClusterService_ListSettings_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) ChangeSetting(ctx context.Context, in *ChangeSettingRequest, opts ...grpc.CallOption) (*ChangeSettingResponse, error) {
+	out := new(ChangeSettingResponse)
+	err := c.cc.Invoke(ctx, ClusterService_ChangeSetting_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ClusterServiceServer is the server API for ClusterService service.
 // All implementations must embed UnimplementedClusterServiceServer
 // for forward compatibility
@@ -975,6 +1014,15 @@ type ClusterServiceServer interface {
 	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
 	// The load of the key space over time, with splits, merges and changes of leaders.
 	GetHeatMap(context.Context, *GetHeatMapRequest) (*GetHeatMapResponse, error)
+	// Says whether every range would keep a quorum of sound replicas without some stores. It asks all
+	// leaders, and reserves nothing.
+	CheckStop(context.Context, *CheckStopRequest) (*CheckStopResponse, error)
+	// Lists the settings that hold for the whole cluster.
+	ListSettings(context.Context, *ListSettingsRequest) (*ListSettingsResponse, error)
+	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
+	// fails with INVALID_ARGUMENT for an unknown name or an unfit value, and with FAILED_PRECONDITION
+	// before cluster version 12.
+	ChangeSetting(context.Context, *ChangeSettingRequest) (*ChangeSettingResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }
 
@@ -1044,6 +1092,15 @@ func (UnimplementedClusterServiceServer) GetOverview(context.Context, *GetOvervi
 }
 func (UnimplementedClusterServiceServer) GetHeatMap(context.Context, *GetHeatMapRequest) (*GetHeatMapResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method GetHeatMap not implemented")
+}
+func (UnimplementedClusterServiceServer) CheckStop(context.Context, *CheckStopRequest) (*CheckStopResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method CheckStop not implemented")
+}
+func (UnimplementedClusterServiceServer) ListSettings(context.Context, *ListSettingsRequest) (*ListSettingsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListSettings not implemented")
+}
+func (UnimplementedClusterServiceServer) ChangeSetting(context.Context, *ChangeSettingRequest) (*ChangeSettingResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ChangeSetting not implemented")
 }
 func (UnimplementedClusterServiceServer) mustEmbedUnimplementedClusterServiceServer() {}
 
@@ -1436,6 +1493,60 @@ func _ClusterService_GetHeatMap_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_CheckStop_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckStopRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).CheckStop(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_CheckStop_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).CheckStop(ctx, req.(*CheckStopRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_ListSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSettingsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ListSettings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_ListSettings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ListSettings(ctx, req.(*ListSettingsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_ChangeSetting_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeSettingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ChangeSetting(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ClusterService_ChangeSetting_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ChangeSetting(ctx, req.(*ChangeSettingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ClusterService_ServiceDesc is the grpc.ServiceDesc for ClusterService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1526,6 +1637,18 @@ var ClusterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetHeatMap",
 			Handler:    _ClusterService_GetHeatMap_Handler,
+		},
+		{
+			MethodName: "CheckStop",
+			Handler:    _ClusterService_CheckStop_Handler,
+		},
+		{
+			MethodName: "ListSettings",
+			Handler:    _ClusterService_ListSettings_Handler,
+		},
+		{
+			MethodName: "ChangeSetting",
+			Handler:    _ClusterService_ChangeSetting_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

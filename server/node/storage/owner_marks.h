@@ -1,0 +1,31 @@
+// Writes and checks the files OWNER, by which state/ and state/bulk/ name their store.
+//
+// Either folder may be a volume of its own, and so may come to lie beside another store's log. A
+// folder of an older release has no such file until its first start. The one in log/ is written
+// last, and says that the others exist. The functions are thread-safe.
+
+#ifndef RASPUTIN_SERVER_NODE_STORAGE_OWNER_MARKS_H_
+#define RASPUTIN_SERVER_NODE_STORAGE_OWNER_MARKS_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "rasputin/storage/v1/storage.pb.h"
+#include "server/node/storage/storage_dir.h"
+
+namespace rasputin::server {
+
+// Returns FAILED_PRECONDITION if a folder names another owner, or its mark cannot be read. Call it
+// before the engine opens, which deletes the bulk files that it does not know.
+absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
+
+// Returns FAILED_PRECONDITION if a folder has lost its mark, as an empty mount point has. What the
+// store wrote there would be hidden by the next mount.
+absl::Status CheckMarksAreThere(const StorageDir& directory);
+
+// Call it after the store has opened with these folders.
+absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_NODE_STORAGE_OWNER_MARKS_H_

@@ -1,0 +1,121 @@
+#!/usr/bin/python3
+"""Slips of an operator stop at a guard, and lose nothing."""
+
+import json
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from tests.harness import network, nodes
+from tests.harness.waiting import until
+
+
+class RepairsTest(unittest.TestCase):
+    def start(self, *flags, count=3, stores=None):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        flags = [flag.format(folder) for flag in (*nodes.FLAGS, *flags)]
+        self.cluster = self.enterContext(nodes.Nodes(folder, None, count, flags, stores=stores))
+        self.cluster.start_cluster()
+        return self.cluster
+
+    def read(self, *words):
+        return json.loads(self.cluster.check(*words, "--output=json", code=None).stdout)
+
+    def restart(self, node, *flags):
+        self.cluster.stop(node)
+        self.cluster.start(node, flags=flags)
+        self.cluster.await_page(node, "readyz")
+
+    def settings(self):
+        return {one["name"]: one["value"] for one in self.read("cluster", "settings")}
+
+    def test_a_flag_changes_a_setting_only_when_all_agree_and_no_command_has_set_it(self):
+        cluster = self.start()
+        until(lambda: self.settings()["moves-max"] == "8")
+        cluster.check("cluster", "settings", "Store_Dead_After_Seconds", "15m")
+        for node in range(3):
+            self.assertEqual(self.settings()["moves-max"], "8")
+            self.restart(node, "--moves-max=5", "--first-replicas=1")
+        until(lambda: self.settings()["moves-max"] == "5")
+        self.assertEqual(self.settings()["replicas"], "3")
+        self.assertEqual(self.settings()["store-dead-after-seconds"], "900")
+        cluster.check("cluster", "settings", "store-dead-after-seconds", "--reset")
+        until(lambda: self.settings()["store-dead-after-seconds"] == "300")
+        self.assertNotEqual(cluster.cli("cluster", "settings", "replicas", "0").returncode, 0)
+        cluster.check("cluster", "settings", "replicas", "1")
+        until(lambda: {len(one["replicas"]) for one in self.read("range", "ls")} == {1})
+
+    def test_the_state_of_another_cluster_is_refused_also_without_its_mark(self):
+        other, own = self.start(count=1), self.start(count=1)
+        other.stop(0)
+        own.stop(0)
+        state = own.storage(0) / "state"
+        shutil.rmtree(state)
+        shutil.copytree(other.storage(0) / "state", state)
+        (own.storage(0) / "log/OWNER").unlink()
+        for mark in "OWNER", "bulk/OWNER", "no further mark":
+            own.start(0)
+            self.assertEqual(own.process(0).wait(60), 1)
+            self.assertRegex(own.said(0).splitlines()[-1], r"cluster \d+, but log/ to .*cluster")
+            own.kill(0)
+            (state / mark).unlink(missing_ok=True)
+
+    def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
+        cluster = self.start()
+        cluster.check("collection", "create", "lone", "--replicas=1")
+        until(lambda: len(self.read("range", "ls", "--collection=lone")[0]["replicas"]) == 1)
+        cluster.check("plan", "pause")
+        cluster.check("kv", "set", "--collection=lone", "key", "value")
+        store = self.read("range", "ls", "--collection=lone")[0]["replicas"][0]["store_id"]
+        node = store - 1
+        cluster.check("store", "ok-to-stop", store, code=1)
+        cluster.stop(node)
+        (cluster.storage(node) / "DAMAGED").write_text("reading the engine: a wrong bit")
+        cluster.start(node)
+        cluster.await_page(node, "readyz", 503, "may hold the only copy")
+        until(lambda: b"range-without-leader" in
+              cluster.cli("doctor", endpoints=cluster.endpoint(node)).stdout)
+        cluster.stop(node)
+        subprocess.run([cluster.programs.rasputind, "verify", "--clear",
+                        f"--storage-dir={cluster.storage(node)}"], check=True)
+        cluster.start(node)
+        self.assertIn(b"value", cluster.check("kv", "get", "--collection=lone", "key").stdout)
+
+    def test_a_rolling_restart_that_leaves_out_the_bulk_files_loses_nothing(self):
+        cluster = self.start("--scrub-bytes-per-second=0")
+        for key in range(20):
+            cluster.check("kv", "set", key, "v" * 50_000)
+        for node in range(3):
+            cluster.stop(node)
+            shutil.rmtree(cluster.storage(node) / "state/bulk/2")
+            cluster.start(node)
+            cluster.await_page(node, "readyz")
+        self.assertEqual(cluster.check("kv", "export").stdout.count(b"v" * 50_000), 20)
+
+    def test_a_node_without_its_disk_is_not_ready_and_no_other_may_stop(self):
+        cluster = self.start()
+        until(lambda: cluster.cli("store", "ok-to-stop", "1").returncode == 0)
+        cluster.check("store", "ok-to-stop", "9", code=2)
+        cluster.stop(2)
+        shutil.rmtree(cluster.storage(2))
+        cluster.start(2, flags=["--join-as-new-store"])
+        cluster.await_page(2, "readyz", 503, "store replace 3 4")
+        cluster.check("store", "ok-to-stop", "1", code=1)
+        for _ in range(2):
+            cluster.check("store", "decommission", "3", "--wait")
+        cluster.await_page(2, "readyz")
+
+    def test_no_store_begins_under_a_mount_point_whose_path_is_spelled_differently(self):
+        cluster = self.start("--store-dirs={}/disk", count=1, stores=2)
+        cluster.stop(0)
+        disk = pathlib.Path(cluster.folder, "disk")
+        disk.rename(disk.with_name("unmounted"))
+        cluster.start(0, flags=[f"--store-dirs={disk}/"])
+        until(lambda: "mount its disk" in cluster.said(0), cluster.log_tails)
+        self.assertFalse((disk / "log/MANIFEST").exists())
+
+
+if __name__ == "__main__":
+    network.main()
