@@ -22,6 +22,7 @@
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
+#include "rasputin/storage/v1/lineage.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -39,6 +40,8 @@ using storage::v1::SurvivorReport;
 
 // Limits the turns that replay committed entries. Each turn replays at least one split.
 constexpr int kTurnsMax = 100'000;
+// The search for missing values pauses a little above this.
+constexpr uint64_t kLackingKeysMax = 500;
 
 // These ports drop all messages. Their time stands still, so that no replica campaigns.
 class IsolatedPorts final : public Transport, public Observer, public Clock {
@@ -203,10 +206,16 @@ absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const
   CHECK(report.ParseFromString(plain->SerializeAsString())) << "its fields are the first ones";
   report.set_lists_leased_keys(with_leased_keys);
   if (kv::BulkValues* bulk = engine_->bulk()) {
-    while (bulk->SeeksMissing() && bulk->damaged_total() == 0) {
+    while (bulk->SeeksMissing() && bulk->damaged_total() < kLackingKeysMax) {
       if (absl::Status status = bulk->Run(bulk->NextRun()); !status.ok()) return status;
     }
-    report.set_lacks_values(bulk->damaged_total() != 0);
+    report.set_lacks_values(bulk->SeeksMissing());
+    for (const kv::DamagedValue& value : bulk->ListDamaged()) report.add_lacking_keys(value.key);
+  }
+  for (const auto& [key, note] : recovered_.notes) {
+    if (storage::v1::Lineage lineage; lineage.ParseFromString(note) && lineage.count() != 0) {
+      (*report.mutable_start_counts())[lineage.store_id()] = lineage.count();
+    }
   }
   for (const ReplicaReport& replica : plain->replicas()) {
     Rehearsal rehearsal(&replica.range(), engine_);

@@ -59,6 +59,7 @@ class KeyAllotter {
     for (const auto& [store, replica] : range.replicas) {
       verdict.generation_max = std::max(verdict.generation_max, replica.range().generation());
     }
+    CheckWasNotOverlooked(range);
     RangeDescriptor kept = best.range();
     const uint64_t rival = CutAtTaken(&kept);
     if (!range.keeps_majority) {
@@ -118,10 +119,27 @@ class KeyAllotter {
     }
   }
 
+  // A survivor may have carried out an earlier plan, which had an outdated report of another store.
+  void CheckWasNotOverlooked(const SurvivingRange& range) {
+    const SurvivingReplica& best = range.best();
+    for (const auto& [store, other] : range.replicas) {
+      if (other.report->forgotten_store_ids_size() >= best.report->forgotten_store_ids_size() ||
+          best.range().replicas_size() != 1 ||
+          best.range().generation() < other.range().generation() + kIdsSkipped / 2)
+        continue;
+      const bool is_made_anew = best.replica_id >= other.replica_id + kIdsSkipped / 2;
+      if (!is_made_anew && other.position.index < best.position.index) continue;
+      *obstacle_ = absl::StrCat("range ", best.range().range_id(), " was recovered on store ",
+                                best.store.value(), " already, but store ", store.value(),
+                                " holds more of it: start neither, keep both directories, and call "
+                                "one of the two lost too");
+    }
+  }
+
   void CheckIsWhole(const SurvivingRange& range) {
     const SurvivingReplica& best = range.best();
     for (const auto& [store, other] : range.replicas) {
-      if (best.is_whole || !other.is_whole || best.range().range_id() == kMetaRangeId) continue;
+      if (!best.LacksValuesOf(other)) continue;
       *obstacle_ = absl::StrCat("store ", best.store.value(), " has the newest log of range ",
                                 best.range().range_id(),
                                 ", but lacks bulk files whose values store ", store.value(),

@@ -63,6 +63,10 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
                                        absl::StrJoin(unreported, ","),
                                        " may hold newer ones: stop and inspect all survivors, and "
                                        "pass their reports, or call them lost if they are");
+  } else if (const uint64_t store = survivors->FindOutdated(); store != 0) {
+    plan.obstacle = absl::StrCat("store ", store,
+                                 " has run since its report, or is an older copy: stop all "
+                                 "survivors, and inspect them again");
   } else if (plan.obstacle.empty()) {
     CheckEachKeyHasOneRange(plan);
   }

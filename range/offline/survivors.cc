@@ -15,19 +15,33 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration.h"
 #include "glog/logging.h"
+#include "kv/format/key.h"
 
 namespace rasputin::range {
 
 using storage::v1::SurvivorReport;
 
+bool SurvivingReplica::LacksValuesOf(const SurvivingReplica& other) const {
+  if (store == other.store || range().range_id() == kMetaRangeId) return false;
+  const auto is_only_there = [&](const std::string& key) {
+    const auto& theirs = other.report->lacking_keys();
+    return key >= kv::DataKeyOfFull(range().start_key()) &&
+           (range().end_key().empty() || key < kv::DataKeyOfFull(range().end_key())) &&
+           std::find(theirs.begin(), theirs.end(), key) == theirs.end();
+  };
+  return report->lacks_values() ||
+         std::any_of(report->lacking_keys().begin(), report->lacking_keys().end(), is_only_there);
+}
+
 const SurvivingReplica& SurvivingRange::best() const {
   // A range that an earlier recovery has made anew counts its terms from 1 again.
   const auto rank = [](const SurvivingReplica& one) {
     return std::tuple(one.range().generation() / kIdsSkipped, one.position.term.value(),
-                      one.position.index.value(), one.is_whole);
+                      one.position.index.value());
   };
   const auto is_lower = [&](const auto& a, const auto& b) {
-    return rank(a.second) < rank(b.second);
+    return rank(a.second) == rank(b.second) ? a.second.LacksValuesOf(b.second)
+                                            : rank(a.second) < rank(b.second);
   };
   CHECK(!replicas.empty());
   return std::max_element(replicas.begin(), replicas.end(), is_lower)->second;
@@ -84,7 +98,7 @@ absl::Status Survivors::Add(const SurvivorReport& report) {
                {consensus::Term(told.last_term()), consensus::Index(told.last_index())},
                &told.range(),
                told.outcome(),
-               !report.lacks_values()};
+               &report};
     if (!told.has_outcome()) *replica.outcome.mutable_range() = told.range();
     *replica.outcome.mutable_range()->mutable_replicas() = told.members();
     if (told.range().range_id() == kMetaRangeId && range.best().store == store)
@@ -100,7 +114,7 @@ void Survivors::AddLoggedChild(const SurvivingRange& parent, const RangeDescript
         parent.keeps_majority &&
         (replica.applied == nullptr || replica.applied->generation() < child.generation());
     if (!follows && store != parent.best().store) continue;
-    SurvivingReplica logged{store, replica.replica_id, {}, nullptr, {}};
+    SurvivingReplica logged{store, replica.replica_id, {}, nullptr, {}, replica.report};
     *logged.outcome.mutable_range() = child;
     ranges_[child.range_id()].replicas.emplace(store, std::move(logged));
   }
@@ -115,6 +129,18 @@ bool Survivors::HasLivingQuorum(const SurvivingRange& range) const {
     if (found != range.replicas.end()) return found->second.replica_id == id.value();
     return !IsGone(store.value()) && !reported_.contains(store.value());
   });
+}
+
+uint64_t Survivors::FindOutdated() const {
+  for (const SurvivorReport& report : *reports_) {
+    const auto own = report.start_counts().find(report.store_id());
+    if (own == report.start_counts().end()) continue;
+    for (const SurvivorReport& witness : *reports_) {
+      const auto seen = witness.start_counts().find(own->first);
+      if (seen != witness.start_counts().end() && seen->second > own->second) return own->first;
+    }
+  }
+  return 0;
 }
 
 bool Survivors::IsGone(uint64_t store) const {

@@ -21,6 +21,8 @@ namespace rasputin::range {
 
 struct SurvivingReplica {
   const RangeDescriptor& range() const { return outcome.range(); }
+  // Returns whether `other` may have a large value of the range that this replica lacks.
+  bool LacksValuesOf(const SurvivingReplica& other) const;
 
   consensus::StoreId store;
   uint64_t replica_id = 0;
@@ -28,11 +30,12 @@ struct SurvivingReplica {
   // This is null if the replica exists only as a split in its parent's log.
   const RangeDescriptor* applied = nullptr;
   storage::v1::LogOutcome outcome;
-  bool is_whole = true;  // Its store has all bulk files.
+  const storage::v1::SurvivorReport* report = nullptr;  // This is that of its store.
 };
 
 struct SurvivingRange {
-  // Returns the replica whose log ranks highest. A whole store breaks a tie, and then the lowest.
+  // Returns the replica whose log ranks highest. Of equals, it takes one that has the large values
+  // of the others, and then the lowest.
   const SurvivingReplica& best() const;
 
   std::map<consensus::StoreId, SurvivingReplica> replicas;
@@ -53,6 +56,8 @@ class Survivors {
   const std::set<uint64_t>& reported() const { return reported_; }
   // Returns the stores that some report knows, and that are neither gone nor reported.
   std::set<uint64_t> ListUnreported() const;
+  // Returns a store that another one has seen running after its report was made, or 0.
+  uint64_t FindOutdated() const;
   // Returns true for a store that is lost, or was taken off the list.
   bool IsGone(uint64_t store) const;
   // Returns whether a store has applied the range's merge, or a best log has it.

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/match.h"
+#include "kv/format/key.h"
 
 namespace rasputin::range {
 namespace {
@@ -58,6 +59,25 @@ std::vector<SurvivorReport> Reports(const std::vector<uint64_t>& stores,
     reports.push_back(report);
   }
   return reports;
+}
+
+TEST(Survivors, AReportIsOutdatedIfAnotherStoreHasSeenALaterStart) {
+  std::vector<SurvivorReport> reports = Reports({1, 2}, {});
+  (*reports[0].mutable_start_counts())[2] = 4;
+  (*reports[1].mutable_start_counts())[2] = 4;
+  EXPECT_EQ(Survivors::Of(&reports, {})->FindOutdated(), 0u);
+  (*reports[0].mutable_start_counts())[2] = 5;
+  EXPECT_EQ(Survivors::Of(&reports, {})->FindOutdated(), 2u);
+}
+
+TEST(Survivors, OfEqualLogsThatWithMoreLargeValuesIsBest) {
+  std::vector<SurvivorReport> reports =
+      Reports({1, 2}, {{7, 1, At(1, 5), {1, 2, 3, 4, 5}}, {7, 2, At(1, 5), {1, 2, 3, 4, 5}}});
+  const auto best = [&] { return Survivors::Of(&reports, {})->ranges().at(7).best().store; };
+  reports[0].add_lacking_keys(kv::DataKeyOfFull(CollectionPrefix(2) + "a"));
+  EXPECT_EQ(best(), StoreId(2));
+  reports[1].add_lacking_keys(reports[0].lacking_keys(0));
+  EXPECT_EQ(best(), StoreId(1));
 }
 
 struct Case {

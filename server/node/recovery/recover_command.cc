@@ -310,6 +310,7 @@ SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ost
     *out << "lost ranges cannot be looked for: " << report.status().message() << "\n";
     SurvivorReport plain;
     CHECK(plain.ParseFromString(opened.report.SerializeAsString()));
+    plain.set_lacks_values(true);
     return plain;
   }
   report->set_taken_at_ms(static_cast<uint64_t>(ReadClocks().wall_us / 1000));

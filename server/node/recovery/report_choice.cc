@@ -16,6 +16,9 @@ namespace {
 
 using storage::v1::SurvivorReport;
 
+// A survivor that was down itself cannot know whether another has run since its report.
+constexpr uint64_t kReportAgeMsMax = uint64_t{6} * 3'600'000;
+
 std::map<uint64_t, std::pair<uint64_t, uint64_t>> LogEndsOf(const SurvivorReport& report) {
   std::map<uint64_t, std::pair<uint64_t, uint64_t>> ends;
   for (const auto& replica : report.replicas()) {
@@ -54,6 +57,14 @@ absl::StatusOr<ChosenReports> ChooseReports(const std::vector<SurvivorReport>& o
         ", this store of cluster ", own[0].cluster_id(), ": these are not of one cluster"));
   }
   if (!chosen.is_alone) chosen.reports = std::move(files);
+  for (const SurvivorReport& file : chosen.reports) {
+    if (file.taken_at_ms() == 0 || file.taken_at_ms() + kReportAgeMsMax > own[0].taken_at_ms() ||
+        HasForgottenAll(own[0], lost))
+      continue;
+    chosen.obstacle =
+        absl::StrCat("the report of store ", file.store_id(),
+                     " is over six hours old: check the clocks, and inspect all survivors again");
+  }
   for (const SurvivorReport& present : own) {
     const SurvivorReport* filed = FindReport(chosen.reports, present.store_id());
     if (filed == nullptr) {

@@ -35,6 +35,7 @@ class Site(nodes.Nodes):
         self.seeds = range(dice.choice((1, len(self.members))))
         self.has_two_disks = len(self.members) == 1 or dice.random() < 0.2
         self.own_flags: list[list[str]] = [[] for _ in range(_MACHINES)]
+        self.path_ends = [""] * _MACHINES
         self._unused = iter(range(len(self.members), _MACHINES))
         self._restart_at: dict[int, float] = {}
         self._shelved = 0
@@ -54,8 +55,9 @@ class Site(nodes.Nodes):
         return path.rename(pathlib.Path(self.folder, f"shelf{self._shelved}"))
 
     def command(self, node: int) -> list[str]:
-        further = [f"--store-dirs={disk}" for disk in self.disks(node)[1:]]
-        return [*super().command(node), *further, *self.own_flags[node]]
+        paths = [f"--{flag}={disk}{self.path_ends[node]}"
+                 for flag, disk in zip(("storage-dir", "store-dirs"), self.disks(node))]
+        return [*super().command(node), *paths, *self.own_flags[node]]
 
     def boot(self, node: int) -> None:
         if node not in self.running():

@@ -61,8 +61,8 @@ def changed_flag(site: Site, node: int, dice: random.Random) -> Undo:
 
 
 def respelled_path(site: Site, node: int, dice: random.Random) -> Undo:
-    flag = "--store-dirs" if site.has_two_disks else "--storage-dir"
-    site.own_flags[node].append(f"{flag}={site.disks(node)[-1]}{dice.choice(('/', '/.', '//'))}")
+    site.path_ends[node] = dice.choice(("/", "/.", "//"))
+    site.record.say(f"the paths of node {node} end in {site.path_ends[node]}")
     return Undo()
 
 
