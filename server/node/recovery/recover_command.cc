@@ -476,6 +476,7 @@ absl::Status Operate(const Options& options, const RecoveryPlan& plan, const Los
   if (!status.ok()) return status;
   // First, so that no lost store that comes back is heard by what is recovered.
   status = range::Store::ForgetStores(opened->log.get(), options.lost);
+  if (status.ok()) status = MarkOwner(*opened->directory, opened->store->manifest());
   if (status.ok()) status = loss.Add(plan.new_ranges);
   if (!status.ok()) return status;
   status = range::ExecutePlan(plan, opened->store.get(), [&](const std::string& text) {

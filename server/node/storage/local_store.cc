@@ -30,7 +30,9 @@ absl::StatusOr<LocalStore::Contents> LocalStore::Inspect() {
   Contents contents;
   contents.damage = quarantine_.Damage().value_or("");
   if (read.ok()) {
-    if (absl::Status owned = CheckOwner(*storage_dir_, *read); !owned.ok()) return owned;
+    absl::Status owned = CheckOwner(*storage_dir_, *read);
+    if (!owned.ok() && !absl::IsDataLoss(owned)) return owned;
+    if (contents.damage.empty()) contents.damage = std::string(owned.message());
     contents.manifest = *read;
   } else if (absl::IsDataLoss(read.status())) {
     if (contents.damage.empty()) contents.damage = std::string(read.status().message());

@@ -5,20 +5,34 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <random>
+#include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "api/base/files/durable_file.h"
 #include "api/checksum/crc32c.h"
 
 namespace rasputin::server {
 namespace {
+
+constexpr char kBeforeStarts[] = ", starts ";
+constexpr size_t kStartsKept = 32;
+
+struct OwnerMark {
+  std::string owner;             // It is empty if the mark is missing or damaged.
+  std::vector<uint64_t> starts;  // They rise by random steps, so those of a clone differ.
+};
 
 std::vector<std::string> OwnedFolders(const StorageDir& directory) {
   return {directory.state_path(), directory.state_path() + "/bulk", directory.log_path()};
@@ -28,31 +42,55 @@ std::string OwnerOf(const storage::v1::StoreManifest& manifest) {
   return absl::StrCat("store ", manifest.store_id(), " of cluster ", manifest.cluster_id());
 }
 
-// Returns an empty string if the mark is missing or damaged.
-absl::StatusOr<std::string> ReadOwner(const std::string& folder) {
+absl::StatusOr<OwnerMark> ReadOwner(const std::string& folder) {
   std::ifstream file(folder + "/OWNER");
-  if (!file.is_open() && (errno == ENOENT || errno == ENOTDIR)) return "";
-  std::string owner;
+  if (!file.is_open() && (errno == ENOENT || errno == ENOTDIR)) return OwnerMark();
+  std::string line;
   uint32_t checksum = 0;
-  std::getline(file, owner) >> checksum;
-  if (file.is_open() && !file.bad()) return checksum == api::Crc32c(owner) ? owner : "";
-  return absl::FailedPreconditionError(
-      absl::StrCat(folder, "/OWNER cannot be read (", strerror(errno),
-                   "): check the disk, and that the folder belongs to this user"));
+  std::getline(file, line) >> checksum;
+  if (!file.is_open() || file.bad()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(folder, "/OWNER cannot be read (", strerror(errno),
+                     "): check the disk, and that the folder belongs to this user"));
+  }
+  if (checksum != api::Crc32c(line)) return OwnerMark();
+  const std::pair<std::string, std::string> parts = absl::StrSplit(line, kBeforeStarts);
+  OwnerMark mark{parts.first, {}};
+  std::istringstream starts(parts.second);
+  for (uint64_t start = 0; starts >> start;) mark.starts.push_back(start);
+  return mark;
+}
+
+// A folder that is older than the log is safe: the store replays what it lacks, or notices the gap.
+absl::Status CheckStarts(const StorageDir& directory) {
+  const absl::StatusOr<OwnerMark> log = ReadOwner(directory.log_path());
+  if (!log.ok() || log->starts.empty()) return log.status();
+  for (const std::string& folder : OwnedFolders(directory)) {
+    const absl::StatusOr<OwnerMark> mark = ReadOwner(folder);
+    if (!mark.ok()) return mark.status();
+    if (mark->starts.empty() ||
+        std::count(log->starts.begin(), log->starts.end(), mark->starts.back()) > 0)
+      continue;
+    // Bulk files may return after more starts than the log remembers. Their values have checksums.
+    if (mark->starts.back() < log->starts.front() && folder != directory.state_path()) continue;
+    return absl::DataLossError(absl::StrCat(
+        folder, kRanWithoutLog, ": it stems from a clone, or one of the two went back in time"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest) {
   for (const std::string& folder : OwnedFolders(directory)) {
-    const absl::StatusOr<std::string> owner = ReadOwner(folder);
-    if (!owner.ok()) return owner.status();
-    if (owner->empty() || *owner == OwnerOf(manifest)) continue;
+    const absl::StatusOr<OwnerMark> mark = ReadOwner(folder);
+    if (!mark.ok()) return mark.status();
+    if (mark->owner.empty() || mark->owner == OwnerOf(manifest)) continue;
     return absl::FailedPreconditionError(
-        absl::StrCat(folder, " belongs to ", *owner, ", but log/ to ", OwnerOf(manifest),
+        absl::StrCat(folder, " belongs to ", mark->owner, ", but log/ to ", OwnerOf(manifest),
                      ": mount this node's own volumes; nothing was changed"));
   }
-  return absl::OkStatus();
+  return CheckStarts(directory);
 }
 
 absl::Status CheckMarksAreThere(const StorageDir& directory) {
@@ -72,9 +110,17 @@ absl::Status CheckMarksAreThere(const StorageDir& directory) {
 }
 
 absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest) {
-  const std::string owner = OwnerOf(manifest);
-  for (const std::string& folder : OwnedFolders(directory)) {
-    if (ReadOwner(folder).value_or("") == owner) continue;
+  absl::StatusOr<OwnerMark> log = ReadOwner(directory.log_path());
+  if (!log.ok()) return log.status();
+  std::vector<uint64_t>& starts = log->starts;
+  std::vector<std::string> folders = OwnedFolders(directory);
+  // The log gets its first mark last, but each later start first.
+  if (!starts.empty()) std::reverse(folders.begin(), folders.end());
+  starts.push_back((starts.empty() ? 0 : starts.back()) + 1 + std::random_device()());
+  if (starts.size() > kStartsKept) starts.erase(starts.begin());
+  const std::string owner =
+      absl::StrCat(OwnerOf(manifest), kBeforeStarts, absl::StrJoin(starts, " "));
+  for (const std::string& folder : folders) {
     mkdir(folder.c_str(), 0700);  // If it fails, so does the write.
     const int error = api::ReplaceFileDurably(folder + "/OWNER",
                                               absl::StrCat(owner, "\n", api::Crc32c(owner), "\n"));

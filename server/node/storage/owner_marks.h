@@ -15,15 +15,18 @@
 
 namespace rasputin::server {
 
-// Returns FAILED_PRECONDITION if a folder names another owner, or its mark cannot be read. Call it
-// before the engine opens, which deletes the bulk files that it does not know.
+inline constexpr char kRanWithoutLog[] = " has run without this log/";
+
+// Returns FAILED_PRECONDITION if a folder names another owner, or its mark cannot be read. Returns
+// DATA_LOSS, with the words above, if it has had a start that the log does not know. Call it before
+// the engine opens, which deletes the bulk files that it does not know.
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
 
 // Returns FAILED_PRECONDITION if a folder has lost its mark, as an empty mount point has. What the
 // store wrote there would be hidden by the next mount.
 absl::Status CheckMarksAreThere(const StorageDir& directory);
 
-// Call it after the store has opened with these folders.
+// Call it after the store has opened with these folders. It adds a start to each mark.
 absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
 
 }  // namespace rasputin::server

@@ -24,6 +24,7 @@
 #include "absl/strings/str_split.h"
 #include "api/base/files/durable_file.h"
 #include "consensus/log/frame.h"
+#include "server/node/storage/owner_marks.h"
 
 namespace rasputin::server {
 namespace {
@@ -86,6 +87,7 @@ std::string StoreName(uint64_t store) {
 // Returns whether the verdict only says that some file fails its checks. Any unknown one is final.
 bool ChecksumsCanRefute(absl::string_view reason) {
   const auto has = [reason](const char* words) { return absl::StrContains(reason, words); };
+  if (has(kRanWithoutLog)) return true;
   if (has("went back in time") || has("checksums cannot refute this")) return false;
   return has(": Corruption: ") || has("reading the engine: ") || has("the log is damaged: ") ||
          has("the engine directory ") || has("/FORMAT is damaged") ||

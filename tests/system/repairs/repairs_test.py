@@ -62,6 +62,28 @@ class RepairsTest(unittest.TestCase):
             own.kill(0)
             (state / mark).unlink(missing_ok=True)
 
+    def test_the_state_of_a_clone_does_not_serve_and_the_own_one_does_again(self):
+        cluster = self.start(count=1)
+        cluster.check("kv", "set", "key", "own")
+        cluster.stop(0)
+        own, clone = cluster.storage(0), cluster.storage(1)
+        shutil.copytree(own, clone)
+        cluster.start(0, flags=[f"--storage-dir={clone}"])
+        cluster.check("kv", "set", "key", "staging")
+        cluster.stop(0)
+        (own / "state").rename(clone / "kept")
+        (clone / "state").rename(own / "state")
+        cluster.start(0)
+        cluster.await_page(0, "readyz", 503, "stems from a clone")
+        cluster.stop(0)
+        clear = [cluster.programs.rasputind, "verify", "--clear", f"--storage-dir={own}"]
+        self.assertEqual(subprocess.run(clear).returncode, 3)
+        shutil.rmtree(own / "state")
+        (clone / "kept").rename(own / "state")
+        subprocess.run(clear, check=True)
+        cluster.start(0)
+        self.assertIn(b"own", cluster.check("kv", "get", "key").stdout)
+
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
         cluster.check("collection", "create", "lone", "--replicas=1")
