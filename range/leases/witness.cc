@@ -145,10 +145,22 @@ void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
     return;
   }
   // [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
-  if (const auto sender = known_.find(from);
-      sender != known_.end() && AreForked(sender->second, told.own())) {
+  const auto is_forked = [this](const Lineage& lineage) {
+    const auto known = known_.find(StoreId(lineage.store_id()));
+    return known != known_.end() && AreForked(known->second, lineage);
+  };
+  // A store that has joined the clones has no past here, but knows only them.
+  if (known_.contains(from) ? is_forked(told.own())
+                            : std::any_of(told.others().begin(), told.others().end(), is_forked)) {
     contact->forked = from;
     // A starting store cannot tell which of the two is the copy, so it waits for other witnesses.
+    const auto confirms = [this](StoreId peer) {
+      const Contact& other = contacts_[peer];
+      return other.has_answered && other.view != 0 && !other.forked.IsSet();
+    };
+    if (!peers_.empty() &&
+        2 * std::count_if(peers_.begin(), peers_.end(), confirms) >= std::ssize(peers_))
+      return;
     for (const Lineage& lineage : told.others()) {
       if (lineage.store_id() == self_.value() && AreForked(own_, lineage))
         probation_left_ = std::max(probation_left_, lease_duration_ * 4 / 5);
@@ -159,8 +171,7 @@ void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
   const auto compare = [&](const Lineage& lineage) {
     const StoreId store(lineage.store_id());
     if (store == self_) return JudgeSelf(from, lineage);
-    const auto known = known_.find(store);
-    if (known != known_.end() && AreForked(known->second, lineage)) contact->forked = store;
+    if (is_forked(lineage)) contact->forked = store;
   };
   for (const Lineage& lineage : told.others()) compare(lineage);
   compare(told.own());

@@ -113,6 +113,46 @@ TEST_F(WitnessTest, ARestartedStoreIsSilentUntilAllPeersHaveAnswered) {
   EXPECT_TRUE(three.Reaches(one) && one.Reaches(three) && two.Reaches(one));
 }
 
+class ClonesTest : public WitnessTest {
+ protected:
+  ClonesTest() {
+    clone_of_one.StartOn(*one.disk);
+    clone_of_two.StartOn(*two.disk);
+    clone_of_one.WaitForALease();
+    clone_of_two.WaitForALease();
+    Meet(clone_of_one, clone_of_two);
+    MeetAll();
+    MeetAll();
+  }
+  Life clone_of_one{1};
+  Life clone_of_two{2};
+};
+
+TEST_F(ClonesTest, NeitherACloneNorAStoreThatHasJoinedItCondemnsAnOriginal) {
+  Life joined{4};
+  Meet(joined, clone_of_one);
+  for (Life* stranger : {&clone_of_one, &joined}) {
+    Meet(*stranger, two);
+    EXPECT_FALSE(two.IsCondemned() || stranger->Reaches(two));
+  }
+  EXPECT_TRUE(two.Reaches(three));
+}
+
+TEST_F(ClonesTest, ACloneProlongsAProbationOnlyUntilHalfOfThePeersHaveAnswered) {
+  const auto wait_beside_clone = [this] {
+    for (int i = 0; i < 40; ++i) {
+      two.witness->Admit(clone_of_one.MessageTo(two));
+      clone_of_one.witness->Admit(two.MessageTo(clone_of_one));
+      two.witness->Tick(two.now += std::chrono::milliseconds(100));
+    }
+    return two.witness->standing();
+  };
+  two.Restart();
+  EXPECT_EQ(wait_beside_clone(), Standing::kOnProbation);
+  Meet(two, three);
+  EXPECT_EQ(wait_beside_clone(), Standing::kSound);
+}
+
 TEST_F(WitnessTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
   three.Restart();
   one.witness->Admit(three.MessageTo(one));

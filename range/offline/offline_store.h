@@ -43,7 +43,7 @@ class OfflineStore {
   // not look beyond a step of a split or merge in that log.
   absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
   // Returns what PlanRecovery needs, apart from the time and the node's list of stores. The
-  // leased keys take a pass over all rows.
+  // leased keys take a pass over all rows, which also checks all large values.
   absl::StatusOr<storage::v1::SurvivorReport> Survey(bool with_leased_keys) const;
 
   // Returns nullopt if this store has no replica of the range.

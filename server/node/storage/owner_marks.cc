@@ -74,7 +74,8 @@ absl::Status CheckStarts(const StorageDir& directory) {
     // Bulk files may return after more starts than the log remembers. Their values have checksums.
     if (mark->starts.back() < log->starts.front() && folder != directory.state_path()) continue;
     return absl::DataLossError(absl::StrCat(
-        folder, kRanWithoutLog, ": it stems from a clone, or one of the two went back in time"));
+        folder, kRanWithoutLog, ": it stems from a clone, or one of the two went back in time",
+        folder == directory.state_path() ? "" : "; to use these files anyway, delete log/OWNER"));
   }
   return absl::OkStatus();
 }

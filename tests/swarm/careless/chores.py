@@ -164,7 +164,7 @@ class Operator:
             site.boot(self._add_node())
 
     def boot_clone(self) -> None:
-        """Clones all machines, may try them in a sandbox, and boots one beside the originals."""
+        """Clones all machines, may try them in a sandbox, and mixes one up with its original."""
         site = self._site
         clones = pathlib.Path(site.folder, f"clones{site.record.now():.0f}")
         clones.mkdir()
@@ -181,6 +181,14 @@ class Operator:
             script = "".join(f"timeout 6 {subprocess.list2cmdline(line)} & " for line in lines)
             subprocess.run(["unshare", "--net", "sh", "-c", f"ip link set lo up; {script} wait"],
                            capture_output=True, check=True)
+        if self._dice.random() < 0.3:
+            node = self._dice.choice(site.members)
+            site.halt(node)
+            self.undos.append(
+                (node, slips.mount(site, site.storage(node) / "state", clones / f"n{node}/state")))
+            site.boot(node)
+            site.wait(8, partial(site.is_ready, node))
+            return self._lead_from(node)
         done = subprocess.run(["timeout", "8", *self._dice.choice(lines),
                                "--listen-host=127.0.1.1"], capture_output=True, check=False)
         site.record.say(f"the clone has ended: {done.stderr[-300:]!r}")

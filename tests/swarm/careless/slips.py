@@ -21,13 +21,17 @@ class Undo(NamedTuple):
     is_latent: bool = False  # The slip shows only when some bytes are read.
 
 
-def _mount(site: Site, path: pathlib.Path, other: Optional[pathlib.Path]) -> Undo:
+def mount(site: Site, path: pathlib.Path, other: Optional[pathlib.Path]) -> Undo:
     site.record.say(f"{path} gets {other or 'an empty folder'}")
     path.mkdir(parents=True, exist_ok=True)
     own = site.shelve(path)
     copy(other, path) if other and other.exists() else path.mkdir()
+    if other and path.name == "state":
+        (path / own.name).touch()
 
     def undo() -> None:
+        if any(path.parent.glob(f"quarantined-*/{path.name}/{own.name}")):
+            return  # The node has healed itself, and the old volume belongs to a retired store.
         path.mkdir(parents=True, exist_ok=True)
         site.shelve(path)
         own.rename(path)
@@ -39,7 +43,7 @@ def nothing(site: Site, node: int, dice: random.Random) -> Undo:
 
 
 def missing_volume(site: Site, node: int, dice: random.Random) -> Undo:
-    return _mount(site, dice.choice(site.disks(node)) / dice.choice(_VOLUMES), None)
+    return mount(site, dice.choice(site.disks(node)) / dice.choice(_VOLUMES), None)
 
 
 def foreign_volume(site: Site, node: int, dice: random.Random) -> Undo:
@@ -50,7 +54,7 @@ def foreign_volume(site: Site, node: int, dice: random.Random) -> Undo:
     other = others[(node + (origin.name == "early" or dice.random() < 0.3)) % len(others)]
     if origin.name == "early" and len(others) == 1:
         return Undo()  # The manual lists the rollback of a single node as undetectable.
-    return _mount(site, site.storage(node) / volume, other / volume)
+    return mount(site, site.storage(node) / volume, other / volume)
 
 
 def changed_flag(site: Site, node: int, dice: random.Random) -> Undo:
