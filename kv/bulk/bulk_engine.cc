@@ -129,6 +129,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   bool SeeksMissing() const override {
     return sought_to_.has_value() && !ledger_.short_files().empty();
   }
+  absl::Status SeekMissing();  // Does one slice of that search.
   uint64_t missing_total() const override { return missing_total_; }
   uint64_t damaged_total() const override { return reader_.damaged_total(); }
   absl::StatusOr<bool> Rewrite(absl::string_view key, absl::string_view value) override;
@@ -175,6 +176,10 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   // The search for missing values has come to this key of the ledger, unless it has ended.
   std::optional<std::string> sought_to_ = "";
   uint64_t missing_total_ = 0;
+  int stalled_slices_ = 0;  // So many slices in a row have found the list of damage full.
+  // Once the search has passed over values, each repair is a reason to begin it again.
+  bool has_passed_over_ = false;
+  bool seeks_again_ = false;
   Time next_run_ = Time::min();
   Time next_tending_ = Time::min();
   uint64_t bytes_since_tending_ = 0;
@@ -410,6 +415,8 @@ absl::StatusOr<bool> SeparatingEngine::Rewrite(absl::string_view key, absl::stri
   if (absl::Status status = Write(batch); !status.ok()) return status;
   // A snapshot that held the old place may bring it back. Its damage must then be news again.
   reader_.ForgetDamage(std::string(key));
+  seeks_again_ = has_passed_over_;
+  if (seeks_again_ && !sought_to_.has_value()) sought_to_.emplace();
   return true;
 }
 
@@ -460,6 +467,26 @@ void SeparatingEngine::TendReserve() {
   if (MaySeparate()) reserve_.Tend(ledger_.held_bytes(), rows_->ApproximateBytes("", kLedgerBegin));
 }
 
+absl::Status SeparatingEngine::SeekMissing() {
+  const uint64_t before = damaged_total();
+  std::string place = sought_to_.value_or("");
+  const absl::StatusOr<bool> more = reader_.SeekMissing(ledger_.short_files(), &place);
+  missing_total_ += damaged_total() - before;
+  if (!more.ok()) return more.status();
+  stalled_slices_ = *more && place == sought_to_ ? stalled_slices_ + 1 : 0;
+  sought_to_ = place;
+  // Values that nobody has must not hide those that others could send.
+  constexpr int kStalledSlicesMax = 50;
+  if (stalled_slices_ == kStalledSlicesMax) {
+    for (const DamagedValue& value : reader_.ListDamaged()) reader_.ForgetDamage(value.key);
+    has_passed_over_ = true;
+  }
+  if (*more) return absl::OkStatus();
+  sought_to_.reset();
+  if (std::exchange(seeks_again_, false)) sought_to_.emplace();
+  return absl::OkStatus();
+}
+
 absl::Status SeparatingEngine::Run(Time now) {
   if (rows_->OutOfSpace()) {
     reserve_.Spend();
@@ -476,11 +503,7 @@ absl::Status SeparatingEngine::Run(Time now) {
   const absl::StatusOr<Time> pause = sweeper_.Run(now, urgent);
   next_run_ = now + pause.value_or(options_.sweep_interval);
   if (SeeksMissing()) {
-    const uint64_t before = damaged_total();
-    const absl::StatusOr<bool> more = reader_.SeekMissing(ledger_.short_files(), &*sought_to_);
-    missing_total_ += damaged_total() - before;
-    if (!more.ok()) return more.status();
-    if (!*more) sought_to_.reset();
+    if (absl::Status status = SeekMissing(); !status.ok()) return status;
     next_run_ = std::min<Time>(next_run_, now + options_.sweep_interval / 10);
   }
   return absl::IsResourceExhausted(pause.status()) ? absl::OkStatus() : pause.status();

@@ -209,7 +209,11 @@ absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const
     while (bulk->SeeksMissing() && bulk->damaged_total() < kLackingKeysMax) {
       if (absl::Status status = bulk->Run(bulk->NextRun()); !status.ok()) return status;
     }
-    report.set_lacks_values(bulk->SeeksMissing());
+    for (std::string place; with_leased_keys;) {
+      if (const auto read = bulk->VerifyNext(&place); !read.ok()) return read.status();
+      if (place.empty()) break;
+    }
+    report.set_lacks_values(bulk->damaged_total() >= kLackingKeysMax);
     for (const kv::DamagedValue& value : bulk->ListDamaged()) report.add_lacking_keys(value.key);
   }
   for (const auto& [key, note] : recovered_.notes) {

@@ -106,6 +106,7 @@ Response StoreResponder::DescribeStatus(const ClockReading& now) const {
   status.set_leaders(counts.serving);
   status.set_program(options_->program);
   *status.mutable_load() = ReportTotals(now, *options_, store_);
+  status.mutable_load()->set_lacks_data(options_->lacks_data && options_->lacks_data());
   *status.mutable_version() = version_->Describe(now);
   if (options_->security) *status.mutable_security() = options_->security();
   for (const auto& [name, value] : options_->settings.flags) {

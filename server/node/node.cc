@@ -234,7 +234,11 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
   front.settings = SettingsOptionsOf(flags_, opened->get());
   front.lacks_data = [this, store = opened->get()] {
-    return store->LacksValues() || !file_watch_.ListMissing().empty();
+    // Values that no replica has return with their files, unless their range has moved on.
+    kv::BulkValues* const bulk = runtime_.engine()->bulk();
+    const bool awaits_files =
+        bulk != nullptr && bulk->missing_total() != 0 && !bulk->ListDamaged().empty();
+    return awaits_files || store->LacksValues() || !file_watch_.ListMissing().empty();
   };
   front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   front.own_key_id = [this] { return tls_.KeyId(); };

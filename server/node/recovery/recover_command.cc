@@ -67,7 +67,7 @@ takes them all, and one report covers them. --lost-stores must name every store 
 
   inspect        Shows what the store holds; changes nothing in any range.
       --report=FILE        also writes it to FILE, for `lost-majority` at other survivors
-      --quick              leaves out the keys with client leases, which take a pass over all rows
+      --quick              does not read all rows, for keys with client leases and damaged values
       --lost-stores=2,3    also says which ranges have lost their majority or all replicas
   lost-majority  Makes each range that has lost its majority live again with ONE replica: that of
                  the survivor whose log holds most. WRITES THAT WERE ACKNOWLEDGED AND ARE ONLY ON

@@ -4,12 +4,14 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::server {
 namespace {
@@ -25,6 +27,19 @@ std::string ListedAddressOf(const Stores& stores, uint64_t id) {
     if (store.store_id() == id) return store.peer_address();
   }
   return "";
+}
+
+// The disk of a predecessor may just not be mounted, and hold what the other replicas lack.
+std::string ObjectToReplacing(const ReplacementLoop::Call& call) {
+  const CallResult result =
+      call(Rpc::kClusterListStores, admin::v1::ListStoresRequest(), kCallTimeout);
+  admin::v1::ListStoresResponse list;
+  if (result.code != absl::StatusCode::kOk || !list.ParseFromString(std::string(result.body)))
+    return "the stores cannot be listed: " + result.message;
+  const auto lacks_data = [](const auto& one) { return one.load().lacks_data(); };
+  if (std::count_if(list.statuses().begin(), list.statuses().end(), lacks_data) < 2) return "";
+  return "several stores lack files: mount the old disk, or give it up with `rasputin store "
+         "replace`";
 }
 
 }  // namespace
@@ -87,7 +102,11 @@ void ReplacementLoop::Start(uint64_t own_store) {
 
 void ReplacementLoop::Step() {
   if (scheduler_->shutting_down()) return;
-  const StoreReplacer::Step step = replacer_->Run();
+  const std::string objection =
+      predecessors_.empty() || ranges_replaced_ != 0 ? "" : ObjectToReplacing(call_);
+  const StoreReplacer::Step step =
+      objection.empty() ? replacer_->Run()
+                        : StoreReplacer::Step{StoreReplacer::Progress::kRetry, objection};
   ranges_replaced_ = replacer_->ranges_replaced();
   if (step.progress == StoreReplacer::Progress::kRetry) {
     if (step.text != last_step_text_) {

@@ -116,6 +116,25 @@ class RepairsTest(unittest.TestCase):
             cluster.await_page(node, "readyz")
         self.assertEqual(cluster.check("kv", "export").stdout.count(b"v" * 50_000), 20)
 
+    def test_a_range_stays_until_its_bulk_files_are_back(self):
+        cluster = self.start("--first-replicas=1", count=2)
+        cluster.check("plan", "pause")
+        cluster.check("kv", "set", "key", "v" * 50_000)
+        store = self.read("range", "ls", "--collection=default")[0]["replicas"][0]["store_id"]
+        node = store - 1
+        files = cluster.storage(node) / "state/bulk/2"
+        cluster.stop(node)
+        kept = files.rename(pathlib.Path(cluster.folder, "kept"))
+        cluster.start(node)
+        cluster.check("plan", "resume")
+        cluster.check("store", "decommission", store)
+        until(lambda: "event=value-lost" in cluster.said(1 - node), cluster.log_tails)
+        cluster.stop(node)
+        kept.rename(files)
+        cluster.start(node)
+        cluster.check("store", "decommission", store, "--wait")
+        self.assertIn(b"v" * 50_000, cluster.check("kv", "get", "key").stdout)
+
     def test_a_node_without_its_disk_is_not_ready_and_no_other_may_stop(self):
         cluster = self.start()
         until(lambda: cluster.cli("store", "ok-to-stop", "1").returncode == 0)

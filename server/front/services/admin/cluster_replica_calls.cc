@@ -77,7 +77,7 @@ class ReplicaChanger : public FrontContext {
   Task<RangeAnswer> AskForLoad(uint64_t store);
   Task<Ending> PublishLearner(RangeDescriptor range);
   // Returns whether enough stores have all their data, so that a voter may go.
-  Task<bool> KeepsWholeCopies(RangeDescriptor range, bool replaces);
+  Task<bool> KeepsWholeCopies(admin::v1::DescribeRangeResponse led, bool replaces);
   // Writes the range to the directory. A success carries the response for the range.
   Task<CallResult> Publish(RangeDescriptor range);
   // Waits before the next round. If no time is left, it tells the user what the change waits for.
@@ -158,30 +158,32 @@ Task<ReplicaChanger::Ending> ReplicaChanger::Round() {
     co_return co_await PublishLearner(range);
   }
   if (remove_ != 0 && step.change.kind == range::ReplicaChange::Kind::kSetVoters) {
-    const bool is_safe = co_await KeepsWholeCopies(range, /*replaces=*/promotes);
+    const bool is_safe = co_await KeepsWholeCopies(*leader, /*replaces=*/promotes);
     if (!is_safe)
       co_return co_await Pause(
-          "too many of the other replicas are silent or lack files; see `rasputin doctor`");
+          "too many of the other replicas are silent, behind or without their files; see `rasputin "
+          "doctor`");
   }
   co_return co_await TakeStep(step, range, StoreId(leader->store_id()));
 }
 
 // A new copy lacks the values that only an absent store has. So the cluster replaces a voter by
-// itself only if some voter is whole. An operator who names the store has given those values up.
-Task<bool> ReplicaChanger::KeepsWholeCopies(RangeDescriptor range, bool replaces) {
-  const type::v1::StoreDescriptor* removed = router_->FindStore(remove_);
-  const bool is_ordered =
-      voters_min_ == 0 ||
-      (removed != nullptr && removed->state() == type::v1::STORE_STATE_DECOMMISSIONING);
-  if (replaces && is_ordered) co_return true;
+// itself only if a replica that stays is whole. `rasputin store replace` gives those values up.
+Task<bool> ReplicaChanger::KeepsWholeCopies(admin::v1::DescribeRangeResponse led, bool replaces) {
+  if (replaces && voters_min_ == 0) co_return true;
   RangeDescriptor after;
   std::vector<uint64_t> asked;
-  for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
+  for (const type::v1::ReplicaDescriptor& replica : led.range().replicas()) {
     if (replica.store_id() == remove_ || !range::IsVoter(replica)) continue;
     *after.add_replicas() = replica;
     asked.push_back(replica.store_id());
   }
-  if (replaces) asked.push_back(remove_);
+  for (const admin::v1::MemberStatus& member : led.members()) {
+    // The learner cannot know what it lacks before it has its copy.
+    if (replaces && member.store_id() == add_ && member.match_index() != 0 &&
+        !member.needs_snapshot())
+      asked.push_back(add_);
+  }
   std::set<uint64_t> whole;
   for (const uint64_t store : asked) {
     const RangeAnswer answer = co_await AskForLoad(store);
