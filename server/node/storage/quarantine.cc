@@ -13,10 +13,12 @@
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
 #include <system_error>
 #include <tuple>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -261,12 +263,15 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
 }
 
 std::string Quarantine::FindMountPoint() const {
-  for (const char* name : kStoreFiles) {
-    struct stat parent = {};
-    struct stat child = {};
-    if (stat(path_.c_str(), &parent) == 0 && lstat((path_ + name).c_str(), &child) == 0 &&
-        S_ISDIR(child.st_mode) && child.st_dev != parent.st_dev)
-      return path_ + name;
+  std::set<std::string> mounted;
+  std::ifstream mounts("/proc/self/mounts");
+  for (std::string device, escaped, rest; std::getline(mounts >> device >> escaped, rest);) {
+    if (std::string folder; absl::CUnescape(escaped, &folder)) mounted.insert(folder);
+  }
+  std::error_code error;
+  const std::string real_path = std::filesystem::canonical(path_, error).string();
+  for (const char* name : {"/log", "/state", "/state/bulk"}) {
+    if (mounted.contains(real_path + name)) return path_ + name;
   }
   return "";
 }

@@ -31,6 +31,20 @@ std::string DescribeUncovered(const Survey& survey, const Coverage& coverage) {
                       unled.empty() ? "some keys" : NameIds("range", unled));
 }
 
+// The directory may be out of date, so only an operator's order rests on this.
+bool AreGapsElsewhere(const Survey& survey, const Coverage& coverage,
+                      const std::set<uint64_t>& stores) {
+  bool is_listed = false;
+  for (const range::RangeDescriptor& range : survey.directory) {
+    if (coverage.led.contains(range.range_id())) continue;
+    is_listed = true;
+    for (const auto& member : range.replicas()) {
+      if (stores.contains(member.store_id())) return false;
+    }
+  }
+  return is_listed && coverage.overlapping.empty() && coverage.led.contains(range::kMetaRangeId);
+}
+
 }  // namespace
 
 SoundReplicas::SoundReplicas(const Survey& survey) {
@@ -61,9 +75,12 @@ admin::v1::CheckStopResponse CheckStop(const Survey& survey, const std::set<uint
     if (store.descriptor.state() == type::v1::STORE_STATE_DECOMMISSIONING) gone.insert(store.id());
     if (store.answered() && stores.contains(store.id())) response.add_running_store_ids(store.id());
   }
+  // A leaving store keeps each replica until it has a successor, so a healing may count on it.
+  if (response.running_store_ids().empty()) gone = stores;
   const Coverage coverage = FindCoverage(survey);
   response.set_obstacle(DescribeUncovered(survey, coverage));
-  response.set_keeps_quorums(response.obstacle().empty());
+  response.set_keeps_quorums(response.obstacle().empty() ||
+                             AreGapsElsewhere(survey, coverage, stores));
   const SoundReplicas replicas(survey);
   std::set<uint64_t> endangered;
   std::set<uint64_t> awaited;

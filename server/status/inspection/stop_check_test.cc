@@ -71,6 +71,15 @@ TEST_F(StopCheckTest, KeysWithoutALeaderMeanNoEvenIfTheDirectoryLacksThem) {
   EXPECT_EQ(CheckStop(survey_, {9}).obstacle(), "no leader answers for some keys");
 }
 
+TEST_F(StopCheckTest, AnOrderPassesARangeWithoutALeaderOnlyIfThatLiesElsewhere) {
+  survey_.directory = {At(2)->led_ranges(0)};
+  At(2)->clear_led_ranges();
+  At(2)->clear_led_range_ids();
+  EXPECT_FALSE(CheckStop(survey_, {9}).may_stop());
+  EXPECT_TRUE(CheckStop(survey_, {9}).keeps_quorums());
+  EXPECT_FALSE(CheckStop(survey_, {3}).keeps_quorums());
+}
+
 TEST_F(StopCheckTest, OverlappingRangesMeanNoAndAreAProblem) {
   At(2)->mutable_led_ranges(0)->clear_end_key();
   EXPECT_EQ(CheckStop(survey_, {1}).obstacle(), "ranges 2 and 3 overlap");

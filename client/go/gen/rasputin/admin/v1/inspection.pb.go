@@ -2115,7 +2115,8 @@ type CheckStopResponse struct {
 	MayStop bool `protobuf:"varint,2,opt,name=may_stop,json=mayStop,proto3" json:"may_stop,omitempty"`
 	// Otherwise this phrase says what is in the way.
 	Obstacle string `protobuf:"bytes,3,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
-	// It is like `may_stop`, but also counts replicas that lack files.
+	// It is like `may_stop`, but also counts replicas that lack files, and overlooks ranges without a
+	// leader that the directory lists only on other stores.
 	KeepsQuorums bool `protobuf:"varint,4,opt,name=keeps_quorums,json=keepsQuorums,proto3" json:"keeps_quorums,omitempty"`
 	// The other stores that must become sound before these may stop. It is empty if waiting does not
 	// help, as with a range that has one replica.
