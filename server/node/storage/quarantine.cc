@@ -121,6 +121,8 @@ absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
     return absl::OkStatus();
   }
   const std::string mark = path_ + kDamaged;
+  // A crash must not leave the file empty, because that is an operator's order.
+  if (api::ReplaceFileDurably(mark, absl::StrCat(reason, "\n")) == 0) return absl::OkStatus();
   const int error = api::WriteAndSyncFile(mark, O_CREAT | O_TRUNC, absl::StrCat(reason, "\n"));
   // A hole needs no space, and tells this mark from the empty one of an operator.
   if (error != 0) std::ignore = truncate(mark.c_str(), 1);
