@@ -2,6 +2,9 @@
 
 #include "server/status/inspection/shared_answer.h"
 
+#include <algorithm>
+#include <chrono>
+
 namespace rasputin::server {
 
 bool SharedAnswer::Get(Done done) {
@@ -18,15 +21,16 @@ void SharedAnswer::Refresh() {
 }
 
 void SharedAnswer::BeginIfIdle() {
-  if (!std::exchange(running_, true)) scheduler_->AddAfter({}, [this] { Answer(); });
+  if (std::exchange(running_, true)) return;
+  const Instant now = now_();
+  const Instant begins = std::max(now, next_at_);
+  next_at_ = begins + kPeriodMin;
+  scheduler_->AddAfter(std::chrono::ceil<std::chrono::milliseconds>(begins - now),
+                       [this] { Answer(); });
 }
 
 void SharedAnswer::Answer() {
-  if (now_() >= fresh_until_) {
-    answer_ = compute_();
-    fresh_until_ = now_() + kKeptFor;
-  }
-  const CallResult answer = answer_;
+  const CallResult answer = compute_();
   std::vector<Done> waiting;
   {
     const std::lock_guard<std::mutex> lock(mutex_);

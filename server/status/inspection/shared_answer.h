@@ -1,7 +1,8 @@
 // Lets all who ask one question at about the same time share one answer.
 //
-// The answer is computed in the background, once at a time, and is kept for a while. So the cost
-// does not grow with the number of consoles and scrapers. The class is thread-safe.
+// The answer is computed in the background, at most twice a second. So the cost does not grow with
+// the number of consoles and scrapers. It is never kept, because a script may ask right after it
+// has stopped a node. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_STATUS_INSPECTION_SHARED_ANSWER_H_
 #define RASPUTIN_SERVER_STATUS_INSPECTION_SHARED_ANSWER_H_
@@ -24,7 +25,7 @@ class SharedAnswer {
   using Clock = std::function<Instant()>;
 
   static constexpr size_t kWaitingMax = 1024;
-  static constexpr Duration kKeptFor = std::chrono::seconds(1);
+  static constexpr Duration kPeriodMin = std::chrono::milliseconds(500);
 
   // The scheduler must outlive this object. `compute` runs on it, and may block.
   SharedAnswer(WorkScheduler* scheduler, Clock now, std::function<CallResult()> compute)
@@ -32,7 +33,7 @@ class SharedAnswer {
 
   // Calls `done` once, on the scheduler. Returns false instead if too many wait already.
   bool Get(Done done);
-  // Has the answer computed anew, unless it is fresh.
+  // Has the answer computed anew.
   void Refresh();
 
  private:
@@ -42,12 +43,10 @@ class SharedAnswer {
   WorkScheduler* const scheduler_;
   const Clock now_;
   const std::function<CallResult()> compute_;
-  std::mutex mutex_;  // Guards the next two.
+  std::mutex mutex_;  // Guards the rest.
   bool running_ = false;
   std::vector<Done> waiting_;
-  // These belong to the task that is running.
-  CallResult answer_;
-  Instant fresh_until_ = Instant::min();
+  Instant next_at_ = Instant::min();
 };
 
 }  // namespace rasputin::server

@@ -29,17 +29,17 @@ class SharedAnswerTest : public ::testing::Test {
   std::vector<std::string> answers_;
 };
 
-TEST_F(SharedAnswerTest, ComputesOnceInASecondAndNeverInTheCallersThread) {
+TEST_F(SharedAnswerTest, ComputesTwiceASecondAtMostAndGivesNoOlderAnswer) {
   Ask();
   Ask();
   EXPECT_TRUE(answers_.empty());
-  scheduler_.Advance(999);
+  scheduler_.Advance(400);
+  Ask();
+  scheduler_.Advance(99);
   Ask();
   EXPECT_EQ(answers_.size(), 2u);
   scheduler_.Advance(1);
-  Ask();
-  scheduler_.Advance();
-  EXPECT_EQ(answers_, (std::vector<std::string>{"1", "1", "1", "2"}));
+  EXPECT_EQ(answers_, (std::vector<std::string>{"1", "1", "2", "2"}));
 }
 
 TEST_F(SharedAnswerTest, RefusesCallersBeyondItsBoundUntilItHasAnswered) {
