@@ -54,6 +54,16 @@ consensus::Repair ComplaintAbout(const consensus::Entry& damaged) {
   return {absl::Cord(complaint.SerializeAsString())};
 }
 
+// The entry that adds a learner may be replaced by one that gives the same id to another store.
+// Counter-example: a follower that kept the old entry would never hear that store, even as leader.
+bool IsFromWrongStore(const Replica& replica, const consensus::Message& message) {
+  const consensus::Core& core = replica.group().core();
+  const consensus::Member* sender = core.configuration().Find(message.from);
+  if (sender == nullptr || sender->store == message.from_store) return false;
+  return core.role() == consensus::Role::kLeader || core.configuration().IsVoter(message.from) ||
+         message.from.value() < replica.descriptor().next_replica_id();
+}
+
 }  // namespace
 
 MessageRouter::MessageRouter(const consensus::log::SharedLog* log, ReplicaTable* replicas,
@@ -104,8 +114,7 @@ void MessageRouter::Step(const ClockReading& now, std::vector<Message> messages)
       early_.Keep(std::move(message));
       continue;
     }
-    const consensus::Member* sender = replica->group().core().configuration().Find(message.from);
-    if (sender != nullptr && sender->store != message.from_store) continue;
+    if (IsFromWrongStore(*replica, message)) continue;
     // [H-25] If such an entry were committed, it would halt every replica.
     if (const consensus::Entry* damaged = FindDamagedEntry(message)) {
       outbox_->Post(outbox_->MakeReply(message, ComplaintAbout(*damaged)));

@@ -36,6 +36,11 @@ TEST(DisasterRun, GivesEachKeyToOneRangeAndKeepsWhatSurvived) {
   }
 }
 
+TEST(DisasterRun, AFollowerHearsAStoreThatGotTheIdOfAnUncommittedLearner) {
+  std::map<std::string, uint64_t> totals;
+  EXPECT_EQ(RunDisaster(5766, &totals), "");
+}
+
 }  // namespace
 
 }  // namespace rasputin::sim
