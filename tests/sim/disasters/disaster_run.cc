@@ -55,6 +55,7 @@ class DisasterRun {
         if (looks == 500) return Explain("the serving ranges have a gap or an overlap");
       }
       if (std::string wrong = CheckValues(); !wrong.empty()) return Explain(wrong);
+      if (rounds > 1) MoveLoneReplicas();
     }
     return "";
   }
@@ -72,6 +73,16 @@ class DisasterRun {
       }
     }
     cluster_.RunFor(1000);
+  }
+
+  void MoveLoneReplicas() {
+    for (int step = 0; step < 6; ++step) {
+      for (const auto& [start, led] : churn_.ListServing()) {
+        if (range::CountFutureVoters(led.second) == 1 && led.first != survivors_.back())
+          churn_.Move(led.first, led.second, survivors_.back());
+      }
+      cluster_.RunFor(100);
+    }
   }
 
   std::unique_ptr<range::OfflineStore> Open(int store) {

@@ -123,7 +123,7 @@ void RangeChurn::Step() {
            range::SplitBody(full_key, number, range::kDefaultCollectionId));
     } else if (choice < 38 ||
                range::CountFutureVoters(range) < static_cast<size_t>(range.replicas_size())) {
-      Move(led->first, range);
+      Move(led->first, range, 1 + Below(kStores));
     } else if (choice < 60) {
       Publish(range);
     }
@@ -154,9 +154,9 @@ void RangeChurn::Publish(const range::RangeDescriptor& range) {
        command.SerializeAsString());
 }
 
-void RangeChurn::Move(int leader, const range::RangeDescriptor& range) {
+void RangeChurn::Move(int leader, const range::RangeDescriptor& range, uint64_t store) {
   range::ReplicaChange change;
-  change.store = consensus::StoreId(1 + Below(kStores));
+  change.store = consensus::StoreId(store);
   const consensus::Configuration members = range::ToConfiguration(range);
   if (!members.learners.empty()) {
     change.kind = Below(20) == 0 ? range::ReplicaChange::Kind::kRemoveLearner

@@ -44,6 +44,9 @@ class RangeChurn {
   // Returns the newest descriptor that any store has applied for the key.
   const range::RangeDescriptor& NewestRange(char key) { return newest_[key]; }
 
+  // Adds a learner on `store`, or puts the learner that is there in the place of a voter.
+  void Move(int leader, const range::RangeDescriptor& range, uint64_t store);
+
  private:
   using Then = std::function<void(const range::Response&)>;
   struct Pending : range::Completion {
@@ -57,7 +60,7 @@ class RangeChurn {
   void Send(const std::string& full_key, kv::Operation operation, const std::string& body,
             Then then = nullptr);
   void Disturb();
-  void Move(int leader, const range::RangeDescriptor& range);
+
   void Merge(const range::RangeDescriptor& left, bool gives_up);
   void Publish(const range::RangeDescriptor& range);
 
