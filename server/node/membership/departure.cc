@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <glog/logging.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "api/nodes/node_groups.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/net/peer/probe_all.h"
 #include "server/node/recovery/node_directories.h"
@@ -38,27 +40,56 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
   return {};
 }
 
-// This file in the first store's directory names the directory in which a further store has run.
-// So an empty mount point is not taken for a new disk.
+// This file in the first store's directory names the directory in which a further store has run,
+// and in a second line the mount point of its disk. So an empty mount point is not taken for a new
+// disk.
 std::string JoinedMarkOf(const NodeInfo& node, uint32_t number = 0) {
   return absl::StrCat(node.place.node_dir, "/JOINED-", number == 0 ? node.place.number : number);
 }
 
+// Returns the folder at which the disk of `path` is mounted, or "" if that cannot be seen.
+std::string MountPointOf(const std::string& path) {
+  std::error_code error;
+  std::filesystem::path folder = std::filesystem::canonical(path, error);
+  struct stat own = {};
+  struct stat above = {};
+  if (stat(folder.c_str(), &own) != 0) return "";
+  while (folder.has_relative_path() && stat(folder.parent_path().c_str(), &above) == 0 &&
+         above.st_dev == own.st_dev)
+    folder = folder.parent_path();
+  return folder.string();
+}
+
+bool HasOtherNodes(const NodeInfo& node) {
+  storage::v1::StoreBook book;
+  std::ifstream file(node.place.node_dir + "/STORES", std::ios::binary);
+  return !book.ParseFromIstream(&file) || api::GroupByNode(book.stores()).size() != 1;
+}
+
 // While a store of the node is missing, its disk may have got another name or number.
 absl::Status CheckDirectoryIsNew(const NodeInfo& node) {
-  if (node.place.number <= 1 || node.join_as_new_store) return absl::OkStatus();
+  if (node.place.number <= 1) return absl::OkStatus();
   const bool misses_one = !HasAllListedStores(node.place.node_dir);
   for (uint32_t number = 2; number <= kStoresMax; ++number) {
+    std::ifstream mark(JoinedMarkOf(node, number));
     std::string directory;
-    if (!std::getline(std::ifstream(JoinedMarkOf(node, number)), directory)) continue;
+    std::string mount_point;
+    if (!std::getline(mark, directory)) continue;
+    std::getline(mark, mount_point);
     std::error_code error;
     const bool is_same = std::filesystem::equivalent(directory, node.storage_dir, error);
     const bool is_own = number == node.place.number;
     if (misses_one ? !is_same && !is_own : !is_same || !is_own) continue;
+    // The flag may be left over from another day. A later mount would hide what the new store
+    // holds.
+    const bool flag_suffices =
+        HasOtherNodes(node) &&
+        (!is_same || MountPointOf(node.storage_dir).size() >= mount_point.size());
+    if (flag_suffices && node.join_as_new_store) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         node.storage_dir, is_same ? " has held a store" : " stands in the place of a missing store",
-        ", and is empty now: mount its disk; if that is lost, "
-        "restart with --replace-lost-store or delete the file ",
+        ", and is empty now: mount its disk; if that is lost, ",
+        flag_suffices ? "restart with --replace-lost-store or " : "", "delete the file ",
         JoinedMarkOf(node, number), ", and a new store joins"));
   }
   return absl::OkStatus();
@@ -129,7 +160,8 @@ void Departure::Start(uint64_t own_store) {
   own_store_ = own_store;
   if (node_.place.number > 1) {
     // The store must also run while the first one's disk is broken.
-    std::ignore = api::ReplaceFileDurably(JoinedMarkOf(node_), node_.storage_dir);
+    std::ignore = api::ReplaceFileDurably(
+        JoinedMarkOf(node_), node_.storage_dir + "\n" + MountPointOf(node_.storage_dir));
   }
   Schedule();
 }

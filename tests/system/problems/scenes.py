@@ -168,6 +168,12 @@ def _store_sick(stage: Stage, watch: Watch) -> None:
     until(lambda: stage.ranges()[0]["leader_store_id"] in (1, 2), lambda: "another leader")
     stage.set_faults(2)
     watch.see_end("store-sick")
+    for node in 1, 2:
+        stage.set_faults(node, sync_delay_ms=400)
+    until(lambda: b"is slow: its disk takes" in stage.attempt("doctor").stdout, "a slow majority")
+    for node in 1, 2:
+        stage.set_faults(node)
+    watch.see_end("store-sick")
 
 
 @scene("compactions-behind")

@@ -153,7 +153,7 @@ class RepairsTest(unittest.TestCase):
         cluster.stop(0)
         disk = pathlib.Path(cluster.folder, "disk")
         disk.rename(disk.with_name("unmounted"))
-        cluster.start(0, flags=[f"--store-dirs={disk}/"])
+        cluster.start(0, flags=[f"--store-dirs={disk}/", "--replace-lost-store"])
         until(lambda: "mount its disk" in cluster.said(0), cluster.log_tails)
         self.assertFalse((disk / "log/MANIFEST").exists())
 
