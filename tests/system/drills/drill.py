@@ -53,9 +53,11 @@ class Drill(unittest.TestCase):
         as_shop = dict(RASPUTIN_CERTS_DIR="certs/public", RASPUTIN_TOKEN_FILE="shop.token")
         self.backup = site.spawn(Section(BACKUP, "Following every change")["--follow"] +
                                  " --output json")
-        self.subscriber = site.spawn("rasputin subscribe --collection accounts --output json",
+        patient = "rasputin --timeout 60s"  # A recovery stops all nodes.
+        self.subscriber = site.spawn(f"{patient} subscribe --collection accounts --output json",
                                      **as_shop)
-        self.reader = site.spawn("rasputin log read sales --collection events --follow", **as_shop)
+        self.reader = site.spawn(f"{patient} log read sales --collection events --follow",
+                                 **as_shop)
         until(lambda: self.backup.json_lines() and self.subscriber.json_lines(), "the first marks")
         self.shop = Shop(Connection(site, hosts))
         self.sell(3)
