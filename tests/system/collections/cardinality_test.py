@@ -46,8 +46,10 @@ class SeriesCase(collections.ClusterCase):
         return {one["id"]: one["details"] for one in found if one["id"].startswith("metric-")}
 
     def await_problem(self, name, words):
-        until(lambda: words in " ".join(self.problems().get(name, ())), self.problems)
-        return self.problems()[name]
+        def find():
+            details = self.problems().get(name, ())
+            return words in " ".join(details) and details
+        return until(find, self.problems)
 
     def ranges(self):
         return len(self.call("DirectoryService/ListRanges")[0].routes)
