@@ -31,21 +31,6 @@ absl::Status Archive::Insist(const std::function<absl::Status()>& attempt) {
   return status;
 }
 
-absl::StatusOr<Manifest> Archive::ReadManifest() {
-  const absl::StatusOr<std::string> bytes = ReadBytes(kManifestName);
-  if (bytes.ok()) return DecodeManifest(*bytes, codec(), PathOf(kManifestName));
-  if (!absl::IsNotFound(bytes.status())) return bytes.status();
-  return absl::DataLossError(
-      absl::StrCat(absl::Utf8SafeCEscape(storage_->location()),
-                   " has no file MANIFEST, so it is no backup, or one that was not finished; "
-                   "name the folder of a complete backup"));
-}
-
-absl::Status Archive::WriteManifest(const Manifest& manifest) {
-  const absl::StatusOr<std::string> text = EncodeManifest(manifest, codec());
-  return text.ok() ? Replace(kManifestName, *text) : text.status();
-}
-
 absl::Status Archive::Put(const std::string& name, absl::string_view content) {
   const std::string bytes = codec().Encode(name, content);
   return Insist([&] { return storage_->Write(name, bytes); });
@@ -80,12 +65,27 @@ absl::StatusOr<std::string> Archive::ReadBytes(const std::string& name, uint64_t
   return bytes;
 }
 
-absl::Status Archive::Replace(const std::string& name, absl::string_view bytes) {
-  return Insist([&] { return storage_->Replace(name, bytes); });
+absl::StatusOr<std::optional<std::string>> Archive::ReadIfThere(const std::string& name) {
+  absl::StatusOr<std::string> bytes = ReadBytes(name);
+  if (bytes.ok()) return std::optional(*std::move(bytes));
+  if (absl::IsNotFound(bytes.status())) return std::optional<std::string>();
+  return bytes.status();
+}
+
+absl::Status Archive::Swap(const std::string& name, const std::optional<std::string>& expected,
+                           absl::string_view bytes) {
+  const absl::Status status = Insist([&] { return storage_->Swap(name, expected, bytes); });
+  return absl::IsAlreadyExists(status) ? TakenOverError(*this) : status;
 }
 
 absl::Status Archive::Remove(const std::vector<std::string>& names) {
   return names.empty() ? absl::OkStatus() : Insist([&] { return storage_->Remove(names); });
+}
+
+absl::Status TakenOverError(const Archive& archive) {
+  return absl::FailedPreconditionError(
+      absl::Utf8SafeCEscape(archive.storage()->location()) +
+      " was taken over by another backup; let only one backup write there");
 }
 
 absl::Status WithLastGoodMark(const absl::Status& status, uint64_t mark) {

@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <semaphore>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,12 +48,16 @@ class Archive {
   // Calls of the storage itself do not wait for the end of an outage.
   storage::Storage* storage() const { return storage_.get(); }
   const Codec& codec() const { return options_.codec; }
+  Codec* mutable_codec() { return &options_.codec; }
+  const std::function<bool()>& should_stop() const { return options_.should_stop; }
+  // All writers of pieces share these permits, one for each file under way, to bound their memory.
+  std::counting_semaphore<>& uploads() { return uploads_; }
   std::string PathOf(const std::string& name) const { return storage_->location() + "/" + name; }
   // From now on, no call waits for the end of an outage.
   void StopWaiting() { impatient_.Cancel(); }
 
-  absl::StatusOr<Manifest> ReadManifest();
-  absl::Status WriteManifest(const Manifest& manifest);
+  // Repeats a call of the storage while that has an outage.
+  absl::Status Insist(const std::function<absl::Status()>& attempt);
   // These two are for the files that never change.
   absl::Status Put(const std::string& name, absl::string_view content);
   absl::StatusOr<std::string> Get(const std::string& name);
@@ -60,19 +66,23 @@ class Archive {
   absl::Status Lock();
   absl::StatusOr<std::vector<std::string>> List(const std::string& prefix = "");
   absl::StatusOr<std::string> ReadBytes(const std::string& name, uint64_t offset = 0,
-                                        uint64_t bytes_max = 64 << 20);
-  absl::Status Replace(const std::string& name, absl::string_view bytes);
+                                        uint64_t bytes_max = storage::kFileBytesMax);
+  absl::StatusOr<std::optional<std::string>> ReadIfThere(const std::string& name);
+  absl::Status Swap(const std::string& name, const std::optional<std::string>& expected,
+                    absl::string_view bytes);
   absl::Status Remove(const std::vector<std::string>& names);
 
  private:
-  absl::Status Insist(const std::function<absl::Status()>& attempt);
-
   const std::unique_ptr<storage::Storage> storage_;
-  const Options options_;
+  Options options_;
+  std::counting_semaphore<> uploads_{6};
   Cancellation impatient_;
   std::atomic<bool> has_answered_ = false;
   std::atomic<int> waiting_ = 0;  // So many calls are in an outage.
 };
+
+// Returns the error of a writer that has found the work of another.
+absl::Status TakenOverError(const Archive& archive);
 
 // If `status` tells of damage, adds that the backup can still be restored up to `mark`.
 absl::Status WithLastGoodMark(const absl::Status& status, uint64_t mark);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <filesystem>
 #include <future>
 #include <set>
 #include <string>
@@ -11,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/archive/file_name.h"
+#include "client/archive/index.h"
 #include "client/archive/legacy_format.h"
 #include "client/archive/pruning.h"
 #include "client/archive/threads.h"
@@ -83,6 +85,15 @@ absl::Status ReadPiecesOf(Archive* archive, const Base& base,
   return status;
 }
 
+// A link, such as `latest`, may lead into a series.
+bool MayBeInSeries(const storage::Storage& place) {
+  std::error_code ignored;
+  const std::filesystem::path path =
+      place.is_folder() ? std::filesystem::canonical(place.location(), ignored).string()
+                        : place.location();
+  return path.filename().string().starts_with("backup-");
+}
+
 // Adds the retired collections to those of the manifest.
 absl::Status ReadRetired(Archive* archive, Manifest* manifest) {
   auto& all = *manifest->mutable_collections();
@@ -91,7 +102,7 @@ absl::Status ReadRetired(Archive* archive, Manifest* manifest) {
       archive::v1::SavedCollections file;
       if (absl::Status status = files.Next(&file); !status.ok()) return status;
       for (SavedCollection& saved : *file.mutable_collections()) {
-        if (ReachOf(saved) >= manifest->first_mark()) all.Add(std::move(saved));
+        if (LastMention(saved) >= manifest->first_mark()) all.Add(std::move(saved));
       }
     }
   }
@@ -164,15 +175,19 @@ void Amount::Add(const Piece& piece) {
 
 absl::StatusOr<BackupReader> BackupReader::Open(Archive* archive) {
   BackupReader reader(archive);
-  absl::StatusOr<Manifest> manifest = archive->ReadManifest();
-  if (manifest.ok() && manifest->window_ms() != 0) {
-    reader.lease_ = std::make_unique<ReaderLease>(archive->storage(),
-                                                  EpochOfRun(manifest->bases(0).run().name()));
-    // What was pruned before the lease is no longer in this one.
-    manifest = archive->ReadManifest();
+  const absl::StatusOr<Manifest> first = ReadManifest(archive);
+  if (!first.ok()) return first.status();
+  // Nothing removes a plain backup outside of a series, so that stays untouched.
+  if (first->window_ms() != 0 || !first->journals().empty() || MayBeInSeries(*archive->storage())) {
+    reader.lease_ = std::make_unique<ReaderLease>(
+        archive->storage(), EpochOfRun(first->bases(0).run().name()), first->last_mark());
   }
-  if (!manifest.ok()) return manifest.status();
-  reader.manifest_ = *std::move(manifest);
+  // What was pruned before the lease is no longer in this one.
+  absl::StatusOr<Index> index = ReadFinishedIndex(archive);
+  if (!index.ok()) return index.status();
+  reader.manifest_ = std::move(index->manifest).value_or(Manifest());
+  reader.damage_ = WithLastGoodMark(index->damage, reader.manifest_.last_mark());
+  reader.spare_ = index->spare;
   if (absl::Status status = ReadRetired(archive, &reader.manifest_); !status.ok()) return status;
   return reader;
 }
@@ -186,6 +201,15 @@ absl::Status BackupReader::CheckLastMark(Archive* archive, const Manifest& manif
     if (!HasEnded(saved)) replay.collections.push_back(&saved);
   }
   return reader.Read(replay, [&](const Batch& batch) { return batch.read(take); });
+}
+
+absl::Status BackupReader::CheckAll(Archive* archive, const Manifest& manifest,
+                                    const TakeRecord& take) {
+  BackupReader reader(archive);
+  reader.manifest_ = manifest;
+  Amounts amounts;
+  const absl::Status status = ReadRetired(archive, &reader.manifest_);
+  return status.ok() ? reader.ReadAll(take, &amounts) : status;
 }
 
 const Base& BackupReader::BaseFor(uint64_t at) const {
@@ -253,6 +277,30 @@ absl::Status BackupReader::Read(const Replay& replay,
   return Explain(status, *replay.base);
 }
 
+absl::Status BackupReader::ReadAll(const TakeRecord& take, Amounts* amounts) const {
+  absl::Status status;
+  const Base& oldest = manifest_.bases(0);
+  for (const SavedCollection& saved : manifest_.collections()) {
+    if (!status.ok() || oldest.has_run()) break;
+    const archive::v1::LegacyFiles& files = saved.legacy();
+    (*amounts)[saved.number()] = {files.rows().records(), files.changes().records(),
+                                  files.rows().bytes() + files.changes().bytes()};
+    status = ReadLegacyFiles(archive_, saved, UINT64_MAX, take);
+  }
+  const TakePieces check = [&](const Pieces* file) {
+    for (const Piece& piece : file->pieces()) {
+      (*amounts)[piece.number()].Add(piece);
+      if (absl::Status read = ReadPiece(archive_, piece, UINT64_MAX, take); !read.ok()) return read;
+    }
+    return absl::OkStatus();
+  };
+  for (const Base& base : manifest_.bases()) {
+    if (status.ok()) status = ReadPiecesOf(archive_, base, check);
+  }
+  if (status.ok()) status = ReadJournals(oldest, UINT64_MAX, check);
+  return status;
+}
+
 absl::StatusOr<Amounts> BackupReader::Verify(const OnRecord& on_checked) const {
   uint64_t done = 0;
   uint64_t total = 0;
@@ -263,29 +311,13 @@ absl::StatusOr<Amounts> BackupReader::Verify(const OnRecord& on_checked) const {
     return absl::OkStatus();
   };
   Amounts amounts;
-  absl::Status status;
-  const Base& oldest = manifest_.bases(0);
-  for (const SavedCollection& saved : manifest_.collections()) {
-    if (!status.ok() || oldest.has_run()) break;
-    const archive::v1::LegacyFiles& files = saved.legacy();
-    amounts[saved.number()] = {files.rows().records(), files.changes().records(),
-                               files.rows().bytes() + files.changes().bytes()};
-    status = ReadLegacyFiles(archive_, saved, UINT64_MAX, count);
-  }
-  const TakePieces check = [&](const Pieces* file) {
-    for (const Piece& piece : file->pieces()) {
-      amounts[piece.number()].Add(piece);
-      if (absl::Status read = ReadPiece(archive_, piece, UINT64_MAX, count); !read.ok())
-        return read;
-    }
-    return absl::OkStatus();
-  };
-  for (const Base& base : manifest_.bases()) {
-    if (status.ok()) status = ReadPiecesOf(archive_, base, check);
-  }
-  if (status.ok()) status = ReadJournals(oldest, UINT64_MAX, check);
+  absl::Status status = ReadAll(count, &amounts);
+  if (!damage_.ok()) return damage_;
+  if (status.ok() && absl::IsDataLoss(spare_))
+    return absl::DataLossError(
+        absl::StrCat(spare_.message(), "; a restore works without that file"));
   if (status.ok()) return amounts;
-  status = Explain(status, oldest);
+  status = Explain(status, manifest_.bases(0));
   const bool is_healed =
       absl::IsDataLoss(status) && manifest_.bases_size() > 1 &&
       CheckLastMark(archive_, manifest_, [](Record*) { return absl::OkStatus(); }).ok();
@@ -297,7 +329,7 @@ absl::StatusOr<Amounts> BackupReader::Verify(const OnRecord& on_checked) const {
 
 absl::Status BackupReader::Explain(absl::Status status, const Base& base) const {
   if (!absl::IsDataLoss(status)) return status;
-  const absl::StatusOr<Manifest> now = archive_->ReadManifest();
+  const absl::StatusOr<Manifest> now = ReadManifest(archive_);
   if (!now.ok() || now->bases(0).version() <= base.version()) return status;
   return absl::FailedPreconditionError(
       absl::StrCat("the running backup has meanwhile removed the restore points before ",

@@ -56,6 +56,12 @@ class BackupReader {
   static absl::Status CheckLastMark(Archive* archive, const Manifest& manifest,
                                     const TakeRecord& take);
 
+  // Reads all that any restore point needs. This is for the writer too.
+  static absl::Status CheckAll(Archive* archive, const Manifest& manifest, const TakeRecord& take);
+
+  // See Index for these two.
+  const absl::Status& damage() const { return damage_; }
+  const absl::Status& spare() const { return spare_; }
   // It includes the retired collections.
   const Manifest& manifest() const { return manifest_; }
   // Returns the newest base from which a restore point can be reached.
@@ -76,11 +82,14 @@ class BackupReader {
 
   // Passes the pieces that lead from a base to `at`.
   absl::Status ReadJournals(const Base& base, uint64_t at, const TakePieces& take) const;
+  absl::Status ReadAll(const TakeRecord& take, Amounts* amounts) const;
   // Tells a file that was pruned meanwhile from one that is lost.
   absl::Status Explain(absl::Status status, const Base& base) const;
 
   Archive* archive_;
   Manifest manifest_;
+  absl::Status damage_;
+  absl::Status spare_;
   std::unique_ptr<ReaderLease> lease_;
 };
 

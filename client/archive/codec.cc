@@ -19,6 +19,7 @@
 #include "absl/strings/strip.h"
 #include "api/wire/big_endian.h"
 #include "client/archive/record.h"
+#include "client/archive/resavings.h"
 #include "client/storage/file_error.h"
 
 namespace rasputin::client::backup {
@@ -94,6 +95,7 @@ absl::StatusOr<Codec> Codec::WithKey(absl::string_view file) {
   }
   Codec codec;
   codec.key_ = Derive("rasputin-backup", secret);
+  codec.key_file_ = std::string(file);
   return codec;
 }
 
@@ -108,6 +110,31 @@ absl::StatusOr<Codec> Codec::WithKeyFile(const std::string& path) {
 
 std::string Codec::Fingerprint() const {
   return encrypts() ? absl::BytesToHexString(Derive(key_, "fingerprint").substr(0, 8)) : "none";
+}
+
+absl::Status Codec::Adopt(const std::string& fingerprint) {
+  if (fingerprint == Fingerprint()) return absl::OkStatus();
+  if (!encrypts()) {
+    return absl::FailedPreconditionError("the backup is encrypted; name its key with --key-file");
+  }
+  // Otherwise anybody could put a plain backup in the place of an encrypted one.
+  if (fingerprint == Codec().Fingerprint()) {
+    return absl::FailedPreconditionError(
+        "the backup is not encrypted; leave out --key-file if you expected that, or name another "
+        "place");
+  }
+  for (const std::string& file : ListResavings(key_file_)) {
+    const absl::StatusOr<Codec> other = WithKey(file);
+    if (!other.ok() || other->Fingerprint() != fingerprint) continue;
+    key_ = other->key_;
+    return absl::OkStatus();
+  }
+  const bool is_ascii = std::all_of(key_file_.begin(), key_file_.end(), absl::ascii_isascii);
+  return absl::FailedPreconditionError(
+      absl::StrCat("the key is wrong: the backup needs the key with the fingerprint ",
+                   absl::CEscape(fingerprint), ", and this one has ", Fingerprint(),
+                   is_ascii ? "" : "; an editor may have changed its bytes that are not ASCII",
+                   "; name another --key-file"));
 }
 
 std::string Codec::Encode(absl::string_view context, absl::string_view content) const {
@@ -143,6 +170,30 @@ std::optional<std::string> Codec::Decode(absl::string_view context, std::string 
   if (ZSTD_decompress(content.data(), size, frame.data(), frame.size()) != size)
     return std::nullopt;
   return content;
+}
+
+std::string MakePatch(absl::string_view before, absl::string_view after) {
+  const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> zstd(ZSTD_createCCtx(), ZSTD_freeCCtx);
+  ZSTD_CCtx_setParameter(zstd.get(), ZSTD_c_checksumFlag, 1);
+  ZSTD_CCtx_setParameter(zstd.get(), ZSTD_c_enableLongDistanceMatching, 1);
+  ZSTD_CCtx_refPrefix(zstd.get(), before.data(), before.size());
+  std::string patch(ZSTD_compressBound(after.size()), '\0');
+  const size_t bytes =
+      ZSTD_compress2(zstd.get(), patch.data(), patch.size(), after.data(), after.size());
+  CHECK(!ZSTD_isError(bytes)) << ZSTD_getErrorName(bytes);
+  patch.resize(bytes);
+  return patch;
+}
+
+std::optional<std::string> ApplyPatch(absl::string_view before, absl::string_view patch) {
+  const uint64_t size = ZSTD_getFrameContentSize(patch.data(), patch.size());
+  if (size > kContentBytesMax) return std::nullopt;
+  const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> zstd(ZSTD_createDCtx(), ZSTD_freeDCtx);
+  ZSTD_DCtx_refPrefix(zstd.get(), before.data(), before.size());
+  std::string after(size, '\0');
+  if (ZSTD_decompressDCtx(zstd.get(), after.data(), size, patch.data(), patch.size()) != size)
+    return std::nullopt;
+  return after;
 }
 
 std::string RandomBytes(size_t count) {

@@ -30,6 +30,9 @@ class Codec {
   bool encrypts() const { return !key_.empty(); }
   // Returns a word that tells keys apart and reveals nothing of them, or "none".
   std::string Fingerprint() const;
+  // Fails unless the key file has this fingerprint, as it is or as an editor may have found it. In
+  // the second case the codec changes, so no other thread may use it before one call has succeeded.
+  absl::Status Adopt(const std::string& fingerprint);
 
   std::string Encode(absl::string_view context, absl::string_view content) const;
   // Returns nullopt unless Encode has made these bytes, with this key and context.
@@ -37,7 +40,13 @@ class Codec {
 
  private:
   std::string key_;
+  std::string key_file_;
 };
+
+// Compresses `after` with `before` as its prefix, so that the result has little but the difference.
+std::string MakePatch(absl::string_view before, absl::string_view after);
+// Returns nullopt unless the result is what MakePatch has got.
+std::optional<std::string> ApplyPatch(absl::string_view before, absl::string_view patch);
 
 // Returns bytes that nobody can predict.
 std::string RandomBytes(size_t count);

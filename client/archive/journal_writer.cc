@@ -14,16 +14,18 @@
 namespace rasputin::client::backup {
 namespace {
 
-// The tail is written again with each mark.
+// A patch has only the new end of the tail, but a whole manifest repeats all of it.
 constexpr uint64_t kTailBytesMax = 128 << 10;
+constexpr uint64_t kRepeatedTailBytesMax = 4 << 10;
 constexpr int kEndedCollectionsMax = 500;
 
 bool MayRetire(const SavedCollection& saved) { return HasEnded(saved) && !IsHidden(saved); }
 
 }  // namespace
 
-JournalWriter::JournalWriter(Archive* archive, Manifest* manifest)
+JournalWriter::JournalWriter(Archive* archive, Publisher* publisher, Manifest* manifest)
     : archive_(archive),
+      publisher_(publisher),
       manifest_(manifest),
       epoch_(manifest->journals().empty() ? manifest->bases(0).version()
                                           : EpochOfRun(journal().run().name())),
@@ -75,9 +77,10 @@ absl::Status JournalWriter::Retire() {
 }
 
 absl::Status JournalWriter::Commit() {
-  absl::Status status = tail_bytes_ > kTailBytesMax ? FlushTail() : absl::OkStatus();
+  const uint64_t bytes_max = publisher_->IsWholeDue() ? kRepeatedTailBytesMax : kTailBytesMax;
+  absl::Status status = tail_bytes_ > bytes_max ? FlushTail() : absl::OkStatus();
   if (status.ok()) status = Retire();
-  return status.ok() ? archive_->WriteManifest(*manifest_) : status;
+  return status.ok() ? publisher_->Publish(*manifest_) : status;
 }
 
 }  // namespace rasputin::client::backup

@@ -11,14 +11,15 @@
 #include "absl/status/status.h"
 #include "client/archive/archive.h"
 #include "client/archive/manifest.h"
+#include "client/archive/publisher.h"
 
 namespace rasputin::client::backup {
 
 class JournalWriter {
  public:
   // Begins a run of its own, because a predecessor may have written behind the end of the last one.
-  // Both arguments must outlive the writer.
-  JournalWriter(Archive* archive, Manifest* manifest);
+  // The arguments must outlive the writer.
+  JournalWriter(Archive* archive, Publisher* publisher, Manifest* manifest);
 
   absl::Status Append(Piece piece);
   // Call this before any piece reaches beyond the version of a new base.
@@ -35,6 +36,7 @@ class JournalWriter {
   absl::Status Retire();
 
   Archive* const archive_;
+  Publisher* const publisher_;
   Manifest* const manifest_;
   uint64_t epoch_;
   uint64_t tail_bytes_;

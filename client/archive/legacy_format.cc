@@ -67,12 +67,12 @@ class BlockReader {
         extent_(extent),
         checksum_(extent.seed()) {}
 
-  absl::Status Read(uint64_t to, const TakeRecord& take) {
+  absl::Status Read(uint64_t to, const TakeRecord& take, bool shows_dump = false) {
     uint64_t records = 0;
     bool passed = false;
     const TakeRecord count = [&](Record* record) {
       ++records;
-      passed |= record->version() > to;
+      passed |= record->version() > to && !(IsDump(*record) && shows_dump);
       return passed ? absl::OkStatus() : take(record);
     };
     while (block_start_ < extent_.bytes()) {
@@ -169,10 +169,13 @@ absl::Status ReadLegacyFiles(Archive* archive, const SavedCollection& saved, uin
   if (!status.ok() || at == saved.version()) return status;
   uint64_t reached = 0;
   status = BlockReader(archive, id + ".changes", saved.legacy().changes())
-               .Read(std::min(at, saved.legacy().complete_to()), [&](Record* record) {
-                 reached = record->version();
-                 return take(record);
-               });
+               .Read(
+                   std::min(at, saved.legacy().complete_to()),
+                   [&](Record* record) {
+                     reached = record->version();
+                     return take(record);
+                   },
+                   /*shows_dump=*/at < saved.legacy().complete_to());
   return reached == 0 ? status : WithLastGoodMark(status, reached - 1);
 }
 

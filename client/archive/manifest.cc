@@ -15,57 +15,46 @@
 #include "client/archive/record.h"
 #include "client/archive/words.h"
 #include "client/versions.h"
+#include "glog/logging.h"
 
 namespace rasputin::client::backup {
 namespace {
 
 constexpr char kTitle[] = "rasputin-backup";
 
-absl::Status CheckKey(const std::string& fingerprint, const Codec& codec) {
-  if (fingerprint == codec.Fingerprint()) return absl::OkStatus();
-  if (!codec.encrypts()) {
-    return absl::FailedPreconditionError("the backup is encrypted; name its key with --key-file");
-  }
-  // Otherwise anybody could put a plain backup in the place of an encrypted one.
-  if (fingerprint == Codec().Fingerprint()) {
-    return absl::FailedPreconditionError(
-        "the backup is not encrypted; leave out --key-file if you expected that, or name another "
-        "place");
-  }
-  return absl::FailedPreconditionError(
-      absl::StrCat("the key is wrong: the backup needs the key with the fingerprint ",
-                   absl::CEscape(fingerprint), ", and this one has ", codec.Fingerprint(),
-                   "; name another --key-file"));
-}
-
 // `words` stands behind the title of `text`.
-absl::StatusOr<Manifest> DecodeBody(absl::string_view text, Words words, const Codec& codec,
-                                    const std::string& path) {
+absl::StatusOr<Manifest> DecodeBody(absl::string_view text, Words words, Codec* codec,
+                                    const std::string& path, std::string* serialized) {
   uint64_t repeated = 0;  // The body has these numbers too.
   words.Read("cluster", &repeated);
   words.Read("marks", &repeated, &repeated);
   if (!words.Skip("key")) return DamageError(path, "cannot be understood");
-  if (absl::Status fits = CheckKey(words.Next(), codec); !fits.ok()) return fits;
+  if (absl::Status fits = codec->Adopt(words.Next()); !fits.ok()) return fits;
   std::optional<std::string> content;
   if (std::string bytes; words.Skip("body") && absl::Base64Unescape(words.Next(), &bytes)) {
-    content = codec.Decode(text.substr(0, text.find("body ")), std::move(bytes));
+    content = codec->Decode(text.substr(0, text.find("body ")), std::move(bytes));
   }
   Manifest manifest;
   if (!content.has_value() || !words.ended() || !manifest.ParseFromString(*content) ||
       manifest.bases().empty()) {
     return DamageError(path, "was changed");
   }
+  *serialized = *std::move(content);
   return manifest;
 }
 
 }  // namespace
 
-absl::StatusOr<std::string> EncodeManifest(const Manifest& manifest, const Codec& codec) {
-  const std::string content = manifest.SerializeAsString();
-  if (content.size() > kContentBytesMax / 4 * 3) {  // Base64 adds a third.
-    return absl::FailedPreconditionError(
-        "the backup has too many collections; divide them among several backups with --collection");
-  }
+absl::StatusOr<std::string> SerializeManifest(const Manifest& manifest) {
+  std::string content = manifest.SerializeAsString();
+  if (content.size() <= kContentBytesMax / 4 * 3) return content;  // Base64 adds a third.
+  return absl::FailedPreconditionError(
+      "the backup has too many collections; divide them among several backups with --collection");
+}
+
+std::string EncodeManifest(const std::string& content, const Codec& codec) {
+  Manifest manifest;
+  CHECK(manifest.ParseFromString(content));
   std::string text = absl::StrCat(kTitle, " ", kBackupFormat, "\ncluster ", manifest.cluster_id(),
                                   "\nmarks ", manifest.first_mark(), " ", manifest.last_mark(),
                                   "\nkey ", codec.Fingerprint(), "\n");
@@ -73,8 +62,20 @@ absl::StatusOr<std::string> EncodeManifest(const Manifest& manifest, const Codec
   return absl::StrCat(text, "checksum ", Checksum(0, text), "\n");
 }
 
-absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, const Codec& codec,
-                                        const std::string& path) {
+absl::Status CheckFormat(uint64_t format) {
+  if (format <= kBackupFormat) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("the backup has format ", format,
+                                                    ", and this program reads format ",
+                                                    kBackupFormat, "; use a newer rasputin"));
+}
+
+bool HasReleasedFormat(absl::string_view bytes) {
+  return !absl::StrContains(bytes.substr(0, bytes.find('\n')),
+                            absl::StrCat(kTitle, " ", kBackupFormat));
+}
+
+absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, Codec* codec,
+                                        const std::string& path, std::string* content) {
   if (absl::StartsWith(bytes, "\xff\xfe") || absl::StartsWith(bytes, "\xfe\xff")) {
     return DamageError(path, "was saved as UTF-16 instead of UTF-8");
   }
@@ -90,13 +91,9 @@ absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, const Codec& co
   Words words(lines);
   uint64_t format = 0;
   words.Read(kTitle, &format);
-  if (format > kBackupFormat) {
-    return absl::FailedPreconditionError(absl::StrCat("the backup has format ", format,
-                                                      ", and this program reads format ",
-                                                      kBackupFormat, "; use a newer rasputin"));
-  }
-  if (format > kLegacyFormatMax) return DecodeBody(lines, words, codec, path);
-  if (absl::Status fits = CheckKey(Codec().Fingerprint(), codec); !fits.ok()) return fits;
+  if (absl::Status known = CheckFormat(format); !known.ok()) return known;
+  if (format > kLegacyFormatMax) return DecodeBody(lines, words, codec, path, content);
+  if (absl::Status fits = codec->Adopt(Codec().Fingerprint()); !fits.ok()) return fits;
   return DecodeLegacyManifest(words, path);
 }
 

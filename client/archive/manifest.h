@@ -1,7 +1,7 @@
-// The file MANIFEST, which says what a backup holds. A place without it is no backup.
+// The manifest, which says what a backup holds, and its copy in the file MANIFEST.
 //
-// It is replaced as a whole, and only after all that it describes is durable. README.md has the
-// format. The functions keep no state.
+// It is published only after all that it describes is durable. README.md has the format. The
+// functions keep no state.
 
 #ifndef RASPUTIN_CLIENT_ARCHIVE_MANIFEST_H_
 #define RASPUTIN_CLIENT_ARCHIVE_MANIFEST_H_
@@ -23,15 +23,20 @@ using archive::v1::Piece;
 using archive::v1::SavedCollection;
 
 // This program writes this format, and reads all up to it.
-inline constexpr uint64_t kBackupFormat = 5;
+inline constexpr uint64_t kBackupFormat = 6;
 inline constexpr char kManifestName[] = "MANIFEST";
 // Without a manifest, this file shows a backup that was interrupted.
 inline constexpr char kDraftName[] = "MANIFEST.new";
 
-absl::StatusOr<std::string> EncodeManifest(const Manifest& manifest, const Codec& codec);
+// Returns the *content* of a manifest, unless that is too large for a file.
+absl::StatusOr<std::string> SerializeManifest(const Manifest& manifest);
+std::string EncodeManifest(const std::string& content, const Codec& codec);
 // Damage gives DATA_LOSS, and a wrong key or a newer format FAILED_PRECONDITION.
-absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, const Codec& codec,
-                                        const std::string& path);
+absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, Codec* codec,
+                                        const std::string& path, std::string* content);
+absl::Status CheckFormat(uint64_t format);
+// Returns whether version 0.4.0 or an earlier one could be writing this file.
+bool HasReleasedFormat(absl::string_view bytes);
 
 inline bool HasEnded(const SavedCollection& saved) {
   return saved.dropped() || saved.interrupted();
@@ -40,6 +45,11 @@ inline bool HasEnded(const SavedCollection& saved) {
 inline uint64_t ReachOf(const SavedCollection& saved) {
   return std::max(saved.complete_to(), saved.absent_at());
 }
+// Returns the last restore point that has the collection, or must say that it lacks it.
+inline uint64_t LastMention(const SavedCollection& saved) {
+  return std::max(ReachOf(saved), saved.hidden_until());
+}
+
 // Returns whether the collection may have existed at a version of which the backup has no rows.
 inline bool IsInGap(const SavedCollection& saved, uint64_t at) {
   return saved.absent_at() < at && at < saved.version();

@@ -40,9 +40,12 @@ void PieceWriter::BeginFile() {
   archive::v1::Run& run = *piece_.mutable_run();
   if (run.files() == 0) run.set_name(name_.NewRun());
   piece_.set_bytes(piece_.bytes() + piece_.encoded().size());
+  archive_->uploads().acquire();
   auto put = [this, name = FileOfRun(run.name(), run.files()),
-              content = std::exchange(*piece_.mutable_encoded(), {})] {
-    return archive_->Put(name, content);
+              content = std::exchange(*piece_.mutable_encoded(), {})]() mutable {
+    absl::Status status = archive_->Put(name, std::exchange(content, {}));
+    archive_->uploads().release();
+    return status;
   };
   under_way_.push_back(Spawn("backup-write", std::move(put)));
   run.set_files(run.files() + 1);

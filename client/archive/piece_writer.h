@@ -1,7 +1,7 @@
 // Turns the rows or some changes of one collection into a piece.
 //
-// A large piece goes to files of its own while it grows, so the writer needs about 20 MiB at most,
-// beside one record. The class is not thread-safe.
+// A large piece goes to files of its own while it grows, so the writer holds one file, beside
+// those under way that the archive permits. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_ARCHIVE_PIECE_WRITER_H_
 #define RASPUTIN_CLIENT_ARCHIVE_PIECE_WRITER_H_

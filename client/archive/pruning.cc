@@ -18,7 +18,31 @@ namespace {
 constexpr uint64_t kChangedBytesMin = 8 << 20;
 constexpr uint64_t kBasesPerWindowMax = 100;
 
+// A collection to which the right was lost stays for kGraceMs, however short the window is.
+uint64_t KeptMs(const Manifest& manifest) {
+  for (const SavedCollection& saved : manifest.collections()) {
+    if (IsHidden(saved) && ReachOf(saved) + VersionAtMs(kGraceMs) > manifest.last_mark())
+      return std::max(manifest.window_ms(), kGraceMs);
+  }
+  return manifest.window_ms();
+}
+
 }  // namespace
+
+void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* manifest) {
+  const bool is_shorter =
+      window_ms != 0 && (manifest->window_ms() == 0 || window_ms < manifest->window_ms());
+  if (is_shorter && manifest->shorter_window_ms() != window_ms) {
+    manifest->set_shorter_window_ms(window_ms);
+    manifest->set_shorter_window_from(std::max(now, manifest->last_mark()) + VersionAtMs(kGraceMs));
+  }
+  if (is_shorter && !confirmed &&
+      std::min(now, manifest->last_mark()) < manifest->shorter_window_from())
+    return;
+  manifest->set_window_ms(window_ms);
+  manifest->clear_shorter_window_ms();
+  manifest->clear_shorter_window_from();
+}
 
 bool IsBaseDue(const Manifest& manifest) {
   if (manifest.window_ms() == 0) return false;
@@ -28,29 +52,31 @@ bool IsBaseDue(const Manifest& manifest) {
   for (const archive::v1::Journal& journal : manifest.journals()) {
     if (EpochOfRun(journal.run().name()) >= base.version()) changed += journal.bytes();
   }
-  return age_ms >= manifest.window_ms() || (changed >= std::max(base.bytes(), kChangedBytesMin) &&
-                                            age_ms >= manifest.window_ms() / kBasesPerWindowMax);
+  return age_ms >= KeptMs(manifest) || (changed >= std::max(base.bytes(), kChangedBytesMin) &&
+                                        age_ms >= KeptMs(manifest) / kBasesPerWindowMax);
 }
 
 bool ForgetBeforeWindow(uint64_t now, Manifest* manifest) {
   if (manifest->window_ms() == 0) return false;
   // Neither an outage nor one wrong clock makes the window shorter.
   const uint64_t end = std::min(now, manifest->last_mark());
+  const uint64_t kept = VersionAtMs(KeptMs(*manifest));
   int first = 0;
   for (int i = 1; i < manifest->bases_size(); ++i) {
-    if (manifest->bases(i).usable_from() + VersionAtMs(manifest->window_ms()) <= end) first = i;
+    if (manifest->bases(i).usable_from() + kept <= end) first = i;
   }
   if (first == 0) return false;
   manifest->mutable_bases()->DeleteSubrange(0, first);
   const Base& oldest = manifest->bases(0);
   manifest->set_first_mark(oldest.usable_from());
+  manifest->clear_closed();
   const auto is_old = [&](const archive::v1::Run& run) {
     return EpochOfRun(run.name()) < oldest.version();
   };
   EraseIf(manifest->mutable_retired(), is_old);
   EraseIf(manifest->mutable_journals(), [&](const auto& journal) { return is_old(journal.run()); });
   EraseIf(manifest->mutable_collections(), [&](const SavedCollection& saved) {
-    return HasEnded(saved) && !IsHidden(saved) && ReachOf(saved) < oldest.usable_from();
+    return HasEnded(saved) && !IsHidden(saved) && LastMention(saved) < oldest.usable_from();
   });
   for (SavedCollection& saved : *manifest->mutable_collections()) saved.clear_legacy();
   return true;
@@ -86,6 +112,7 @@ std::vector<std::string> FindOrphans(const std::vector<std::string>& names,
   for (const SavedCollection& saved : manifest.collections())
     complete_to[saved.number()] = saved.complete_to();
   const auto is_orphan = [&](const std::string& name) {
+    if (name.starts_with(kManifestName) && name.ends_with(".new")) return true;
     const std::optional<FileName> file = FileName::Parse(name);
     if (!file.has_value() || file->epoch < *bases.begin() || file->kind == FileName::Kind::kReader)
       return false;

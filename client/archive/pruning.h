@@ -19,6 +19,13 @@ inline bool IsHidden(const SavedCollection& saved) {
   return saved.dropped() && saved.interrupted();
 }
 
+// What may be a mistake costs no file for this long, while the command warns.
+inline constexpr uint64_t kGraceMs = uint64_t{24} * 3'600'000;
+
+// Puts the window of a command into force. One that is shorter than before waits for kGraceMs,
+// unless it is `confirmed`. Call it before each commit.
+void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* manifest);
+
 // Returns true if the newest base is as old as the window, or its changes outweigh it.
 bool IsBaseDue(const Manifest& manifest);
 // Takes out what no restore point of the window before `now` needs. Returns whether there was any.

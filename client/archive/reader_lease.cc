@@ -2,6 +2,7 @@
 
 #include "client/archive/reader_lease.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -17,8 +18,8 @@ constexpr std::chrono::milliseconds kReaderLease = std::chrono::minutes(10);
 
 }  // namespace
 
-ReaderLease::ReaderLease(storage::Storage* storage, uint64_t epoch)
-    : storage_(storage), epoch_(epoch) {
+ReaderLease::ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t mark)
+    : storage_(storage), epoch_(epoch), clock_lag_(mark - std::min(mark, LocalVersion())) {
   Renew();
   renewal_.emplace("backup-reader", kReaderLease / 10, [this] { Renew(); });
 }
@@ -31,7 +32,7 @@ ReaderLease::~ReaderLease() {
 // A list of several pages finds at least one of the two files, because the new name sorts later.
 void ReaderLease::Renew() {
   const FileName file{epoch_, FileName::Kind::kReader, 0,
-                      LocalVersion() + VersionAtMs(kReaderLease.count())};
+                      LocalVersion() + clock_lag_ + VersionAtMs(kReaderLease.count())};
   std::string name = FileOfRun(file.NewRun(), 0);
   if (!storage_->Write(name, "").ok()) return;
   if (!name_.empty()) storage_->Remove({name_}).IgnoreError();

@@ -1,4 +1,4 @@
-// Keeps a running backup from pruning the files that a restore or a check is reading.
+// Keeps a backup from removing the files that a restore or a check is reading.
 //
 // The lease is an empty file, whose name says when it ends. A reader who may not write goes on
 // without it. The class is not thread-safe.
@@ -17,8 +17,10 @@ namespace rasputin::client::backup {
 
 class ReaderLease {
  public:
-  // Keeps the files from `epoch` on. The storage must outlive the lease.
-  ReaderLease(storage::Storage* storage, uint64_t epoch);
+  // Keeps the files from `epoch` on. The storage must outlive the lease. `mark` is the newest
+  // restore
+  // point, which shows if this machine's clock is behind.
+  ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t mark);
   ~ReaderLease();
 
  private:
@@ -26,6 +28,7 @@ class ReaderLease {
 
   storage::Storage* const storage_;
   const uint64_t epoch_;
+  const uint64_t clock_lag_;
   std::string name_;
   std::optional<Periodic> renewal_;
 };

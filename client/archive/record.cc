@@ -39,7 +39,7 @@ absl::Status DecodeRecords(absl::string_view encoded, uint64_t to, const std::st
       return DamageError(path, "has unreadable records");
     }
     // The entries of a journal of samples follow the changes of their piece.
-    if (record.version() > to) continue;
+    if (record.version() > to && !IsDump(record)) continue;
     if (absl::Status taken = take(&record); !taken.ok()) return taken;
   }
   return absl::OkStatus();

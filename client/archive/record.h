@@ -20,9 +20,17 @@ using Record = change::v1::Change;
 // It may move from the record. Its first error ends the reading.
 using TakeRecord = std::function<absl::Status(Record*)>;
 
+// This record precedes all keys of a keyspace. Among changes, released commands mark the end of a
+// load with it, of which they know only that it came before the record's version.
+inline constexpr char kDumpPosition[] = "dump";
+inline bool IsDump(const Record& record) {
+  return record.key().empty() && record.position() == kDumpPosition;
+}
+
 // Appends to an encoded SubscribeResponse that has only `changes`.
 void EncodeRecord(const Record& record, std::string* encoded);
-// Passes the records of such a message up to the version `to`. `path` is for the error.
+// Passes the records of such a message up to the version `to`, and any later dump. `path` is for
+// the error.
 absl::Status DecodeRecords(absl::string_view encoded, uint64_t to, const std::string& path,
                            const TakeRecord& take);
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "client/archive/file_name.h"
 #include "client/archive/legacy_format.h"
+#include "client/archive/publisher.h"
 #include "client/backup/base_copy.h"
 #include "client/backup/follower.h"
 #include "client/backup/keyspace_records.h"
@@ -29,7 +31,9 @@ absl::Status Unusable(const Archive& archive, absl::string_view reason) {
       absl::StrCat(absl::Utf8SafeCEscape(archive.storage()->location()), " ", reason));
 }
 
-bool IsDraft(const std::string& name) { return absl::StartsWith(name, kDraftName); }
+bool IsDraft(const std::string& name) {
+  return absl::StartsWith(name, kDraftName) || absl::StartsWith(name, kCommitPrefix);
+}
 
 // Returns whether a backup writes such a file before its first manifest.
 bool ComesBeforeManifest(const std::string& name) {
@@ -40,7 +44,7 @@ bool ComesBeforeManifest(const std::string& name) {
 
 // Removes what an interrupted backup has left, and marks the new one as unfinished. It refuses a
 // place that holds anything else.
-absl::Status Clear(Archive* archive) {
+absl::Status Clear(Archive* archive, Publisher* publisher) {
   absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok()) return names.status();
   const bool interrupted = std::any_of(names->begin(), names->end(), IsDraft) &&
@@ -48,10 +52,10 @@ absl::Status Clear(Archive* archive) {
   if (!names->empty() && !interrupted) {
     return Unusable(*archive, "is not empty; name a new or an empty folder");
   }
-  std::erase(*names, kDraftName);
-  // This write needs the lock, so the listed files are no successor's.
-  archive->ReadBytes(kDraftName).IgnoreError();
-  const absl::Status status = archive->Replace(kDraftName, absl::BytesToHexString(RandomBytes(8)));
+  std::erase_if(*names, IsDraft);
+  absl::Status status = archive->Put(kDraftName, "");
+  // This proves that the listed files are no successor's.
+  if (status.ok()) status = publisher->Claim();
   return status.ok() ? archive->Remove(*names) : status;
 }
 
@@ -59,7 +63,7 @@ absl::Status CheckNames(Source* source) {
   for (const std::string& name : source->options().collections) {
     const absl::StatusOr<Source::Collections> found = source->List({name});
     if (!found.ok()) return found.status();
-    if (!found->empty()) continue;
+    if (!found->empty() || source->Closed().contains(name)) continue;
     return absl::FailedPreconditionError(absl::StrCat("there is no collection to save named '",
                                                       absl::CEscape(name),
                                                       "'; see `rasputin collection ls`"));
@@ -71,6 +75,7 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
   const BackupOptions& options = source->options();
   absl::StatusOr<Moment> moment = ChooseMoment(source);
   if (!moment.ok()) return moment.status();
+  std::set<std::string> closed = source->Closed();
   absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
   if (!copy.ok()) return copy.status();
   Manifest manifest;
@@ -87,35 +92,40 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
     *manifest.add_collections() = std::move(saved);
   }
   if (manifest.collections().empty())
-    return absl::FailedPreconditionError("you may see no collection; see `rasputin whoami`");
+    return absl::FailedPreconditionError(
+        closed.empty() ? "you may see no collection; see `rasputin whoami`"
+                       : "all collections are closed; finish their restore first");
   manifest.mutable_names()->Add(options.collections.begin(), options.collections.end());
   manifest.set_first_mark(moment->version);
   manifest.set_last_mark(moment->version);
   manifest.set_next_number(moment->next_number);
   manifest.set_window_ms(options.window_ms);
+  manifest.set_history(moment->history);
+  closed.insert(copy->closed.begin(), copy->closed.end());
+  manifest.mutable_closed()->Add(closed.begin(), closed.end());
   *manifest.add_bases() = copy->base;
   return BackedUp{std::move(manifest), std::move(copy->amounts)};
 }
 
-absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, uint64_t cluster_id) {
+absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publisher,
+                               uint64_t cluster_id) {
   absl::Status status = CheckNames(source);
-  if (status.ok()) status = Clear(archive);
+  if (status.ok()) status = Clear(archive, publisher);
   if (!status.ok()) return status;
   source->options().on_begin(cluster_id);
   absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive);
   if (!begun.ok()) {
+    const bool is_owner = publisher->End().ok();
     const auto left = archive->storage()->List("");
-    if (left.ok() && left->size() == 1) archive->storage()->Remove({kDraftName}).IgnoreError();
+    if (is_owner && left.ok() && left->size() == 2 &&
+        std::all_of(left->begin(), left->end(), IsDraft))
+      archive->storage()->Remove(*left).IgnoreError();
     return begun;
   }
   begun->manifest.set_cluster_id(cluster_id);
   begun->manifest.set_has_rights(source->options().save_rights(cluster_id));
-  status = archive->WriteManifest(begun->manifest);
-  if (!status.ok()) {
-    // A folder has lost its draft, without which nobody may remove the files.
-    archive->storage()->Write(kDraftName, "").IgnoreError();
-    return status;
-  }
+  status = publisher->Publish(begun->manifest);
+  if (!status.ok()) return status;
   archive->Remove({kDraftName}).IgnoreError();
   source->options().on_mark(begun->manifest);
   return begun;
@@ -159,15 +169,15 @@ absl::Status FindRevisions(Archive* archive, Manifest* manifest) {
 }
 
 // Returns the archive's backup, if that is of the same cluster and collections.
-absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, uint64_t cluster_id) {
+absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* found,
+                                  uint64_t cluster_id) {
   const BackupOptions& options = source->options();
   if (!options.follow) {
     return Unusable(
         *archive,
         "already holds a backup; name another folder, or continue this one with --follow");
   }
-  absl::StatusOr<Manifest> found = archive->ReadManifest();
-  if (!found.ok()) return found.status();
+
   if (found->cluster_id() != 0 && cluster_id != 0 && found->cluster_id() != cluster_id) {
     return Unusable(*archive,
                     "holds a backup of another cluster; check --endpoints, or name another folder");
@@ -181,7 +191,7 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, uint64_t clu
   }
   absl::Status status =
       found->cluster_id() == 0 ? CheckSameCollections(*archive, *found, source) : absl::OkStatus();
-  if (status.ok()) status = FindRevisions(archive, &*found);
+  if (status.ok()) status = FindRevisions(archive, found);
   if (!status.ok()) return status;
   options.on_begin(cluster_id);
   // A backup without an id takes that of this cluster. Nothing is reported or written under it
@@ -191,7 +201,7 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, uint64_t clu
   } else {
     options.on_mark(*found);
   }
-  return BackedUp{*std::move(found), {}};
+  return BackedUp{std::move(*found), {}};
 }
 
 }  // namespace
@@ -215,12 +225,21 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
   ClientOptions bound = cluster;
   bound.cluster_id = *cluster_id;
   Source source(bound, &options);
-  if (absl::Status locked = archive->Lock(); !locked.ok()) return locked;
-  const absl::Status found = archive->ReadBytes(kManifestName).status();
-  if (!found.ok() && !absl::IsNotFound(found)) return found;
-  absl::StatusOr<BackedUp> backup = (found.ok() ? Continue : Begin)(&source, archive, *cluster_id);
+  if (absl::Status vacant = AwaitTurn(archive); !vacant.ok()) return vacant;
+  absl::StatusOr<Index> found = ReadIndex(archive);
+  if (!found.ok()) return found.status();
+  std::optional<Manifest>& manifest = found->manifest;
+  if (!found->damage.ok())
+    options.on_note(
+        absl::StrCat(found->damage.message(),
+                     "; the changes behind it are saved again, as far as the cluster has them"));
+  Publisher publisher(archive, *found);
+  absl::StatusOr<BackedUp> backup = manifest.has_value()
+                                        ? Continue(&source, archive, &*manifest, *cluster_id)
+                                        : Begin(&source, archive, &publisher, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
-  absl::StatusOr<Manifest> followed = Follower(&source, archive, std::move(backup->manifest)).Run();
+  absl::StatusOr<Manifest> followed =
+      Follower(&source, archive, &publisher, std::move(backup->manifest)).Run();
   if (!followed.ok()) return followed.status();
   return BackedUp{*std::move(followed), {}};
 }

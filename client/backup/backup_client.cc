@@ -5,7 +5,9 @@
 #include <grpcpp/client_context.h>
 
 #include <chrono>
+#include <random>
 
+#include "api/restores/closed_name.h"
 #include "client/internal/caller.h"
 #include "client/versions.h"
 #include "rasputin/backup/v1/backup.grpc.pb.h"
@@ -28,6 +30,12 @@ absl::StatusOr<Response> CallBackups(const Caller& caller,
       });
   if (!status.ok()) return status;
   return response;
+}
+
+CallPlan PlanOfChange() {
+  CallPlan plan;
+  plan.mutation = true;
+  return plan;
 }
 
 }  // namespace
@@ -84,11 +92,46 @@ absl::StatusOr<std::vector<service::Backup>> BackupClient::List() const {
 absl::StatusOr<bool> BackupClient::Forget(const std::string& name) const {
   service::ForgetBackupRequest request;
   request.set_name(name);
-  CallPlan plan;
-  plan.mutation = true;
-  const auto response = CallBackups(*caller_, &BackupStub::ForgetBackup, request, plan);
+
+  const auto response = CallBackups(*caller_, &BackupStub::ForgetBackup, request, PlanOfChange());
   if (!response.ok()) return response.status();
   return response->found();
+}
+
+absl::StatusOr<uint64_t> BackupClient::Seal(const type::v1::Collection& collection) const {
+  service::SealCollectionRequest request;
+  request.set_name(collection.name());
+  request.set_id(collection.id());
+  const auto response = CallBackups(*caller_, &BackupStub::SealCollection, request, PlanOfChange());
+  if (!response.ok()) return response.status();
+  return response->seal();
+}
+
+absl::StatusOr<type::v1::Collection> BackupClient::CreateClosed(
+    service::CreateClosedCollectionRequest request) const {
+  request.set_token(NewToken());
+  const auto response =
+      CallBackups(*caller_, &BackupStub::CreateClosedCollection, request, PlanOfChange());
+  if (!response.ok()) return response.status();
+  return response->collection();
+}
+
+absl::Status BackupClient::Open(const std::vector<type::v1::Collection>& collections) const {
+  service::OpenCollectionsRequest request;
+  for (const type::v1::Collection& one : collections) request.add_names(api::NameWithId(one));
+  return CallBackups(*caller_, &BackupStub::OpenCollections, request,
+                     collections.empty() ? CallPlan() : PlanOfChange())
+      .status();
+}
+
+absl::StatusOr<service::AppendBatchesResponse> BackupClient::AppendBatches(
+    const service::AppendBatchesRequest& request) const {
+  return CallBackups(*caller_, &BackupStub::AppendBatches, request, PlanOfChange());
+}
+
+uint64_t NewToken() {
+  std::random_device device;
+  return (uint64_t{device()} << 32 | device()) | 1;
 }
 
 }  // namespace rasputin::client::backup

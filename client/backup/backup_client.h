@@ -37,9 +37,21 @@ class BackupClient {
   // Returns whether the cluster knew the backup.
   absl::StatusOr<bool> Forget(const std::string& name) const;
 
+  // These are the calls of a restore [T-92]. Seal returns the name of the seal.
+  absl::StatusOr<uint64_t> Seal(const type::v1::Collection& collection) const;
+  // Chooses the token itself.
+  absl::StatusOr<type::v1::Collection> CreateClosed(
+      service::CreateClosedCollectionRequest request) const;
+  absl::Status Open(const std::vector<type::v1::Collection>& collections) const;
+  absl::StatusOr<service::AppendBatchesResponse> AppendBatches(
+      const service::AppendBatchesRequest& request) const;
+
  private:
   const std::unique_ptr<Caller> caller_;
 };
+
+// Returns a random number other than 0, which tells one restore or import from another.
+uint64_t NewToken();
 
 }  // namespace rasputin::client::backup
 

@@ -20,7 +20,8 @@ struct BackupOptions {
   std::vector<std::string> collections;  // They are sorted. None means all that the user sees.
   // Records changes until `should_stop`. If the archive holds a backup, that is continued.
   bool follow = false;
-  uint64_t window_ms = 0;  // A follower removes older restore points. With 0, it keeps all.
+  uint64_t window_ms = 0;        // A follower removes older restore points. With 0, it keeps all.
+  bool shortens_window = false;  // A shorter window than before applies at once.
   std::chrono::milliseconds mark_interval = std::chrono::seconds(1);
   // The snapshot outlasts an outage of about this length.
   std::chrono::milliseconds hold = std::chrono::minutes(5);

@@ -22,7 +22,8 @@ constexpr int kMomentAttemptsMax = 100;
 // has succeeded for the time of `patience`.
 absl::StatusOr<uint64_t> HoldAll(Source* source, Cursors cursors, uint64_t until,
                                  std::chrono::nanoseconds patience,
-                                 const Source::ShouldStop& should_stop) {
+                                 const Source::ShouldStop& should_stop,
+                                 std::string* history = nullptr) {
   uint64_t floor = 0;
   auto deadline = std::chrono::steady_clock::now() + patience;
   absl::Status failure;
@@ -37,7 +38,8 @@ absl::StatusOr<uint64_t> HoldAll(Source* source, Cursors cursors, uint64_t until
       failed.push_back(cursors[index]);
       return absl::OkStatus();
     };
-    const absl::Status polled = source->Poll(cursors, until, source->options().hold, take).status();
+    const absl::Status polled =
+        source->Poll(cursors, until, source->options().hold, take, history).status();
     if (!polled.ok()) {
       failure = polled;
     } else if (failed.size() < cursors.size()) {
@@ -79,18 +81,18 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
       return moment;
     }
     absl::StatusOr<uint64_t> floor =
-        HoldAll(source, fresh, moment.version, patience, options.should_stop);
+        HoldAll(source, fresh, moment.version, patience, options.should_stop, &moment.history);
     if (floor.ok() && moment.version != 0) continue;
     if (absl::IsOutOfRange(floor.status())) {  // The moment must move to where all have a history.
       for (service::Cursor& cursor : fresh) cursor.clear_after();
-      floor = HoldAll(source, fresh, 0, patience, options.should_stop);
+      floor = HoldAll(source, fresh, 0, patience, options.should_stop, &moment.history);
     }
     if (!floor.ok()) return floor.status();
     moment.version = std::max(moment.version, *floor);
     Cursors all;
     for (const auto& [id, collection] : *listed)
       all.push_back(CursorOf(collection, moment.version));
-    floor = HoldAll(source, all, moment.version, patience, options.should_stop);
+    floor = HoldAll(source, all, moment.version, patience, options.should_stop, &moment.history);
     if (!floor.ok()) return floor.status();
   }
   return absl::AbortedError(
@@ -126,6 +128,7 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
     const Piece& piece = *file.add_pieces() = std::move(rows->piece);
     copy.amounts[piece.number()].Add(piece);
     copy.revisions[piece.number()] = rows->revision;
+    if (rows->was_closed) copy.closed.push_back(moment.collections[index].collection().name());
     copy.base.set_records(copy.base.records() + piece.records());
     copy.base.set_bytes(copy.base.bytes() + piece.bytes());
     file_bytes += piece.ByteSizeLong();
@@ -135,6 +138,9 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
   };
   if (status.ok()) status = InParallel(moment.collections.size(), kCopyingThreads, copy_one);
   if (status.ok() && file_bytes > 0) status = AppendFile(archive, file, copy.base.mutable_run());
+  // The rows may have come from a cluster that was put back meanwhile.
+  if (status.ok())
+    status = source->Persist(should_stop, [&] { return source->CheckHistory(moment.history); });
   if (status.ok()) return copy;
   DiscardBase(archive, moment.version);
   return status;

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -20,6 +21,7 @@ struct Moment {
   uint64_t version = 0;
   std::vector<SavedCollection> collections;
   uint64_t next_number = 0;  // See Base.
+  std::string history;       // It covers the version [T-93].
 };
 
 struct BaseCopy {
@@ -27,6 +29,7 @@ struct BaseCopy {
   // These two have the collections that were copied, by number.
   Amounts amounts;
   std::map<uint64_t, uint64_t> revisions;
+  std::vector<std::string> closed;  // These keyspaces were being loaded.
 };
 
 // Holds a version above all acknowledged writes, and numbers the collections that exist at it.

@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "client/admin.h"
+#include "client/backup/backup_client.h"
 #include "client/client.h"
 #include "client/log.h"
 #include "client/objects.h"
@@ -16,13 +17,19 @@ namespace rasputin::client::backup {
 
 struct Cluster {
   explicit Cluster(const ClientOptions& options)
-      : client(options), admin(options), log(options), objects(options), timeseries(options) {}
+      : client(options),
+        admin(options),
+        log(options),
+        objects(options),
+        timeseries(options),
+        backups(options) {}
 
   Client client;
   Admin admin;
   Log log;
   Objects objects;
   Timeseries timeseries;
+  BackupClient backups;
 };
 
 // Returns true if the same call may succeed later.

@@ -180,10 +180,10 @@ class CollectionFill {
 
   // `copier` is null for kv.
   absl::Status Load(const std::function<absl::Status(const NextRecord&)>& load,
-                    const ItemCopier* copier) {
+                    ItemCopier* copier) {
     RecordLanes lanes(load);
     uint64_t done = 0;
-    return lanes.Finish(Read([&](Record* record) {
+    const absl::Status status = Read([&](Record* record) {
       options_.on_loaded(++done, records_);
       const absl::StatusOr<bool> takes = rows_.Takes(*record);
       if (!takes.ok() || !*takes) return takes.status();
@@ -192,9 +192,10 @@ class CollectionFill {
                            MsOfVersion(record->expires()) <= ClusterMs();
       ++(leased ? result_->leased : expired ? result_->expired : result_->written);
       if (leased || expired) return absl::OkStatus();
-      const uint64_t lane = copier == nullptr ? done / kFillOperationsMax : copier->LaneOf(*record);
-      return lanes.Add(lane, std::move(*record));
-    }));
+      return copier == nullptr ? lanes.Add(done / kFillOperationsMax, std::move(*record))
+                               : copier->Feed(record, &lanes);
+    });
+    return lanes.Finish(status.ok() && copier != nullptr ? copier->Drain(&lanes) : status);
   }
 
   absl::Status SetAbsentKeys(const NextRecord& next) {
@@ -289,7 +290,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
   const absl::StatusOr<LossReport> loss = ReadLossReport(loss_path);
   if (!loss.ok()) return loss.status();
   const Manifest& manifest = reader.manifest();
-  const absl::StatusOr<uint64_t> mark = ChooseMark(manifest, options);
+  const absl::StatusOr<uint64_t> mark = ChooseMark(reader, options);
   if (!mark.ok()) return mark.status();
   result->mark = *mark;
   if (absl::Status fits = CheckLossFits(cluster, manifest, *loss, *mark); !fits.ok()) return fits;
@@ -312,9 +313,8 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
       continue;
     }
     if (saved->collection().type() == type::v1::COLLECTION_TYPE_ETCD) {
-      result->left_out.push_back(
-          absl::StrCat("the keyspace ", name,
-                       " was lost as a whole; drop it, and restore it with --collection"));
+      result->left_out.push_back(absl::StrCat(
+          "the keyspace ", name, " was lost as a whole; restore it with --collection"));
       result->incomplete = true;
       continue;
     }

@@ -27,17 +27,16 @@ constexpr milliseconds kLaggardNotePause{5000};
 
 }  // namespace
 
-Follower::Follower(Source* source, Archive* archive, Manifest manifest)
+Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest)
     : source_(source),
       options_(source->options()),
       archive_(archive),
       manifest_(std::move(manifest)),
       durable_mark_(manifest_.last_mark()),
-      journal_(archive, &manifest_),
+      journal_(archive, publisher, &manifest_),
       holds_(source, {}),
       tracks_(source, archive, &manifest_, &journal_),
       window_(source, archive, &manifest_, &journal_) {
-  manifest_.set_window_ms(options_.window_ms);
   holds_.Keep(tracks_.Unsaved());
 }
 
@@ -57,8 +56,7 @@ absl::Status Follower::Survey() {
   const absl::StatusOr<std::vector<std::string>> names = archive_->List();
   if (!names.ok()) return names.status();
   orphans_ = FindOrphans(*names, manifest_);
-  // A folder's lock cannot be lost, and on a full disk the commit needs their room.
-  if (archive_->storage()->is_folder()) archive_->Remove(std::exchange(orphans_, {})).IgnoreError();
+
   const std::string missing = FindMissing(*names, manifest_);
   if (missing.empty()) return absl::OkStatus();
   absl::Status damage = DamageError(archive_->PathOf(missing), "is missing");
@@ -81,8 +79,9 @@ absl::Status Follower::Follow() {
     milliseconds pause = std::min(options_.mark_interval, kRoundPauseMax);
     if (round.ok()) {
       if (began >= next_commit) {
-        if (absl::Status status = Commit(); !status.ok()) return status;
-        if (!round->found_gap) next_commit = began + options_.mark_interval;
+        absl::Status status = Commit();
+        if (!status.ok() && !MayPassWithTime(status)) return status;
+        if (status.ok() && !round->found_gap) next_commit = began + options_.mark_interval;
       }
       const milliseconds of_ranges = kPausePerRange * static_cast<int64_t>(round->ranges);
       pause = round->found_gap ? kStopCheckPause
@@ -137,6 +136,9 @@ bool Follower::MoveMarks() {
 }
 
 absl::Status Follower::Commit() {
+  // [T-93] The jobs and the list may have been answered by a cluster that was put back since the
+  // poll.
+  if (absl::Status same = source_->CheckHistory(manifest_.history()); !same.ok()) return same;
   if (!MoveMarks()) return absl::OkStatus();
   if (options_.save_rights(manifest_.cluster_id())) manifest_.set_has_rights(true);
   absl::Status status = window_.BeforeCommit(tracks_.closed_at());
@@ -149,8 +151,10 @@ absl::Status Follower::Commit() {
   }
   NoteLaggards();
   window_.AfterCommit();
-  // They only take space, and a window removes them in the end.
-  archive_->Remove(std::exchange(orphans_, {})).IgnoreError();
+  // They only take space, and a window removes them in the end. On a server without conditional
+  // writes, only the second commit proves that their writer is out.
+  if (std::exchange(has_committed_, true))
+    archive_->Remove(std::exchange(orphans_, {})).IgnoreError();
   return absl::OkStatus();
 }
 

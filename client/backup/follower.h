@@ -22,7 +22,7 @@ namespace rasputin::client::backup {
 class Follower {
  public:
   // The pointers must outlive the follower.
-  Follower(Source* source, Archive* archive, Manifest manifest);
+  Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest);
   ~Follower() { archive_->StopWaiting(); }
 
   // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
@@ -46,7 +46,8 @@ class Follower {
   Archive* const archive_;
   Manifest manifest_;
   uint64_t durable_mark_;
-  std::vector<std::string> orphans_;  // They go after the next commit.
+  std::vector<std::string> orphans_;
+  bool has_committed_ = false;
   Clock::time_point next_laggard_note_;
   JournalWriter journal_;
   // It keeps the history while the storage or the marks stand still.

@@ -9,7 +9,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -49,6 +51,9 @@ class ItemCopier {
   // Returns a sentence for the operator about what could not be saved, once, or nothing.
   virtual std::string TakeNote() { return ""; }
 
+  // Returns whether the keyspace was being loaded when it was saved, or at the restore point.
+  virtual bool was_closed() const { return false; }
+
   // A restore first shows all its records to Survey, in their order. Plan then says what they mean
   // for `result`, or refuses the restore.
   virtual void Survey(const Record& /*record*/) {}
@@ -58,13 +63,29 @@ class ItemCopier {
   // Returns whether Load restores the leases of its records.
   virtual bool KeepsLeases() const { return false; }
 
+  // Makes all later calls use another name of the collection.
+  virtual void Rename(const std::string& name) = 0;
+  // Returns whether a restore would destroy nothing there.
   virtual absl::StatusOr<bool> IsEmpty() = 0;
-  // These three are for a type that refuses its clients during a restore.
-  virtual absl::StatusOr<bool> IsLoading() { return false; }
+  // Counts the keys or objects. Other types give nullopt.
+  virtual absl::StatusOr<std::optional<uint64_t>> Count() { return std::optional<uint64_t>(); }
+
+  // These three are for a keyspace. One that keeps its own users cannot be replaced. IsEmpty finds
+  // that out.
+  virtual bool KeepsUsers() const { return false; }
   virtual absl::Status BeginLoad() { return absl::OkStatus(); }
-  virtual absl::Status EndLoad(uint64_t /*mark*/) { return absl::OkStatus(); }
-  // Records that must keep their order have the same number.
-  virtual uint64_t LaneOf(const Record& record) const { return Checksum(0, record.key()); }
+  // Returns the revision at which it goes on, which is at least `revision_min`.
+  virtual absl::StatusOr<uint64_t> EndLoad(uint64_t /*mark*/, uint64_t /*revision_min*/) {
+    return 0;
+  }
+
+  // Puts a record into the lane of those with which it must keep its order. It may keep some back
+  // until Drain.
+  virtual absl::Status Feed(Record* record, RecordLanes* lanes) {
+    const uint64_t lane = Checksum(0, record->key());
+    return lanes->Add(lane, std::move(*record));
+  }
+  virtual absl::Status Drain(RecordLanes* /*lanes*/) { return absl::OkStatus(); }
   // Writes the next records of one lane. Doing that again over a partial result gives the same.
   virtual absl::Status Load(const NextRecord& next) = 0;
   // Writes what Load has kept back, as far as `is_wanted` accepts its user key.
@@ -108,6 +129,11 @@ Record MakeRecord(const std::string& name, uint64_t version, const Message& valu
   record.set_version(version);
   record.set_value(value.SerializeAsString());
   return record;
+}
+
+inline std::string ClosedText(const std::string& name) {
+  return "the collection '" + name +
+         "' is not saved while it is closed; finish its restore or import";
 }
 
 inline absl::Status MalformedRecordError() {

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "api/restores/revision_rule.h"
 #include "client/internal/caller.h"
 #include "rasputin/keyspace/v1/keyspace.grpc.pb.h"
 
@@ -180,6 +182,14 @@ absl::Status KeyspaceBatch::End(uint64_t revision) {
   keyspace::v1::LoadRequest request;
   request.set_end_revision(revision);
   return SendAlone(std::move(request));
+}
+
+std::string LongRevisionText(const std::string& name, uint64_t revision) {
+  if (revision <= api::kLuaRevisionMax) return "";
+  return absl::StrCat(
+      "the keyspace '", name, "' goes on at revision ", revision,
+      ", because its revision must not fall; clients in Lua round numbers of more than 14 digits "
+      "and then miss events, so copy their keys into a new keyspace");
 }
 
 }  // namespace rasputin::client::backup

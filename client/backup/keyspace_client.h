@@ -24,17 +24,16 @@ class Caller;
 
 namespace rasputin::client::backup {
 
-// [E-16] A restore, an import and an export skip at least so many revisions.
-inline constexpr uint64_t kRevisionsSkipped = 1'000'000'000;
-// No keyspace makes so many revisions in a millisecond.
-inline constexpr uint64_t kRevisionsPerMs = 100;
-
 class KeyspaceClient {
  public:
   using TakePage = std::function<absl::Status(const keyspace::v1::DumpResponse&)>;
 
   KeyspaceClient(const ClientOptions& cluster, std::string name);
   ~KeyspaceClient();
+
+  // No other call may run meanwhile.
+  void Rename(const std::string& name) { name_ = name; }
+  const std::string& name() const { return name_; }
 
   absl::StatusOr<keyspace::v1::DescribeResponse> Describe(uint64_t at_version = 0) const;
   absl::StatusOr<keyspace::v1::DumpResponse> DumpPage(keyspace::v1::DumpRequest request) const;
@@ -50,7 +49,7 @@ class KeyspaceClient {
 
  private:
   const std::unique_ptr<Caller> caller_;
-  const std::string name_;
+  std::string name_;
 };
 
 // Of several states of one key, the last one counts. A lease must be added before its keys.
@@ -81,6 +80,9 @@ class KeyspaceBatch {
   std::map<int64_t, keyspace::v1::Lease> leases_;
   uint64_t bytes_ = 0;
 };
+
+// Returns a warning if clients in Lua would round the revisions of a keyspace, or else "".
+std::string LongRevisionText(const std::string& name, uint64_t revision);
 
 }  // namespace rasputin::client::backup
 

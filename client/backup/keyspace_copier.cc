@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/revision_rule.h"
 #include "client/backup/item_copier.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/keyspace_extras.h"
@@ -49,30 +50,34 @@ class KeyspaceCopier final : public ItemCopier {
   }
 
   absl::Status SaveBetween(uint64_t after, uint64_t to, const AddRecord& add) override {
-    if (dump_.revision() != 0) {
-      if (absl::Status status = FinishDump(add); !status.ok()) return status;
-    }
     if (to <= after) return absl::OkStatus();
     const absl::StatusOr<uint64_t> revision = RevisionAt(to);
     if (!revision.ok()) return revision.status();
     version_ = std::max(version_, after + 1);
     absl::Status status = SaveExtras(next_.from_revision(), add);
     if (!status.ok() || *revision < next_.from_revision()) return status;
-    status = SaveRevisions(*revision, add);
-    // A load leaves no changes, but it only happens to a keyspace that was never written.
-    if (!absl::IsOutOfRange(status) || next_.from_revision() != 2 || next_.skipped() != 0) {
-      return status;
-    }
-    status = BeginDump(*revision, std::max(version_, to), add);
-    return status.ok() ? FinishDump(add) : status;
+    return SaveRevisions(*revision, add);
   }
 
-  std::string TakeNote() override { return extras_.TakeNote(); }
+  std::string TakeNote() override {
+    return was_closed_ && !std::exchange(has_noted_, true) ? ClosedText(name_) : extras_.TakeNote();
+  }
 
-  void Survey(const Record& record) override { is_sound_ &= survey_.Add(record); }
+  bool was_closed() const override { return was_closed_; }
+
+  void Survey(const Record& record) override {
+    is_sound_ &= survey_.Add(record);
+    if (record.position() == kClosedPosition) was_closed_ = true;
+    if (IsDump(record)) {
+      was_closed_ = false;
+      dumped_at_ = record.version();
+    }
+  }
 
   absl::Status Plan(const RestoreOptions& options, Restored* result) override {
     if (!is_sound_) return MalformedRecordError();
+    was_closed_ |= dumped_at_ > result->mark;
+    if (was_closed_) return absl::OkStatus();
     keeps_leases_ = options.with_leases;
     const std::string keyspace = absl::StrCat("the keyspace '", name_, "'");
     if (keeps_leases_) {
@@ -95,22 +100,33 @@ class KeyspaceCopier final : public ItemCopier {
 
   bool KeepsLeases() const override { return keeps_leases_; }
 
+  void Rename(const std::string& name) override { keyspace_.Rename(name); }
+
+  // No client has written to a keyspace that is being loaded.
   absl::StatusOr<bool> IsEmpty() override {
     const auto state = keyspace_.Describe();
     if (!state.ok()) return state.status();
-    return state->revision() == 1 && state->leases() == 0 && !state->loading() &&
-           (!restores_users_ || state->users_revision() == 0);
+    has_users_ = state->users_revision() != 0;
+    return state->loading() ||
+           (state->revision() == 1 && state->leases() == 0 && !(restores_users_ && has_users_));
   }
 
-  absl::StatusOr<bool> IsLoading() override {
+  absl::StatusOr<std::optional<uint64_t>> Count() override {
     const auto state = keyspace_.Describe();
     if (!state.ok()) return state.status();
-    return state->loading();
+    return std::optional(state->keys());
   }
+
+  bool KeepsUsers() const override { return has_users_ && !restores_users_; }
 
   absl::Status BeginLoad() override {
     KeyspaceBatch batch = NewBatch();
     absl::Status status = batch.Begin();
+    if (absl::IsInvalidArgument(status)) {
+      loader_ = 0;  // Version 0.3.0 does not know the field.
+      status = batch.Begin();
+    }
+    if (status.ok()) status = RemoveEarlierAttempt();
     if (status.ok() && restores_users_) {
       status = batch.ReplaceUsers(survey_.users());
       if (absl::IsPermissionDenied(status) || absl::IsFailedPrecondition(status)) {
@@ -150,24 +166,26 @@ class KeyspaceCopier final : public ItemCopier {
     return status;
   }
 
-  // [E-16] The age covers the revisions that clients have seen since the mark. It does not cover
-  // those of an earlier restore of an older backup, so the clock sets a floor too.
-  absl::Status EndLoad(uint64_t mark) override {
-    if (absl::Status status = RemoveStaleLeases(); !status.ok()) return status;
+  absl::StatusOr<uint64_t> EndLoad(uint64_t mark, uint64_t revision_min) override {
     txn::v1::SnapshotRequest request;
-    request.add_intervals()->set_collection(name_);
+    request.add_intervals()->set_collection(keyspace_.name());
     const auto now = cluster_->client.Snapshot(request);
     if (!now.ok()) return now.status();
     const uint64_t now_ms = MsOfVersion(std::max(now->version(), mark));
-    const uint64_t age_ms = now_ms - MsOfVersion(mark);
-    return NewBatch().End(std::max(highest_loaded_ + kRevisionsSkipped + age_ms * kRevisionsPerMs,
-                                   now_ms * kRevisionsPerMs));
+    const absl::Status status = NewBatch().End(
+        std::max(revision_min, api::RevisionAfter(highest_loaded_, MsOfVersion(mark), now_ms)));
+    if (!status.ok()) return status;
+    const auto state = keyspace_.Describe();
+    if (!state.ok()) return state.status();
+    return state->revision();
   }
 
  private:
   KeyspaceBatch NewBatch() const {
-    return KeyspaceBatch(
-        [this](keyspace::v1::LoadRequest request) { return keyspace_.Load(std::move(request)); });
+    return KeyspaceBatch([this](keyspace::v1::LoadRequest request) {
+      request.set_loader(loader_);
+      return keyspace_.Load(std::move(request));
+    });
   }
 
   bool HasLease(int64_t id) const { return keeps_leases_ && survey_.HasLease(id); }
@@ -192,12 +210,20 @@ class KeyspaceCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
-  // An earlier attempt may have had another restore point, or other options.
-  absl::Status RemoveStaleLeases() const {
-    absl::StatusOr<std::vector<int64_t>> stale = keyspace_.ListLoadedLeases();
-    if (!stale.ok()) return stale.status();
-    std::erase_if(*stale, [this](int64_t id) { return HasLease(id); });
-    return NewBatch().RemoveLeases(*stale);
+  // A keyspace that was not replaced may hold another restore point.
+  absl::Status RemoveEarlierAttempt() const {
+    KeyspaceBatch batch = NewBatch();
+    keyspace::v1::DumpRequest request;
+    absl::Status status = keyspace_.Dump(&request, [&](const keyspace::v1::DumpResponse& page) {
+      absl::Status removed;
+      for (const keyspace::v1::Key& key : page.keys()) {
+        if (removed.ok()) removed = batch.Remove(key.key());
+      }
+      return removed;
+    });
+    if (!status.ok()) return status;
+    const absl::StatusOr<std::vector<int64_t>> leases = keyspace_.ListLoadedLeases();
+    return leases.ok() ? batch.RemoveLeases(*leases) : leases.status();
   }
 
   // A keyspace counts as never written until its load ends.
@@ -215,7 +241,10 @@ class KeyspaceCopier final : public ItemCopier {
   }
 
   absl::Status SaveExtras(uint64_t revision, const AddRecord& add) {
-    return state_.loading() ? absl::OkStatus() : extras_.Save(state_, AddExtra(revision, add));
+    if (!state_.loading()) return extras_.Save(state_, AddExtra(revision, add));
+    return std::exchange(was_closed_, true)
+               ? absl::OkStatus()
+               : add(MakeKeyspaceRecord(kClosedPosition, version_, revision));
   }
 
   Record RecordOfKey(keyspace::v1::Key key) const {
@@ -288,7 +317,7 @@ class KeyspaceCopier final : public ItemCopier {
 
   Cluster* const cluster_;
   const std::string name_;
-  const KeyspaceClient keyspace_;
+  KeyspaceClient keyspace_;
   KeyspaceExtras extras_;
   keyspace::v1::DescribeResponse state_;   // RevisionAt has found this.
   keyspace::v1::DumpRequest dump_;         // It has a revision while a dump is under way.
@@ -300,6 +329,11 @@ class KeyspaceCopier final : public ItemCopier {
   bool is_sound_ = true;
   bool keeps_leases_ = false;
   bool restores_users_ = false;
+  bool has_users_ = false;
+  bool was_closed_ = false;
+  bool has_noted_ = false;
+  uint64_t dumped_at_ = 0;
+  uint64_t loader_ = NewToken();
 };
 
 }  // namespace

@@ -14,7 +14,7 @@
 
 namespace rasputin::client::backup {
 
-inline constexpr char kDumpPosition[] = "dump";
+inline constexpr char kClosedPosition[] = "closed";
 inline constexpr char kReachedPosition[] = "reached";
 inline constexpr char kLeasePosition[] = "lease";
 inline constexpr char kNoLeasesPosition[] = "no-leases";

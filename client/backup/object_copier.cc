@@ -43,6 +43,8 @@ class ObjectCopier final : public ItemCopier {
     return add(change);
   }
 
+  void Rename(const std::string& name) override { name_ = name; }
+
   absl::StatusOr<bool> IsEmpty() override {
     object::v1::ListRequest request;
     request.set_collection(name_);
@@ -52,6 +54,16 @@ class ObjectCopier final : public ItemCopier {
         objects_.List(request, [&](const ObjectInfo&) { return empty = false; });
     if (!status.ok()) return status;
     return empty;
+  }
+
+  absl::StatusOr<std::optional<uint64_t>> Count() override {
+    object::v1::ListRequest request;
+    request.set_collection(name_);
+    uint64_t count = 0;
+    const absl::Status status =
+        objects_.List(request, [&](const ObjectInfo&) { return ++count > 0; });
+    if (!status.ok()) return status;
+    return std::optional(count);
   }
 
   absl::Status Load(const NextRecord& next) override {
@@ -137,7 +149,7 @@ class ObjectCopier final : public ItemCopier {
   }
 
   Objects& objects_;
-  const std::string name_;
+  std::string name_;
   object::v1::GetRequest begun_;  // It asks for the rest of the last object.
   bool has_head_ = false;
 };

@@ -1,8 +1,7 @@
 // Checks a backup, and loads its state at one mark into empty collections [T-27].
 //
-// A kv collection holds the key kUnfinishedKey until all collections are restored. One of another
-// type says in its option `restore_note` whether it is complete. Repeating an
-// interrupted restore finishes it. Errors are those of the client and of archive.h, and
+// The collections are closed to clients until all are restored [T-92]. Repeating an interrupted
+// restore begins it anew. Errors are those of the client and of archive.h, and
 // FAILED_PRECONDITION for a request that does not fit the backup or the cluster.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_RESTORE_H_
@@ -20,6 +19,8 @@
 
 namespace rasputin::client::backup {
 
+// This key marks an unfinished kv collection that is not closed, because its cluster is below
+// version 13 or its restore was begun by version 0.4.0.
 inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
 
 struct RestoreOptions {
@@ -30,11 +31,17 @@ struct RestoreOptions {
   bool with_leases = false;              // Keyspaces keep their leases, and the keys of those.
   bool with_keyspace_users = true;
   bool with_options = true;
+  bool discards_unfinished =
+      false;  // It may replace a collection with kUnfinishedKey or such a note.
+
   bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
   bool dry_run = false;        // Everything is checked, and nothing is changed.
   uint64_t now_ms = 0;         // The time for `on_aged`.
-  // All three must be set. All records are checked before the first one is loaded. Between the two,
-  // `on_aged` gets each collection from which the cluster will remove something, and a phrase.
+  uint64_t revision_min = 0;   // Keyspaces go on at this revision or above.
+
+  std::function<void(const std::string&)> on_note;
+  // All functions must be set. All records are checked before the first one is loaded. Between the
+  // two, `on_aged` gets each collection from which the cluster will remove something, and a phrase.
   std::function<void(const std::string& name, const std::string& what)> on_aged;
   OnRecord on_checked;
   OnRecord on_loaded;

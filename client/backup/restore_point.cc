@@ -7,13 +7,16 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "client/archive/pruning.h"
 #include "client/versions.h"
 
 namespace rasputin::client::backup {
 
-absl::StatusOr<uint64_t> ChooseMark(const Manifest& manifest, const RestoreOptions& options) {
+absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOptions& options) {
+  const Manifest& manifest = reader.manifest();
   const uint64_t last = manifest.last_mark();
   const uint64_t at = options.at;
+  if (!reader.damage().ok() && (at == 0 || at > last)) return reader.damage();
   if (at == 0) {
     // Named collections need not wait for others that lag.
     const std::set<std::string> names(options.collections.begin(), options.collections.end());
@@ -50,12 +53,14 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
                        MarkText(saved.absent_at()), " or from ", MarkText(saved.version()),
                        ", or other collections with --collection"));
     }
+    // A later entry of the same name says more than an earlier one.
+    result->dropped.erase(name);
+    result->behind.erase(name);
     if (at <= saved.complete_to()) {
       chosen[name] = &saved;
-      result->dropped.erase(name);
-    } else if (saved.dropped()) {
+    } else if (saved.dropped() && !IsHidden(saved) && at > saved.hidden_until()) {
       result->dropped[name] = ReachOf(saved);
-    } else if (!saved.interrupted()) {
+    } else {
       result->behind[name] = ReachOf(saved);
     }
   }
@@ -74,12 +79,26 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
         "all collections were dropped by then; choose an earlier restore point with --at");
   }
   result->incomplete = !result->behind.empty();
+  for (const std::string& name : manifest.closed()) {
+    if (at != manifest.first_mark() || !names.empty() || chosen.contains(name) ||
+        !options.into.empty())
+      continue;
+    result->left_out.push_back(WasClosedText(name));
+    result->incomplete = true;
+  }
   if (options.into.empty()) return chosen;
   if (chosen.size() == 1 && result->dropped.empty() && result->behind.empty()) {
     return decltype(chosen){{options.into, chosen.begin()->second}};
   }
   return absl::FailedPreconditionError(
       "--into renames one collection; choose it with --collection");
+}
+
+std::string WasClosedText(const std::string& name) {
+  return absl::StrCat(
+      "the collection '", name,
+      "' is not restored, because the backup has no state of it at this restore point: it was "
+      "lost, or being restored or imported; choose another restore point");
 }
 
 std::string DroppedText(const std::string& name, uint64_t last_mark) {

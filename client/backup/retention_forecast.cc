@@ -37,10 +37,30 @@ void RetentionForecast::Add(const Record& record) {
   Mark(expired && !record.deleted(), absl::HashOf(record.key()), &removed_);
 }
 
+void RetentionForecast::AddSize(const log::v1::Event& event, Sizes* sizes) const {
+  constexpr uint64_t kRunsMax = 32;
+  constexpr uint64_t kBatchHeadBytes = 4;
+  sizes->oldest = std::max(sizes->oldest, event.oldest_offset());
+  if (!event.has_batch()) return;
+  const uint64_t first = event.batch().first_offset();
+  std::deque<Run>& kept = sizes->kept;
+  if (kept.empty() || first > kept.back().end) *sizes = {{}, 0, first};
+  if (kept.empty() || kept.back().bytes > options_.retention_bytes() / kRunsMax)
+    kept.emplace_back();
+  const uint64_t bytes = event.batch().ByteSizeLong() + kBatchHeadBytes;
+  kept.back().end = first + event.batch().records_size();
+  kept.back().bytes += bytes;
+  sizes->kept_bytes += bytes;
+  for (; sizes->kept_bytes - kept.front().bytes > options_.retention_bytes(); kept.pop_front())
+    sizes->kept_bytes -= kept.front().bytes;
+}
+
 void RetentionForecast::AddEvent(const Record& record) {
+  if (options_.retention_ms() == 0 && options_.retention_bytes() == 0) return;
   log::v1::Event event;
-  if (options_.retention_ms() == 0 || !event.ParseFromString(record.value())) return;
+  if (!event.ParseFromString(record.value())) return;
   const std::pair place(record.key(), event.partition());
+  if (options_.retention_bytes() != 0) AddSize(event, &sizes_[place]);
   if (event.has_batch() && IsOlder(event.batch().time_ms(), options_.retention_ms())) {
     const uint64_t first = event.batch().first_offset();
     OldRecords& old = partitions_[place];
@@ -74,6 +94,15 @@ std::string RetentionForecast::Describe() const {
     parts.push_back(absl::StrCat(records, " records that are older than its retention of ",
                                  KeptText(options_.retention_ms())));
   }
+  records = 0;
+  for (const auto& [place, sizes] : sizes_) {
+    if (sizes.kept_bytes > options_.retention_bytes())
+      records += sizes.kept.front().end - std::min(sizes.oldest, sizes.kept.front().end);
+  }
+  if (records > 0)
+    parts.push_back(absl::StrCat("up to ", records,
+                                 " records that exceed its --retention-bytes of ",
+                                 options_.retention_bytes()));
   if (!removed_.empty() && type_ == type::v1::COLLECTION_TYPE_TIMESERIES) {
     parts.push_back(absl::StrCat(removed_.size(), " cells that are older than the ",
                                  KeptText(options_.levels().rbegin()->keep_ms()),

@@ -1,4 +1,5 @@
-// Counts what the cluster will remove by age from one collection, as soon as it is restored.
+// Counts what the cluster will remove by age or size from one collection, as soon as it is
+// restored.
 //
 // It sees the records in the order of the backup, and needs some bytes for each key or cell that is
 // too old, and for each partition. The class is not thread-safe.
@@ -8,12 +9,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
 #include "client/archive/record.h"
+#include "rasputin/log/v1/log.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
@@ -36,6 +39,18 @@ class RetentionForecast {
     uint64_t end = 0;
   };
 
+  // The batches of a partition, joined into runs of a part of `retention_bytes`.
+  struct Run {
+    uint64_t end = 0;
+    uint64_t bytes = 0;
+  };
+  struct Sizes {
+    std::deque<Run> kept;  // They fit into `retention_bytes`, but for the first.
+    uint64_t kept_bytes = 0;
+    uint64_t oldest = 0;
+  };
+
+  void AddSize(const log::v1::Event& event, Sizes* sizes) const;
   void AddEvent(const Record& record);
   void AddCell(const Record& record);
   bool IsOlder(uint64_t time_ms, uint64_t keep_ms) const {
@@ -47,6 +62,7 @@ class RetentionForecast {
   const uint64_t mark_;
   const uint64_t now_ms_;
   std::map<std::pair<std::string, uint32_t>, OldRecords> partitions_;
+  std::map<std::pair<std::string, uint32_t>, Sizes> sizes_;
   // These are hashes of keys, objects or cells.
   absl::flat_hash_set<size_t> removed_;
   absl::flat_hash_set<size_t> coarsened_;

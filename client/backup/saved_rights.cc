@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "client/archive/index.h"
 #include "client/archive/record.h"
 
 namespace rasputin::client::backup {
@@ -143,9 +144,11 @@ absl::StatusOr<std::optional<SavedRights>> ReadSavedRights(Archive* archive) {
   }
   if (SavedRights rights; body.has_value() && rights.ParseFromString(*body))
     return std::optional(std::move(rights));
-  // The manifest tells a wrong key from damage.
-  const absl::Status opened = archive->ReadManifest().status();
+  // The manifest tells a wrong key from damage, and finds the key of a file that was saved again.
+  const std::string key = archive->codec().Fingerprint();
+  const absl::Status opened = ReadManifest(archive).status();
   if (absl::IsFailedPrecondition(opened)) return opened;
+  if (archive->codec().Fingerprint() != key) return ReadSavedRights(archive);
   return DamageError(archive->PathOf(kRightsName), "does not fit its checksum");
 }
 
@@ -159,10 +162,14 @@ absl::Status SaveRights(Auth* auth, Archive* archive, uint64_t cluster_id,
     *saved = file->has_value() ? (*file)->state() : auth::v1::RightsState();
   }
   if ((*saved)->SerializeAsString() == state->SerializeAsString()) return absl::OkStatus();
+  // The file is read first, so that a writer that is paused here cannot put older rights back.
+  const absl::StatusOr<std::optional<std::string>> old = archive->ReadIfThere(kRightsName);
+  if (!old.ok()) return old.status();
   const absl::StatusOr<SavedRights> rights = auth->ReadRights();
   if (!rights.ok()) return rights.status();
   absl::Status status = CheckSameRights(**saved, cluster_id, rights->state());
-  if (status.ok()) status = archive->Replace(kRightsName, EncodeRights(archive->codec(), *rights));
+  if (status.ok())
+    status = archive->Swap(kRightsName, *old, EncodeRights(archive->codec(), *rights));
   if (status.ok()) *saved = rights->state();
   return status;
 }

@@ -6,13 +6,20 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <system_error>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "client/archive/file_name.h"
+#include "client/archive/pruning.h"
+#include "client/archive/publisher.h"
 #include "client/archive/reader_lease.h"
 #include "client/storage/file_error.h"
 
@@ -40,10 +47,51 @@ absl::StatusOr<std::vector<std::string>> ListSeries(Archive* place) {
   return names;
 }
 
+// An empty file with this prefix and a version says until when an old backup stays.
+constexpr char kKeptUntilPrefix[] = "kept-until-";
+
+bool WasClosed(const Manifest& manifest, const std::string& name) {
+  return std::count(manifest.closed().begin(), manifest.closed().end(), name) > 0;
+}
+
+void AddCopied(const Manifest& manifest, std::set<std::string>* copied) {
+  for (const SavedCollection& saved : manifest.collections()) {
+    if (!WasClosed(manifest, saved.collection().name())) copied->insert(saved.collection().name());
+  }
+}
+
+// The first call for a backup begins its time of grace.
+absl::StatusOr<uint64_t> KeptUntil(Archive* archive, uint64_t now) {
+  const absl::StatusOr<std::vector<std::string>> names = archive->List(kKeptUntilPrefix);
+  if (!names.ok()) return names.status();
+  if (uint64_t until = 0;
+      !names->empty() &&
+      absl::SimpleAtoi(absl::StripPrefix(names->front(), kKeptUntilPrefix), &until))
+    return until;
+  const uint64_t until = now + VersionAtMs(kGraceMs);
+  if (absl::Status status = archive->Put(absl::StrCat(kKeptUntilPrefix, until), ""); !status.ok())
+    return status;
+  return until;
+}
+
+// Gives an error if a restore or a follower uses the backup. A reader's clock may be a day behind.
+absl::Status CheckUnused(Archive* archive, uint64_t now) {
+  if (absl::Status vacant = AwaitTurn(archive); !vacant.ok()) return vacant;
+  const absl::StatusOr<std::vector<std::string>> names = archive->List();
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    const FileName file = FileName::Parse(name).value_or(FileName());
+    if (file.kind == FileName::Kind::kReader && file.version + VersionAtMs(kGraceMs) > now)
+      return absl::AbortedError("a restore is reading it, and a later run deletes it");
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Archive>> Series::Begin() {
   absl::Status status = place_->Lock();
+  if (status.ok() && can_rename()) status = AwaitTurn(place_->Child(kUnfinishedName).get());
   if (status.ok()) status = DeleteUnfinished();
   if (!status.ok()) return status;
   name_ = can_rename() ? kUnfinishedName : NameInSeries(LocalVersion());
@@ -62,6 +110,8 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
   if (can_rename()) {
     name_ = NameInSeries(reader->manifest().first_mark());
     const std::string path = place_->PathOf(name_);
+    // A command on another machine may have put its own folder there.
+    if (absl::Status same = archive->Lock(); !same.ok()) return same;
     if (std::rename(place_->PathOf(kUnfinishedName).c_str(), path.c_str()) != 0)
       return storage::FileError("create", path);
     status = storage::SyncFolder(place_->storage()->location());
@@ -71,7 +121,7 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
   return place_->Child(name_);
 }
 
-absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) const {
+absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
   if (manifest.cluster_id() == 0) {
     return absl::PermissionDeniedError(
         "the backup is saved, but no older one was deleted: finish the upgrade, or give the user "
@@ -80,11 +130,11 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) const {
   }
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
-  std::multimap<uint64_t, std::string> others;
+  std::multimap<uint64_t, std::string, std::greater<>> others;
   for (const std::string& name : *names) {
     // A backup that somebody has renamed is meant to stay. The backups of an empty new cluster, or
     // of fewer collections, must not push out those that hold the data.
-    const absl::StatusOr<Manifest> other = place_->Child(name)->ReadManifest();
+    const absl::StatusOr<Manifest> other = ReadManifest(place_->Child(name).get());
     if (name != name_ && other.ok() &&
         (!can_rename() || name == NameInSeries(other->first_mark())) &&
         other->cluster_id() == manifest.cluster_id() &&
@@ -93,10 +143,58 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) const {
       others.emplace(other->first_mark(), name);
     }
   }
-  for (; others.size() >= keep; others.erase(others.begin())) {
-    if (absl::Status deleted = Delete(others.begin()->second); !deleted.ok()) return deleted;
+  std::set<std::string> copied;
+  AddCopied(manifest, &copied);
+  size_t count = 1;
+  for (const auto& [mark, name] : others) {
+    const std::unique_ptr<Archive> archive = place_->Child(name);
+    const absl::StatusOr<Manifest> old = ReadManifest(archive.get());
+    if (!old.ok()) return old.status();
+    const absl::StatusOr<bool> stays =
+        ++count <= keep ? true : HasLastCopy(archive.get(), *old, manifest, copied);
+    if (!stays.ok()) return stays.status();
+    // A newer one is that of a command which has overtaken this one.
+    if (*stays || mark > manifest.first_mark()) {
+      AddCopied(*old, &copied);
+      continue;
+    }
+    absl::Status status = CheckUnused(archive.get(), manifest.first_mark());
+    if (status.ok()) status = Delete(name);
+    if (absl::IsAborted(status)) {
+      source_->options().on_note(absl::StrCat(name, " stays for now: ", status.message()));
+    } else if (!status.ok()) {
+      return status;
+    }
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
+                                         const Manifest& newest,
+                                         const std::set<std::string>& copied) {
+  for (const SavedCollection& saved : old.collections()) {
+    const std::string& name = saved.collection().name();
+    if (copied.contains(name) || WasClosed(old, name)) continue;
+    std::string why = "is closed; finish its restore, or drop it";
+    if (!WasClosed(newest, name)) {
+      const absl::StatusOr<Source::Collections> found = source_->List({name});
+      if (found.ok() && !found->contains(saved.collection().id())) continue;
+      if (!found.ok() && !absl::IsPermissionDenied(found.status())) return found.status();
+      const absl::StatusOr<uint64_t> until = KeptUntil(archive, newest.first_mark());
+      if (!until.ok()) return until.status();
+      if (*until < newest.first_mark()) continue;
+      why = absl::StrCat(
+          "the user of the backup may not read; grant that right again or move this backup away, "
+          "because it is deleted after ",
+          DateOf(*until));
+    }
+    problem_ = absl::FailedPreconditionError(absl::StrCat(
+        archive->storage()->location(), " stays, because it has the last copy of the collection '",
+        name, "', which ", why));
+    source_->options().on_note(std::string(problem_.message()));
+    return true;
+  }
+  return false;
 }
 
 absl::Status Series::DeleteUnfinished() const {
@@ -127,12 +225,14 @@ absl::Status Series::Delete(const std::string& name) const {
     return DeleteUnfinished();
   }
   const std::unique_ptr<Archive> archive = place_->Child(name);
-  if (absl::Status locked = archive->Lock(); !locked.ok()) return locked;
+  if (absl::Status locked = AwaitTurn(archive.get()); !locked.ok()) return locked;
   absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok()) return names.status();
   absl::Status status =
       std::erase(*names, kDraftName) > 0 ? absl::OkStatus() : archive->Put(kDraftName, "");
-  if (status.ok()) status = archive->Remove({kManifestName});
+  std::vector<std::string> index = {kManifestName};
+  for (const uint64_t number : CommitsAmong(*names)) index.push_back(NameOfCommit(number));
+  if (status.ok()) status = archive->Remove(index);
   if (status.ok()) status = archive->Remove(*names);
   return status.ok() ? archive->Remove({kDraftName}) : status;
 }

@@ -9,18 +9,20 @@
 
 #include <cstddef>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "client/archive/archive.h"
 #include "client/archive/backup_reader.h"
+#include "client/backup/source.h"
 
 namespace rasputin::client::backup {
 
 class Series {
  public:
-  // The place must outlive the series.
-  explicit Series(Archive* place) : place_(place) {}
+  // The arguments must outlive the series.
+  Series(Archive* place, Source* source) : place_(place), source_(source) {}
 
   // Locks the place, removes what an interrupted run has left, and returns the archive for the
   // backup.
@@ -29,13 +31,22 @@ class Series {
   absl::StatusOr<std::unique_ptr<Archive>> Finish(std::unique_ptr<Archive> archive, size_t keep,
                                                   const OnRecord& on_checked);
 
+  // Says why an old backup has stayed beyond `keep`, if somebody should act on that.
+  const absl::Status& problem() const { return problem_; }
+
  private:
-  absl::Status DeleteOlder(const Manifest& manifest, size_t keep) const;
+  absl::Status DeleteOlder(const Manifest& manifest, size_t keep);
+  // Returns whether an old backup must stay, because it has the last copy of a collection that may
+  // still exist. `copied` names those that newer backups have.
+  absl::StatusOr<bool> HasLastCopy(Archive* archive, const Manifest& old, const Manifest& newest,
+                                   const std::set<std::string>& copied);
   absl::Status DeleteUnfinished() const;
   absl::Status Delete(const std::string& name) const;
   bool can_rename() const { return place_->storage()->is_folder(); }
 
   Archive* const place_;
+  Source* const source_;
+  absl::Status problem_;
   std::string name_;  // The new backup has this name at present.
 };
 

@@ -50,7 +50,7 @@ absl::Status StatusOfResult(const service::CursorResult& result) {
 }
 
 Source::Source(const ClientOptions& cluster, const BackupOptions* options)
-    : options_(options), cluster_(cluster), backups_(cluster) {}
+    : options_(options), cluster_(cluster) {}
 
 absl::StatusOr<uint64_t> Source::ClusterId() {
   const auto status = cluster_.admin.GetStatus();
@@ -77,7 +77,13 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
   const auto add = [&](const type::v1::Collection& one) {
     const bool of_users =
         one.type() == type::v1::COLLECTION_TYPE_KV || CopierOf(one.type()) != nullptr;
-    if (of_users && one.ready() && !one.dropping()) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (one.closed_by() == 0) {
+      closed_.erase(one.name());
+    } else if (!one.dropping() && closed_.insert(one.name()).second) {
+      options_->on_note(ClosedText(one.name()));
+    }
+    if (of_users && one.closed_by() == 0 && one.ready() && !one.dropping()) {
       found[one.id()] = one;
     }
   };
@@ -99,24 +105,38 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
 }
 
 absl::StatusOr<uint64_t> Source::Poll(const Cursors& cursors, uint64_t until,
-                                      std::chrono::milliseconds hold, const TakeResult& take) {
+                                      std::chrono::milliseconds hold, const TakeResult& take,
+                                      std::string* history) {
   for (size_t next = 0; next < cursors.size();) {
     service::ReadChangesRequest request;
     request.set_until(until);
+    if (history != nullptr) request.set_history(*history);
     request.set_hold_ms(static_cast<uint64_t>(hold.count()));
     for (size_t i = next; i < std::min(next + kCursorsMax, cursors.size()); ++i)
       *request.add_cursors() = cursors[i];
-    absl::StatusOr<service::ReadChangesResponse> response = backups_.ReadChanges(request);
-    if (absl::IsUnimplemented(response.status()))
+    absl::StatusOr<service::ReadChangesResponse> response = backups()->ReadChanges(request);
+    if (absl::IsUnimplemented(response.status()) && request.history().empty())
       response = PollWithSnapshots(&cluster_.client, request);
     if (!response.ok()) return response.status();
     until = response->until();
+    if (history != nullptr) *history = response->history();
     if (hold.count() == 0) default_hold_ms_ = response->hold_ms();
     for (service::CursorResult& result : *response->mutable_results()) {
       if (absl::Status taken = take(next++, until, &result); !taken.ok()) return taken;
     }
   }
   return until;
+}
+
+absl::Status Source::CheckHistory(const std::string& history) const {
+  service::ReadChangesRequest request;
+  request.set_history(history);
+  return history.empty() ? absl::OkStatus() : backups()->ReadChanges(request).status();
+}
+
+std::set<std::string> Source::Closed() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return closed_;
 }
 
 absl::Status Source::Persist(const ShouldStop& should_stop, PieceWriter* writer,
@@ -164,7 +184,7 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
   std::string last_key;
   // A restore from this base reads nothing earlier, but later batches name earlier series. And a
   // deletion of a cell does not take the samples that the scan has shown there from a later run.
-  SampleJournalSaver journal(&backups_, saved.collection());
+  SampleJournalSaver journal(backups(), saved.collection());
   bool lacks_journal =
       options_->follow && saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
   const absl::Status copied = Persist(should_stop, writer, [&](const AddRecord& write) {
@@ -198,7 +218,7 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
   if (!piece.ok()) return piece.status();
   if (copier == nullptr) return Saved{*std::move(piece)};
   if (const std::string note = copier->TakeNote(); !note.empty()) options_->on_note(note);
-  return Saved{*std::move(piece), copier->revision()};
+  return Saved{*std::move(piece), copier->revision(), copier->was_closed()};
 }
 
 void Source::Pace(uint64_t bytes, const ShouldStop& should_stop) {

@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ absl::Status StatusOfResult(const service::CursorResult& result);
 struct Saved {
   Piece piece;
   uint64_t revision = 0;  // See SavedCollection.
+  bool was_closed = false;
 };
 
 class Source {
@@ -49,11 +51,19 @@ class Source {
   // Returns 0 if the user lacks the right `inspect`, and the cluster is below version 5.
   absl::StatusOr<uint64_t> ClusterId();
   // Lists those of the named collections that hold users' data at present. No name means all.
+  // Closed ones are left out, and noted once.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names);
   // Works like BackupService.ReadChanges for any number of cursors, also with nodes that lack that
-  // call. Returns the version at which it has closed them.
+  // call. Returns the version at which it has closed them. A caller who will save up to that
+  // version
+  // passes his `history`, which is checked and moved on [T-93].
   absl::StatusOr<uint64_t> Poll(const Cursors& cursors, uint64_t until,
-                                std::chrono::milliseconds hold, const TakeResult& take);
+                                std::chrono::milliseconds hold, const TakeResult& take,
+                                std::string* history = nullptr);
+  // Gives OUT_OF_RANGE unless the cluster that answers now has passed this point of a history.
+  absl::Status CheckHistory(const std::string& history) const;
+  // Returns the collections that were closed when they were last listed.
+  std::set<std::string> Closed();
   // Copies the rows at a version that the caller holds. A drop gives NOT_FOUND.
   absl::StatusOr<Saved> CopyRows(const SavedCollection& saved, uint64_t at, PieceWriter* writer,
                                  const ShouldStop& should_stop);
@@ -65,7 +75,7 @@ class Source {
   absl::Status Persist(const ShouldStop& should_stop, const std::function<absl::Status()>& attempt);
 
   Cluster* cluster() { return &cluster_; }
-  const BackupClient* backups() const { return &backups_; }
+  const BackupClient* backups() const { return &cluster_.backups; }
   const BackupOptions& options() const { return *options_; }
   // Counts the records of all pieces, also of unfinished ones.
   uint64_t records() const { return records_; }
@@ -83,10 +93,11 @@ class Source {
 
   const BackupOptions* const options_;
   Cluster cluster_;
-  const BackupClient backups_;
+
   std::atomic<uint64_t> records_ = 0;
   std::atomic<uint64_t> default_hold_ms_ = 600'000;
-  std::mutex mutex_;  // It guards the next one.
+  std::mutex mutex_;  // It guards the next two.
+  std::set<std::string> closed_;
   std::chrono::steady_clock::time_point paced_until_;
 };
 

@@ -73,6 +73,8 @@ class TimeseriesCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
+  void Rename(const std::string& name) override { name_ = name; }
+
   absl::StatusOr<bool> IsEmpty() override {
     for (std::string token;;) {
       const auto page = Scan(0, token);
@@ -162,7 +164,7 @@ class TimeseriesCopier final : public ItemCopier {
   }
 
   Timeseries& timeseries_;
-  const std::string name_;
+  std::string name_;
   std::string page_token_;
   WaitingSamples waiting_;
 };

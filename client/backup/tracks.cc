@@ -15,10 +15,12 @@
 namespace rasputin::client::backup {
 namespace {
 
-constexpr size_t kWorkers = 8;
+constexpr size_t kWorkers = 4;
 // A round waits this long for the jobs that it has begun.
 constexpr auto kJobWait = std::chrono::seconds(1);
 constexpr size_t kSubscriptionsMax = 1000;
+// Each of these may have a few MiB under way while no job reads it.
+constexpr size_t kBusySubscriptionsMax = 8;
 // A poll brings no changes of a collection with more ranges.
 constexpr uint32_t kPolledRangesMax = 8;
 
@@ -107,7 +109,8 @@ absl::StatusOr<uint64_t> Tracks::Poll(const std::vector<Track*>& tracks, uint64_
                                        track->saved->version() == 0 || IsKeyspace(*track->saved));
   }
   return source_->Poll(
-      cursors, until, {}, [&](size_t index, uint64_t closed, service::CursorResult* result) {
+      cursors, until, {},
+      [&](size_t index, uint64_t closed, service::CursorResult* result) {
         Track* const track = tracks[index];
         track->polled = StatusOfResult(*result);
         if (!track->polled.ok()) return result->disowned() ? track->polled : absl::OkStatus();
@@ -121,7 +124,8 @@ absl::StatusOr<uint64_t> Tracks::Poll(const std::vector<Track*>& tracks, uint64_
         round->found_gap |= track->rows_at == 0;
         StartRows(track, result->floor());
         return absl::OkStatus();
-      });
+      },
+      manifest_->mutable_history());
 }
 
 absl::Status Tracks::Start(Track* track, uint64_t until, service::CursorResult* result) {
@@ -146,7 +150,9 @@ absl::Status Tracks::Start(Track* track, uint64_t until, service::CursorResult* 
   const FileName name{epoch, FileName::Kind::kPiece, saved.number(), saved.complete_to()};
   // A backlog of many collections must not leave a subscription for each.
   const bool may_stay =
-      track->subscribed || (!result->complete() && ++subscriptions_ <= kSubscriptionsMax);
+      track->subscribed ||
+      (!result->complete() &&
+       ++subscriptions_ <= (track->is_wide ? kSubscriptionsMax : kBusySubscriptionsMax));
   auto job = [this, recorder = track->recorder, name, to, may_stay, journal_changed,
               is_wide = track->is_wide, polled = std::move(polled)]() mutable {
     PieceWriter writer(archive_, name);
@@ -217,6 +223,7 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile() {
     if (!named.ok()) continue;
     saved.set_interrupted(named->contains(saved.collection().id()));
     saved.set_dropped(!saved.interrupted());
+    saved.set_hidden_until(listed_at_);
   }
   std::vector<Track*> added;
   for (const auto& [id, collection] : *listed) {
@@ -251,7 +258,7 @@ absl::Status Tracks::CheckListed(const Source::Collections& listed) const {
 }
 
 bool Tracks::MayHaveLostSight(const absl::Status& status) const {
-  return absl::IsPermissionDenied(status) && manifest_->window_ms() != 0 &&
+  return absl::IsPermissionDenied(status) && source_->options().window_ms != 0 &&
          manifest_->names().empty();
 }
 
@@ -284,13 +291,16 @@ absl::StatusOr<bool> Tracks::Judge(Track* track) {
   if (MayPass(error)) return false;
   SavedCollection& saved = *track->saved;
   const bool is_new = saved.absent_at() != 0 && saved.complete_to() == saved.version();
-  if (!absl::IsOutOfRange(error) || (manifest_->window_ms() == 0 && !is_new)) return error;
+  // [E-18] A load leaves no changes, but it only happens to a keyspace that was never written.
+  const bool was_loaded = IsKeyspace(saved) && saved.revision() <= 1 && track->polled.ok();
+  if (!absl::IsOutOfRange(error) || (source_->options().window_ms == 0 && !is_new && !was_loaded))
+    return error;
   if (track->job.valid()) return false;
   if (!is_new) {
-    source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
-                                            "' is copied anew, and has no restore points from ",
-                                            MarkText(ReachOf(saved)),
-                                            " until then: ", error.message()));
+    source_->options().on_note(absl::StrCat(
+        "the collection '", saved.collection().name(),
+        "' is copied anew, and has no restore points from ", MarkText(ReachOf(saved)),
+        " until then: ", was_loaded ? "a restore or an import has filled it" : error.message()));
   }
   saved.set_interrupted(true);
   Add(saved.collection(), ReachOf(saved), 0);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "client/archive/backup_reader.h"
 #include "client/archive/pruning.h"
 #include "client/archive/reader_lease.h"
@@ -17,7 +18,7 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr std::chrono::milliseconds kRetryPauseMax = std::chrono::minutes(5);
-constexpr uint64_t kChecksPerWindow = 7;
+
 // A stop need not wait for more removals than these.
 constexpr size_t kRemovedTogetherMax = 1000;
 
@@ -35,6 +36,8 @@ absl::Status WindowKeeper::BeforeCommit(uint64_t closed_at) {
     }
   }
   if (finished_.has_value()) AdoptBase();
+  SettleWindow(source_->options().window_ms, source_->options().shortens_window, LocalVersion(),
+               manifest_);
   pruning_due_ |= ForgetBeforeWindow(LocalVersion(), manifest_);
   const bool may_begin = !copying_.valid() && !finished_.has_value() &&
                          Clock::now() >= next_base_ && closed_at > journal_->epoch() &&
@@ -43,8 +46,8 @@ absl::Status WindowKeeper::BeforeCommit(uint64_t closed_at) {
                                                                 : absl::OkStatus();
 }
 
-// The base lacks the collections that were dropped and the records that were trimmed during its
-// copying. Restore points of that time keep using the base before.
+// The base lacks the collections that were dropped during its copying. Restore points of that time
+// keep using the base before.
 void WindowKeeper::AdoptBase() {
   Base& base = finished_->base;
   for (const SavedCollection& saved : manifest_->collections()) {
@@ -58,11 +61,11 @@ void WindowKeeper::AdoptBase() {
   *manifest_->add_bases() = std::move(base);
   finished_.reset();
   if (std::exchange(damage_, absl::OkStatus()).ok()) return;
-  next_check_ = {};  // The base may be older than the damaged file.
+  checker_.CheckSoon();  // The base may be older than the damaged file.
 }
 
 absl::Status WindowKeeper::BeginBase(uint64_t version) {
-  Moment moment{version, {}, manifest_->next_number()};
+  Moment moment{version, {}, manifest_->next_number(), manifest_->history()};
   for (const SavedCollection& saved : manifest_->collections()) {
     if (HasEnded(saved)) continue;
     // Rows of a later version would lie in an earlier epoch.
@@ -92,7 +95,7 @@ void WindowKeeper::DemandBase(const absl::Status& damage) {
       absl::StrCat(damage.message(), "; the next restore point comes with a new base"));
 }
 
-void WindowKeeper::ReportProblem() const {
+void WindowKeeper::ReportProblem() {
   absl::Status problem = damage_;
   problem.Update(base_problem_);
   problem.Update(pruning_problem_);
@@ -103,29 +106,35 @@ void WindowKeeper::ReportProblem() const {
                      " is not saved, because the user of the backup may not read it; grant that "
                      "right again, if only until the backup has seen that it was dropped"));
   }
+  absl::Status warning;
+  if (const absl::Status& unread = checker_.problem(); !unread.ok())
+    warning = absl::DataLossError(
+        absl::StrCat("not all restore points can be restored: ", unread.message()));
+  if (manifest_->shorter_window_ms() != 0) {
+    warning.Update(absl::FailedPreconditionError(absl::StrCat(
+        "--window ", absl::FormatDuration(absl::Milliseconds(manifest_->shorter_window_ms())),
+        " is shorter than before (m means minutes), so older restore points will be removed from ",
+        DateOf(manifest_->shorter_window_from()),
+        " on; start the command with the former window to keep them, or with --shorten-window to "
+        "remove them now")));
+  }
+  if (std::exchange(noted_, warning) != warning && !warning.ok())
+    source_->options().on_note(std::string(warning.message()));
+  problem.Update(warning);
   source_->options().on_problem(problem);
 }
 
 void WindowKeeper::AfterCommit() {
-  if (manifest_->window_ms() == 0) return;
-  KeepPruning();
+  if (manifest_->window_ms() != 0) KeepPruning();
   KeepChecking();
   ReportProblem();
 }
 
 void WindowKeeper::KeepChecking() {
-  const uint64_t newest = manifest_->bases().rbegin()->version();
-  if (IsReady(checking_)) {
-    const absl::Status checked = checking_.get();
-    if (absl::IsDataLoss(checked) && checked_base_ == newest) DemandBase(checked);
-    next_check_ =
-        Clock::now() + std::chrono::milliseconds(manifest_->window_ms() / kChecksPerWindow);
-  }
-  if (checking_.valid() || demands_base() || Clock::now() < next_check_) return;
-  checked_base_ = newest;
-  checking_ = Spawn("backup-check", [this, manifest = *manifest_] {
-    return BackupReader::CheckLastMark(archive_, manifest, UntilStop());
-  });
+  if (demands_base()) return;
+  const absl::Status checked = checker_.Tend(*manifest_);
+  if (!checked.ok() && !absl::IsCancelled(checked) && source_->options().window_ms != 0)
+    DemandBase(checked);
 }
 
 void WindowKeeper::KeepPruning() {
@@ -139,13 +148,14 @@ void WindowKeeper::KeepPruning() {
   }
   if (pruning_.valid() || !pruning_due_ || Clock::now() < next_pruning_) return;
   pruning_due_ = false;
-  pruning_ = Spawn("backup-prune", [this, oldest = manifest_->bases(0)] { return Prune(oldest); });
+  pruning_ = Spawn("backup-prune", [this, oldest = manifest_->bases(0),
+                                    mark = manifest_->last_mark()] { return Prune(oldest, mark); });
 }
 
-absl::StatusOr<bool> WindowKeeper::Prune(const Base& oldest) {
+absl::StatusOr<bool> WindowKeeper::Prune(const Base& oldest, uint64_t mark) {
   const absl::StatusOr<std::vector<std::string>> names = archive_->List();
   if (!names.ok()) return names.status();
-  const Expired expired = FindExpired(*names, oldest, LocalVersion());
+  const Expired expired = FindExpired(*names, oldest, std::min(mark, LocalVersion()));
   if (!expired.names.empty()) {
     source_->options().on_note(absl::StrCat("removing ", expired.names.size(),
                                             " files from before restore point ",
@@ -170,7 +180,7 @@ WindowKeeper::Clock::time_point WindowKeeper::Note(const char* task, const absl:
     source_->options().on_note(std::string(problem->message()));
   }
   return Clock::now() +
-         std::min(std::chrono::milliseconds(manifest_->window_ms() / 20), kRetryPauseMax);
+         std::min(std::chrono::milliseconds(source_->options().window_ms / 20), kRetryPauseMax);
 }
 
 }  // namespace rasputin::client::backup

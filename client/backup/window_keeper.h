@@ -1,5 +1,5 @@
 // Keeps the window of a followed backup: takes new bases, removes what has grown too old, and
-// checks that the last restore point can be read.
+// has the files checked.
 //
 // All three run beside the follower, and are tried again after an error. A base counts only once it
 // has been read back. The class is not thread-safe.
@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "client/archive/journal_writer.h"
 #include "client/backup/base_copy.h"
+#include "client/backup/file_checker.h"
 #include "client/backup/source.h"
 #include "client/cancellation.h"
 
@@ -40,14 +41,14 @@ class WindowKeeper {
 
   void KeepPruning();
   void KeepChecking();
-  void ReportProblem() const;
+  void ReportProblem();
   bool ShouldStop() const { return ended_.cancelled() || source_->options().should_stop(); }
   // Returns a reader that does nothing, until the backup stops.
   TakeRecord UntilStop() const;
   void AdoptBase();
   absl::Status BeginBase(uint64_t version);
   // Returns false if a reader still needs some of the files.
-  absl::StatusOr<bool> Prune(const Base& oldest);
+  absl::StatusOr<bool> Prune(const Base& oldest, uint64_t mark);
   // Keeps the outcome of a task in `problem`, and returns when the task may run again.
   Clock::time_point Note(const char* task, const absl::Status& outcome, absl::Status* problem);
 
@@ -56,9 +57,10 @@ class WindowKeeper {
   Manifest* const manifest_;
   JournalWriter* const journal_;
   absl::Status damage_;
-  uint64_t checked_base_ = 0;
+  absl::Status noted_;  // The command has printed this warning.
+
   bool pruning_due_ = true;  // A killed command may have left some.
-  Clock::time_point next_check_;
+
   Clock::time_point next_base_;
   Clock::time_point next_pruning_;
   absl::Status base_problem_;
@@ -67,7 +69,7 @@ class WindowKeeper {
   Cancellation ended_;
   std::future<absl::StatusOr<BaseCopy>> copying_;
   std::future<absl::StatusOr<bool>> pruning_;
-  std::future<absl::Status> checking_;
+  FileChecker checker_{archive_, UntilStop()};
 };
 
 }  // namespace rasputin::client::backup

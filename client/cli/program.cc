@@ -93,6 +93,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"collection create", CollectionCreate},
     {"collection describe", CollectionDescribe},
     {"collection drop", CollectionDrop},
+    {"collection open", CollectionOpen},
     {"collection end-holds", CollectionEndHolds},
     {"collection holds", CollectionHolds},
     {"collection ls", CollectionLs},

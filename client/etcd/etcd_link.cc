@@ -128,76 +128,6 @@ bool AsksForLogin(const absl::Status& status) {
          status.message() == "etcdserver: user name is empty";
 }
 
-class GrpcEtcdLink final : public EtcdLink {
- public:
-  GrpcEtcdLink(EtcdAccess access, std::vector<grpc::GenericStub> members)
-      : access_(std::move(access)), members_(std::move(members)) {}
-
-  absl::Status Call(const std::string& method, const Message& request, Message* response) override {
-    absl::Status status;
-    for (size_t tried = 0; tried < members_.size(); ++tried) {
-      status = CallAsUser(method, request, response);
-      if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status)) break;
-      MoveOn();
-    }
-    return status;
-  }
-
-  std::unique_ptr<EtcdStream> Open(const std::string& method, const Message& request,
-                                   bool leaves_open) override {
-    auto stream = std::make_unique<GrpcEtcdStream>(token_, access_.timeout);
-    stream->DemandLeader();
-    stream->Start(&members_[member_], method, request, leaves_open);
-    return stream;
-  }
-
-  void MoveOn() override { member_ = (member_ + 1) % members_.size(); }
-  size_t member() const override { return member_; }
-  std::chrono::milliseconds timeout() const override { return access_.timeout; }
-
- private:
-  absl::Status CallAsUser(const std::string& method, const Message& request, Message* response) {
-    if (access_.user.empty()) return Attempt(method, request, response);
-    if (logged_in_) {
-      absl::Status status = Attempt(method, request, response);
-      if (!AsksForLogin(status)) return status;
-    }
-    token_.clear();
-    etcdserverpb::AuthenticateRequest login;
-    login.set_name(access_.user);
-    login.set_password(access_.password);
-    etcdserverpb::AuthenticateResponse granted;
-    absl::Status status = Attempt("Auth/Authenticate", login, &granted);
-    logged_in_ = status.ok() || status.message() == kEtcdHasNoAuthentication;
-    if (!logged_in_) return status;
-    token_ = granted.token();
-    return Attempt(method, request, response);
-  }
-
-  absl::Status Attempt(const std::string& method, const Message& request, Message* response) {
-    GrpcEtcdStream stream(token_, access_.timeout);
-    stream.Start(&members_[member_], method, request, /*leaves_open=*/false);
-    const absl::StatusOr<EtcdStream::Arrival> arrival = stream.Next(response, access_.timeout);
-    // A member that is stopping cancels its calls.
-    if (absl::IsCancelled(arrival.status())) {
-      return absl::UnavailableError(arrival.status().message());
-    }
-    if (!arrival.ok()) return arrival.status();
-    if (*arrival == EtcdStream::Arrival::kNothingYet) return EtcdTimeoutError();
-    if (*arrival == EtcdStream::Arrival::kEnd) {
-      return absl::UnavailableError("the call has ended without an answer");
-    }
-    stream.Finish().IgnoreError();
-    return absl::OkStatus();
-  }
-
-  const EtcdAccess access_;
-  std::vector<grpc::GenericStub> members_;
-  size_t member_ = 0;
-  bool logged_in_ = false;
-  std::string token_;  // It is empty while etcd has no authentication.
-};
-
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> TlsCredentialsOf(
     const EtcdAccess& access) {
   if (access.cert_path.empty() != access.key_path.empty()) {
@@ -240,11 +170,91 @@ absl::StatusOr<std::shared_ptr<grpc::Channel>> ChannelToMember(const EtcdAccess&
   arguments.SetInt(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kEtcdWindowBytes);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kEtcdReconnectMsMax);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // Otherwise a new channel would take over the connection of the one before.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, std::string(address));
   const std::string target =
       TargetDespiteSharedAlias(address).value_or(absl::StrCat("dns:///", address));
   return grpc::CreateCustomChannel(target, *credentials, arguments);
 }
+
+class GrpcEtcdLink final : public EtcdLink {
+ public:
+  GrpcEtcdLink(EtcdAccess access, std::vector<grpc::GenericStub> members)
+      : access_(std::move(access)), members_(std::move(members)) {}
+
+  absl::Status Call(const std::string& method, const Message& request, Message* response) override {
+    absl::Status status;
+    for (size_t tried = 0; tried < members_.size(); ++tried) {
+      status = CallAsUser(method, request, response);
+      if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status)) break;
+      MoveOn();
+    }
+    return status;
+  }
+
+  std::unique_ptr<EtcdStream> Open(const std::string& method, const Message& request,
+                                   bool leaves_open) override {
+    auto stream = std::make_unique<GrpcEtcdStream>(token_, access_.timeout);
+    stream->DemandLeader();
+    stream->Start(&members_[member_], method, request, leaves_open);
+    return stream;
+  }
+
+  // The connection may be dead although it is open. Pings would show that too, but etcd limits
+  // them.
+  void MoveOn() override {
+    const std::vector<absl::string_view> urls = absl::StrSplit(access_.urls, ',');
+    if (const auto channel = ChannelToMember(access_, urls[member_]); channel.ok())
+      members_[member_] = grpc::GenericStub(*channel);
+    member_ = ++connection_ % members_.size();
+  }
+  size_t connection() const override { return connection_; }
+  std::chrono::milliseconds timeout() const override { return access_.timeout; }
+
+ private:
+  absl::Status CallAsUser(const std::string& method, const Message& request, Message* response) {
+    if (access_.user.empty()) return Attempt(method, request, response);
+    if (logged_in_) {
+      absl::Status status = Attempt(method, request, response);
+      if (!AsksForLogin(status)) return status;
+    }
+    token_.clear();
+    etcdserverpb::AuthenticateRequest login;
+    login.set_name(access_.user);
+    login.set_password(access_.password);
+    etcdserverpb::AuthenticateResponse granted;
+    absl::Status status = Attempt("Auth/Authenticate", login, &granted);
+    logged_in_ = status.ok() || status.message() == kEtcdHasNoAuthentication;
+    if (!logged_in_) return status;
+    token_ = granted.token();
+    return Attempt(method, request, response);
+  }
+
+  absl::Status Attempt(const std::string& method, const Message& request, Message* response) {
+    GrpcEtcdStream stream(token_, access_.timeout);
+    stream.Start(&members_[member_], method, request, /*leaves_open=*/false);
+    const absl::StatusOr<EtcdStream::Arrival> arrival = stream.Next(response, access_.timeout);
+    // A member that is stopping cancels its calls.
+    if (absl::IsCancelled(arrival.status())) {
+      return absl::UnavailableError(arrival.status().message());
+    }
+    if (!arrival.ok()) return arrival.status();
+    if (*arrival == EtcdStream::Arrival::kNothingYet) return EtcdTimeoutError();
+    if (*arrival == EtcdStream::Arrival::kEnd) {
+      return absl::UnavailableError("the call has ended without an answer");
+    }
+    stream.Finish().IgnoreError();
+    return absl::OkStatus();
+  }
+
+  const EtcdAccess access_;
+  std::vector<grpc::GenericStub> members_;
+  size_t member_ = 0;
+  size_t connection_ = 0;
+  bool logged_in_ = false;
+  std::string token_;  // It is empty while etcd has no authentication.
+};
 
 }  // namespace
 

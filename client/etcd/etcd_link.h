@@ -56,10 +56,10 @@ class EtcdLink {
   // this is the only request. The stream ends when its member loses the leader.
   virtual std::unique_ptr<EtcdStream> Open(const std::string& method, const Message& request,
                                            bool leaves_open) = 0;
-  // Makes the next call begin at another member.
+  // Makes the next call begin at another member, and connects anew to this one.
   virtual void MoveOn() = 0;
-  // Returns the place of the present member among the URLs.
-  virtual size_t member() const = 0;
+  // Returns a number that each MoveOn changes.
+  virtual size_t connection() const = 0;
   virtual std::chrono::milliseconds timeout() const = 0;
 };
 

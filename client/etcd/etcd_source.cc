@@ -113,11 +113,11 @@ absl::StatusOr<std::vector<int64_t>> EtcdSource::ListLeases() {
   const absl::Status status = patience_->Insist("etcd", [&] {
     etcdserverpb::RangeResponse present;
     absl::Status read = Range(RequestForRevision(), &present);
-    const size_t member = link_->member();
+    const size_t connection = link_->connection();
     if (read.ok()) {
       read = link_->Call("Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest(), &listed);
     }
-    if (!read.ok() || link_->member() == member) return read;
+    if (!read.ok() || link_->connection() == connection) return read;
     return absl::UnavailableError("a member has failed while the leases were listed");
   });
   if (!status.ok()) return SourceError(status);
@@ -129,12 +129,18 @@ absl::StatusOr<std::vector<int64_t>> EtcdSource::ListLeases() {
 }
 
 absl::StatusOr<int64_t> EtcdSource::GrantedSeconds(int64_t lease) {
+  const auto found = DescribeLease(lease);
+  if (!found.ok()) return found.status();
+  return std::max<int64_t>(found->grantedttl(), 0);
+}
+
+absl::StatusOr<etcdserverpb::LeaseTimeToLiveResponse> EtcdSource::DescribeLease(int64_t lease) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(lease);
   etcdserverpb::LeaseTimeToLiveResponse response;
   const absl::Status status = Ask("Lease/LeaseTimeToLive", request, &response);
   if (!status.ok()) return SourceError(status);
-  return std::max<int64_t>(response.grantedttl(), 0);
+  return response;
 }
 
 absl::StatusOr<EtcdSource::Authentication> EtcdSource::ReadAuthentication() {

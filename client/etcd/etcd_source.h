@@ -51,6 +51,7 @@ class EtcdSource {
 
   // Returns the time to live with which a lease was granted, or 0 if it has ended.
   absl::StatusOr<int64_t> GrantedSeconds(int64_t lease);
+  absl::StatusOr<etcdserverpb::LeaseTimeToLiveResponse> DescribeLease(int64_t lease);
   absl::StatusOr<Authentication> ReadAuthentication();
   // These two return nothing if etcd does not tell this caller.
   absl::StatusOr<std::optional<UserCounts>> CountUsers();

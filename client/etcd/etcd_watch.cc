@@ -59,14 +59,14 @@ absl::Status EtcdWatch::Open() {
   watch->set_prev_kv(true);
   watch->set_fragment(true);
   stream_ = link_->Open("Watch/Watch", request, /*leaves_open=*/true);
-  member_ = link_->member();
+  connection_ = link_->connection();
   return absl::OkStatus();
 }
 
 absl::Status EtcdWatch::Receive(std::optional<std::chrono::milliseconds> wait,
                                 etcdserverpb::WatchResponse* response) {
   response->Clear();
-  if (stream_ == nullptr || member_ != link_->member()) {
+  if (stream_ == nullptr || connection_ != link_->connection()) {
     if (absl::Status status = Open(); !status.ok()) return status;
   }
   const absl::StatusOr<EtcdStream::Arrival> arrival =

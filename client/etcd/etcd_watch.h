@@ -52,9 +52,9 @@ class EtcdWatch {
   const Patience* const patience_;
   const Take take_;
   std::unique_ptr<EtcdStream> stream_;
-  size_t member_ = 0;    // The stream is with this member.
-  int64_t reached_ = 0;  // It is 0 until the first watch has been created.
-  int64_t seen_ = 0;     // The last event had this revision. It is `reached_` or the next one.
+  size_t connection_ = 0;  // The stream uses this connection.
+  int64_t reached_ = 0;    // It is 0 until the first watch has been created.
+  int64_t seen_ = 0;       // The last event had this revision. It is `reached_` or the next one.
 };
 
 }  // namespace rasputin::client::etcd

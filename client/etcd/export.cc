@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/etcd_snapshot/scratch_file.h"
 #include "api/etcd_snapshot/snapshot_writer.h"
+#include "api/restores/revision_rule.h"
 #include "client/archive/threads.h"
 #include "client/backup/keyspace_client.h"
 #include "client/client.h"
@@ -64,7 +65,7 @@ class Exporter {
 
   absl::StatusOr<Exported> Write(LocalFile* draft) {
     std::sort(leases_.begin(), leases_.end());
-    writer_.Seal(result_.revision + backup::kRevisionsSkipped, [this](int64_t lease) {
+    writer_.Seal(result_.revision + api::kRevisionsSkipped, [this](int64_t lease) {
       return !std::binary_search(leases_.begin(), leases_.end(), lease);
     });
     while (!writer_.done()) {

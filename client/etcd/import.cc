@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/etcd/activity.h"
 #include "client/etcd/etcd_source.h"
 #include "client/etcd/import_target.h"
 #include "client/etcd/key_mirror.h"
@@ -29,6 +30,9 @@ constexpr int kPausePerComparisonTime = 10;
 // when that takes more than the second.
 constexpr auto kCaughtUpLagMax = std::chrono::seconds(1);
 constexpr auto kTolerableLagMax = std::chrono::seconds(10);
+
+// Each comparison looks for renewals of so many leases.
+constexpr size_t kWatchedLeasesMax = 500;
 
 class LiveImport {
  public:
@@ -114,6 +118,12 @@ class LiveImport {
     }
     if (caught_up_ && !ordered_at_.has_value() && options_->should_finish()) {
       ordered_at_ = Clock::now();
+      if (const auto wait = std::chrono::ceil<std::chrono::seconds>(QuietAt() - Clock::now());
+          wait > options_->quiet_time + std::chrono::seconds(1)) {
+        options_->on_note(absl::StrCat(
+            "waiting ", wait.count(),
+            " s, because programs have paused that long before; --quiet-time sets a fixed time"));
+      }
     }
     return ordered_at_.has_value() ? TryToFinish() : absl::OkStatus();
   }
@@ -124,10 +134,30 @@ class LiveImport {
     absl::Status status = users_.Read(last);
     if (status.ok()) status = users_.Store();
     if (status.ok()) status = leases_.Compare([this] { return keys_.CatchUp(); });
+    if (status.ok() && options_->follow) status = LookForRenewals();
     const Clock::time_point now = Clock::now();
     next_comparison_ = now + std::clamp<Clock::duration>((now - began) * kPausePerComparisonTime,
                                                          kComparisonPauseMin, kComparisonPauseMax);
     return status;
+  }
+
+  // A program that renews a lease believes that it holds a lock, which the keyspace would give to
+  // another.
+  absl::Status LookForRenewals() {
+    for (const int64_t id : leases_.Shortest(kWatchedLeasesMax)) {
+      const Clock::time_point asked = Clock::now();
+      const auto lease = source_.DescribeLease(id);
+      if (!lease.ok()) return lease.status();
+      if (activity_.AddLease(id, std::chrono::seconds(lease->grantedttl()),
+                             std::chrono::seconds(lease->ttl()), asked, Clock::now()))
+        written_at_ = Clock::now();
+    }
+    return absl::OkStatus();
+  }
+
+  Clock::time_point QuietAt() const {
+    const Clock::time_point fixed = written_at_ + options_->quiet_time;
+    return options_->awaits_pauses ? std::max(fixed, activity_.QuietAt()) : fixed;
   }
 
   // The last comparison reads etcd's revision after the quiet time, and reaches it. If that brings
@@ -135,14 +165,15 @@ class LiveImport {
   absl::Status TryToFinish() {
     if (written_at_ > *ordered_at_ + timeout_) {
       ordered_at_.reset();
-      const std::string sentence = absl::StrCat("etcd is still being written, now at revision ",
-                                                keys_.reached(), "; stop all programs that use it");
+      const std::string sentence =
+          absl::StrCat("etcd is still being written, now at revision ", keys_.reached(),
+                       ", or its leases are renewed; stop all programs that use it");
       if (!options_->on_still_written()) return absl::FailedPreconditionError(sentence);
       options_->on_note(sentence + ", and finish again");
       return absl::OkStatus();
     }
     const Clock::time_point written_at = written_at_;
-    if (Clock::now() < written_at + options_->quiet_time) return absl::OkStatus();
+    if (Clock::now() < QuietAt()) return absl::OkStatus();
     if (absl::Status status = Compare(/*last=*/true); !status.ok()) return status;
     return written_at_ == written_at && leases_.IsSettled() ? End() : absl::OkStatus();
   }
@@ -153,6 +184,10 @@ class LiveImport {
     const auto revision = static_cast<uint64_t>(keys_.reached());
     const absl::Status status = target_.End(*count, revision);
     if (status.ok()) result_->revision = revision;
+    if (const std::string slow = activity_.FindSlow(Clock::now()); status.ok() && !slow.empty())
+      options_->on_note(absl::StrCat("a program has used ", slow,
+                                     " with pauses of over two minutes, which the import does not "
+                                     "wait for; stop etcd now, so that it cannot go on there"));
     return status;
   }
 
@@ -161,6 +196,9 @@ class LiveImport {
     if (options_->follow) {
       const absl::StatusOr<bool> expires = deletes ? IsEndOfLease(event) : false;
       if (expires.ok() && !*expires) written_at_ = Clock::now();
+      // The ends of leases are no rhythm of a program.
+      if (!deletes || event.prev_kv().lease() == 0)
+        activity_.AddWrite(event.kv().key(), Clock::now());
       return expires.status();
     }
     const bool existed = deletes || event.kv().version() > 1;
@@ -195,6 +233,7 @@ class LiveImport {
   LeaseMirror leases_;
   UserMirror users_;
   KeyMirror keys_;
+  Activity activity_;
   bool caught_up_ = false;
   Clock::time_point next_comparison_;
   Clock::time_point written_at_;                 // The last write of a program arrived then.

@@ -28,6 +28,9 @@ struct ImportOptions {
   bool follow = false;
   // Before such an import ends, etcd must not have been written for so long.
   std::chrono::milliseconds quiet_time{0};
+  // It also waits for the next write of each program that has paused before.
+  bool awaits_pauses = false;
+  uint64_t revision_min = 0;  // The keyspace goes on here or above.
 
   // These must be set. They are called on the caller's thread.
   std::function<bool()> should_stop;

@@ -4,22 +4,19 @@
 
 #include <algorithm>
 #include <bit>
-#include <random>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "api/restores/revision_rule.h"
 #include "client/admin.h"
+#include "client/backup/backup_client.h"
 
 namespace rasputin::client::etcd {
 namespace {
 
 // A transaction of Kubernetes adds about this much to the key and value that it writes.
 constexpr uint64_t kRequestOverheadBytes = 1024;
-
-uint64_t NewLoaderNumber() {
-  std::random_device device;
-  return (uint64_t{device()} << 32 | device()) | 1;
-}
 
 }  // namespace
 
@@ -34,11 +31,13 @@ ImportTarget::ImportTarget(const ClientOptions& cluster, const ImportOptions* op
       patience_(patience),
       client_(cluster, options->keyspace),
       batch_([this](keyspace::v1::LoadRequest request) { return Send(std::move(request)); }),
-      loader_(NewLoaderNumber()) {}
+      loader_(backup::NewToken()) {}
 
 absl::Status ImportTarget::Inspect() {
   absl::StatusOr<keyspace::v1::DescribeResponse> state = Describe();
   if (absl::IsNotFound(state.status())) {
+    is_missing_ = backup::BackupClient(cluster_).Open({}).ok();
+    if (is_missing_) return absl::OkStatus();
     options_->on_note(absl::StrCat("create the keyspace first: `rasputin collection create ",
                                    options_->keyspace, " --type etcd`"));
   }
@@ -87,7 +86,20 @@ void ImportTarget::NoteLostAuthentication(const std::string& cause) const {
       "etcd has authentication enabled, but ", cause));
 }
 
+// [T-92] A keyspace that is created closed is being loaded, so it never serves as empty.
+absl::Status ImportTarget::Create() {
+  const backup::BackupClient backups(cluster_);
+  backup::service::CreateClosedCollectionRequest request;
+  request.set_name(options_->keyspace);
+  request.set_type(type::v1::COLLECTION_TYPE_ETCD);
+  const absl::StatusOr<type::v1::Collection> created = backups.CreateClosed(request);
+  if (!created.ok()) return created.status();
+  options_->on_note(absl::StrCat("created the keyspace ", options_->keyspace));
+  return backups.Open({*created});
+}
+
 absl::Status ImportTarget::Begin() {
+  if (absl::Status status = is_missing_ ? Create() : absl::OkStatus(); !status.ok()) return status;
   if (absl::Status status = batch_.Begin(); !status.ok()) return status;
   // Another import may have stored something since Inspect, and cannot do so any more.
   const absl::StatusOr<keyspace::v1::DescribeResponse> state = Describe();
@@ -163,7 +175,7 @@ absl::StatusOr<std::vector<int64_t>> ImportTarget::ListLeases() const {
   return ids;
 }
 
-absl::Status ImportTarget::End(uint64_t keys, uint64_t revision) {
+absl::Status ImportTarget::End(uint64_t keys, uint64_t revision, uint64_t then_ms) {
   if (absl::Status status = batch_.Flush(); !status.ok()) return status;
   const absl::StatusOr<keyspace::v1::DescribeResponse> state = Describe();
   if (!state.ok()) return state.status();
@@ -172,7 +184,9 @@ absl::Status ImportTarget::End(uint64_t keys, uint64_t revision) {
                                                       " keys, but etcd has ", keys,
                                                       "; see that only one import runs at a time"));
   }
-  return batch_.End(revision + backup::kRevisionsSkipped);
+  const auto now_ms = static_cast<uint64_t>(absl::ToUnixMillis(absl::Now()));
+  return batch_.End(
+      std::max(options_->revision_min, api::RevisionAfter(revision, then_ms, now_ms)));
 }
 
 absl::Status ImportTarget::Send(keyspace::v1::LoadRequest request) {

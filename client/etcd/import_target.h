@@ -44,7 +44,8 @@ class ImportTarget {
   // Warns that the keyspace will not demand the login that the source does, unless it has its own.
   void NoteLostAuthentication(const std::string& cause) const;
 
-  // From now on, the keyspace refuses its clients, and any earlier import.
+  // From now on, the keyspace refuses its clients, and any earlier import. A missing one is
+  // created.
   absl::Status Begin();
   absl::Status ReplaceUsers(const std::vector<keyspace::v1::Users>& parts);
 
@@ -60,10 +61,12 @@ class ImportTarget {
   absl::StatusOr<keyspace::v1::DumpResponse> ReadPage(const std::string& start) const;
   absl::StatusOr<std::vector<int64_t>> ListLeases() const;
 
-  // Checks that the keyspace has so many keys, and lets it serve far above this revision.
-  absl::Status End(uint64_t keys, uint64_t revision);
+  // Checks that the keyspace has so many keys, and lets it serve above all that can have followed
+  // this revision since `then_ms` [E-16].
+  absl::Status End(uint64_t keys, uint64_t revision, uint64_t then_ms = UINT64_MAX);
 
  private:
+  absl::Status Create();
   absl::Status Send(keyspace::v1::LoadRequest request);
 
   const ClientOptions cluster_;
@@ -74,6 +77,7 @@ class ImportTarget {
   uint64_t loader_;  // It is 0 if the cluster is too old for it.
   uint64_t sequence_ = 0;
   bool may_hold_data_ = true;
+  bool is_missing_ = false;
   keyspace::v1::DescribeResponse found_;
   // With 0, there is no limit, or the caller may not see it.
   uint64_t quota_bytes_ = 0;

@@ -3,6 +3,9 @@
 #include "client/etcd/lease_mirror.h"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
 
 namespace rasputin::client::etcd {
 namespace {
@@ -62,6 +65,18 @@ absl::Status LeaseMirror::LookUpDoubtful() {
 }
 
 bool LeaseMirror::IsSettled() const { return IdsIn(State::kDoubtful).empty(); }
+
+std::vector<int64_t> LeaseMirror::Shortest(size_t count) const {
+  std::set<std::pair<int64_t, int64_t>> chosen;
+  for (const auto& [id, lease] : leases_) {
+    if (lease.seconds != 0) chosen.emplace(lease.seconds, id);
+    if (chosen.size() > count) chosen.erase(std::prev(chosen.end()));
+  }
+  std::vector<int64_t> ids;
+  ids.reserve(chosen.size());
+  for (const auto& [seconds, id] : chosen) ids.push_back(id);
+  return ids;
+}
 
 // Only a list proves that a lease has ended: the leader of an old etcd may not know a new one yet.
 absl::Status LeaseMirror::LookUp(int64_t id) {

@@ -36,6 +36,8 @@ class LeaseMirror {
   absl::Status LookUpDoubtful();
   // Returns whether the last Compare has left no lease in doubt.
   bool IsSettled() const;
+  // Returns the ids of at most so many leases, with the shortest times to live.
+  std::vector<int64_t> Shortest(size_t count) const;
 
  private:
   enum class State : uint8_t {

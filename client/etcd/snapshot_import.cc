@@ -26,22 +26,9 @@ namespace {
 
 using api::etcd::SnapshotReader;
 
-// This is 2026-01-01. Revisions that count from here have at most the 14 digits that Lua prints.
-constexpr int64_t kImportEpochMs = 1'767'225'600'000;
-
-// [E-16] Returns a revision that the source of the file cannot have passed by now. It rises with
-// the time, so a second import of the file lies above all that has followed the first.
-uint64_t HighestRevisionSince(const std::string& path, uint64_t revision) {
-  const int64_t now_ms =
-      std::max<int64_t>(kImportEpochMs, std::chrono::system_clock::now().time_since_epoch() /
-                                            std::chrono::milliseconds(1));
+uint64_t SavedAtMs(const std::string& path) {
   struct stat file;
-  const int64_t saved_ms = stat(path.c_str(), &file) == 0 ? file.st_mtime * int64_t{1000} : now_ms;
-  const auto made_since = [now_ms](int64_t ms) {
-    return static_cast<uint64_t>(now_ms - std::clamp(ms, kImportEpochMs, now_ms)) *
-           backup::kRevisionsPerMs;
-  };
-  return std::max(revision + made_since(saved_ms), made_since(kImportEpochMs));
+  return stat(path.c_str(), &file) == 0 ? std::max<int64_t>(file.st_mtime, 0) * 1000 : 0;
 }
 
 bool BringsUsers(const SnapshotReader::Contents& contents, const ImportOptions& options) {
@@ -126,7 +113,7 @@ absl::Status ImportSnapshot(const std::string& path, const ClientOptions& cluste
   result->source_authenticates = contents.authenticates;
   status = LoadSnapshot(reader->get(), options, &target, result);
   if (!status.ok()) return status;
-  return target.End(contents.keys, HighestRevisionSince(path, contents.revision));
+  return target.End(contents.keys, contents.revision, SavedAtMs(path));
 }
 
 }  // namespace rasputin::client::etcd

@@ -9,6 +9,8 @@
 
 #include <iterator>
 
+#include "api/restores/closed_name.h"
+
 namespace rasputin::client {
 namespace {
 
@@ -108,10 +110,14 @@ std::vector<type::v1::Collection> Router::Collections() const {
 
 void Router::LearnCollection(const type::v1::Collection& collection) {
   CHECK(!collection.name().empty());
-  type::v1::Collection& known = collections_[collection.name()];
+  const std::string name = api::ServedName(collection);
+  if (const std::string* former = CollectionName(collection.id());
+      former != nullptr && *former != name)
+    ForgetCollectionById(collection.id());
+  type::v1::Collection& known = collections_[name];
   if (known.id() != collection.id()) {
     collection_names_.erase(known.id());
-    collection_names_[collection.id()] = collection.name();
+    collection_names_[collection.id()] = name;
     ++collections_learnt_;
   }
   known = collection;

@@ -12,15 +12,22 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "client/storage/s3/object_swap.h"
+#include "client/storage/vacancy.h"
 
 namespace rasputin::client::storage {
 namespace {
 
 constexpr size_t kBatchKeysMax = 1000;  // This is the limit of DeleteObjects.
 
+// Version 0.4.0 rewrites this object each second while it writes, and ends when it is gone.
+constexpr char kLeaseName[] = ".rasputin-lock";
+
 // Leaves only the codes that Storage promises.
 absl::Status Plain(const absl::Status& status) {
-  if (status.ok() || absl::IsUnavailable(status) || absl::IsCancelled(status)) return status;
+  if (status.ok() || absl::IsUnavailable(status) || absl::IsCancelled(status) ||
+      absl::IsAlreadyExists(status))
+    return status;
   return absl::FailedPreconditionError(status.message());
 }
 
@@ -41,7 +48,7 @@ void AddNames(const XmlElement& page, const std::string& prefix, std::vector<std
 }  // namespace
 
 BucketFolder::BucketFolder(std::shared_ptr<Bucket> bucket, std::string prefix)
-    : bucket_(std::move(bucket)), prefix_(std::move(prefix)), lease_(bucket_.get(), prefix_) {}
+    : bucket_(std::move(bucket)), prefix_(std::move(prefix)) {}
 
 std::unique_ptr<Storage> BucketFolder::Child(const std::string& name) const {
   return std::make_unique<BucketFolder>(bucket_,
@@ -55,16 +62,29 @@ absl::Status BucketFolder::ServerFault(absl::string_view fault) const {
 }
 
 absl::Status BucketFolder::Lock(const std::function<bool()>& should_stop) {
-  return Plain(lease_.Acquire(should_stop));
+  bool is_there = false;
+  const auto look = [&]() -> absl::StatusOr<std::optional<std::string>> {
+    const auto lease = bucket_->Send(BucketRequest("GET", "read", prefix_ + kLeaseName));
+    is_there = lease.ok();
+    if (is_there) return std::optional(lease->body);
+    if (absl::IsNotFound(lease.status())) return std::optional<std::string>();
+    return lease.status();
+  };
+  const absl::Status status = AwaitVacancy(location(), look, should_stop);
+  return Plain(status.ok() && is_there
+                   ? SendRemoval(BucketRequest("DELETE", "remove", prefix_ + kLeaseName))
+                   : status);
 }
 
-absl::StatusOr<std::vector<std::string>> BucketFolder::List(const std::string& prefix) {
+absl::StatusOr<std::vector<std::string>> BucketFolder::ListAfter(const std::string& prefix,
+                                                                 const std::string& after) {
   BucketRequest request("GET", "list", prefix_);
   request.result = std::string("ListBucketResult");
   request.query = {{"list-type", "2"},
                    {"prefix", prefix_ + prefix},
                    {"delimiter", "/"},
                    {"encoding-type", "url"}};
+  if (!after.empty()) request.query.emplace("start-after", prefix_ + after);
   std::vector<std::string> names;
   std::set<std::string> tokens;
   while (true) {
@@ -77,18 +97,10 @@ absl::StatusOr<std::vector<std::string>> BucketFolder::List(const std::string& p
     if (token.empty() || !tokens.insert(token).second) return ServerFault("cannot continue a list");
     request.query["continuation-token"] = token;
   }
+  std::erase_if(names, [&after](const std::string& name) { return name <= after; });
   std::sort(names.begin(), names.end());
   names.erase(std::unique(names.begin(), names.end()), names.end());
   return names;
-}
-
-std::shared_ptr<GuardedObject> BucketFolder::GuardOf(const std::string& name,
-                                                     std::optional<std::string> tag) {
-  const std::lock_guard<std::mutex> guard(guards_mutex_);
-  std::shared_ptr<GuardedObject>& object = guards_[name];
-  if (!object)
-    object = std::make_shared<GuardedObject>(bucket_.get(), prefix_ + name, std::move(tag));
-  return object;
 }
 
 absl::StatusOr<std::string> BucketFolder::Read(const std::string& name, uint64_t offset,
@@ -100,9 +112,7 @@ absl::StatusOr<std::string> BucketFolder::Read(const std::string& name, uint64_t
   request.headers["range"] = absl::StrCat("bytes=", offset, "-", offset + bytes - 1);
   absl::StatusOr<BucketAnswer> answer = bucket_->Send(request);
   if (absl::IsOutOfRange(answer.status())) return std::string();
-  if (lease_.was_acquired()) {
-    if (const absl::StatusOr<std::string> tag = TagOf(answer); tag.ok()) GuardOf(name, *tag);
-  }
+
   if (!answer.ok()) return answer.status();
   std::string& body = answer->body;
   if (answer->status != 206) {
@@ -125,16 +135,12 @@ absl::Status BucketFolder::Write(const std::string& name, absl::string_view byte
   return Plain(bucket_->Send(request).status());
 }
 
-absl::Status BucketFolder::Replace(const std::string& name, absl::string_view bytes) {
-  const std::lock_guard<std::mutex> guard(replace_mutex_);
-  if (const absl::Status held = lease_.Confirm(); !held.ok()) return Plain(held);
-  return Plain(GuardOf(name, std::nullopt)->Replace(bytes, lease_.conditions(), nullptr));
+absl::Status BucketFolder::Swap(const std::string& name, const std::optional<std::string>& expected,
+                                absl::string_view bytes) {
+  return Plain(SwapObject(bucket_.get(), prefix_ + name, expected, bytes));
 }
 
 absl::Status BucketFolder::SendRemoval(const BucketRequest& request) {
-  if (lease_.was_acquired()) {
-    if (const absl::Status held = lease_.Confirm(); !held.ok()) return Plain(held);
-  }
   const absl::Status status = bucket_->Send(request).status();
   return absl::IsNotFound(status) ? absl::OkStatus() : status;
 }
@@ -146,8 +152,6 @@ absl::Status BucketFolder::RemoveBatch(const std::vector<std::string>& names) {
         prefix_ + name,
         {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"\r", "&#13;"}, {"\n", "&#10;"}});
     absl::StrAppend(&body, "<Object><Key>", key, "</Key></Object>");
-    const std::lock_guard<std::mutex> guard(guards_mutex_);
-    guards_.erase(name);
   }
   body += "<Quiet>true</Quiet></Delete>";
   BucketRequest request("POST", "remove files of", prefix_);

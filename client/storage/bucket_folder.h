@@ -5,16 +5,12 @@
 #ifndef RASPUTIN_CLIENT_STORAGE_BUCKET_FOLDER_H_
 #define RASPUTIN_CLIENT_STORAGE_BUCKET_FOLDER_H_
 
-#include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "client/storage/s3/bucket.h"
-#include "client/storage/s3/guarded_object.h"
-#include "client/storage/s3/lease.h"
 #include "client/storage/storage.h"
 
 namespace rasputin::client::storage {
@@ -28,26 +24,22 @@ class BucketFolder final : public Storage {
   bool is_folder() const override { return false; }
   std::unique_ptr<Storage> Child(const std::string& name) const override;
   absl::Status Lock(const std::function<bool()>& should_stop) override;
-  absl::StatusOr<std::vector<std::string>> List(const std::string& prefix) override;
+  absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
+                                                     const std::string& after) override;
   absl::StatusOr<std::string> Read(const std::string& name, uint64_t offset,
                                    uint64_t bytes_max) override;
   absl::Status Write(const std::string& name, absl::string_view bytes) override;
-  absl::Status Replace(const std::string& name, absl::string_view bytes) override;
+  absl::Status Swap(const std::string& name, const std::optional<std::string>& expected,
+                    absl::string_view bytes) override;
   absl::Status Remove(const std::vector<std::string>& names) override;
 
  private:
-  // `tag` counts only in the first call for a name.
-  std::shared_ptr<GuardedObject> GuardOf(const std::string& name, std::optional<std::string> tag);
   absl::Status RemoveBatch(const std::vector<std::string>& names);
   absl::Status SendRemoval(const BucketRequest& request);
   absl::Status ServerFault(absl::string_view fault) const;
 
   const std::shared_ptr<Bucket> bucket_;
   const std::string prefix_;
-  Lease lease_;
-  std::mutex replace_mutex_;  // Its holder may use a GuardedObject.
-  std::mutex guards_mutex_;
-  std::map<std::string, std::shared_ptr<GuardedObject>> guards_;
 };
 
 }  // namespace rasputin::client::storage

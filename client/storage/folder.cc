@@ -6,11 +6,14 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <fstream>
+#include <random>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
@@ -18,6 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
 #include "client/storage/file_error.h"
+#include "client/storage/vacancy.h"
 
 namespace rasputin::client::storage {
 namespace {
@@ -33,6 +37,26 @@ bool IsChild(DIR* listing, const dirent& entry) {
   struct stat about = {};
   return fstatat(dirfd(listing), entry.d_name, &about, AT_SYMLINK_NOFOLLOW) == 0 &&
          S_ISDIR(about.st_mode);
+}
+
+std::string ScopeOfLock(int descriptor) {
+  std::string boot;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  struct stat about = {};
+  if (boot.empty() || fstat(descriptor, &about) != 0) return "";
+  return absl::StrCat(boot, "/", about.st_dev, "/", about.st_ino);
+}
+
+// Works like rename(2), but fails with EEXIST if `to` exists. NFS knows only the second way, and
+// some file systems in user space neither.
+int RenameToNew(const char* from, const char* to) {
+  constexpr unsigned kNoReplace = 1;
+  if (syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, kNoReplace) == 0) return 0;
+  if (errno != EEXIST && link(from, to) == 0) return 0;
+  if (errno != EPERM && errno != EOPNOTSUPP && errno != ENOSYS) return -1;
+  if (access(to, F_OK) != 0) return rename(from, to);
+  errno = EEXIST;
+  return -1;
 }
 
 }  // namespace
@@ -60,10 +84,11 @@ absl::Status Folder::Lock(const std::function<bool()>& /*should_stop*/) {
   const int descriptor = OpenPath(path_, O_RDONLY | O_DIRECTORY);
   if (descriptor < 0) return FileError("open", path_);
   // A file system without locks can still be used.
-  if (flock(descriptor, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  if (flock(descriptor, LOCK_EX | LOCK_NB) == 0) {
+    lock_scope_ = ScopeOfLock(descriptor);
+  } else if (errno == EWOULDBLOCK) {
     close(descriptor);
-    return absl::FailedPreconditionError(absl::Utf8SafeCEscape(path_) +
-                                         " is being written by another backup; stop that first");
+    return OccupiedError(path_);
   }
   locked_descriptor_ = descriptor;
   return absl::OkStatus();
@@ -80,7 +105,8 @@ absl::Status Folder::CheckLock() const {
                                        " was replaced by another folder; run the command again");
 }
 
-absl::StatusOr<std::vector<std::string>> Folder::List(const std::string& prefix) {
+absl::StatusOr<std::vector<std::string>> Folder::ListAfter(const std::string& prefix,
+                                                           const std::string& after) {
   DIR* listing = opendir(path_.c_str());
   if (listing == nullptr) return FileError("read", path_);
   const absl::Cleanup closer = [listing] { closedir(listing); };
@@ -92,7 +118,7 @@ absl::StatusOr<std::vector<std::string>> Folder::List(const std::string& prefix)
     std::string name = entry->d_name;
     if (name == "." || name == ".." || name == "lost+found") continue;
     if (IsChild(listing, *entry)) name += '/';
-    if (absl::StartsWith(name, prefix)) names.push_back(std::move(name));
+    if (name > after && absl::StartsWith(name, prefix)) names.push_back(std::move(name));
   }
   if (errno != 0) return FileError("read", path_);
   std::sort(names.begin(), names.end());
@@ -136,17 +162,26 @@ absl::Status Folder::Write(const std::string& name, absl::string_view bytes) {
   return failure;
 }
 
-absl::Status Folder::Replace(const std::string& name, absl::string_view bytes) {
+absl::Status Folder::Swap(const std::string& name, const std::optional<std::string>& expected,
+                          absl::string_view bytes) {
   const std::lock_guard<std::mutex> guard(mutex_);
-  const std::string draft = name + kDraftSuffix;
+  const std::string draft = absl::StrCat(name, ".", std::random_device()(), kDraftSuffix);
+  const std::string from = PathOf(draft);
+  const std::string to = PathOf(name);
+  const absl::Cleanup remover = [&from] { unlink(from.c_str()); };
   absl::Status status = CheckLock();
   if (status.ok()) status = Write(draft, bytes);
   // The names of new files must be durable before the file that lists them.
   if (status.ok()) status = SyncFolder(path_);
   if (!status.ok()) return status;
-  const std::string path = PathOf(name);
-  if (rename(PathOf(draft).c_str(), path.c_str()) != 0) return FileError("write", path);
-  return SyncFolder(path_);
+  if (!expected.has_value()) {
+    if (RenameToNew(from.c_str(), to.c_str()) == 0) return SyncFolder(path_);
+    if (errno != EEXIST) return FileError("write", to);
+  }
+  const absl::StatusOr<std::string> found = Read(name, 0, kFileBytesMax);
+  if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
+  if (!found.ok() || (*found != bytes && *found != expected)) return absl::AlreadyExistsError(to);
+  return rename(from.c_str(), to.c_str()) == 0 ? SyncFolder(path_) : FileError("write", to);
 }
 
 absl::Status Folder::Remove(const std::vector<std::string>& names) {

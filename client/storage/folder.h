@@ -1,6 +1,7 @@
 // The Storage of a local folder, whose new files are private to their owner.
 //
 // The lock is flock(2) on the folder itself, which a paused process keeps and a dead one loses.
+// On NFS it may hold only within one machine.
 
 #ifndef RASPUTIN_CLIENT_STORAGE_FOLDER_H_
 #define RASPUTIN_CLIENT_STORAGE_FOLDER_H_
@@ -24,11 +25,14 @@ class Folder final : public Storage {
   bool is_folder() const override { return true; }
   std::unique_ptr<Storage> Child(const std::string& name) const override;
   absl::Status Lock(const std::function<bool()>& should_stop) override;
-  absl::StatusOr<std::vector<std::string>> List(const std::string& prefix) override;
+  std::string LockScope() const override { return lock_scope_; }
+  absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
+                                                     const std::string& after) override;
   absl::StatusOr<std::string> Read(const std::string& name, uint64_t offset,
                                    uint64_t bytes_max) override;
   absl::Status Write(const std::string& name, absl::string_view bytes) override;
-  absl::Status Replace(const std::string& name, absl::string_view bytes) override;
+  absl::Status Swap(const std::string& name, const std::optional<std::string>& expected,
+                    absl::string_view bytes) override;
   absl::Status Remove(const std::vector<std::string>& names) override;
 
  private:
@@ -36,8 +40,9 @@ class Folder final : public Storage {
   absl::Status CheckLock() const;
 
   const std::string path_;
-  std::mutex mutex_;  // Lock and Replace hold it.
+  std::mutex mutex_;  // Lock and Swap hold it.
   int locked_descriptor_ = -1;
+  std::string lock_scope_;
 };
 
 }  // namespace rasputin::client::storage

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,8 +20,10 @@
 
 namespace rasputin::client::storage {
 
-// Replace writes a file of a folder under its name and this suffix first.
+// A file of a folder has this suffix until it is published.
 inline constexpr char kDraftSuffix[] = ".new";
+
+inline constexpr uint64_t kFileBytesMax = 64 << 20;
 
 class Storage {
  public:
@@ -32,26 +35,35 @@ class Storage {
   // Returns the place `name` within this one. It need not exist.
   virtual std::unique_ptr<Storage> Child(const std::string& name) const = 0;
 
-  // Creates the place if necessary, and makes this object its only writer until its destruction.
-  // It refuses if another writer lives. It may wait some seconds to see that one has died.
+  // Creates the place if necessary. It refuses if a command on this machine has locked the folder,
+  // or
+  // if one of version 0.4.0 writes to the bucket. It may wait to see that the latter has died.
   virtual absl::Status Lock(const std::function<bool()>& should_stop) = 0;
+  // No two living objects have the same scope after Lock, unless it is empty.
+  virtual std::string LockScope() const { return ""; }
 
-  // Returns the sorted names that begin with `prefix`. Those of children end with a slash. The
-  // lock's own file is left out.
-  virtual absl::StatusOr<std::vector<std::string>> List(const std::string& prefix) = 0;
+  // Returns the sorted names behind `after` that begin with `prefix`. Those of children end with a
+  // slash. The lock of version 0.4.0 is left out.
+  virtual absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
+                                                             const std::string& after) = 0;
+  absl::StatusOr<std::vector<std::string>> List(const std::string& prefix) {
+    return ListAfter(prefix, "");
+  }
   // Returns fewer than `bytes_max` only at the end of the file, and needs memory only for what it
   // returns. A missing file gives NOT_FOUND, but a missing folder or bucket does not.
   virtual absl::StatusOr<std::string> Read(const std::string& name, uint64_t offset,
                                            uint64_t bytes_max) = 0;
   // Writes a file whose name is never used for other content. It is durable at the latest when the
-  // next Replace takes effect. It needs no lock.
+  // next Swap takes effect. It needs no lock.
   virtual absl::Status Write(const std::string& name, absl::string_view bytes) = 0;
-  // Creates or replaces a file atomically and durably. It needs the lock. It fails for good if the
-  // lock was lost, or if another writer has changed the file since this object first read it under
-  // the lock, or last replaced it. So a writer that was paused cannot undo its successor's work.
-  virtual absl::Status Replace(const std::string& name, absl::string_view bytes) = 0;
+  // Creates or replaces a file atomically and durably, after Lock. Gives ALREADY_EXISTS if the file
+  // has
+  // neither `bytes` nor `expected`, where nullopt stands for none. Of two creations only one
+  // succeeds.
+  virtual absl::Status Swap(const std::string& name, const std::optional<std::string>& expected,
+                            absl::string_view bytes) = 0;
   // A missing file is no error. A name with a final slash is an empty child. The order of the
-  // removals is open. It needs no lock, but fails if this object has lost one.
+  // removals is open. It needs no lock.
   virtual absl::Status Remove(const std::vector<std::string>& names) = 0;
 };
 

@@ -89,7 +89,8 @@ class LoadStep {
           "authentication is enabled, but no user root has the role root: load that user, or "
           "disable it");
     }
-    state_.JumpTo(std::max(state_.revision + kSkippedRevisions, load_.revision()));
+    state_.JumpTo(std::max(
+        {state_.revision + kSkippedRevisions, load_.revision(), load_.remembered_revision()}));
     state_.loading = state_.loader = state_.load_sequence = 0;
     RaiseTerm();
     return std::nullopt;

@@ -196,11 +196,10 @@ class EtcdKeyspace final : public CollectionType {
     return SkipKeyspaceRevisions(scope, kSkippedRevisions, unix_ms, batch);
   }
 
-  // [E-16] Nobody knows the last revision of a lost keyspace. No keyspace makes a revision in each
-  // microsecond, so the time in that unit lies above it. It stays below 2^53 for two centuries.
+  // [E-16] A lost keyspace serves nobody until a load ends, which also gives it a revision.
   void ListRowsAfterLoss(uint64_t version, bool raises_term, RowVisitor visit) const override {
     KeyspaceStateRow state;
-    state.JumpTo(kSkippedRevisions + (version >> 16) * 1000);
+    state.loading = 1;
     if (raises_term) state.RaiseTerm(version >> 16, /*term=*/0);
     visit(KeyspaceStateKey(), state.Encode());
   }

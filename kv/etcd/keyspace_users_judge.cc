@@ -58,8 +58,9 @@ KeyspaceJudge::Refusal KeyspaceJudge::CheckLease(
   if (!lease.has_value()) return storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
   if (caller_.any_user()) return kCallerPasses;
   if (!caller_.has_visitor()) {
-    if (caller_.user() == lease->user()) return kCallerPasses;
-    if (!lease->user().empty() || caller_.writable().empty()) return kCallerLacksLease;
+    const bool is_own = caller_.user() == lease->user();
+    if (is_own && !caller_.judges_own_leases()) return kCallerPasses;
+    if (!is_own && (!lease->user().empty() || caller_.writable().empty())) return kCallerLacksLease;
   }
   return MayWriteKeysOf(lease->id()) ? kCallerPasses : kCallerLacksLease;
 }

@@ -79,6 +79,7 @@ void ChangeWindow(const RangeScope& scope, const storage::v1::CloseCommand& clos
   storage::v1::Window& row = scope.window->Edit().row;
   // Otherwise a longer retention or a lower hold would promise rows that are gone [T-7].
   row.set_since(scope.window->Horizon(scope.floor));
+  row.set_seal(std::max(row.seal(), close.seal()));
   if (close.has_retention()) row.set_retention_ms(close.retention().duration_ms());
   if (close.has_hold()) ReplaceHold(close.hold(), scope.floor, version, &row);
   auto& holds = *row.mutable_holds();
@@ -168,7 +169,7 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
     outcome.message = "the command to close the range does not parse";
     return outcome;
   }
-  if (close.end_before() != 0) scope.window->Edit();
+  if (close.end_before() != 0 || close.seal() != 0) scope.window->Edit();
   Window& window = *scope.window;
   const uint64_t floor = std::max(scope.floor, command.version);
   if (!window.empty() || close.hold().duration_ms() != 0 || close.retention().duration_ms() != 0) {

@@ -96,6 +96,8 @@ uint64_t Window::Horizon(uint64_t floor) const {
 
 uint64_t Window::retention_ms() const { return empty() ? 0 : state_->row.retention_ms(); }
 
+bool Window::IsSealed() const { return !empty() && state_->row.seal() % 2 == 1; }
+
 absl::Cord Window::Describe(uint64_t floor) const {
   storage::v1::CloseResult result;
   result.set_floor(floor);
@@ -135,6 +137,7 @@ void Window::Merge(const RangeScope& scope, const Window& right, uint64_t right_
     row.set_history_until(std::max(row.history_until(), other.history_until()));
     row.set_expiring_until(std::max(row.expiring_until(), other.expiring_until()));
     JoinHolds(other, &row);
+    row.set_seal(std::max(row.seal(), other.seal()));
     row.set_ended_before(std::max(row.ended_before(), other.ended_before()));
     row.set_ended_until(std::max(row.ended_until(), other.ended_until()));
   }
@@ -156,7 +159,7 @@ WindowState& Window::Edit() {
 void Window::Save(uint64_t range_id, IndexedBatch* batch) {
   const storage::v1::Window& row = state_->row;
   if (row.retention_ms() == 0 && row.holds().empty() && row.history_until() == 0 &&
-      row.expiring_until() == 0 && row.ended_before() == 0) {
+      row.expiring_until() == 0 && row.ended_before() == 0 && row.seal() == 0) {
     Drop(range_id, batch);
   } else {
     WriteRow(range_id, row, batch);

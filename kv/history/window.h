@@ -43,6 +43,8 @@ class Window {
   // Returns the lowest version at which a range with this floor can be read [T-7]. It never falls.
   uint64_t Horizon(uint64_t floor) const;
   uint64_t retention_ms() const;
+  // [T-92] Returns whether a restore has stopped the writes.
+  bool IsSealed() const;
   // Returns the encoded storage.v1.CloseResult of a range with this floor.
   absl::Cord Describe(uint64_t floor) const;
 

@@ -335,9 +335,11 @@ absl::StatusOr<Outcome> ApplyLogTrim(const RangeScope& scope, const Command& com
   if (!head.ok()) return head.status();
   RowWriter writer(scope, command.version, edits);
   absl::Status status;
+  const bool holds =
+      trim.expected_successor() == 0 || trim.expected_successor() == head->end().offset() + 1;
   if (removes) {
     head->set_removed_before(std::max(head->removed_before(), before));
-  } else if (MoveOldest(trim.before(), &*head)) {
+  } else if (holds && MoveOldest(trim.before(), &*head)) {
     status = writer.Put(LogTrimNoticeKey(trim.partition_key()), {command.version},
                         EncodeLogOffset(before));
   }

@@ -73,6 +73,9 @@ class Reader {
     if (row->refusal.has_value()) return *row->refusal;
     absl::StatusOr<LogHead> head = DecodeLogHead(std::move(row->row));
     if (!head.ok()) return head.status();
+    const absl::StatusOr<uint64_t> removable = RemovableBefore(read_.key(), *head);
+    if (!removable.ok()) return removable.status();
+    result_.set_held_records(head->oldest().offset() - *removable);
     *result_.mutable_head() = *std::move(head);
     if (read_.group().empty()) return ToOutcome(result_);
     row = ReadRowAt(scope_, LogGroupKey(read_.key(), read_.group(), LogRow::kPosition), read_.at(),
@@ -89,8 +92,8 @@ class Reader {
     if (absl::Status status = AddHead(); !status.ok()) return status;
     result_.set_next_offset(read_.low());
     const uint64_t high = std::min(read_.high(), EndOfRecords());
-    if (read_.low() >= high || read_.low() < result_.head().oldest().offset())
-      return ToOutcome(result_);
+    const bool is_trimmed = !read_.with_trimmed() && read_.low() < result_.head().oldest().offset();
+    if (read_.low() >= high || is_trimmed) return ToOutcome(result_);
     absl::Cord page;
     const std::unique_ptr<EngineIterator> rows = NewBatchIterator();
     for (rows->Seek(EngineKey(read_.low())); rows->Valid(); rows->Next()) {
@@ -177,7 +180,9 @@ class Reader {
       if (!InLogRange(scope_, LogHeadKey(partition))) return std::string(scope_.end);
       const absl::StatusOr<LogHead> head = ReadHead(partition);
       if (!head.ok()) return head.status();
-      NoteIfDue(partition, *head);
+      const absl::StatusOr<uint64_t> removable = RemovableBefore(partition, *head);
+      if (!removable.ok()) return removable.status();
+      NoteIfDue(partition, *head, *removable);
       if (absl::Status noted = NoteLags(partition, *head); !noted.ok()) return noted;
       if (lagging_groups_ < kLaggingGroupsMax && standings_ < kStandingsMax)
         return LogPartitionEnd(partition);
@@ -390,9 +395,21 @@ class Reader {
     return absl::OkStatus();
   }
 
-  void NoteIfDue(const std::string& partition, const LogHead& head) {
+  // [C-12] Returns the offset below which no version that can still be read has records.
+  absl::StatusOr<uint64_t> RemovableBefore(const std::string& partition,
+                                           const LogHead& head) const {
+    const uint64_t oldest = head.oldest().offset();
+    const uint64_t horizon = std::max({HorizonOf(scope_), StartOf(scope_).version, uint64_t{1}});
+    if (head.removed_before() >= oldest || horizon >= scope_.floor) return oldest;
+    const absl::StatusOr<RowRead> notice =
+        ReadRowAt(scope_, LogTrimNoticeKey(partition), horizon, engine_);
+    if (!notice.ok()) return notice.status();
+    return std::min(oldest, notice->row.has_value() ? DecodeLogOffset(notice->row->payload()) : 0);
+  }
+
+  void NoteIfDue(const std::string& partition, const LogHead& head, uint64_t removable) {
     const storage::v1::LogPoint& oldest = head.oldest();
-    bool due = head.removed_before() < oldest.offset();
+    bool due = head.removed_before() < removable;
     if (oldest.offset() < head.end().offset()) {
       const uint64_t size_bytes = head.end().size_bytes() - oldest.size_bytes();
       due |= oldest.time_ms() < read_.time_ms();

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/types/options.h"
 #include "kv/types/table.h"
@@ -87,14 +88,6 @@ kv::Outcome NoSuchId(uint64_t collection_id) {
                  absl::StrCat("no collection has the id ", collection_id));
 }
 
-absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string& name,
-                                                               const kv::IndexedBatch& batch) {
-  absl::StatusOr<std::optional<std::string>> id = batch.Get(NameRow(View(name)));
-  if (!id.ok()) return id.status();
-  if (!id->has_value()) return std::optional<Collection>();
-  return Load<Collection>(Row(absl::StrCat("c", **id)), batch);
-}
-
 // Gives a keyspace without a slot the lowest free one. Returns a message for the user if its slot
 // is taken or none is free, or else an empty string. A keyspace that is being dropped keeps its
 // slot, because nodes may still listen for it.
@@ -158,6 +151,14 @@ std::string WhatIsWrongWith(const CollectionOptions& options) {
   return WhatIsWrongWithPlacement(options.placement());
 }
 
+absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string& name,
+                                                               const kv::IndexedBatch& batch) {
+  absl::StatusOr<std::optional<std::string>> id = batch.Get(NameRow(View(name)));
+  if (!id.ok()) return id.status();
+  if (!id->has_value()) return std::optional<Collection>();
+  return Load<Collection>(Row(absl::StrCat("c", **id)), batch);
+}
+
 absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* batch) {
   batch->Put(CollectionRow(collection.id()), Serialize(collection));
   batch->Put(NameRow(View(collection.name())), CollectionPrefix(collection.id()));
@@ -211,6 +212,31 @@ absl::StatusOr<kv::Outcome> CreateCollection(const Collection& wanted, uint64_t*
   return AnswerWith(collection);
 }
 
+// All checks come first, because a refusal must leave the old collection as it is.
+absl::StatusOr<kv::Outcome> ReplaceCollection(Collection old, Collection wanted, uint64_t* next_id,
+                                              kv::IndexedBatch* batch) {
+  if (std::string wrong = WhatIsWrongWith(wanted.options()); !wrong.empty())
+    return Refusal(kv::OutcomeCode::kInvalidArgument, std::move(wrong));
+  if (old.type() != wanted.type())
+    return Refusal(
+        kv::OutcomeCode::kFailedPrecondition,
+        "a collection of this name and another type exists: drop it, or choose another name");
+  if (kv::HasOwnPort(old.type())) {
+    wanted.mutable_options()->mutable_keyspace()->set_slot_number(
+        old.options().keyspace().slot_number());
+    old.mutable_options()->mutable_keyspace()->clear_slot_number();
+  }
+  wanted.set_id((*next_id)++);
+  wanted.mutable_replaces()->Swap(old.mutable_replaces());
+  wanted.add_replaces(old.id());
+  old.set_name(api::NameWithId(old));
+  old.set_dropping(true);
+  absl::Status status = PutCollection(old, batch);
+  status.Update(PutCollection(wanted, batch));
+  if (!status.ok()) return status;
+  return AnswerWith(wanted);
+}
+
 absl::StatusOr<kv::Outcome> MarkReady(const storage::v1::CollectionReady& command,
                                       kv::IndexedBatch* batch) {
   const uint64_t collection_id = command.collection_id();
@@ -222,13 +248,15 @@ absl::StatusOr<kv::Outcome> MarkReady(const storage::v1::CollectionReady& comman
   // The range was created too late: the drop may have missed it, so its creator must drop it.
   if (collection.dropping()) return NoSuchId(collection_id);
   if (!collection.ready()) {
-    if (const uint64_t since_ms = command.unless_backup_since_ms(); since_ms != 0) {
+    if (const uint64_t since_ms = command.unless_backup_since_ms();
+        since_ms != 0 && collection.closed_by() == 0) {
       const absl::StatusOr<bool> covered = IsCoveredByBackup(collection.name(), since_ms, *batch);
       if (!covered.ok()) return covered.status();
       if (*covered) return AnswerWith(collection);
     }
     collection.set_created_version(command.created_version());
     collection.set_ready(true);
+    collection.clear_replaces();
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
   }
   return AnswerWith(collection);
@@ -276,15 +304,15 @@ absl::StatusOr<kv::Outcome> JudgeQuota(const storage::v1::JudgeQuota& command,
 }
 
 absl::StatusOr<kv::Outcome> DropCollection(uint64_t collection_id, kv::IndexedBatch* batch) {
-  if (collection_id == kMetaCollectionId || collection_id == kDefaultCollectionId) {
-    return NotDroppable();
-  }
+  if (collection_id == kMetaCollectionId) return NotDroppable();
   absl::StatusOr<std::optional<Collection>> found =
       Load<Collection>(CollectionRow(collection_id), *batch);
   if (!found.ok()) return found.status();
   if (!found->has_value()) return NoSuchId(collection_id);
   Collection collection = **found;
-  if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return NotDroppable();
+  if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES ||
+      collection.name() == "default")
+    return NotDroppable();
   if (!collection.dropping()) {
     collection.set_dropping(true);
     if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;

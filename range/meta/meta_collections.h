@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -52,6 +53,13 @@ absl::StatusOr<kv::Outcome> RemoveCollection(uint64_t collection_id, uint64_t ne
 // Answers a query by name or id with at most one collection.
 absl::Status QueryCollection(const storage::v1::MetaQuery& query, const kv::Engine& engine,
                              storage::v1::MetaQueryResult* result);
+
+// [T-92] Gives the name and the slot of `old` to `wanted`, and begins to drop `old` as NAME@ID.
+absl::StatusOr<kv::Outcome> ReplaceCollection(type::v1::Collection old, type::v1::Collection wanted,
+                                              uint64_t* next_id, kv::IndexedBatch* batch);
+
+absl::StatusOr<std::optional<type::v1::Collection>> LoadCollectionByName(
+    const std::string& name, const kv::IndexedBatch& batch);
 
 }  // namespace rasputin::range::meta
 

@@ -15,6 +15,7 @@
 #include "range/meta/meta_backups.h"
 #include "range/meta/meta_collections.h"
 #include "range/meta/meta_directory.h"
+#include "range/meta/meta_restores.h"
 #include "range/meta/meta_rows.h"
 #include "range/meta/meta_settings.h"
 #include "range/meta/meta_version.h"
@@ -363,6 +364,18 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return meta::PutBackup(command.put_backup(), batch);
     case MetaCommand::kRemoveBackup:
       return meta::RemoveBackup(command.remove_backup(), batch);
+    case MetaCommand::kCreateClosed:
+      return WithCollectionIds(batch, [&](uint64_t* next_id) {
+        return meta::CreateClosed(command.create_closed(), next_id, batch);
+      });
+    case MetaCommand::kOpenCollections:
+      return meta::OpenCollections(command.open_collections(), batch);
+    case MetaCommand::kChangeSeal:
+      return meta::ChangeSeal(command.change_seal(), batch);
+    case MetaCommand::kExtendHistory:
+      return meta::ExtendHistory(command.extend_history(), batch);
+    case MetaCommand::kRaiseRevision:
+      return meta::RaiseRevision(command.raise_revision(), batch);
     case MetaCommand::COMMAND_NOT_SET:
       break;
   }

@@ -75,4 +75,16 @@ Response ToResponse(const kv::Outcome& outcome) {
   return response;
 }
 
+std::optional<Response> RefuseBySeal(consensus::StoreId leader, const kv::RangeScope& scope,
+                                     kv::Operation operation) {
+  if (scope.window == nullptr || !scope.window->IsSealed() || !kv::IsOfClients(operation))
+    return std::nullopt;
+  Response response = Refuse(Outcome::kNotLeader,
+                             "a restore has sealed the collection: try again, and see `rasputin "
+                             "doctor` if this lasts; not executed");
+  response.leader_store = leader;
+  response.retry_after = std::chrono::milliseconds(100);
+  return response;
+}
+
 }  // namespace rasputin::range

@@ -6,8 +6,10 @@
 #define RASPUTIN_RANGE_REPLICA_REFUSALS_H_
 
 #include <cstdint>
+#include <optional>
 
 #include "kv/format/outcome.h"
+#include "kv/history/window.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -19,6 +21,10 @@ Response RefuseAhead(StoreId store, uint64_t version, uint64_t clock, uint64_t l
 
 // Converts an outcome of the kv layer into a response.
 Response ToResponse(const kv::Outcome& outcome);
+
+// [T-92] Refuses a write of rows at the leader of a sealed range. Transactions may still finish.
+std::optional<Response> RefuseBySeal(consensus::StoreId leader, const kv::RangeScope& scope,
+                                     kv::Operation operation);
 
 }  // namespace rasputin::range
 

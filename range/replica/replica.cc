@@ -333,6 +333,7 @@ std::optional<Response> Replica::Propose(const ClockReading& now, const Request&
   consensus::Core& core = group_->core();
   if (!core.IsServingLeader(now)) return NotLeader();
   if (MayLackOtherClocks(*context_, core.configuration())) return NotLeader();
+  if (auto refusal = RefuseBySeal(context_->store, scope(), request.operation)) return refusal;
   const std::optional<StoreId> full = FindNeededFullStore(*context_, now, core.configuration());
   if (auto refusal = RefuseByDisk(*context_, full, scope(), request)) return refusal;
   if (std::optional<Response> refusal = RefuseBySize(now, request); refusal.has_value()) {

@@ -64,7 +64,9 @@ std::optional<Response> Replica::RefuseClosed(const Request& request) const {
         !group_->core().MayServeRead(context_->ports->clock->Now())) {
       return NotLeader();
     }
-    return Refuse(Outcome::kNotFound, "the collection was dropped");
+    return Refuse(Outcome::kNotFound, descriptor_.replaced() && !other_collection
+                                          ? kReplacedText
+                                          : "the collection was dropped");
   }
   return std::nullopt;
 }

@@ -91,7 +91,10 @@ SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_ke
   out.right.set_start_key(std::string(split_key));
   out.right.clear_merge();
   // A new collection is split off the last range, which may belong to a dropped collection.
-  if (child_collection_id != parent.collection_id()) out.right.clear_dropped();
+  if (child_collection_id != parent.collection_id()) {
+    out.right.clear_dropped();
+    out.right.clear_replaced();
+  }
   out.right.clear_vacant();
   return out;
 }

@@ -32,7 +32,8 @@ inline constexpr uint32_t kBackupsClusterVersion = 10;
 // It allows packed samples, their journal, the index of labels, and native histograms.
 inline constexpr uint32_t kJournalClusterVersion = 11;
 inline constexpr uint32_t kSettingsClusterVersion = 12;  // It allows settings of the cluster.
-inline constexpr uint32_t kNewestClusterVersion = kSettingsClusterVersion;
+inline constexpr uint32_t kRestoresClusterVersion = 13;  // It allows closed collections.
+inline constexpr uint32_t kNewestClusterVersion = kRestoresClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

@@ -190,13 +190,15 @@ absl::StatusOr<RangeDescriptor> AfterEnd(const RangeDescriptor& before,
   return after;
 }
 
-absl::StatusOr<RangeDescriptor> AfterDrop(const RangeDescriptor& before) {
+absl::StatusOr<RangeDescriptor> AfterDrop(const RangeDescriptor& before,
+                                          const storage::v1::DropRange& drop) {
   if (before.range_id() == kMetaRangeId) {
     return absl::FailedPreconditionError("the meta range is never dropped");
   }
   if (before.dropped()) return before;
   RangeDescriptor after = Next(before);
   after.set_dropped(true);
+  after.set_replaced(drop.replaced());
   return after;
 }
 
@@ -247,7 +249,7 @@ absl::StatusOr<RangeDescriptor> AfterMergeStep(const RangeDescriptor& before,
     case kv::Operation::kMergeEnd:
       return Decoded(before, body, &AfterEnd);
     case kv::Operation::kDropRange:
-      return AfterDrop(before);
+      return Decoded(before, body, &AfterDrop);
     default:
       return absl::InvalidArgumentError("not a step of a merge");
   }

@@ -68,6 +68,7 @@
 #include "server/front/services/admin/peer_calls.h"
 #include "server/front/services/backups/backup_calls.h"
 #include "server/front/services/backups/backup_list_calls.h"
+#include "server/front/services/backups/seal_calls.h"
 #include "server/front/services/changes/change_calls.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
@@ -186,6 +187,7 @@ class FrontEnd::Impl {
   ChangeCalls change_calls{context, &holds, &order};
   BackupCalls backup_calls{context, &holds, &order};
   BackupListCalls backup_list_calls{context};
+  SealCalls seal_calls{context, &closer};
   LockCalls lock_calls{context, &items, &inner_calls, &lease_ranges};
   LogCalls log_calls{context, &items, &inner_calls, &upkeep, &coordinator, &lease_ranges, &holds};
   ObjectCalls object_calls{context, &items, &upkeep, &holds};

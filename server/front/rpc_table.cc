@@ -22,6 +22,7 @@
 #include "server/front/services/admin/peer_calls.h"
 #include "server/front/services/backups/backup_calls.h"
 #include "server/front/services/backups/backup_list_calls.h"
+#include "server/front/services/backups/seal_calls.h"
 #include "server/front/services/changes/change_calls.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
@@ -122,6 +123,11 @@ constexpr RpcRow kRows[] = {
                                     {Demand::kReportBackup, Effect::kData}),
     Serve<&BackupListCalls::Forget>(Rpc::kBackupForgetBackup,
                                     {Demand::kForgetBackup, Effect::kCluster}),
+    Serve<&SealCalls::Seal>(Rpc::kBackupSealCollection, {Demand::kRestore, Effect::kCluster}),
+    Serve<&CollectionCalls::CreateClosed>(Rpc::kBackupCreateClosedCollection,
+                                          {Demand::kRestore, Effect::kCluster}),
+    Serve<&SealCalls::Open>(Rpc::kBackupOpenCollections, {Demand::kRestore, Effect::kCluster}),
+    Serve<&SavedBatches::Append>(Rpc::kBackupAppendBatches, {Demand::kFillItem, Effect::kData}),
     // The front end keeps a caller without `operate` to his own leases.
     Serve<&ClientLeaseCalls::Grant>(Rpc::kLeaseGrant, {Demand::kClientLeases, Effect::kData}),
     Serve<&ClientLeaseCalls::KeepAlive>(Rpc::kLeaseKeepAlive,

@@ -395,6 +395,13 @@ constexpr MutantInfo kMutants[] = {
     {597, "the leader's flag becomes the setting", {Instrument::kSettings, "", 300, false}},
     {598, "an upgrade takes the replicas from the flags", {Instrument::kSettings, "", 300, false}},
     {599, "flags overwrite a pinned setting", {Instrument::kSettings, "", 300, false}},
+    {600, "a sealed range takes writes", {Instrument::kRestores, "", 300, false}},
+    {601, "a lifted seal still allows a replacement", {Instrument::kRestores, "", 300, false}},
+    {602, "a closed collection serves clients", {Instrument::kRestores, "", 300, false}},
+    {603, "a replaced collection is not emptied", {Instrument::kRestores, "", 300, false}},
+    {604, "a trim removes held records", {Instrument::kRestores, "", 300, false}},
+    {605, "any history of a backup is accepted", {Instrument::kRestores, "", 300, false}},
+    {606, "the revision of a name is forgotten", {Instrument::kRestores, "", 300, false}},
 };
 
 }  // namespace

@@ -60,11 +60,14 @@ absl::Status ReadBackupOptions(const CommandLine& line, backup::BackupOptions* o
   if (line.Has("window") && *window_ms < kWindowMsMin) {
     return absl::InvalidArgumentError("flag --window must be a time like 7d, and at least 1s");
   }
+  if (line.Has("shorten-window") && !line.Has("window"))
+    return absl::InvalidArgumentError("flag --shorten-window needs --window");
   if (line.Has("with-rights") && line.Has("without-rights")) {
     return absl::InvalidArgumentError("leave out --with-rights or --without-rights");
   }
   options->follow = line.Has("follow") || line.Has("window");
   options->window_ms = *window_ms;
+  options->shortens_window = line.Has("shorten-window");
   options->mark_interval = *interval;
   options->hold = *hold;
   options->bytes_per_second_max = *rate;
@@ -152,6 +155,11 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     if (saved.interrupted())
       absl::StrAppend(&marks, name, " has a gap after ", MarkText(last), "\n");
   }
+  for (const std::string& name : manifest.closed()) {
+    if (!manifest.journals().empty()) break;
+    json["closed"].push_back(name);
+    absl::StrAppend(&marks, name, " was closed, and is not saved\n");
+  }
   const absl::StatusOr<std::string> rights = DescribeSavedRights(archive, manifest, &json);
   if (!rights.ok()) return FailOnBackup(context, rights.status());
   context.Write(json, AlignedTable(table) + marks + *rights);
@@ -173,7 +181,7 @@ class BackupCommand {
       // Without a window, a followed backup is stopped when the next one has begun.
       const bool is_over = done.ok() && options_.follow && options_.window_ms == 0 &&
                            !OverdueText(context_.line).has_value();
-      reporter_->End(done.status(), !is_over);
+      reporter_->End(done.ok() ? series_problem_ : done.status(), !is_over);
     }
     if (!done.ok()) return FailOnBackup(context_, done.status());
     return options_.follow
@@ -211,7 +219,8 @@ class BackupCommand {
     if (absl::Status begun = rights_.Begin(); !begun.ok()) return begun;
     if (keep_ == 0) return Copy();
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
-    backup::Series series(place_.get());
+    backup::Source source(context_.options, &options_);
+    backup::Series series(place_.get(), &source);
     absl::StatusOr<std::unique_ptr<backup::Archive>> child = series.Begin();
     if (!child.ok()) return child.status();
     child_ = *std::move(child);
@@ -222,6 +231,7 @@ class BackupCommand {
                           [&](uint64_t read, uint64_t total) { checked.Show(read, total); });
     if (!child.ok()) return child.status();
     child_ = *std::move(child);
+    series_problem_ = series.problem();
     context_.Note("the backup is in " + child_->storage()->location());
     return done;
   }
@@ -248,7 +258,11 @@ class BackupCommand {
     options.save_rights = [&](uint64_t cluster_id) {
       return rights_.Follow(archive(), cluster_id);
     };
-    options.on_problem = [&](const absl::Status& problem) { reporter_->SetProblem(problem); };
+    options.on_problem = [&](const absl::Status& problem) {
+      reporter_->SetProblem(problem.ok() && !backup::MayPassWithTime(rights_.problem())
+                                ? rights_.problem()
+                                : problem);
+    };
     options.on_mark = [&](const Manifest& manifest) {
       if (!options.follow) return;
       reporter_->SetMarks(manifest);
@@ -271,6 +285,7 @@ class BackupCommand {
   const Context& context_;
   backup::BackupOptions options_;
   uint64_t keep_ = 0;
+  absl::Status series_problem_;
   backup::service::Backup report_;
   std::optional<backup::Reporter> reporter_;
   RightsBackup rights_;
@@ -292,6 +307,7 @@ int VerifyBackup(const Context& context) {
       reader->Verify([&](uint64_t done, uint64_t total) { progress.Show(done, total); });
   progress.End();
   if (!amounts.ok()) return FailOnBackup(context, amounts.status());
+  if (!reader->spare().ok()) context.Note(std::string(reader->spare().message()));
   return Describe(context, archive->get(), reader->manifest(), *std::move(amounts));
 }
 

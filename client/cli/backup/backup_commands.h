@@ -1,4 +1,4 @@
-// The commands `backup`, `verify-backup` and `restore`.
+// The commands `backup`, `verify-backup`, `restore` and `collection open`.
 //
 // Each returns its exit code. client/backup does the work.
 
@@ -12,6 +12,7 @@ namespace rasputin::client {
 int Backup(const Context& context);
 int VerifyBackup(const Context& context);
 int Restore(const Context& context);
+int CollectionOpen(const Context& context);
 
 }  // namespace rasputin::client
 

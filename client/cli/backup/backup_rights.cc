@@ -15,6 +15,8 @@ namespace {
 // Marks must go on while the meta range is down.
 constexpr std::chrono::seconds kFollowedRightsWait{2};
 constexpr std::chrono::seconds kFollowedRightsPause{20};
+// The file is read again this often, which finds out if it is missing or cannot be read.
+constexpr std::chrono::seconds kRightsCheckPause{60};
 
 std::string CountRights(const auth::v1::SavedRights& rights, uint64_t tokens_left_out, Json* json) {
   const uint64_t tokens = static_cast<uint64_t>(rights.tokens_size()) - tokens_left_out;
@@ -69,9 +71,13 @@ absl::Status RightsBackup::Save(backup::Archive* archive, uint64_t cluster_id) {
 
 bool RightsBackup::Follow(backup::Archive* archive, uint64_t cluster_id) {
   if (!hasty_.has_value() || std::chrono::steady_clock::now() < paused_until_) return false;
+  if (const auto now = std::chrono::steady_clock::now(); now >= next_check_) {
+    saved_.reset();
+    next_check_ = now + kRightsCheckPause;
+  }
   const absl::Status status = backup::SaveRights(&*hasty_, archive, cluster_id, &saved_);
   if (!status.ok()) paused_until_ = std::chrono::steady_clock::now() + kFollowedRightsPause;
-  if (std::exchange(failing_, !status.ok()) == failing_) return status.ok();
+  if (std::exchange(problem_, status).ok() == status.ok()) return status.ok();
   context_.Note(status.ok()
                     ? "changes of the rights are saved again"
                     : absl::StrCat("changes of the rights are not saved: ", status.message()));

@@ -31,12 +31,16 @@ class RightsBackup {
   // Returns whether the rights are saved.
   bool Follow(backup::Archive* archive, uint64_t cluster_id);
 
+  // Says why the last Follow has not saved them.
+  const absl::Status& problem() const { return problem_; }
+
  private:
   const Context& context_;
   std::optional<Auth> hasty_;  // It is set if rights are saved.
   std::chrono::steady_clock::time_point paused_until_;
   std::optional<auth::v1::RightsState> saved_;
-  bool failing_ = false;
+  std::chrono::steady_clock::time_point next_check_;
+  absl::Status problem_;
 };
 
 // Returns a line about the rights of a backup, and adds them to `json`. Without any it returns "".

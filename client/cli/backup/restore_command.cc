@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/restores/revision_rule.h"
 #include "client/backup/fill.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_point.h"
@@ -42,10 +43,16 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
       usage.Update(absl::InvalidArgumentError(absl::StrCat("leave out --", flag, " or --", other)));
     }
   };
-  excludes("lost", {"into", "without-options", "without-retention"});
+  excludes("lost",
+           {"into", "without-options", "without-retention", "revision-min", "discard-unfinished"});
   excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-leases",
                            "without-keyspace-users", "without-options", "without-retention"});
+  const absl::StatusOr<uint64_t> revision_min =
+      line.Number("revision-min", 0, api::kNamedRevisionMax);
+  usage.Update(revision_min.status());
   if (!usage.ok()) return usage;
+  options->revision_min = *revision_min;
+  options->discards_unfinished = line.Has("discard-unfinished");
   options->at = *at;
   options->with_leased_keys = line.Has("with-leased-keys");
   options->with_leases = line.Has("with-leases");
@@ -115,6 +122,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
   bool loads = false;
   options.on_checked = [&](uint64_t done, uint64_t total) { progress->Show(done, total); };
+  options.on_note = [&](const std::string& sentence) { context.Note(sentence); };
   options.on_aged = [&](const std::string& name, const std::string& what) {
     (*json)["aged"][name] = what;
     context.Note(absl::StrCat("the collection '", name, "' will lose ", what, "; to keep all, ",
@@ -134,12 +142,9 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   if (!status.ok()) {
     const int code = FailOnBackup(context, status);
     if (!restored.begun) return code;
-    context.Note(fills
-                     ? "the restore is unfinished; the same command finishes it"
-                     : absl::StrCat("the restore is unfinished while its collections have the key ",
-                                    backup::kUnfinishedKey,
-                                    ", or `collection describe` says 'restoring'; the same "
-                                    "command finishes it"));
+    context.Note(fills ? "the restore is unfinished; the same command finishes it"
+                       : "the restore is unfinished, and `rasputin doctor` names its collections; "
+                         "the same command begins it anew");
     return kOutcomeUnknown;
   }
   if (const uint64_t later = reader->manifest().partial_mark();

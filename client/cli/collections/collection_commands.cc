@@ -61,6 +61,8 @@ constexpr Threshold kThresholds[] = {
 
 std::string StateOf(const Collection& collection) {
   if (collection.dropping()) return "being dropped";
+  if (collection.closed_by() != 0) return "closed for restoring";
+  if (collection.sealed()) return "sealed for restoring";
   if (collection.over_quota()) return "over its quota";
   return collection.ready() ? "ready" : "being created";
 }

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/revision_rule.h"
 #include "client/backup/keyspace_client.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
@@ -89,10 +90,15 @@ absl::StatusOr<etcd::ImportOptions> ReadImportOptions(const CommandLine& line, b
   if (absl::Status usage = CheckImportFlags(line, has_file); !usage.ok()) return usage;
   const absl::StatusOr<std::chrono::milliseconds> quiet_time = line.Duration("quiet-time");
   if (!quiet_time.ok()) return quiet_time.status();
+  const absl::StatusOr<uint64_t> revision_min =
+      line.Number("revision-min", 0, api::kNamedRevisionMax);
+  if (!revision_min.ok()) return revision_min.status();
   etcd::ImportOptions options;
   options.keyspace = line.Operand(0);
   options.follow = line.Has("follow");
   options.quiet_time = *quiet_time;
+  options.awaits_pauses = !line.Has("quiet-time");
+  options.revision_min = *revision_min;
   options.needs_checksum = !line.Has("skip-hash-check");
   // The released form of the command keeps its default, with which programs need no login.
   if (line.Has("with-users")) {
@@ -117,6 +123,10 @@ int ShowImported(const Context& context, const etcd::Imported& imported) {
     context.Note("the import is complete, but its result cannot be shown");
     return context.Fail(state.status(), /*mutation=*/false);
   }
+  if (const std::string warning =
+          backup::LongRevisionText(context.line.Operand(0), state->revision());
+      !warning.empty())
+    context.Note(warning);
   if (state->users_revision() != 0 && imported.users + imported.roles == 0) {
     context.Note(absl::StrCat("the keyspace keeps the users that it had, with authentication ",
                               state->authenticates() ? "enabled" : "disabled"));

@@ -60,7 +60,12 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
   size_t unreadable = 0;
   for (const type::v1::Collection& one : listed->collections()) {
     const auto allows = [&](const auto& grant) { return AllowsReadingMark(grant, one.name()); };
-    if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready()) {
+    if (one.dropping()) continue;
+    if (one.closed_by() != 0 || one.sealed()) {
+      marks.push_back(
+          {one.name(), /*is_in_key=*/false,
+           one.sealed() ? "restoring has stopped its writes" : "restoring has closed it"});
+    } else if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready()) {
       marks.push_back({one.name(), /*is_in_key=*/false, one.options().restore_note()});
     } else if (!me.has_value() || std::any_of(me->grants().begin(), me->grants().end(), allows)) {
       marks.push_back({one.name(), /*is_in_key=*/true, ""});
@@ -124,8 +129,8 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
   problem.set_text(absl::StrCat("A restore has not ended, so data may be missing in ",
                                 Counted(count, "collection"), "."));
   problem.set_advice(
-      "If `rasputin restore` still runs, wait for it. Otherwise repeat the same command, which "
-      "finishes the restore. Keep clients out until then.");
+      "If `rasputin restore` still runs, wait for it. Otherwise repeat the same command. To give "
+      "the restore up, drop the collection, or use `rasputin collection open`.");
   *problems->add_problems() = std::move(problem);
 }
 

@@ -256,6 +256,10 @@ std::vector<CommandRow> CollectionCommands() {
        "NAME",
        "Removes a collection with all its keys, for good. If it breaks off, repeat it.",
        {kYes}},
+      {"collection open",
+       "NAME",
+       "Gives up the restore of a closed collection, and lets clients use what it holds.",
+       {kYes}},
       {"collection holds",
        "[NAME]",
        "Lists who keeps old values of a collection, or of all. A released hold ends by itself if "

@@ -156,6 +156,8 @@ std::vector<CommandRow> BackupCommands() {
         {"window", "TIME", "",
          "Follows for ever, and keeps the restore points of this time, such as 7d. It takes new "
          "full copies and removes old files by itself."},
+        {"shorten-window", "", "",
+         "A shorter --window than before applies at once, and not only after a day."},
         {"key-file", "FILE", "",
          "Encrypts the backup with this key; `openssl rand -hex 32` makes one."},
         {"name", "NAME", "", "The cluster lists the backup under this name instead of FOLDER."},
@@ -187,6 +189,11 @@ std::vector<CommandRow> BackupCommands() {
         {"into", "NAME", "", "Gives the one collection that is restored another name."},
         {"with-leased-keys", "", "",
          "Also restores keys that had a client lease. They then stay for good."},
+        {"revision-min", "N", "0",
+         "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
+         "one in another cluster."},
+        {"discard-unfinished", "", "",
+         "Replaces an unfinished restore of version 0.4.0, with all that clients wrote there."},
         {"with-leases", "", "",
          "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
         {"without-keyspace-users", "", "",
@@ -217,7 +224,10 @@ std::vector<CommandRow> EtcdCommands() {
          "type `finish` or send SIGUSR1."},
         {"quiet-time", "TIME", "3s",
          "--follow finishes only when nobody has written for so long. It waits --timeout for the "
-         "last write."},
+         "last write. Without this flag, it also waits longer than the pauses that it has seen."},
+        {"revision-min", "N", "0",
+         "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
+         "one in another cluster."},
         {"with-users", "", "",
          "Also brings users, roles, passwords and the switch of authentication, and replaces the "
          "keyspace's own. FILE and --follow bring them by default. It needs the right admin, and "

@@ -6,7 +6,6 @@
 #define RASPUTIN_CLIENT_STORAGE_S3_ATTEMPTS_H_
 
 #include <chrono>
-#include <functional>
 #include <random>
 #include <thread>
 
@@ -14,10 +13,10 @@ namespace rasputin::client::storage {
 
 class Attempts {
  public:
-  // Pauses and returns true if another attempt is due. `should_stop` may be empty.
-  bool AwaitNext(const std::function<bool()>& should_stop) {
+  // Pauses and returns true if another attempt is due.
+  bool AwaitNext() {
     if (pause_ms_ > kPauseMsMax || std::chrono::steady_clock::now() > deadline_) return false;
-    if (should_stop && should_stop()) return false;
+
     const unsigned jitter_ms = std::random_device()() % pause_ms_;
     std::this_thread::sleep_for(std::chrono::milliseconds(pause_ms_ + jitter_ms));
     pause_ms_ *= 2;

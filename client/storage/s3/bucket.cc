@@ -31,8 +31,10 @@ bool BlamesCredentials(absl::string_view code) {
                         "SignatureDoesNotMatch", "TokenRefreshRequired"});
 }
 
+// A proxy whose server is away may answer 404, but without a code of S3.
 bool MayPass(int status, absl::string_view code) {
-  return (status >= 500 && status != 501) || status == 408 || status == 409 || status == 429 ||
+  return (status == 404 && code.empty()) || (status >= 500 && status != 501) || status == 408 ||
+         status == 409 || status == 429 ||
          IsAmong(code, {"BadDigest", "IncompleteBody", "InternalError", "KMS.ThrottlingException",
                         "OperationAborted", "RequestTimeout", "ServiceUnavailable", "SlowDown",
                         "TemporaryRedirect", "ThrottlingException", "XAmzContentSHA256Mismatch"});
@@ -53,6 +55,7 @@ absl::StatusCode KindOfRefusal(const BucketRequest& request, int status, absl::s
 
 const char* AdviceFor(int status, absl::string_view code) {
   if (status == 507 || absl::StrContains(code, "Quota")) return "make room in the bucket";
+  if (status == 404 && code.empty()) return "check the proxy, the server and AWS_ENDPOINT_URL";
   if (MayPass(status, code)) return "check the server, or try again later";
   if (code == "NoSuchBucket") return "create the bucket, or correct its name";
   if (code == "NoSuchKey") return "check the URL";
@@ -64,7 +67,8 @@ const char* AdviceFor(int status, absl::string_view code) {
   }
   if (status == 403 || code == "AccessDenied") {
     return "allow these credentials s3:ListBucket and s3:GetObject, and for a backup also "
-           "s3:PutObject and s3:DeleteObject";
+           "s3:PutObject and s3:DeleteObject; a bucket that demands encryption needs "
+           "RASPUTIN_S3_ENCRYPTION";
   }
   return "check the URL, AWS_ENDPOINT_URL and AWS_REGION";
 }
@@ -165,6 +169,8 @@ bool Bucket::Learn(const BucketAnswer& refusal, const Learned& used) {
 }
 
 absl::StatusOr<BucketAnswer> Bucket::SendOnce(BucketRequest request) {
+  if (request.method == "PUT")
+    request.headers.insert(settings_.encryption().begin(), settings_.encryption().end());
   AddChecksums(&request);
   absl::Status status;
   bool renewed = false;
@@ -189,7 +195,7 @@ absl::StatusOr<BucketAnswer> Bucket::Send(const BucketRequest& request) {
   Attempts attempts;
   while (true) {
     absl::StatusOr<BucketAnswer> answer = SendOnce(request);
-    if (!absl::IsUnavailable(answer.status()) || !attempts.AwaitNext(request.should_stop)) {
+    if (!absl::IsUnavailable(answer.status()) || !attempts.AwaitNext()) {
       return answer;
     }
   }

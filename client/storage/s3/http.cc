@@ -94,10 +94,6 @@ size_t TakeHeader(char* data, size_t /*one*/, size_t bytes, void* answer) {
   return headers.size() > kHeadersMax ? 0 : bytes;
 }
 
-int AskToStop(void* request, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<const HttpRequest*>(request)->should_stop() ? 1 : 0;
-}
-
 void SetRequest(const Curl& curl, CURL* handle, const HttpRequest& request) {
   const std::string url =
       absl::StrCat(request.origin, EncodePath(request.path), request.query.empty() ? "" : "?",
@@ -116,11 +112,6 @@ void SetRequest(const Curl& curl, CURL* handle, const HttpRequest& request) {
   curl.set(handle, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
   curl.set(handle, CURLOPT_LOW_SPEED_LIMIT, kStalledBytesPerSecond);
   curl.set(handle, CURLOPT_LOW_SPEED_TIME, kStalledSeconds);
-  if (request.should_stop) {
-    curl.set(handle, CURLOPT_XFERINFOFUNCTION, &AskToStop);
-    curl.set(handle, CURLOPT_XFERINFODATA, &request);
-    curl.set(handle, CURLOPT_NOPROGRESS, 0L);
-  }
 }
 
 absl::Status TransferError(CURLcode code, const std::string& origin, absl::string_view reason) {

@@ -7,7 +7,6 @@
 #define RASPUTIN_CLIENT_STORAGE_S3_HTTP_H_
 
 #include <cstddef>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -34,7 +33,6 @@ struct HttpRequest {
   Fields query;
   Fields headers;  // Names are in lower case, also in an answer.
   absl::string_view body;
-  std::function<bool()> should_stop;  // If it is set, it is asked at least once in a second.
 };
 
 struct HttpAnswer {

@@ -99,6 +99,22 @@ absl::StatusOr<Sections> LoadSections(const std::string& variable, const std::st
   return text.status();
 }
 
+absl::StatusOr<Fields> EncryptionHeaders() {
+  const std::string key = Variable("RASPUTIN_S3_KMS_KEY_ID");
+  const std::string kind = absl::AsciiStrToLower(
+      FirstOf({Variable("RASPUTIN_S3_ENCRYPTION"), key.empty() ? "" : "aws:kms"}));
+  if (kind.empty()) return Fields();
+  const bool of_kms = kind == "aws:kms" || kind == "aws:kms:dsse";
+  if (of_kms ? !HasOnlyAlphanumericsAnd("-_:/.", key) : kind != "aes256" || !key.empty()) {
+    return absl::FailedPreconditionError(
+        "set RASPUTIN_S3_ENCRYPTION to AES256, aws:kms or aws:kms:dsse; only the last two take the "
+        "id, alias or ARN of a key in RASPUTIN_S3_KMS_KEY_ID");
+  }
+  Fields headers = {{"x-amz-server-side-encryption", of_kms ? kind : "AES256"}};
+  if (!key.empty()) headers.emplace("x-amz-server-side-encryption-aws-kms-key-id", key);
+  return headers;
+}
+
 }  // namespace
 
 std::string Variable(const std::string& name) {
@@ -144,7 +160,10 @@ absl::StatusOr<Settings> Settings::Load() {
         absl::StrCat("there is no profile '", absl::Utf8SafeCEscape(name),
                      "'; correct AWS_PROFILE, or add the profile to ~/.aws/credentials"));
   }
+  absl::StatusOr<Fields> encryption = EncryptionHeaders();
+  if (!encryption.ok()) return encryption.status();
   Settings settings;
+  settings.encryption_ = *std::move(encryption);
   settings.profile_ = (*keys)[name];
   settings.profile_.merge((*config)["profile " + name]);
   if (name == "default") settings.profile_.merge((*config)[name]);

@@ -36,11 +36,14 @@ class Settings {
   std::string Get(const std::string& key) const;
   std::string region() const;
   std::string ca_bundle() const;
+  // Returns the headers that ask the server to encrypt an object.
+  const Fields& encryption() const { return encryption_; }
   // `service` is "s3" or "sts".
   absl::StatusOr<Endpoint> EndpointOf(const std::string& service, const std::string& region) const;
 
  private:
   Fields profile_;
+  Fields encryption_;
 };
 
 }  // namespace rasputin::client::storage

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/strip.h"
+#include "api/restores/closed_name.h"
 
 namespace rasputin::server {
 
@@ -47,6 +48,7 @@ Grants::Grants(Roles roles) : roles_(std::move(roles)) {
 
 template <typename Test>
 bool Grants::AnyScope(absl::string_view collection, Test test) const {
+  collection = api::NameWithoutId(collection);
   for (const auto& role : roles_) {
     const auto named = role->by_name_.find(collection);
     if (named != role->by_name_.end() && test(named->second)) return true;

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/restores/closed_name.h"
 #include "client/route/full_key.h"
 #include "client/route/prefix.h"
 #include "kv/format/command.h"
@@ -63,6 +64,7 @@ bool MayBeLarge(Demand demand) {
     case Demand::kExport:
     case Demand::kFillItem:
     case Demand::kAdmin:
+    case Demand::kRestore:
     case Demand::kWriteKeyspace:
     case Demand::kEtcdCall:
     case Demand::kEtcdStream:
@@ -144,6 +146,7 @@ class Check {
   absl::Status ReadChanges();
   absl::Status ReadJournal();
   absl::Status ReportBackup();
+  absl::Status Restore();
 
  private:
   absl::Status Item(Demand demand, absl::string_view message);
@@ -163,6 +166,7 @@ class Check {
 };
 
 absl::Status Check::Deny(const char* deed, absl::string_view collection) {
+  collection = api::NameWithoutId(collection);
   const bool valid = IsValidName(collection);
   ++denials_->count;
   denials_->collection = valid ? std::string(collection) : "";
@@ -439,6 +443,13 @@ absl::Status Check::ReadJournal() {
   return request.ok() ? AllKeys(RealName(request->collection())) : request.status();
 }
 
+absl::Status Check::Restore() {
+  return ForEachPayload(request_.Flatten(), 1, [this](absl::string_view name) {
+    return Require(grants_.Manages(name) && grants_.Covers(ACTION_WRITE, name, {}),
+                   "manage and write all keys in", name);
+  });
+}
+
 absl::Status Check::ReportBackup() {
   if (principal_.has_all_keys()) return absl::OkStatus();
   const auto request = DecodeRequest<backup::v1::ReportBackupRequest>(request_);
@@ -509,6 +520,8 @@ absl::Status CheckContent(Check& check, Demand demand, absl::Cord* results) {
       return check.ReadChanges();
     case Demand::kReadJournal:
       return check.ReadJournal();
+    case Demand::kRestore:
+      return check.Restore();
     case Demand::kReportBackup:
       return check.ReportBackup();
     case Demand::kExport:

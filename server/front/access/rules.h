@@ -41,6 +41,8 @@ enum class Demand : uint8_t {
   kRecord,
   kReadChanges,
   kReadJournal,
+  kRestore,  // The first fields name collections that the caller manages and may write.
+
   kReportBackup,
   // These depend on the collection that the envelope of OTLP or Prometheus names.
   kExport,

@@ -150,7 +150,11 @@ const Fields kJudged = {
      "size_bytes requests_per_second cpu_millicores read_bytes_per_second "
      "written_bytes_per_second"},
     {"PlacementConstraints", "required_labels leader_labels"},
-    {"ReadChangesRequest", "cursors until hold_ms wait_ms"},
+    {"ReadChangesRequest", "cursors until hold_ms wait_ms history"},
+    {"SealCollectionRequest", "name id"},
+    {"CreateClosedCollectionRequest", "name type options token replaces seal"},
+    {"OpenCollectionsRequest", "names"},
+    {"AppendBatchesRequest", "collection stream partition expected_offset first_offset batches"},
     {"ReadJournalRequest", "collection collection_id after until with_series page_token"},
     {"Cursor", "collection collection_id after without_changes"},
     {"ReportBackupRequest", "backup"},

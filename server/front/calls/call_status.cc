@@ -8,6 +8,7 @@
 #include <glog/logging.h>
 
 #include "api/wire/big_endian.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::server {
 
@@ -136,7 +137,10 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
 
 google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router) {
   CHECK(answer.response.outcome != Outcome::kOk);
-  const CodeAndReason as = ClassifyOutcome(answer.response.outcome, answer.unreachable);
+  const bool is_replaced =
+      answer.outcome() == Outcome::kNotFound && answer.response.message == range::kReplacedText;
+  const CodeAndReason as =
+      ClassifyOutcome(is_replaced ? Outcome::kRangeMismatch : answer.outcome(), answer.unreachable);
   std::string message = answer.response.message;
   // An unknown outcome may quote the refusal of one range, which does not hold for the whole call.
   if (answer.response.outcome == Outcome::kOutcomeUnknown)

@@ -13,7 +13,10 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
 #include "client/route/full_key.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
@@ -224,24 +227,45 @@ Task<MetaClient::SharedRead<Collection>> MetaClient::ShareCollection(std::string
 Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant deadline) {
   if (name.empty()) name = kDefaultCollection;
   storage::v1::MetaQuery query;
-  query.set_collection_name(name);
+  query.set_collection_name(std::string(api::NameWithoutId(name)));
   const AnswerOr<QueryResult> result = co_await Query(std::move(query), deadline);
   if (!result.ok()) co_return result;
   AnswerOr<Collection> found(result);
   if (!result->collections().empty()) *found = result->collections(0);
-  if (found->id() == 0) {
+  if (found->id() != 0 && name != found->name() && name != api::ServedName(*found)) {
+    *found = Collection();
+    found.response = range::Refuse(
+        Outcome::kNotFound, absl::StrCat("there is no closed collection ", PrintableName(name),
+                                         ": another restore has taken over, or it was opened"));
+  } else if (found->id() == 0) {
     found.response = range::Refuse(Outcome::kNotFound,
                                    absl::StrCat("there is no collection ", PrintableName(name)));
   } else if (found->dropping()) {
     found.response =
         range::Refuse(Outcome::kNotFound,
                       absl::StrCat("the collection ", PrintableName(name), " is being dropped"));
+  } else if (name != api::ServedName(*found)) {
+    found.response = range::Refuse(
+        Outcome::kNotLeader, absl::StrCat("the collection ", PrintableName(name),
+                                          " is closed until its restore ends: try again, or repeat "
+                                          "the restore if it has broken off; not executed"));
   } else if (!found->ready()) {
     found.response = range::Refuse(Outcome::kFailedPrecondition,
                                    "the collection is being created: wait, or create it again to "
                                    "finish an interrupted creation");
   }
   co_return found;
+}
+
+Task<AnswerOr<uint64_t>> MetaClient::RaiseRevision(std::string name, uint64_t revision,
+                                                   Instant deadline) {
+  if (version_->in_force() < range::kRestoresClusterVersion) co_return uint64_t{0};
+  storage::v1::MetaCommand command;
+  command.mutable_raise_revision()->set_name(std::string(api::NameWithoutId(name)));
+  command.mutable_raise_revision()->set_revision(revision);
+  command.mutable_raise_revision()->set_at_ms(now().wall_us / 1000);
+  const auto raised = co_await Command(std::move(command), /*repeatable=*/true, deadline);
+  co_return AnswerOr<uint64_t>(raised, raised->number());
 }
 
 Task<AnswerOr<RangeDescriptor>> MetaClient::FindRange(std::string full_key, Instant deadline) {

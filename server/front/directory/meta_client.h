@@ -59,9 +59,15 @@ class MetaClient : public FrontPart {
   // Finds a collection in the cache, without waiting, or in the meta range. An empty name means
   // `default`. The outcome is kNotFound if it does not exist or is being dropped, and
   // kFailedPrecondition if it is being created. A collection that exists is returned even then.
+  // A closed one gives kNotLeader, unless it is named NAME@ID [T-92].
   Task<AnswerOr<Collection>> FindCollection(std::string name, Instant deadline);
   // Works like FindCollection, but always reads the meta range.
   Task<AnswerOr<Collection>> ReadCollection(std::string name, Instant deadline);
+  // [E-16] Remembers that a keyspace of this name has reached a revision. Returns that, or one
+  // above
+  // all earlier keyspaces of the name. Below cluster version 13 it returns 0.
+  Task<AnswerOr<uint64_t>> RaiseRevision(std::string name, uint64_t revision, Instant deadline);
+
   // Finds the range that holds a full key, in the cache or the meta range.
   Task<AnswerOr<range::RangeDescriptor>> FindRange(std::string full_key, Instant deadline);
   // Serves as the Dispatcher::Lookup. It does not repeat a failed read, because the dispatcher

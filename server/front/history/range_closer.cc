@@ -168,9 +168,14 @@ void RangeCloser::Enqueue(const std::shared_ptr<Job>& job, Span span,
   }
   ++job->under_way;
   const Request& request = job->request;
-  const Lane lane = {collection,          range.range_id(),        request.at != 0,
-                     request.await_locks, request.hold != nullptr, request.retention_ms,
-                     request.end_before};
+  const Lane lane = {collection,
+                     range.range_id(),
+                     request.at != 0,
+                     request.await_locks,
+                     request.hold != nullptr,
+                     request.retention_ms,
+                     request.end_before,
+                     request.seal};
   const auto [place, was_idle] = lanes_.try_emplace(lane);
   place->second.push_back({job, std::move(span)});
   if (was_idle) tasks_.Spawn(Drain(lane));
@@ -204,6 +209,7 @@ RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) {
   const std::string& key = waiters[0].span.start;
   command.set_await_locks(request.await_locks);
   command.set_end_before(request.end_before);
+  command.set_seal(request.seal);
   if (request.retention_ms) command.mutable_retention()->set_duration_ms(*request.retention_ms);
   if (request.hold) *command.mutable_hold() = request.hold(client::CollectionOf(key));
   return CloseCall(command, key, deadline);

@@ -42,6 +42,7 @@ class RangeCloser : public FrontPart {
     // one `end_before`.
     std::function<storage::v1::HoldRequest(uint64_t collection)> hold;
     uint64_t end_before = 0;
+    uint64_t seal = 0;
   };
   struct Result {
     uint64_t floor = 0;      // The highest of all ranges.
@@ -79,7 +80,8 @@ class RangeCloser : public FrontPart {
   };
   // Commands are shared within a lane: collection, range, and the kind of request. So neither a
   // lock nor a version that is ahead delays the renewal of a hold.
-  using Lane = std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>, uint64_t>;
+  using Lane =
+      std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>, uint64_t, uint64_t>;
 
   void Enqueue(const std::shared_ptr<Job>& job, Span span, const range::RangeDescriptor& range);
   // Sends the commands of a lane, one after the other, until nobody waits.

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/restores/closed_name.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/tasks/waits.h"
@@ -45,7 +46,7 @@ Task<RangeAnswer> RetentionKeeper::Spread(Collection collection, Instant deadlin
     const auto closed = co_await closer_->CloseCollection(collection.id(), request, deadline);
     if (!closed.ok()) co_return closed;
     // These commands may have overtaken those of a later update.
-    const auto newest = co_await meta_->ReadCollection(collection.name(), deadline);
+    const auto newest = co_await meta_->ReadCollection(api::ServedName(collection), deadline);
     if (newest->id() != collection.id()) co_return newest;
     if (RetentionOf(*newest) == RetentionOf(collection)) co_return RangeAnswer();
     collection = *newest;
@@ -78,7 +79,7 @@ void RetentionKeeper::Check(RangeId range) {
 
 Task<> RetentionKeeper::Repair(Collection cached, uint64_t present_ms) {
   const Instant deadline = now().boot + kRepairDuration;
-  const auto newest = co_await meta_->ReadCollection(cached.name(), deadline);
+  const auto newest = co_await meta_->ReadCollection(api::ServedName(cached), deadline);
   if (newest->id() == cached.id() && RetentionOf(*newest) != present_ms) {
     co_await Spread(*newest, deadline);
   }

@@ -12,8 +12,11 @@
 #include <optional>
 #include <utility>
 
+#include "api/restores/closed_name.h"
+#include "api/restores/revision_rule.h"
 #include "client/route/full_key.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/range_changes/range_command.h"
 #include "server/front/tasks/waits.h"
@@ -30,9 +33,10 @@ constexpr size_t kSpansMax = 8;
 
 }  // namespace
 
-RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadline) {
-  RangeCall call =
-      RangeCommand(kv::Operation::kDropRange, std::move(key), storage::v1::DropRange(), deadline);
+RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadline, bool replaced) {
+  storage::v1::DropRange drop;
+  drop.set_replaced(replaced);
+  RangeCall call = RangeCommand(kv::Operation::kDropRange, std::move(key), drop, deadline);
   call.collection = collection_id;
   call.wants_descriptor = true;
   return call;
@@ -60,6 +64,7 @@ struct CollectionDropper::Progress {
   }
 
   uint64_t id = 0;
+  bool replaced = false;
   Instant deadline;
   std::deque<KeySpan> waiting;
   uint64_t emptied = 0;
@@ -88,7 +93,13 @@ Task<AnswerOr<uint64_t>> CollectionDropper::DropById(uint64_t collection_id, Ins
   if (!marked.ok()) co_return marked;
   router_->ForgetCollectionById(collection_id);
 
+  const type::v1::Collection& collection = marked->collection();
+  if (collection.type() == type::v1::COLLECTION_TYPE_ETCD && collection.ready()) {
+    const RangeAnswer remembered = co_await RememberRevision(collection, deadline);
+    if (!remembered.ok()) co_return remembered;
+  }
   Progress drop;
+  drop.replaced = collection.name() != api::NameWithoutId(collection.name());
   drop.id = collection_id;
   drop.deadline = deadline;
   drop.waiting.emplace_back().cursor = client::KeyPrefix(collection_id);
@@ -99,6 +110,20 @@ Task<AnswerOr<uint64_t>> CollectionDropper::DropById(uint64_t collection_id, Ins
   remove.mutable_remove_collection()->set_collection_id(collection_id);
   const auto removed = co_await meta_->Command(std::move(remove), /*repeatable=*/true, deadline);
   co_return AnswerOr<uint64_t>(removed, drop.emptied);
+}
+
+Task<RangeAnswer> CollectionDropper::RememberRevision(type::v1::Collection keyspace,
+                                                      Instant deadline) {
+  RangeCall read;
+  read.operation = kv::Operation::kKeyspaceRead;
+  read.first_key = client::KeyPrefix(keyspace.id());
+  read.repeatable = true;
+  read.deadline = deadline;
+  const auto found = co_await dispatcher_->Ask<storage::v1::KeyspaceAnswer>(std::move(read));
+  if (IsNotExecuted(found.outcome())) co_return found;
+  // Every load goes on above a low revision. An emptied or damaged range tells none.
+  if (found->state().revision() < api::kRevisionsSkipped) co_return RangeAnswer();
+  co_return co_await meta_->RaiseRevision(keyspace.name(), found->state().revision(), deadline);
 }
 
 Task<> CollectionDropper::EmptySpans(Progress* drop) {
@@ -132,8 +157,8 @@ Task<> CollectionDropper::EmptySpans(Progress* drop) {
 }
 
 Task<> CollectionDropper::EmptyRange(Progress* drop, KeySpan span) {
-  const RangeAnswer answer =
-      co_await dispatcher_->Send(EmptyRangeCall(drop->id, span.cursor, drop->deadline));
+  const RangeAnswer answer = co_await dispatcher_->Send(
+      EmptyRangeCall(drop->id, span.cursor, drop->deadline, drop->replaced));
   if (answer.ok()) ++drop->emptied;
   if (answer.wrong_collection) {
     drop->waiting.push_back(std::move(span));  // The route was stale.

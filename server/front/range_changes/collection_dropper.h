@@ -16,7 +16,8 @@
 namespace rasputin::server {
 
 // Returns the call that empties the collection's range at `key`. The answer carries its descriptor.
-RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadline);
+RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadline,
+                         bool replaced = false);
 
 class CollectionDropper : public FrontPart {
  public:
@@ -36,6 +37,8 @@ class CollectionDropper : public FrontPart {
 
   Task<AnswerOr<uint64_t>> DropByName(std::string name, Instant deadline);
   Task<AnswerOr<uint64_t>> DropById(uint64_t collection_id, Instant deadline);
+  // [E-16] Remembers the revision of a keyspace whose range has yet to be emptied.
+  Task<RangeAnswer> RememberRevision(type::v1::Collection keyspace, Instant deadline);
   // Works on the waiting spans, one range each, until none is left or one has failed.
   Task<> EmptySpans(Progress* drop);
   // These two deal with the range at the span's cursor, and put the rest back into the queue.

@@ -15,6 +15,7 @@ from functools import partial
 
 from tests.harness import network
 from tests.harness.outcomes import Failed, expect
+from tests.swarm.careless import backup_chores
 from tests.swarm.careless.chores import Operator
 from tests.swarm.careless.ledger import KEYS, Ledger
 from tests.swarm.careless.site import Site, copy
@@ -130,14 +131,14 @@ def _work(site: Site) -> None:
         ledger.for_all(ledger.write, ledger.list_excused(), 15)
 
 
-def play(parent: pathlib.Path, seed: int) -> tuple[str, bool, float]:
+def play(parent: pathlib.Path, with_backups: bool, seed: int) -> tuple[str, bool, float]:
     """Returns the report, whether it has findings, and the seconds. A process can do that once."""
     network.require_own_network()
     folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{seed}-", dir=parent)).absolute()
     with open(folder / "journal", "w", buffering=1, encoding="utf-8") as journal:
         record = Record(journal)
         with record.judging("the shift"), Site(folder, record, random.Random(seed)) as site:
-            _work(site)
+            (backup_chores.work if with_backups else _work)(site)
     lines = [f"seed {seed}: {len(record.findings)} findings in {record.now():.0f} s",
              *(f"  {one.judge.upper()}: {one.text}" for one in record.findings[:5])]
     if record.findings:
@@ -152,6 +153,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
     parser.add_argument("--seeds", type=int, default=1, help="how many; each takes 3 minutes")
     parser.add_argument("--jobs", type=int, default=1, help="how many run side by side")
+    parser.add_argument("--backups", action="store_true", help="he works with backups, not stores")
     parser.add_argument("--folder", type=pathlib.Path, default="_rasputin_long/careless")
     options = parser.parse_args()
     if not network.enter_own_network():
@@ -161,7 +163,8 @@ def main() -> int:
     failed, seconds = 0, 0.0
     with multiprocessing.get_context("spawn").Pool(options.jobs, maxtasksperchild=1) as pool:
         for report, has_findings, taken in pool.imap_unordered(
-                partial(play, options.folder), range(options.seed, options.seed + options.seeds)):
+                partial(play, options.folder, options.backups),
+                range(options.seed, options.seed + options.seeds)):
             print(report, flush=True)
             failed, seconds = failed + has_findings, seconds + taken
     print(f"careless: {options.seeds} seeds, {failed} failed, {seconds / 60:.0f} minutes")

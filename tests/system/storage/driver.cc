@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,7 +31,9 @@ absl::StatusOr<Words> Call(client::storage::Storage* storage, const std::string&
   }
   if (method == "lock") status = storage->Lock([&words] { return !words.empty(); });
   if (method == "write") status = storage->Write(words[0], words[1]);
-  if (method == "replace") status = storage->Replace(words[0], words[1]);
+  if (method == "swap")
+    status = storage->Swap(words[0], words.size() > 2 ? std::optional(words[2]) : std::nullopt,
+                           words[1]);
   if (method == "remove") status = storage->Remove(words);
   if (status.ok()) return Words();
   return status;

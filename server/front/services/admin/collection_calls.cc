@@ -17,9 +17,12 @@
 #include "kv/types/options.h"
 #include "kv/types/table.h"
 #include "range/types/formats.h"
+#include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/calls/items.h"
+#include "server/front/calls/offered_calls.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
@@ -81,10 +84,26 @@ absl::Status CheckName(const std::string& name) {
 
 Task<CallResult> CollectionCalls::CreateCollection(OpenCall call,
                                                    admin::v1::CreateCollectionRequest request) {
-  return Shield(&tasks_, Create(std::move(request), call.deadline));
+  backup::v1::CreateClosedCollectionRequest open;
+  open.set_name(request.name());
+  open.set_type(request.type());
+  *open.mutable_options() = request.options();
+  return Shield(&tasks_, Create(std::move(open), call.deadline));
 }
 
-Task<CallResult> CollectionCalls::Create(admin::v1::CreateCollectionRequest request,
+Task<CallResult> CollectionCalls::CreateClosed(OpenCall call,
+                                               backup::v1::CreateClosedCollectionRequest request) {
+  static_assert(int{backup::v1::CreateClosedCollectionResponse::kCollectionFieldNumber} ==
+                int{admin::v1::CreateCollectionResponse::kCollectionFieldNumber});
+  if (request.token() == 0)
+    co_return RefuseInvalid(absl::InvalidArgumentError("the token is 0: give a random number"));
+  const CallResult offered =
+      co_await OfferFrom(range::kRestoresClusterVersion, version_, router_, call.deadline);
+  if (offered.code != absl::StatusCode::kOk) co_return offered;
+  co_return co_await Shield(&tasks_, Create(std::move(request), call.deadline));
+}
+
+Task<CallResult> CollectionCalls::Create(backup::v1::CreateClosedCollectionRequest request,
                                          Instant deadline) {
   if (const absl::Status name = CheckName(request.name()); !name.ok())
     co_return RefuseInvalid(name);
@@ -93,19 +112,15 @@ Task<CallResult> CollectionCalls::Create(admin::v1::CreateCollectionRequest requ
         "the type of the collection is missing or unknown; choose kv, log, object, timeseries or "
         "etcd"));
   }
-  Collection wanted;
-  wanted.set_name(request.name());
-  wanted.set_type(request.type());
-  *wanted.mutable_options() = request.options();
-  const absl::Status valid = kv::SettleOptions(wanted.type(), nullptr, wanted.mutable_options());
+  const absl::Status valid = kv::SettleOptions(request.type(), nullptr, request.mutable_options());
   if (!valid.ok()) co_return RefuseInvalid(valid);
   const RangeAnswer allowed =
-      co_await version_->Require(ClusterVersionFor(wanted.type(), wanted.options()), deadline);
+      co_await version_->Require(ClusterVersionFor(request.type(), request.options()), deadline);
   if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
 
-  const AnswerOr<Collection> registered = co_await Register(wanted, deadline);
+  const AnswerOr<Collection> registered = co_await Register(request, deadline);
   if (!registered.ok()) co_return ToCallResult(registered, *router_);
-  if (registered->type() != wanted.type() || registered->id() == 0) {
+  if (registered->type() != request.type() || registered->id() == 0) {
     co_return RefuseCall(absl::StatusCode::kAlreadyExists,
                          rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
                          "a collection of this name and another type exists");
@@ -125,15 +140,22 @@ Task<CallResult> CollectionCalls::Create(admin::v1::CreateCollectionRequest requ
                        "the collection is not ready yet: create it again to see it so");
 }
 
-Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(Collection wanted,
-                                                                      Instant deadline) {
+Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(
+    backup::v1::CreateClosedCollectionRequest request, Instant deadline) {
   storage::v1::MetaCommand command;
-  *command.mutable_create_collection()->mutable_collection() = wanted;
+  if (request.token() != 0) {
+    *command.mutable_create_closed() = request;
+  } else {
+    Collection& wanted = *command.mutable_create_collection()->mutable_collection();
+    wanted.set_name(request.name());
+    wanted.set_type(request.type());
+    *wanted.mutable_options() = request.options();
+  }
   const auto created = co_await meta_->Command(command, /*repeatable=*/true, deadline);
   if (created.ok()) co_return created->collection();
-  if (created.outcome() != Outcome::kAlreadyExists) co_return created;
+  if (created.outcome() != Outcome::kAlreadyExists || request.token() != 0) co_return created;
   storage::v1::MetaQuery query;
-  query.set_collection_name(wanted.name());
+  query.set_collection_name(request.name());
   const auto found = co_await meta_->Query(std::move(query), deadline);
   if (!found.ok() || found->collections().empty()) co_return found;
   co_return found->collections(0);
@@ -142,6 +164,10 @@ Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(Collection
 Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadline) {
   const RangeAnswer founded = co_await founder_->Found(collection, deadline);
   if (!founded.ok()) co_return ToCallResult(founded, *router_);
+  if (collection.closed_by() != 0) {
+    const RangeAnswer shut = co_await ShutOut(collection, deadline);
+    if (!shut.ok()) co_return ToCallResult(shut, *router_);
+  }
   if (collection.options().history_retention_ms() != 0) {
     const RangeAnswer applied = co_await retention_->Apply(collection, deadline);
     // The next step also cleans up after a drop.
@@ -156,6 +182,22 @@ Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadl
         EmptyRangeCall(collection.id(), client::KeyPrefix(collection.id()), deadline));
   }
   co_return ToCallResult(marked, *router_);
+}
+
+Task<RangeAnswer> CollectionCalls::ShutOut(Collection collection, Instant deadline) {
+  // A node that has not heard of the restore would otherwise still answer from an empty one.
+  for (const uint64_t id : collection.replaces()) {
+    const AnswerOr<uint64_t> dropped = co_await dropper_->Resume(id, deadline);
+    if (!dropped.ok() && dropped.outcome() != Outcome::kNotFound) co_return dropped;
+  }
+  if (collection.type() != type::v1::COLLECTION_TYPE_ETCD) co_return RangeAnswer();
+  // A port answers some reads without the front end.
+  storage::v1::KeyspaceLoad load;
+  load.set_step(storage::v1::KeyspaceLoad::STEP_BEGIN);
+  RangeCall call = ItemWrite(kv::Operation::kKeyspaceLoad, collection.id(), "",
+                             absl::Cord(load.SerializeAsString()), std::nullopt, deadline);
+  call.repeatable = true;
+  co_return co_await dispatcher_->Send(std::move(call));
 }
 
 Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(uint64_t collection,
@@ -276,7 +318,7 @@ Task<RangeAnswer> CollectionCalls::Spread(type::v1::CollectionOptions before, Co
       co_return applied;
     }
   }
-  if (before.real_time_order() || after.options().real_time_order())
+  if (after.closed_by() == 0 && (before.real_time_order() || after.options().real_time_order()))
     co_await order_->Announce(after, deadline);
   co_return RangeAnswer();
 }

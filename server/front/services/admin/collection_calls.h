@@ -9,6 +9,7 @@
 #define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_COLLECTION_CALLS_H_
 
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/backup/v1/backup.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/history/holds.h"
 #include "server/front/history/real_time_order.h"
@@ -37,18 +38,23 @@ class CollectionCalls : public FrontPart {
   Task<CallResult> UpdateCollection(OpenCall call, admin::v1::UpdateCollectionRequest request);
   Task<CallResult> DropCollection(OpenCall call, admin::v1::DropCollectionRequest request);
 
+  Task<CallResult> CreateClosed(OpenCall call, backup::v1::CreateClosedCollectionRequest request);
+
  private:
   using Collection = type::v1::Collection;
 
-  // These three do the work of their calls.
-  Task<CallResult> Create(admin::v1::CreateCollectionRequest request, Instant deadline);
+  // These three do the work of their calls. A collection without a token is created open.
+  Task<CallResult> Create(backup::v1::CreateClosedCollectionRequest request, Instant deadline);
   Task<CallResult> Update(admin::v1::UpdateCollectionRequest request, Instant deadline);
   Task<CallResult> Drop(admin::v1::DropCollectionRequest request, Instant deadline);
 
   // Returns the collection that has the name afterwards, which may be another one, or have id 0.
-  Task<AnswerOr<Collection>> Register(Collection wanted, Instant deadline);
+  Task<AnswerOr<Collection>> Register(backup::v1::CreateClosedCollectionRequest request,
+                                      Instant deadline);
   // Founds the first range of a registered collection, sets its retention, and marks it as ready.
   Task<CallResult> MakeReady(Collection collection, Instant deadline);
+  // [T-92] Keeps clients from the predecessors of a closed collection, and from its port.
+  Task<RangeAnswer> ShutOut(Collection collection, Instant deadline);
   // [T-91] Holds the collection's history first, if a running backup covers it.
   Task<AnswerOr<storage::v1::MetaResult>> MarkReady(uint64_t collection, Instant deadline);
   CallResult AnswerCreated(const Collection& collection);

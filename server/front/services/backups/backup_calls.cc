@@ -9,7 +9,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "api/base/random/splitmix64.h"
 #include "kv/history/history_start.h"
 #include "kv/timeseries/journal_rows.h"
 #include "range/types/formats.h"
@@ -27,6 +30,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr int kCursorsMax = 256;
+constexpr uint64_t kCountersPerStart = 256;
 constexpr uint64_t kPollHoldMsMax = 600'000;
 constexpr uint32_t kPolledRangesMax = 8;
 constexpr uint64_t kPollBudgetBytes = 3 << 20;
@@ -35,7 +39,8 @@ constexpr uint64_t kPollBudgetBytes = 3 << 20;
 constexpr Duration kPollAheadMax = std::chrono::milliseconds(500);
 
 absl::Status CheckPoll(const backup::v1::ReadChangesRequest& request) {
-  if (request.cursors().empty() || request.cursors_size() > kCursorsMax) {
+  if ((request.cursors().empty() && request.history().empty()) ||
+      request.cursors_size() > kCursorsMax) {
     return absl::InvalidArgumentError(absl::StrCat("the request has ", request.cursors_size(),
                                                    " cursors: give 1 to ", kCursorsMax));
   }
@@ -103,7 +108,44 @@ Task<CallResult> BackupCalls::ReadChanges(OpenCall call, backup::v1::ReadChanges
   for (int i = 0; i < response.results_size(); ++i) {
     if (!answers[i].ok()) *response.mutable_results(i) = FailedCursor(answers[i], *router_);
   }
+  // This comes last, so that a copy of the disks which has the count also has the closes.
+  const RefusalOr<std::string> history = co_await ExtendHistory(request.history(), call.deadline);
+  if (!history.ok()) co_return history.refusal;
+  response.set_history(*history);
   co_return OkResult(response);
+}
+
+// Each start of a node has counters of its own, so a cluster on older disks never raises those that
+// a backup has seen. Backups take different ones, because a machine may be put back with its
+// memory.
+Task<RefusalOr<std::string>> BackupCalls::ExtendHistory(std::string seen, Instant deadline) {
+  uint64_t counter = 0;
+  uint64_t count = 0;
+  const std::pair<std::string, std::string> parts = absl::StrSplit(seen, absl::MaxSplits('/', 1));
+  if (seen.empty()) {
+    if (version_->in_force() < range::kRestoresClusterVersion) co_return std::string();
+    counter = ++backups_begun_;
+  } else if (!absl::SimpleAtoi(parts.first, &counter) || !absl::SimpleAtoi(parts.second, &count)) {
+    co_return RefuseInvalid(
+        absl::InvalidArgumentError("`history` is malformed: pass that of a response, or none"));
+  }
+  const RangeAnswer allowed = co_await version_->Require(range::kRestoresClusterVersion, deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+
+  storage::v1::MetaCommand command;
+  storage::v1::ExtendHistory& extend = *command.mutable_extend_history();
+  extend.set_seen_counter(counter);
+  extend.set_seen_count(count);
+  extend.set_counter(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value()) *
+                         kCountersPerStart +
+                     counter % kCountersPerStart);
+  auto extended = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  if (extended.ok()) co_return absl::StrCat(extend.counter(), "/", extended->number());
+  if (extended.outcome() == range::Outcome::kFailedPrecondition)
+    co_return RefuseOtherHistory(extended.response.message);
+  if (extended.outcome() == range::Outcome::kOutcomeUnknown)
+    extended.response = range::Refuse(range::Outcome::kNotLeader, "");
+  co_return ToCallResult(extended, *router_);
 }
 
 Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,

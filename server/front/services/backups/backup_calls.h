@@ -36,6 +36,8 @@ class BackupCalls : public FrontPart {
     uint64_t budget_bytes = 0;
   };
 
+  // [T-93] Checks that the cluster has passed the point `seen`, and returns a later one.
+  Task<RefusalOr<std::string>> ExtendHistory(std::string seen, Instant deadline);
   // Fills all of `result` but its error, which it returns.
   Task<RangeAnswer> Serve(backup::v1::Cursor cursor, Round* round,
                           backup::v1::CursorResult* result);
@@ -47,6 +49,7 @@ class BackupCalls : public FrontPart {
   Holds* const holds_;
   RealTimeOrder* const order_;
   PollReader reader_;
+  uint64_t backups_begun_ = 0;
 };
 
 }  // namespace rasputin::server

@@ -55,6 +55,18 @@ const type::v1::Collection* CachedCollectionOf(const kv::RequestFields& fields,
                                                          : fields.collection);
 }
 
+// The ranges of a restored `default` know from the request alone which permit a read earns.
+void NameDefault(absl::Cord* request) {
+  constexpr int kField = kv::v1::GetRequest::kCollectionFieldNumber;
+  static_assert(kField == kv::v1::ScanRequest::kCollectionFieldNumber);
+  for (kv::WireReader fields(*request); fields.Next();) {
+    if (fields.field() == kField) return;
+  }
+  std::string name;
+  kv::AppendBytesField(kField, "default", &name);
+  request->Append(name);
+}
+
 }  // namespace
 
 void KvCalls::Start(const ClockReading& now, OpenCall call) {
@@ -128,6 +140,9 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
       kv::PairsType().GrowthOf(operation, call.request) != kv::Growth::kNone) {
     return calls_->Finish(id, RefuseOverQuota(collection));
   }
+  if (fields.collection.empty() && collection.id() != range::kDefaultCollectionId &&
+      !kv::IsWrite(operation))
+    NameDefault(&call.request);
   if (call.rpc == Rpc::kKvScan)
     return BeginScan(std::move(call), collection.id(), fields.read_index);
   fields.may_be_early &= collection.options().durability() == type::v1::DURABILITY_ASYNC;

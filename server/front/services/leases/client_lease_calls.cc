@@ -51,6 +51,20 @@ bool Sees(const Caller* caller, const std::string& collection, const std::string
   return caller->sight->Cut(collection, &one_key);
 }
 
+// Returns the full key at which the caller's grant to write `full_key` ends, or "" without one. A
+// dropped collection has no name, and needs no grant.
+std::string EndOfWritable(const Caller* caller, const std::string& collection,
+                          const std::string& full_key) {
+  const uint64_t id = client::CollectionOf(full_key);
+  if (collection.empty()) return client::KeyPrefix(id + 1);
+  if (caller == nullptr) return "";
+  for (const auto& [start, end] : caller->sight->ListWritable(collection)) {
+    if (client::KeyInBounds(client::UserKeyOf(full_key), start, end))
+      return end.empty() ? client::KeyPrefix(id + 1) : client::FullKey(id, end);
+  }
+  return "";
+}
+
 // The page has the rows of leases, and between them those of their attachments.
 lease::v1::ListResponse LeasesIn(const kv::v1::ScanResponse& page, const Caller* caller) {
   lease::v1::ListResponse response;
@@ -287,7 +301,47 @@ Task<RefusalOr<ClientLeaseRead>> ClientLeaseCalls::PrepareRead(OpenCall call,
   const auto allowed =
       co_await version_->Require(range::kTransactionsClusterVersion, call.deadline);
   if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
-  co_return LeaseRanges::ReadFor(calls_->CallerOf(call.id), kind, lease_id);
+  const Caller* const caller = calls_->CallerOf(call.id);
+  const ClientLeaseRead read = LeaseRanges::ReadFor(caller, kind, lease_id);
+  if (kind != ClientLeaseRead::KIND_DESCRIBE && !read.any_user() && caller->sight != nullptr) {
+    const CallResult verdict = co_await CheckWritable(call, lease_id);
+    if (verdict.code != absl::StatusCode::kOk) co_return verdict;
+  }
+  co_return read;
+}
+
+// Each page skips the rest of a grant, so a lease with many keys costs no more than one with few.
+Task<CallResult> ClientLeaseCalls::CheckWritable(OpenCall call, uint64_t lease_id) {
+  const auto collection = co_await ranges_->FindCollection(call.deadline);
+  if (!collection.ok()) co_return ToCallResult(collection, *router_);
+  if (!collection->ready()) co_return CallResult();
+  const LeaseSweeper::Ids leases = {lease_id};
+  std::string granted_to;  // The full keys from the last one looked at up to this one are writable.
+  for (std::string start;;) {
+    start = std::max(start, kv::AttachmentKey(lease_id, granted_to));
+    auto page = co_await sweeper_->ReadPage(leases, start, call.deadline);
+    if (!page.ok()) co_return ToCallResult(page, *router_);
+    std::vector<LeaseRanges::Row> forbidden;
+    for (LeaseRanges::Row& row : page->keys) {
+      if (row.full_key < granted_to) continue;
+      const AnswerOr<std::string> name =
+          co_await FindName(client::CollectionOf(row.full_key), call.deadline);
+      if (!name.ok()) co_return ToCallResult(name, *router_);
+      granted_to = EndOfWritable(calls_->CallerOf(call.id), *name, row.full_key);
+      if (granted_to.empty()) forbidden.push_back(std::move(row));
+    }
+    const auto keys = co_await ranges_->CheckKeys(std::move(forbidden), call.deadline);
+    if (!keys.ok()) co_return ToCallResult(keys, *router_);
+    for (const LeaseRanges::Row& row : *keys) {
+      if (row.verdict == LeaseRanges::Verdict::kUnmatched) continue;
+      co_return RefuseCall(absl::StatusCode::kPermissionDenied,
+                           rasputin::v1::ERROR_REASON_PERMISSION_DENIED,
+                           "the client lease has keys that the caller may not write: let it run "
+                           "out, or ask for that right");
+    }
+    start = page->resume_key;
+    if (start.empty()) co_return CallResult();
+  }
 }
 
 Task<CallResult> ClientLeaseCalls::EndAtDeadline(Task<CallResult> steps, Instant deadline,

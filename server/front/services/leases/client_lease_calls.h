@@ -51,6 +51,9 @@ class ClientLeaseCalls : public FrontPart {
   Task<CallResult> GrantUntilDone(storage::v1::ClientLeaseGrant grant, Instant deadline);
   Task<CallResult> RevokeUntilDone(storage::v1::ClientLeaseRead read, Instant deadline);
   Task<Revocation> TryToRevoke(storage::v1::ClientLeaseRead read, Instant deadline);
+  // Refuses a caller who may not write all keys of the lease, and so must neither keep nor delete
+  // them.
+  Task<CallResult> CheckWritable(OpenCall call, uint64_t lease_id);
   // Adds a page of the lease's keys that the caller may see. The token of a page is its first key.
   Task<RangeAnswer> ListKeys(OpenCall call, lease::v1::GetRequest request,
                              lease::v1::GetResponse* response);

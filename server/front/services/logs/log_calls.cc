@@ -41,6 +41,7 @@ LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner,
       holds_(holds),
       ranges_(context),
       appends_(context, items),
+      saved_batches_(context, items, &ranges_),
       readers_(context, items, &ranges_, holds),
       groups_(context, items, coordinator, leases),
       polls_(context, {items, inner, &ranges_, &groups_, leases}),
@@ -69,7 +70,7 @@ Task<CallResult> LogCalls::Trim(OpenCall open) {
       co_await ranges_.MoveOldest(partition, oldest.result.found(), call->deadline);
   if (!moved.ok()) co_return ToCallResult(moved.range, *router_);
   // The rows go after the answer. If that fails, retention finishes it.
-  tasks_.Spawn(ranges_.Remove(partition, moved.result.head()));
+  tasks_.Spawn(ranges_.Remove(partition));
   co_return TrimResult(moved.result.head());
 }
 

@@ -21,6 +21,7 @@
 #include "server/front/services/logs/log_readers.h"
 #include "server/front/services/logs/log_retention.h"
 #include "server/front/services/logs/retention_limits.h"
+#include "server/front/services/logs/saved_batches.h"
 
 namespace rasputin::server {
 
@@ -46,6 +47,7 @@ class LogCalls : public FrontPart {
   const Holds* const holds_;
   LogRanges ranges_;
   LogAppends appends_;
+  SavedBatches saved_batches_;
   LogReaders readers_;
   LogGroups groups_;
   LogPolls polls_;

@@ -154,8 +154,9 @@ Task<AnswerOr<LogGroupRows>> LogRanges::ReadGroup(LogPartition first, uint32_t e
 }
 
 Task<LogAnswer> LogRanges::MoveOldest(LogPartition partition, storage::v1::LogPoint oldest,
-                                      Instant deadline) {
+                                      Instant deadline, std::optional<uint64_t> expected_end) {
   LogTrimCommand trim;
+  if (expected_end.has_value()) trim.set_expected_successor(*expected_end + 1);
   trim.set_partition_key(partition.key);
   *trim.mutable_before() = std::move(oldest);
   return Send(ItemWrite(kv::Operation::kLogTrim, partition.collection,
@@ -164,11 +165,15 @@ Task<LogAnswer> LogRanges::MoveOldest(LogPartition partition, storage::v1::LogPo
 }
 
 // The range of the head comes last, because it notes that the trim is finished.
-Task<LogAnswer> LogRanges::Remove(LogPartition partition, LogHead head) {
+Task<LogAnswer> LogRanges::Remove(LogPartition partition) {
+  LogAnswer bounds = co_await ReadHead(partition, Instant::max());
+  const LogHead& head = bounds.result.head();
+  const uint64_t before = head.oldest().offset() - bounds.result.held_records();
+  if (!bounds.ok() || before <= head.removed_before()) co_return std::move(bounds);
   LogTrimCommand trim;
   trim.set_partition_key(partition.key);
   trim.set_from_offset(head.removed_before());
-  trim.mutable_before()->set_offset(head.oldest().offset());
+  trim.mutable_before()->set_offset(before);
   while (true) {
     const std::string key = trim.from_offset() < trim.before().offset()
                                 ? kv::LogOffsetKey(partition.key, trim.from_offset())

@@ -70,11 +70,11 @@ class LogRanges : public FrontPart {
   // Reads the partitions from `first` to before the one with the number `end`, page by page.
   Task<AnswerOr<LogGroupRows>> ReadGroup(LogPartition first, uint32_t end, std::string group,
                                          Instant deadline, uint64_t resting_before_ms = 0);
-  // [C-12] These are the two steps of a trim. Both answer with the head. Remove takes the head of
-  // an earlier answer, and deletes the rows below its oldest offset.
-  Task<LogAnswer> MoveOldest(LogPartition partition, storage::v1::LogPoint oldest,
-                             Instant deadline);
-  Task<LogAnswer> Remove(LogPartition partition, storage::v1::LogHead head);
+  // [C-12] These are the two steps of a trim. Both answer with the head. Remove deletes the rows
+  // below the oldest offset that the history does not need.
+  Task<LogAnswer> MoveOldest(LogPartition partition, storage::v1::LogPoint oldest, Instant deadline,
+                             std::optional<uint64_t> expected_end = std::nullopt);
+  Task<LogAnswer> Remove(LogPartition partition);
 
   // Returns a read of the records from `low` to `high`.
   static storage::v1::LogRead NewRead(storage::v1::LogRead::Kind kind,

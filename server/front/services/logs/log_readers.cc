@@ -163,6 +163,7 @@ class LogReaders::Reader : FrontContext {
   Task<RefusalOr<LogAnswer>> NextPage() {
     LogRead read = LogRanges::NewRead(LogRead::KIND_PAGE, partition_, next_, until_);
     read.set_size_bytes(options_->logs.page_bytes);
+    read.set_with_trimmed(request_.at() != 0 && !request_.follow());
     if (next_ < end_) {
       read.set_any_state(true);
       RefusalOr<LogAnswer> page = co_await Ask(read);

@@ -105,7 +105,7 @@ class Visit : FrontContext {
       if (!answer.ok()) co_return;
     }
     const storage::v1::LogHead& head = answer.result.head();
-    if (head.removed_before() < head.oldest().offset()) co_await ranges_->Remove(partition, head);
+    if (head.removed_before() < head.oldest().offset()) co_await ranges_->Remove(partition);
   }
 
   // After a failed search, the groups that have lost records are still noted.

@@ -19,6 +19,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/restores/closed_name.h"
 #include "api/timeseries/cell_writer.h"
 #include "api/timeseries/packed_samples.h"
 #include "api/timeseries/series.h"
@@ -87,7 +88,7 @@ class Ingestion::Job : public FrontContext {
     if (!port_refusal_.empty())
       co_return RefuseUnopened(RefuseInvalid(absl::InvalidArgumentError(port_refusal_)));
     new_format_ = co_await owner_->FindFormat(deadline_);
-    if (!IsCollectionName(name_)) {
+    if (!IsCollectionName(api::NameWithoutId(name_))) {
       co_return RefuseUnopened(
           RefuseInvalid(absl::InvalidArgumentError("the header rasputin-collection must hold just "
                                                    "the name of a collection, without quotes")));

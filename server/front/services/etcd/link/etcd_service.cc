@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kv/format/wire.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
@@ -41,7 +42,8 @@ bool NeedsNoGrant(const Caller& caller, Rpc rpc) {
 void EtcdService::Admit(const ClockReading& now, OpenCall call, Begin begin) {
   const CallId id = call.id;
   const Collection* const keyspace = keyspaces_->Find(call.keyspace);
-  if (keyspace == nullptr) return calls_->Spawn(id, ResolveAndAdmit(std::move(call), begin));
+  if (keyspace == nullptr || keyspace->closed_by() != 0)
+    return calls_->Spawn(id, ResolveAndAdmit(std::move(call), begin));
   const Caller* const caller = keyspaces_->ClusterUserOf(id);
   if (caller != nullptr && caller->sight != nullptr && !NeedsNoGrant(*caller, call.rpc) &&
       !caller->sight->ShowsCollection(keyspace->name())) {
@@ -76,6 +78,13 @@ std::optional<CallResult> EtcdService::CheckAdministration(const OpenCall& call,
 Task<> EtcdService::ResolveAndAdmit(OpenCall call, Begin begin) {
   const RefusalOr<Collection> keyspace = co_await keyspaces_->Resolve(call.keyspace, call.deadline);
   if (!keyspace.ok()) co_return calls_->Finish(call.id, keyspace.refusal);
+  if (keyspace->closed_by() != 0) {
+    // [T-92] The restore may have ended at another node.
+    const auto newest =
+        co_await meta_->FindCollection(keyspace->name(), EtcdStepDeadline(now(), call.deadline));
+    if (!newest.ok() || newest->id() != call.keyspace)
+      co_return calls_->Finish(call.id, EtcdRefusal(storage::v1::KEYSPACE_REFUSAL_LOADING));
+  }
   Admit(now(), std::move(call), begin);  // The keyspace is cached now.
 }
 

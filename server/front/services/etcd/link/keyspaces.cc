@@ -124,6 +124,8 @@ storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collectio
   if (caller == nullptr) return result;
   result.set_user(caller->user);
   if (is_new && !result.any_user() && (txn == nullptr || PutsWithLease(*txn))) {
+    result.set_judges_own_leases(txn == nullptr &&
+                                 version_->in_force() >= range::kRestoresClusterVersion);
     for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
       KeyspaceInterval* const keys = result.add_writable();
       keys->set_start(std::move(start));

@@ -11,6 +11,7 @@
 #include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/services/etcd/transfer/transfer_messages.h"
 #include "server/front/services/etcd/users/user_service.h"
 
@@ -207,6 +208,12 @@ Task<CallResult> TransferService::Load(KeyspaceCall call, keyspace::v1::LoadRequ
   }
   keyspace::v1::LoadResponse response;
   while (!steps->empty()) {
+    if (steps->front().step() == storage::v1::KeyspaceLoad::STEP_END) {
+      const AnswerOr<uint64_t> revision = co_await meta_->RaiseRevision(
+          call.collection.name(), steps->front().revision(), deadline);
+      if (!revision.ok()) co_return ToCallResult(revision, *router_);
+      steps->front().set_remembered_revision(*revision);
+    }
     absl::Cord command(steps->front().SerializeAsString());
     steps->pop_front();
     const KeyspaceWriteReply reply = co_await keyspaces_->Write(

@@ -1,0 +1,47 @@
+// Finds the newest manifest of a backup of any format [T-94].
+//
+// A *commit* is a numbered file with the manifest, or with a patch of the one before. The file
+// MANIFEST is a copy of a recent one, so either stands in for the other. Errors are those of
+// archive.h.
+
+#ifndef RASPUTIN_CLIENT_ARCHIVE_INDEX_H_
+#define RASPUTIN_CLIENT_ARCHIVE_INDEX_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/archive/archive.h"
+
+namespace rasputin::client::backup {
+
+using archive::v1::Commit;
+
+// These files sort first, so a program that copies a running backup takes them before the data.
+inline constexpr char kCommitPrefix[] = "0-commit-";
+
+std::string NameOfCommit(uint64_t number);
+// Returns the numbers of the commits among the sorted names.
+std::vector<uint64_t> CommitsAmong(const std::vector<std::string>& names);
+// The body stays encoded, so this needs no key.
+absl::StatusOr<Commit> ReadCommit(Archive* archive, uint64_t number);
+
+struct Index {
+  uint64_t last_commit = 0;
+  std::optional<Manifest> manifest;  // An unfinished backup has none.
+  absl::Status damage;  // The manifest is not the newest, because this file is damaged or missing.
+  absl::Status spare;   // The manifest is the newest, but has lost its second copy.
+  std::optional<std::string> file;  // The bytes of MANIFEST.
+};
+
+absl::StatusOr<Index> ReadIndex(Archive* archive);
+// Gives DATA_LOSS if there is no manifest.
+absl::StatusOr<Index> ReadFinishedIndex(Archive* archive);
+absl::StatusOr<Manifest> ReadManifest(Archive* archive);
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_ARCHIVE_INDEX_H_

@@ -1,0 +1,188 @@
+// See publisher.h.
+
+#include "client/archive/publisher.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
+#include "client/storage/vacancy.h"
+#include "glog/logging.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+// A reader needs no more commits than these, beside a whole one.
+constexpr uint64_t kPatchesMax = 100;
+constexpr std::chrono::seconds kCopyPause{60};
+constexpr std::chrono::seconds kSignTick{1};
+
+using SignOfLife = absl::StatusOr<std::optional<std::string>>;
+
+SignOfLife LookForCommits(Archive* archive) {
+  const absl::StatusOr<std::vector<std::string>> names = archive->List(kCommitPrefix);
+  if (!names.ok()) return names.status();
+  const std::vector<uint64_t> numbers = CommitsAmong(*names);
+  if (numbers.empty()) return std::optional<std::string>();
+  const absl::StatusOr<Commit> last = ReadCommit(archive, numbers.back());
+  if (!last.ok() && !absl::IsDataLoss(last.status())) return last.status();
+  const std::string scope = archive->storage()->LockScope();
+  if (last.ok() && (last->ended() || (!scope.empty() && last->lock_scope() == scope)))
+    return std::optional<std::string>();
+  return std::optional(NameOfCommit(numbers.back()));
+}
+
+// A released command on another machine shows itself in a folder only by its manifests.
+SignOfLife LookForReleasedWriter(Archive* archive) {
+  SignOfLife file = archive->ReadIfThere(kManifestName);
+  if (file.ok() && !HasReleasedFormat(file->value_or(""))) file->reset();
+  return file;
+}
+
+}  // namespace
+
+absl::Status AwaitTurn(Archive* archive) {
+  const std::string place = archive->storage()->location();
+  absl::Status status = archive->Lock();
+  if (status.ok() && archive->storage()->is_folder())
+    status = storage::AwaitVacancy(
+        place, [archive] { return LookForReleasedWriter(archive); }, archive->should_stop(),
+        storage::kSignPauseMax);
+  if (!status.ok()) return status;
+  return storage::AwaitVacancy(
+      place, [archive] { return LookForCommits(archive); }, archive->should_stop());
+}
+
+Publisher::Publisher(Archive* archive, const Index& found)
+    : archive_(archive),
+      first_number_(found.last_commit + 1),
+      released_(HasReleasedFormat(found.file.value_or("")) ? found.file : std::nullopt),
+      number_(found.last_commit),
+      signs_("backup-sign", kSignTick, [this] { GiveSign(); }) {}
+
+absl::Status Publisher::Claim() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  CHECK(number_ < first_number_ && !released_.has_value());
+  Prepare("", /*whole=*/true, /*ends=*/false);
+  return archive_->Insist([this] { return SendPrepared(); });
+}
+
+bool Publisher::IsWholeDue() const { return patches_left_ == 0 || Clock::now() >= next_copy_; }
+
+absl::Status Publisher::Publish(const Manifest& manifest) {
+  absl::StatusOr<std::string> content = SerializeManifest(manifest);
+  if (!content.ok()) return content.status();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  CHECK(!has_ended_);
+  const auto send = [this] { return SendPrepared(); };
+  absl::Status status = archive_->Insist(send);
+  // A released command knows no commits, so this swap decides between the two.
+  const bool converts = released_.has_value();
+  if (status.ok() && converts)
+    status = archive_->Swap(kManifestName, released_, EncodeManifest(*content, archive_->codec()));
+  if (!status.ok()) return status;
+  released_.reset();
+
+  const bool copies = Clock::now() >= next_copy_;
+  Prepare(*std::move(content), copies || patches_left_ == 0, /*ends=*/false);
+  is_copied_ = converts;
+  status = archive_->Insist(send);
+  if (!status.ok() || !copies) return status;
+  status = archive_->Insist([this] { return WriteCopy(); });
+  next_copy_ = Clock::now() + kCopyPause;
+  return status;
+}
+
+absl::Status Publisher::End() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (std::exchange(has_ended_, true) || number_ < first_number_ || !unsent_.empty())
+    return absl::CancelledError();
+  Prepare(content_, /*whole=*/true, /*ends=*/true);
+  absl::Status status = SendPrepared();
+  if (status.ok()) status = WriteCopy();
+  if (status.ok()) RemoveCommitsBelow(number_);
+  return status;
+}
+
+void Publisher::GiveSign() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (has_ended_ || number_ < first_number_ ||
+      Clock::now() + kSignTick < sent_at_ + storage::kSignPauseMax)
+    return;
+  if (unsent_.empty()) Prepare(content_, patches_left_ == 0, /*ends=*/false);
+  SendPrepared().IgnoreError();  // The next Publish meets a lasting fault.
+}
+
+void Publisher::Prepare(std::string content, bool whole, bool ends) {
+  CHECK(unsent_.empty()) << "a number is never used for other content";
+  const std::string name = NameOfCommit(++number_);
+  Commit commit;
+  commit.set_format(kBackupFormat);
+  commit.set_key(archive_->codec().Fingerprint());
+  commit.set_writer(writer_);
+  commit.set_lock_scope(archive_->storage()->LockScope());
+  commit.set_ended(ends);
+  if (!content.empty()) {
+    commit.set_kind(whole ? Commit::KIND_WHOLE : Commit::KIND_PATCH);
+    commit.set_body(archive_->codec().Encode(name, whole ? content : MakePatch(content_, content)));
+  }
+  unsent_ = Codec().Encode(name, commit.SerializeAsString());
+  content_ = std::move(content);
+  patches_left_ = whole ? kPatchesMax : patches_left_ - 1;
+  // Readers may still be on their way from the whole commit before.
+  if (whole) needless_below_ = std::exchange(last_whole_, number_);
+}
+
+absl::Status Publisher::SendPrepared() {
+  if (unsent_.empty()) return absl::OkStatus();
+  storage::Storage* const place = archive_->storage();
+  absl::Status status = place->Swap(NameOfCommit(number_), std::nullopt, unsent_);
+  if (!status.ok()) return absl::IsAlreadyExists(status) ? TakenOverError(*archive_) : status;
+  // The number may have been free only because a successor has removed its own commit.
+  const auto names =
+      place->ListAfter(kCommitPrefix, NameOfCommit(std::max<uint64_t>(number_, 2) - 2));
+  if (!names.ok()) return names.status();
+  const std::vector<uint64_t> numbers = CommitsAmong(*names);
+  if (!numbers.empty() && numbers.back() > number_) return TakenOverError(*archive_);
+  if (numbers.size() < (number_ == first_number_ ? 1 : 2)) {
+    return absl::FailedPreconditionError(absl::Utf8SafeCEscape(place->location()) +
+                                         " does not list the files that were just written; see "
+                                         "that nothing removes them, and run the command again");
+  }
+  unsent_.clear();
+  sent_at_ = Clock::now();
+  if (needless_below_ != 0) RemoveCommitsBelow(std::exchange(needless_below_, 0));
+  return absl::OkStatus();
+}
+
+// A paused writer may put an older copy here, which readers pass over.
+absl::Status Publisher::WriteCopy() {
+  if (is_copied_) return absl::OkStatus();
+  storage::Storage* const place = archive_->storage();
+  const absl::StatusOr<std::string> old = place->Read(kManifestName, 0, storage::kFileBytesMax);
+  if (!old.ok() && !absl::IsNotFound(old.status())) return old.status();
+  absl::Status status = place->Swap(kManifestName, old.ok() ? std::optional(*old) : std::nullopt,
+                                    EncodeManifest(content_, archive_->codec()));
+  is_copied_ = status.ok();
+  return absl::IsAlreadyExists(status)
+             ? absl::UnavailableError("MANIFEST has changed meanwhile; try again")
+             : status;
+}
+
+// They only take space, and the next whole commit tries again.
+void Publisher::RemoveCommitsBelow(uint64_t number) {
+  absl::StatusOr<std::vector<std::string>> names = archive_->storage()->List(kCommitPrefix);
+  if (!names.ok()) return;
+  names->erase(std::lower_bound(names->begin(), names->end(), NameOfCommit(number)), names->end());
+  archive_->storage()->Remove(*names).IgnoreError();
+}
+
+}  // namespace rasputin::client::backup

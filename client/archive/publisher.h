@@ -1,0 +1,74 @@
+// Publishes the manifests of one command, in the same way in a folder and in a bucket [T-94].
+//
+// It creates the next commit only if that is absent, and then checks that no higher one exists. So
+// a writer that was paused cannot undo its successor's work. After the first commit, a thread
+// repeats the last one as a sign of life. Errors are those of archive.h. One thread may call the
+// methods.
+
+#ifndef RASPUTIN_CLIENT_ARCHIVE_PUBLISHER_H_
+#define RASPUTIN_CLIENT_ARCHIVE_PUBLISHER_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "client/archive/index.h"
+#include "client/archive/threads.h"
+
+namespace rasputin::client::backup {
+
+// Locks the place, and refuses if another command is seen to write there.
+absl::Status AwaitTurn(Archive* archive);
+
+class Publisher {
+ public:
+  // `found` was read after AwaitTurn. The archive must outlive the publisher.
+  Publisher(Archive* archive, const Index& found);
+  ~Publisher() { End().IgnoreError(); }
+
+  // Takes the place of a backup that has no manifest yet.
+  absl::Status Claim();
+  // After a success, no file that was listed before the call is a successor's.
+  absl::Status Publish(const Manifest& manifest);
+  // Returns whether the next manifest is written whole, and so should be small.
+  bool IsWholeDue() const;
+  // Tells the next command that it need not wait. No manifest is lost if this fails.
+  absl::Status End();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  // These need `mutex_`, and do not wait for the end of an outage.
+  void Prepare(std::string content, bool whole, bool ends);
+  absl::Status SendPrepared();
+  absl::Status WriteCopy();
+  void RemoveCommitsBelow(uint64_t number);
+
+  void GiveSign();
+
+  Archive* const archive_;
+  const std::string writer_ = RandomBytes(8);
+  const uint64_t first_number_;
+  std::optional<std::string> released_;  // This MANIFEST of an older format is yet to be replaced.
+  Clock::time_point next_copy_;
+
+  std::mutex mutex_;       // It guards the rest.
+  uint64_t number_;        // The last commit has this number.
+  std::string unsent_;     // It holds that commit until it is confirmed.
+  std::string content_;    // That of its manifest.
+  bool is_copied_ = true;  // MANIFEST has the same.
+  bool has_ended_ = false;
+  std::atomic<uint64_t> patches_left_ = 0;
+  uint64_t last_whole_ = 0;
+  uint64_t needless_below_ = 0;
+  Clock::time_point sent_at_;
+  Periodic signs_;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_ARCHIVE_PUBLISHER_H_

@@ -1,0 +1,156 @@
+// See log_loader.h.
+
+#include "client/backup/log_loader.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "api/wire/flat_fields.h"
+#include "client/backup/item_copier.h"
+#include "client/backup/log_packer.h"
+#include "client/versions.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+constexpr int kAppendRecordsMax = 1024;
+
+// Removes the batches that begin below `end`, and moves `first_offset` behind them.
+void SkipBatches(uint64_t end, service::AppendBatchesRequest* request) {
+  size_t bytes = 0;
+  for (api::FlatFields batch(request->batches()); request->first_offset() < end && batch.Next();) {
+    request->set_first_offset(SpanOfBatch(batch.bytes()).end);
+    bytes += batch.encoded().size();
+  }
+  request->mutable_batches()->erase(0, bytes);
+}
+
+}  // namespace
+
+template <typename Request>
+Request LogLoader::RequestFor(const Record& record) const {
+  Request request;
+  request.set_collection(collection_);
+  request.set_stream(record.key());
+  request.set_partition(PartitionOf(record));
+  return request;
+}
+
+absl::Status LogLoader::Write(Record* record) {
+  if (absl::ClippedSubstr(record->position(), 2) == kPackSuffix) {
+    api::FlatFields batch(record->value());
+    const uint64_t first = batch.Next() ? SpanOfBatch(batch.bytes()).first : 0;
+    return Extend(*record, first, std::move(*record->mutable_value()));
+  }
+  const std::optional<log::v1::Event> event = EventOf(*record);
+  if (!event.has_value()) return MalformedRecordError();
+  if (!event->has_position()) {
+    const absl::Status status = Extend(*record, event->oldest_offset(), "");
+    return status.ok() ? Trim(*record, event->oldest_offset()) : status;
+  }
+  auto request = RequestFor<log::v1::SetPositionRequest>(*record);
+  request.set_group(event->position().group());
+  request.set_next_offset(event->position().next_offset());
+  const auto answer = cluster_->log.SetPosition(request);
+  if (!answer.ok() || answer->success()) return answer.status();
+  return absl::FailedPreconditionError(
+      "a reader has claimed a partition that is being restored; stop the readers of the "
+      "collection");
+}
+
+absl::Status LogLoader::Extend(const Record& record, uint64_t first, std::string batches) {
+  auto request = RequestFor<service::AppendBatchesRequest>(record);
+  request.set_expected_offset(first);
+  request.set_first_offset(first);
+  request.set_batches(std::move(batches));
+  const bool only_trims = request.batches().empty();
+  while (true) {
+    auto answer =
+        is_old_cluster_ ? AppendSingly(record, request) : cluster_->backups.AppendBatches(request);
+    if (absl::IsUnimplemented(answer.status()) && !std::exchange(is_old_cluster_, true)) continue;
+    if (!answer.ok() || (answer->success() && !only_trims)) return answer.status();
+    const uint64_t end = answer->end_offset();
+    const uint64_t wanted = request.first_offset();
+    SkipBatches(end, &request);
+    if (const uint64_t passed = std::min(end, request.first_offset()); passed > 0) {
+      if (absl::Status own = CheckRestored(record, passed - 1); !own.ok()) return own;
+    }
+    if (request.batches().empty() && end >= request.first_offset()) return absl::OkStatus();
+    if (wanted < end && end < request.first_offset()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("a partition of '", collection_,
+                       "' ends within a saved batch, so somebody has trimmed it; restore the "
+                       "collection beside this one with --into"));
+    }
+    request.set_expected_offset(end);
+  }
+}
+
+// Restored records keep their times, and times never fall along a partition.
+absl::Status LogLoader::CheckRestored(const Record& record, uint64_t offset) {
+  auto request = RequestFor<log::v1::ReadRequest>(record);
+  request.set_from_offset(offset);
+  request.set_limit(1);
+  request.set_skip_trimmed(true);
+  bool is_new = false;
+  absl::Status status = cluster_->log.Read(request, [&](const log::v1::ReadResponse& page) {
+    for (const log::v1::Batch& batch : page.batches())
+      is_new |= batch.first_offset() <= offset && batch.time_ms() > MsOfVersion(record.version());
+    return true;
+  });
+  if (!is_new) return status;
+  return absl::FailedPreconditionError(absl::StrCat(
+      "a producer has taken saved offsets of the stream '", absl::CEscape(record.key()), "' of ",
+      collection_,
+      "; restore the collection beside this one with --into to get the saved records"));
+}
+
+absl::StatusOr<service::AppendBatchesResponse> LogLoader::AppendSingly(
+    const Record& record, const service::AppendBatchesRequest& request) {
+  if (request.expected_offset() < request.first_offset()) {
+    if (absl::Status status = Trim(record, request.first_offset()); !status.ok()) return status;
+  }
+  log::v1::ReadResponse pack;
+  if (!pack.ParseFromString(request.batches())) return MalformedRecordError();
+  service::AppendBatchesResponse response;
+  if (pack.batches().empty()) {
+    auto read = RequestFor<log::v1::ReadRequest>(record);
+    read.set_from_end(true);
+    const absl::Status status = cluster_->log.Read(read, [&](const log::v1::ReadResponse& page) {
+      response.set_end_offset(page.end_offset());
+      return true;
+    });
+    if (!status.ok()) return status;
+  }
+  for (auto batch = pack.batches().begin(); batch != pack.batches().end();) {
+    auto append = RequestFor<log::v1::AppendRequest>(record);
+    append.set_expected_offset(batch->first_offset());
+    append.set_time_ms(batch->time_ms());
+    do {
+      append.mutable_records()->MergeFrom(batch->records());
+    } while (++batch != pack.batches().end() && batch->time_ms() == append.time_ms() &&
+             append.records_size() + batch->records_size() <= kAppendRecordsMax);
+    const auto answer = cluster_->log.Append(append);
+    if (!answer.ok()) return answer.status();
+    response.set_success(answer->success());
+    response.set_end_offset(answer->first_offset());
+    if (!answer->success()) break;
+  }
+  return response;
+}
+
+absl::Status LogLoader::Trim(const Record& record, uint64_t before) {
+  auto request = RequestFor<log::v1::TrimRequest>(record);
+  request.set_before(before);
+  request.set_beyond_end(true);
+  return cluster_->log.Trim(request).status();
+}
+
+}  // namespace rasputin::client::backup

@@ -1,0 +1,48 @@
+// Writes what a LogPacker passes on into the partitions of a log.
+//
+// It leaves out what an earlier attempt has written. It fails instead of skipping or trimming
+// anything if a producer has taken saved offsets, which a collection that is not closed allows. It
+// is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_LOG_LOADER_H_
+#define RASPUTIN_CLIENT_BACKUP_LOG_LOADER_H_
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/archive/record.h"
+#include "client/backup/cluster.h"
+
+namespace rasputin::client::backup {
+
+class LogLoader {
+ public:
+  // The cluster must outlive the loader.
+  LogLoader(Cluster* cluster, std::string collection)
+      : cluster_(cluster), collection_(std::move(collection)) {}
+
+  // It may move from the record.
+  absl::Status Write(Record* record);
+
+ private:
+  template <typename Request>
+  Request RequestFor(const Record& record) const;
+  // Brings the partition to the offset `first`, and then to the end of the batches.
+  absl::Status Extend(const Record& record, uint64_t first, std::string batches);
+  absl::Status CheckRestored(const Record& record, uint64_t offset);
+  // Does the work of AppendBatches below cluster version 13.
+  absl::StatusOr<service::AppendBatchesResponse> AppendSingly(
+      const Record& record, const service::AppendBatchesRequest& request);
+  absl::Status Trim(const Record& record, uint64_t before);
+
+  Cluster* const cluster_;
+  const std::string collection_;
+  bool is_old_cluster_ = false;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_LOG_LOADER_H_

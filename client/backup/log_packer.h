@@ -1,0 +1,60 @@
+// Joins the batches of each partition of a log into *packs*, which a restore appends in one commit.
+//
+// Of the trims and positions between two packs it passes on only the last ones. It holds a few MiB
+// at most, and is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_LOG_PACKER_H_
+#define RASPUTIN_CLIENT_BACKUP_LOG_PACKER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
+#include "client/backup/record_lanes.h"
+#include "rasputin/log/v1/log.pb.h"
+
+namespace rasputin::client::backup {
+
+// The position of a pack is its partition and this text, and its value a log.v1.ReadResponse.
+inline constexpr absl::string_view kPackSuffix = "pack";
+
+// Reads any other record of a log. The deletion of a position becomes the position 0.
+std::optional<log::v1::Event> EventOf(const Record& record);
+
+struct BatchSpan {
+  uint64_t first = 0;
+  uint64_t end = 0;
+  uint64_t time_ms = 0;
+};
+// Reads an encoded log.v1.Batch without decoding its records.
+BatchSpan SpanOfBatch(absl::string_view batch);
+
+class LogPacker {
+ public:
+  // No batch so far has a later time than the version of a record that the lanes get.
+  absl::Status Add(const Record& record, RecordLanes* lanes);
+  absl::Status Flush(RecordLanes* lanes);
+
+ private:
+  using Place = std::pair<std::string, uint32_t>;
+  struct Pending {
+    std::string batches;
+    uint64_t end = 0;
+    std::map<std::string, Record> events;  // By group. The trim has no name, and so comes first.
+  };
+
+  absl::Status Pass(const Place& place, Pending* pending, RecordLanes* lanes);
+
+  std::map<Place, Pending> pending_;
+  std::map<Place, Pending>::iterator last_ = pending_.end();
+  uint64_t bytes_ = 0;  // So much was added since the last Flush.
+  uint64_t latest_ = 0;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_LOG_PACKER_H_

@@ -1,0 +1,258 @@
+// See restore_target.h.
+
+#include "client/backup/restore_target.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "api/restores/closed_name.h"
+#include "client/backup/placement_wait.h"
+#include "google/protobuf/util/message_differencer.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+using google::protobuf::util::MessageDifferencer;
+using type::v1::CollectionOptions;
+
+// Compares what no update can change.
+bool HasSameShape(const type::v1::Collection& a, const type::v1::Collection& b) {
+  const auto same_cells = [](const type::v1::Level& x, const type::v1::Level& y) {
+    return x.interval_ms() == y.interval_ms() && x.buckets_joined() == y.buckets_joined();
+  };
+  return a.type() == b.type() && a.options().partitions() == b.options().partitions() &&
+         std::equal(a.options().levels().begin(), a.options().levels().end(),
+                    b.options().levels().begin(), b.options().levels().end(), same_cells);
+}
+
+}  // namespace
+
+RestoreTarget::RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
+                             const SavedCollection* saved, std::string origin)
+    : cluster_(cluster),
+      options_(*options),
+      name_(std::move(name)),
+      saved_(saved),
+      origin_(std::move(origin)) {
+  if (const auto make = CopierOf(saved->collection().type())) copier_ = make(cluster, name_);
+}
+
+absl::Status RestoreTarget::Inspect() {
+  const auto found = cluster_->admin.GetCollection(name_);
+  if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
+  collection_ = found.ok() ? found->collection() : type::v1::Collection();
+  if (found.ok() && !HasSameShape(collection_, saved_->collection())) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the collection '", name_,
+                     "' has another type, other partitions or other levels than the saved one; "
+                     "drop it, or restore under another name with --collection and --into"));
+  }
+  return IsOpen() ? CheckEmpty() : absl::OkStatus();
+}
+
+absl::Status RestoreTarget::CheckEmpty() {
+  absl::StatusOr<std::string> note = collection_.options().restore_note();
+  if (copier_ != nullptr) {
+    const absl::StatusOr<bool> empty = copier_->IsEmpty();
+    if (!empty.ok() || *empty) return empty.status();
+  } else {
+    const absl::StatusOr<uint64_t> keys = CountKeys(1);
+    if (!keys.ok() || *keys == 0) return keys.status();
+    note = ReadUnfinishedKey();
+  }
+  if (!note.ok()) return note.status();
+  if (!absl::StartsWith(*note, "restoring ") && !absl::StartsWith(*note, "loaded all ")) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the collection '", name_,
+        "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
+        "collection, or restore it under another name with --collection and --into"));
+  }
+  if (options_.discards_unfinished && absl::StrContains(*note, " of ")) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the collection '", name_,
+                   "' holds an unfinished restore that did not close it, so clients may have "
+                   "written there, and a restore overwrites nothing; save what they wrote, and "
+                   "repeat the command with --discard-unfinished"));
+}
+
+absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {
+  kv::v1::ScanRequest scan;
+  scan.set_collection(api::ServedName(collection_));
+  scan.set_limit(limit);
+  scan.set_keys_only(true);
+  uint64_t count = 0;
+  const absl::Status status = cluster_->client.Scan(scan, [&](const auto&) { return ++count > 0; });
+  if (!status.ok()) return status;
+  return count;
+}
+
+absl::StatusOr<std::string> RestoreTarget::ReadUnfinishedKey() const {
+  kv::v1::GetRequest get;
+  get.set_collection(name_);
+  get.set_key(kUnfinishedKey);
+  const auto found = cluster_->client.Get(get);
+  if (!found.ok()) return found.status();
+  return found->value();
+}
+
+absl::Status RestoreTarget::Seal() {
+  if (!IsOpen() || KeepsUsers()) return absl::OkStatus();
+  collection_.set_sealed(true);  // A call that fails may have begun to seal it.
+  const absl::StatusOr<uint64_t> seal = cluster_->backups.Seal(collection_);
+  if (!seal.ok()) return seal.status();
+  collection_.set_seal(*seal);
+  return CheckEmpty();
+}
+
+// Partitions, levels and resource attributes belong to the data, so they are always restored.
+CollectionOptions RestoreTarget::FinalOptions() const {
+  const CollectionOptions& saved = saved_->collection().options();
+  const CollectionOptions present =
+      collection_.ready() ? collection_.options() : CollectionOptions();
+  CollectionOptions options = options_.with_options ? saved : present;
+  options.set_partitions(saved.partitions());
+  *options.mutable_levels() = saved.levels();
+  *options.mutable_resource_attributes() = saved.resource_attributes();
+  // A keyspace that exists keeps its port, and a copy does not take that of the original.
+  if (options.has_keyspace() && (collection_.ready() || !options_.into.empty())) {
+    options.mutable_keyspace()->set_slot_number(present.keyspace().slot_number());
+    if (!options_.into.empty())
+      *options.mutable_keyspace()->mutable_client_urls() = present.keyspace().client_urls();
+  }
+  if (!options_.with_retention) {
+    options.clear_retention_ms();
+    options.clear_retention_bytes();
+    for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
+  }
+
+  if (copier_ != nullptr) options.set_restore_note("restored " + origin_);
+  return options;
+}
+
+// The history begins after the replay, whose states the saved cluster never had. Until then
+// nothing may be refused, lost, trimmed or rolled up.
+CollectionOptions RestoreTarget::OptionsWhileLoading() const {
+  CollectionOptions options = FinalOptions();
+  for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
+  if (copier_ != nullptr) options.set_restore_note("restoring " + origin_);
+  if (!options_.with_options) return options;
+  options.clear_history_retention_ms();
+  options.clear_real_time_order();
+  options.clear_durability();
+  options.clear_quota_bytes();
+  options.clear_retention_ms();
+  options.clear_retention_bytes();
+  return options;
+}
+
+absl::Status RestoreTarget::Begin(bool can_close) {
+  const bool closes = can_close && !KeepsUsers();
+  absl::Status status = closes || !collection_.ready() ? Create(closes) : absl::OkStatus();
+  if (!status.ok()) return status;
+  is_begun_ = true;
+  was_async_ = collection_.options().durability() == type::v1::DURABILITY_ASYNC;
+  if (!closes) status = BeginInPlace();
+  if (!status.ok() || copier_ == nullptr) return status;
+  copier_->Rename(api::ServedName(collection_));
+  return copier_->BeginLoad();
+}
+
+absl::Status RestoreTarget::Create(bool closed) {
+  const auto describe = [this](auto request) {
+    request.set_name(name_);
+    request.set_type(saved_->collection().type());
+    *request.mutable_options() = OptionsWhileLoading();
+    return request;
+  };
+  absl::StatusOr<type::v1::Collection> created;
+  if (closed) {
+    auto request = describe(service::CreateClosedCollectionRequest());
+    request.set_replaces(collection_.id());
+    request.set_seal(collection_.seal());
+    created = cluster_->backups.CreateClosed(request);
+  } else {
+    const auto answer =
+        cluster_->admin.CreateCollection(describe(admin::v1::CreateCollectionRequest()));
+    created =
+        answer.ok() ? absl::StatusOr<type::v1::Collection>(answer->collection()) : answer.status();
+  }
+  if (absl::StrContains(created.status().message(), "no store has the labels")) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(created.status().message(), "; to do without the labels, ",
+                     closed ? "" : "drop it and ", "restore with --without-options"));
+  }
+  if (created.ok()) collection_ = *created;
+  return created.status();
+}
+
+absl::Status RestoreTarget::BeginInPlace() {
+  const CollectionOptions before = collection_.options();
+  const CollectionOptions options = OptionsWhileLoading();
+  absl::Status status =
+      collection_.sealed() ? cluster_->backups.Open({collection_}) : absl::OkStatus();
+  if (status.ok()) status = SetOptions(options);
+  // A collection that was there, such as `default`, gets its replicas before its data.
+  if (status.ok() && options_.with_options &&
+      (options.replication_factor() > 1 || !options.placement().required_labels().empty())) {
+    status = AwaitPlacement(&cluster_->admin, name_, options);
+    // Only a restore that moves replicas itself needs the right to look at them.
+    const bool had_them = before.replication_factor() == options.replication_factor() &&
+                          MessageDifferencer::Equivalent(before.placement(), options.placement());
+    if (had_them && absl::IsPermissionDenied(status)) status = absl::OkStatus();
+  }
+  if (!status.ok() || copier_ != nullptr) return status;
+  kv::v1::SetRequest set;
+  set.set_collection(name_);
+  set.set_key(kUnfinishedKey);
+  set.set_value("restoring " + origin_);
+  return cluster_->client.Set(set).status();
+}
+
+absl::Status RestoreTarget::SetOptions(const CollectionOptions& options) {
+  if (MessageDifferencer::Equivalent(options, collection_.options())) return absl::OkStatus();
+  admin::v1::UpdateCollectionRequest request;
+  request.set_name(api::ServedName(collection_));
+  *request.mutable_options() = *collection_.mutable_options() = options;
+  return cluster_->admin.UpdateCollection(request).status();
+}
+
+absl::Status RestoreTarget::CheckCount(uint64_t least, uint64_t most) {
+  using Counted = absl::StatusOr<std::optional<uint64_t>>;
+  const Counted count = copier_ == nullptr ? Counted(CountKeys(0)) : copier_->Count();
+  if (!count.ok()) return count.status();
+  const uint64_t found = count->value_or(least);
+  // Clients may have added to a collection that is not closed.
+  if (found >= least && (found <= most || collection_.closed_by() == 0)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the collection '", name_, "' has ", found, " keys or objects, but the restore has written ",
+      found < least ? "at least " : "at most ", found < least ? least : most,
+      "; see `rasputin doctor`"));
+}
+
+absl::StatusOr<uint64_t> RestoreTarget::Finish(uint64_t mark, uint64_t revision_min) {
+  absl::Status status = copier_ == nullptr
+                            ? absl::OkStatus()
+                            : copier_->LoadRest([](absl::string_view) { return true; });
+  if (status.ok()) status = SetOptions(FinalOptions());
+  if (!status.ok()) return status;
+  if (copier_ != nullptr) return copier_->EndLoad(mark, revision_min);
+  if (collection_.closed_by() != 0) return 0;
+  // The backup may have had that key itself.
+  const absl::StatusOr<std::string> note = ReadUnfinishedKey();
+  if (!note.ok()) return note.status();
+  kv::v1::DeleteRequest removal;
+  removal.set_collection(name_);
+  removal.set_key(kUnfinishedKey);
+  if (*note == "restoring " + origin_) status = cluster_->client.Delete(removal).status();
+  if (!status.ok()) return status;
+  return 0;
+}
+
+}  // namespace rasputin::client::backup

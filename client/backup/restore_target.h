@@ -1,0 +1,71 @@
+// One collection of the cluster that a restore fills, from the first look at it to its last option.
+//
+// The restore writes into a new, closed collection, which replaces an empty or a closed one [T-92].
+// Below cluster version 13, and for a keyspace that keeps its users, it writes *in place*. The
+// class writes no records, and is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_RESTORE_TARGET_H_
+#define RASPUTIN_CLIENT_BACKUP_RESTORE_TARGET_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/backup/item_copier.h"
+#include "client/backup/restore.h"
+
+namespace rasputin::client::backup {
+
+class RestoreTarget {
+ public:
+  // `origin` describes the restore point. The pointers must outlive the target.
+  RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
+                const SavedCollection* saved, std::string origin);
+
+  // These steps come in this order. The first refuses a collection that holds data.
+  absl::Status Inspect();
+  // Stops the writes to a collection that is to be replaced, and inspects it again.
+  absl::Status Seal();
+  absl::Status Begin(bool can_close);
+  // Fails unless the collection has from `least` to `most` keys or objects.
+  absl::Status CheckCount(uint64_t least, uint64_t most);
+  // Returns the revision of a keyspace, or 0. A closed collection is then ready to be opened.
+  absl::StatusOr<uint64_t> Finish(uint64_t mark, uint64_t revision_min);
+
+  const std::string& name() const { return name_; }
+  const SavedCollection& saved() const { return *saved_; }
+  // Its id is 0 while it does not exist.
+  const type::v1::Collection& collection() const { return collection_; }
+  ItemCopier* copier() const { return copier_.get(); }  // It is null for kv.
+  bool is_begun() const { return is_begun_; }
+  // Nodes may still answer its writes early.
+  bool was_async() const { return was_async_; }
+  type::v1::CollectionOptions FinalOptions() const;
+
+ private:
+  bool IsOpen() const { return collection_.ready() && collection_.closed_by() == 0; }
+  bool KeepsUsers() const { return IsOpen() && copier_ != nullptr && copier_->KeepsUsers(); }
+  absl::Status CheckEmpty();
+  absl::StatusOr<uint64_t> CountKeys(uint64_t limit) const;
+  absl::StatusOr<std::string> ReadUnfinishedKey() const;
+  type::v1::CollectionOptions OptionsWhileLoading() const;
+  absl::Status Create(bool closed);
+  absl::Status BeginInPlace();
+  absl::Status SetOptions(const type::v1::CollectionOptions& options);
+
+  Cluster* const cluster_;
+  const RestoreOptions& options_;
+  const std::string name_;
+  const SavedCollection* const saved_;
+  const std::string origin_;
+  std::unique_ptr<ItemCopier> copier_;
+  type::v1::Collection collection_;
+  bool is_begun_ = false;
+  bool was_async_ = false;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_RESTORE_TARGET_H_

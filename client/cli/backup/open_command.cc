@@ -1,0 +1,60 @@
+// The command `collection open`; see backup_commands.h.
+//
+// It is the way out of a restore that cannot be finished, and for a lost keyspace without a backup.
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
+#include "api/restores/revision_rule.h"
+#include "client/backup/cluster.h"
+#include "client/backup/keyspace_client.h"
+#include "client/cli/backup/backup_commands.h"
+
+namespace rasputin::client {
+namespace {
+
+absl::Status OpenAsItIs(const ClientOptions& options, const std::string& name) {
+  backup::Cluster cluster(options);
+  const auto found = cluster.admin.GetCollection(name);
+  if (!found.ok()) return found.status();
+  type::v1::Collection collection = found->collection();
+  if (absl::StartsWith(collection.options().restore_note(), "restoring ") &&
+      collection.closed_by() != 0) {
+    admin::v1::UpdateCollectionRequest update;
+    update.set_name(api::ServedName(collection));
+    update.mutable_options()->Swap(collection.mutable_options());
+    update.mutable_options()->clear_restore_note();
+    if (const auto updated = cluster.admin.UpdateCollection(update); !updated.ok())
+      return updated.status();
+  }
+  if (collection.closed_by() != 0 || collection.sealed()) {
+    if (absl::Status status = cluster.backups.Open({collection}); !status.ok()) return status;
+  }
+  // An unfinished keyspace stays closed by its load.
+  if (collection.type() != type::v1::COLLECTION_TYPE_ETCD) return absl::OkStatus();
+  const backup::KeyspaceClient keyspace(options, name);
+  const auto state = keyspace.Describe();
+  if (!state.ok() || !state->loading()) return state.status();
+  keyspace::v1::LoadRequest end;
+  end.set_end_revision(api::RevisionAfter(state->revision(), Context::NowMs(), Context::NowMs()));
+  return keyspace.Load(end);
+}
+
+}  // namespace
+
+int CollectionOpen(const Context& context) {
+  const std::string name = context.line.Operand(0);
+  if (!context.line.Has("yes")) {
+    return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
+        name, " may lack data, options and passwords that a restore would bring: say --yes")));
+  }
+  if (absl::Status status = OpenAsItIs(context.options, name); !status.ok())
+    return context.Fail(status, /*mutation=*/true);
+  context.Write({{"name", name}}, absl::StrCat("collection ", name, " is open\n"));
+  return kDone;
+}
+
+}  // namespace rasputin::client

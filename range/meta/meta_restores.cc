@@ -1,0 +1,151 @@
+// See meta_restores.h.
+
+#include "range/meta/meta_restores.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "api/restores/closed_name.h"
+#include "api/restores/revision_rule.h"
+#include "range/meta/meta_collections.h"
+#include "range/meta/meta_rows.h"
+
+namespace rasputin::range::meta {
+namespace {
+
+using type::v1::Collection;
+
+// No mistake takes a name beyond the revisions that a load accepts.
+constexpr uint64_t kRememberedRevisionMax = uint64_t{1} << 61;
+
+kv::Outcome RefuseOvertaken(absl::string_view name) {
+  return Refusal(
+      kv::OutcomeCode::kFailedPrecondition,
+      absl::StrCat("the collection '", api::NameWithoutId(name).substr(0, kCollectionNameBytesMax),
+                   "' was created, opened, replaced or dropped by somebody else meanwhile, or is "
+                   "not ready; let one restore run at a time, and repeat it"));
+}
+
+kv::Outcome DoneWith(const Collection& collection) {
+  storage::v1::MetaResult result;
+  *result.mutable_collection() = collection;
+  return Done(result);
+}
+
+kv::Outcome DoneWith(uint64_t number) {
+  storage::v1::MetaResult result;
+  result.set_number(number);
+  return Done(result);
+}
+
+// Finds a ready collection by NAME@ID.
+absl::StatusOr<std::optional<Collection>> LoadExactly(const std::string& name,
+                                                      const kv::IndexedBatch& batch) {
+  auto found = LoadCollectionByName(std::string(api::NameWithoutId(name)), batch);
+  if (!found.ok()) return found;
+  const Collection one = found->value_or(Collection());
+  if (api::NameWithId(one) != name || !one.ready() || one.dropping() ||
+      one.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES)
+    found->reset();
+  return found;
+}
+
+absl::StatusOr<uint64_t> LoadCount(uint64_t counter, const kv::IndexedBatch& batch) {
+  const auto row = batch.Get(IdRow('h', counter));
+  if (!row.ok()) return row.status();
+  return DecodeNumber(row->value_or(""));
+}
+
+}  // namespace
+
+absl::StatusOr<kv::Outcome> ChangeSeal(const storage::v1::ChangeSeal& command,
+                                       kv::IndexedBatch* batch) {
+  const auto found = LoadExactly(command.name(), *batch);
+  if (!found.ok()) return found.status();
+  if (!found->has_value()) return RefuseOvertaken(command.name());
+  Collection collection = **found;
+  if (command.lifted() == 0) {
+    collection.set_seal(collection.seal() | 1);
+    collection.set_sealed(true);
+  } else if (command.lifted() == collection.seal()) {
+    collection.clear_sealed();
+  }
+  if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
+  return DoneWith(collection);
+}
+
+absl::StatusOr<kv::Outcome> CreateClosed(const backup::v1::CreateClosedCollectionRequest& command,
+                                         uint64_t* next_id, kv::IndexedBatch* batch) {
+  Collection wanted;
+  wanted.set_name(command.name());
+  wanted.set_type(command.type());
+  *wanted.mutable_options() = command.options();
+  wanted.set_closed_by(command.token());
+  const auto found = LoadCollectionByName(command.name(), *batch);
+  if (!found.ok()) return found.status();
+  if (!found->has_value() || (*found)->dropping()) return CreateCollection(wanted, next_id, batch);
+  const Collection& old = **found;
+  if (old.closed_by() == command.token()) return DoneWith(old);
+  // A client may have written if the seal was lifted since the caller looked, even for a moment.
+  const bool stayed_sealed = old.seal() % 2 == 1 && old.seal() == command.seal();
+  const bool has_no_writes = old.closed_by() != 0 || !old.ready() || stayed_sealed;
+  if (old.id() != command.replaces() || !has_no_writes) return RefuseOvertaken(command.name());
+  return ReplaceCollection(old, wanted, next_id, batch);
+}
+
+absl::StatusOr<kv::Outcome> OpenCollections(const backup::v1::OpenCollectionsRequest& command,
+                                            kv::IndexedBatch* batch) {
+  std::map<uint64_t, Collection> collections;
+  for (const std::string& name : command.names()) {
+    const auto found = LoadExactly(name, *batch);
+    if (!found.ok()) return found.status();
+    if (!found->has_value()) return RefuseOvertaken(name);
+    collections[(*found)->id()] = **found;
+  }
+  storage::v1::MetaResult result;
+  for (auto& [id, collection] : collections) {
+    collection.clear_closed_by();
+    collection.set_seal(collection.seal() + collection.seal() % 2);
+    if (collection.sealed()) *result.add_unsealed() = collection;
+    if (absl::Status status = PutCollection(collection, batch); !status.ok()) return status;
+  }
+  return Done(result);
+}
+
+absl::StatusOr<kv::Outcome> ExtendHistory(const storage::v1::ExtendHistory& command,
+                                          kv::IndexedBatch* batch) {
+  const absl::StatusOr<uint64_t> reached = LoadCount(command.seen_counter(), *batch);
+  if (!reached.ok()) return reached.status();
+  if (*reached < command.seen_count()) {
+    return Refusal(kv::OutcomeCode::kFailedPrecondition,
+                   "the history of the backup is gone: the cluster was put back to older disks, is "
+                   "a copy of the saved one, or was recovered from a lost majority; keep the "
+                   "backup, which may have the only copy of later writes");
+  }
+  const absl::StatusOr<uint64_t> count = LoadCount(command.counter(), *batch);
+  if (!count.ok()) return count.status();
+  batch->Put(IdRow('h', command.counter()), CollectionPrefix(*count + 1));
+  return DoneWith(*count + 1);
+}
+
+absl::StatusOr<kv::Outcome> RaiseRevision(storage::v1::RaiseRevision command,
+                                          kv::IndexedBatch* batch) {
+  const std::string row = Row(absl::StrCat("e", command.name()));
+  const auto found = Load<storage::v1::RaiseRevision>(row, *batch);
+  if (!found.ok()) return found.status();
+  command.set_revision(std::min(command.revision(), kRememberedRevisionMax));
+  if (const auto& old = *found; old.has_value())
+    command.set_revision(std::max(
+        command.revision(), api::RevisionAfter(old->revision(), old->at_ms(), command.at_ms())));
+  batch->Put(row, Serialize(command));
+  return DoneWith(command.revision());
+}
+
+}  // namespace rasputin::range::meta
