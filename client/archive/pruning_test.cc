@@ -38,6 +38,21 @@ Manifest ThreeBases(uint64_t last_ms) {
   return manifest;
 }
 
+TEST(Pruning, AShorterWindowWaitsForADayAndTheFormerOneCallsItOff) {
+  Manifest manifest;
+  const auto settle = [&](uint64_t window_ms, uint64_t now_ms) {
+    manifest.set_last_mark(now_ms << 16);
+    SettleWindow(window_ms, /*confirmed=*/false, now_ms << 16, &manifest);
+    return manifest.window_ms();
+  };
+  manifest.set_window_ms(9);
+  EXPECT_EQ(settle(1, 0), 9u);
+  EXPECT_EQ(settle(9, 1), 9u);
+  EXPECT_EQ(settle(1, kGraceMs), 9u);
+  EXPECT_EQ(settle(1, 2 * kGraceMs - 1), 9u);
+  EXPECT_EQ(settle(1, 2 * kGraceMs), 1u);
+}
+
 TEST(Pruning, KeepsTheWholeWindowByTheSlowerOfMarkAndClock) {
   struct Case {
     uint64_t last_ms, now_ms;

@@ -118,7 +118,8 @@ absl::StatusOr<uint64_t> Tracks::Poll(const std::vector<Track*>& tracks, uint64_
         round->floor = std::max(round->floor, result->floor());
         round->ranges += std::max(result->ranges(), 1U);
         track->is_wide = result->ranges() == 0 || result->ranges() > kPolledRangesMax;
-        if (track->job.valid()) return absl::OkStatus();
+        // Judge acts on repeated failures, and could not while another job runs.
+        if (track->job.valid() || track->failed_jobs > 1) return absl::OkStatus();
         if (cursors[index].without_changes()) result->set_complete(IsKeyspace(*track->saved));
         if (track->saved->version() != 0) return Start(track, closed, result);
         round->found_gap |= track->rows_at == 0;

@@ -422,6 +422,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, upgrades";
     case Instrument::kDisasters:
       return "simulator, disasters";
+    case Instrument::kRestores:
+      return "simulator, restores";
     case Instrument::kSettings:
       return "simulator, settings";
     case Instrument::kRecoveries:

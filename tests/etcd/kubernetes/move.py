@@ -169,7 +169,8 @@ def restart(plane: control_plane.ControlPlane, store: Store, where: str) -> None
 
 def move(plane: control_plane.ControlPlane, shop: Shop, source: Etcd, target: Rasputin) -> None:
     command = target.command_line("--output=json", "--timeout=60s", "etcd", "import", KEYSPACE,
-                                  "--follow", "--from", source.urls[0], *source.tls)
+                                  "--follow", "--quiet-time=3s", "--from", source.urls[0],
+                                  *source.tls)
     with shop.writing(), nodes.spawn(command, stdout=subprocess.PIPE) as importer:
         assert importer.stdout
         try:

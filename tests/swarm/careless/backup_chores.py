@@ -122,9 +122,9 @@ class Archivist:
         """A restore that ends with 0 equals the cluster at its restore point."""
         for tenant in tenants:
             name = f"copy{next(self._numbers)}"
-            done = self._site.cli("--timeout=40s", "--output=json", "restore", place, "--into", name,
-                                  "--collection", tenant.name, "--without-retention",
-                                  *([f"--at={at}"] if at else []))
+            done = self._site.cli("--timeout=40s", "--output=json", "restore", place,
+                                  "--into", name, "--collection", tenant.name,
+                                  "--without-retention", *([f"--at={at}"] if at else []))
             what = f"the restore of {tenant.name} from {place.name} at {at}"
             self._site.record.say(f"{what} ended with {done.returncode} {done.stderr[-300:]!r}")
             if done.returncode != 0:

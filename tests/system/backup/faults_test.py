@@ -10,6 +10,7 @@ import unittest
 import zlib
 
 from tests.harness import network
+from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIN
 from tests.harness.waiting import until
 from tests.system.backup.harness import Cluster, Test, await_mark
@@ -97,10 +98,10 @@ class FaultsTest(Test):
         follower.kill()
         follower.wait()
         empty = Cluster(self)
-        files = sorted(self.backup.glob("*-*"))
+        files = sorted(self.backup.glob("*-*.?"))
         self.assertEqual([file.name.split("-")[1] for file in files],
                          ["base"] * 2 + ["journal"] * 2)
-        for number, file in enumerate([self.backup / "MANIFEST", *files]):
+        for number, file in enumerate(files):
             name, good = file.name, file.read_bytes()
             faults = [good[:at] + bytes([good[at] ^ 1]) + good[at + 1:]
                       for at in (0, 3, 5, len(good) // 2, len(good) - 2)] + [b"", good[:-2]]
@@ -115,11 +116,11 @@ class FaultsTest(Test):
 
         manifest = self.backup / "MANIFEST"
         text = manifest.read_bytes()
-        newer = text[:text.rindex(b"checksum")].replace(b"backup 5", b"backup 6")
+        newer = text[:text.rindex(b"checksum")].replace(b"backup 6", b"backup 7")
         manifest.write_bytes(newer + b"checksum %d\n" % zlib.crc32(newer))
         empty.fails(4, "use a newer rasputin", "restore", self.backup)
         manifest.write_bytes(text.decode().encode("utf-16"))
-        empty.fails(1, "UTF-16", "restore", self.backup)
+        empty.fails(1, "UTF-16", "verify-backup", self.backup)
         manifest.write_bytes(b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n"))
         file.write_bytes(good[:-1])
         empty.fails(1, "or restore with --at", "restore", self.backup)
@@ -148,16 +149,12 @@ class FaultsTest(Test):
     def test_an_interrupted_restore_shows_and_is_finished_by_a_repeat(self):
         self.fill(3, 100)
         self.cluster.set(b"large", bytes(2 << 20))
-        self.cluster.run("backup", self.folder / "older")
         follower = self.follow()
-        first = await_mark(follower)
         await_mark(follower, self.cluster.set(b"0000", b"changed"))
         empty = Cluster(self, flags=["--message-bytes-max=1MiB"])
         empty.fails(5, "the restore is unfinished", "restore", self.backup)
-        self.assertIn(UNFINISHED, empty.rows())
-        self.assertRegex(empty.unfinished_restores()[0], "^default: restoring default of backup")
-        empty.fails(4, "overwrites nothing", "restore", self.folder / "older")
-        empty.fails(4, "of a later restore point", "restore", self.backup, "--at", first)
+        self.assertIn("is closed", Caller(empty.endpoints[0]).get(b"0000").message)
+        self.assertEqual(empty.unfinished_restores(), ["default: restoring has closed it"])
         self.cluster.call("KvService/Delete", key=b"0001")
         await_mark(follower, self.cluster.set(b"last"))
         empty.restart(0, "--message-bytes-max=20MiB")

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 import struct
 
 from tests.harness import network
@@ -61,6 +62,25 @@ class HistoryTest(Test):
         empty.run("restore", self.backup)
         for name in ("users", "orders"):
             self.assertEqual(list(empty.rows(name)), [name.encode()])
+
+    def test_a_follower_ends_on_an_older_disk_although_other_backups_run_there(self):
+        cluster = Cluster(self)
+        follower = self.follow(cluster)
+        await_mark(follower, move(cluster, a=100, b=100, c=100))
+        cluster.stop(0)
+        shutil.copytree(cluster.nodes.storage(0), self.folder / "snapshot")
+        cluster.restart(0)
+        await_mark(follower, move(cluster, a=50, b=150))
+        cluster.stop(0)
+        shutil.rmtree(cluster.nodes.storage(0))
+        os.rename(self.folder / "snapshot", cluster.nodes.storage(0))
+        cluster.restart(0)
+        move(cluster, a=90, c=110)
+        self.ends(follower, 4, "older disks")
+        cluster.run("backup", self.folder / "other")
+        cluster.fails(4, "older disks", "backup", self.backup, "--window=1s", "--shorten-window")
+        cluster.run("restore", self.backup, "--into=copy")
+        self.assertEqual(cluster.rows("copy"), {b"a": b"50", b"b": b"150", b"c": b"100"})
 
     def test_a_new_cluster_disowns_bare_positions(self):
         version = Cluster(self).set(b"k")

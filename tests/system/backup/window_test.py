@@ -28,7 +28,9 @@ class WindowTest(Test):
         self.ends(follower)
 
     def first_mark(self):
-        return int((self.backup / "MANIFEST").read_text().split("marks ")[1].split()[0])
+        process = self.spawn([RASPUTIN, "verify-backup", self.backup, "--output=json"])
+        self.ends(process)
+        return int(json.loads(process.out.read_text())["first_mark"])
 
     def test_old_files_go_unless_a_reader_needs_them_and_the_window_stays_exact(self):
         cluster = Cluster(self)
@@ -48,7 +50,7 @@ class WindowTest(Test):
         foreign = self.backup / "1-base-notes.txt"
         for file in (reader, foreign):
             file.touch()
-        follower = self.follow(cluster, "--window=1s")
+        follower = self.follow(cluster, "--window=1s", "--shorten-window")
         for _ in range(2):
             before = self.first_mark()
             until(lambda: write() or self.first_mark() > before, follower.err.read_text)
@@ -177,7 +179,8 @@ class WindowTest(Test):
         await_mark(follower, root.ok("KvService/Set", collection="tenant", key=b"k").version)
         self.assertIn("'tenant' is not saved any more", follower.err.read_text())
         lost = marks_of(follower)[-1]
-        until(lambda: self.first_mark() > lost)
+        await_mark(follower, lost + (4000 << 16))
+        self.assertLess(self.first_mark(), lost)
         self.assertIn("tenant", root.ok("BackupService/ListBackups").backups[0].problem)
         cluster.rasputin("role", "update", "saver", "--allow=read:tenant", "--wait")
         until(lambda: not root.ok("BackupService/ListBackups").backups[0].problem)
@@ -213,21 +216,15 @@ class WindowTest(Test):
         empty.run("restore", self.backup, "--collection=slow")
         self.assertEqual(list(empty.rows("slow")), [b"k"])
 
-    def test_a_repeated_restore_keeps_its_base(self):
+    def test_a_shorter_window_warns_and_keeps_the_old_restore_points(self):
         cluster = Cluster(self)
-        cluster.set(b"deleted")
-        follower = self.follow(cluster, "--window=100s")
+        self.stop(self.follow(cluster, "--window=180d"))
         first = self.first_mark()
-        empty = Cluster(self)
-        empty.set(b"deleted")
-        empty.set(b"!rasputin-restore-unfinished",
-                  b"restoring default of backup %d at %d" % (first, first))
-        cluster.call("KvService/Delete", key=b"deleted")
-        until(lambda: cluster.set(b"large", bytes(2 << 20))
-              and cluster.run("verify-backup", self.backup)["bases"] > 1)
-        empty.run("restore", self.backup)
-        self.assertEqual(list(empty.rows()), [b"large"])
-        self.stop(follower)
+        follower = self.follow(cluster, "--window=1s", "--overdue-after=1s")
+        await_mark(follower, cluster.set(b"k") + (3000 << 16))
+        until(lambda: "shorter" in cluster.call("BackupService/ListBackups")[0].backups[0].problem)
+        self.assertIn("--shorten-window", follower.err.read_text())
+        self.assertEqual(self.first_mark(), first)
 
     def test_more_collections_than_a_list_a_snapshot_or_a_commit_can_have(self):
         cluster = Cluster(self)

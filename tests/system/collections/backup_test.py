@@ -54,7 +54,7 @@ class BackupTest(cluster.ClusterCase):
         return self.cluster.rasputin("restore", self.folder, "--into", into, *flags, code=code)
 
     def check_both_marks(self, state_of, change):
-        """The second restore finds the first one as if it had broken off."""
+        """The second restore finds the first one as if version 0.4.0 had broken it off."""
         before = state_of(self.name)
         process, first_mark = self.follow()
         change()
@@ -68,7 +68,8 @@ class BackupTest(cluster.ClusterCase):
         for _ in range(2):
             self.note(copy, self.options(copy).restore_note.replace("restored", "restoring"))
             self.assertIn(f"{copy}: restoring".encode(), self.cluster.cli("doctor").stdout)
-            self.restore(copy)
+            self.assertIn(b"clients may have written", self.restore(copy, code=REFUSED))
+            self.restore(copy, "--discard-unfinished")
             self.assertNotIn(f"{copy}: restoring".encode(), self.cluster.cli("doctor").stdout)
             self.assertEqual(state_of(copy), after)
         options = self.options(copy)

@@ -40,7 +40,10 @@ NEUTRAL_FIELDS = {
     "SnapshotRequest": "at hold_ms",
     "SubscribeRequest": "after by_key keys_only late_samples history",
     "WatchRequest": "history",
-    "ReadChangesRequest": "until hold_ms wait_ms",
+    "ReadChangesRequest": "until hold_ms wait_ms history",
+    "SealCollectionRequest": "id",
+    "CreateClosedCollectionRequest": "type options token replaces seal",
+    "AppendBatchesRequest": "partition expected_offset first_offset batches",
     "ReadJournalRequest": "after until with_series page_token",
     "Cursor": "after without_changes",
     # The meta range judges the name; see backups_test.py.
@@ -329,6 +332,16 @@ def _backup_cases():
         if len(names) == 1:  # An allowed call is refused because it has no versions.
             yield Case("BackupService/ReadJournal", reads,
                        dict(collection=names[0], collection_id=2), ("INVALID_ARGUMENT",))
+    for name in ("orders", "orders2", "scratch"):  # The allowed calls name no id and no token.
+        restores = every(has("manage", name), covers("write", name, b"", b""))
+        yield Case("BackupService/SealCollection", restores, dict(name=name),
+                   ("FAILED_PRECONDITION",))
+        yield Case("BackupService/OpenCollections", restores, dict(names=[name + "@0"]),
+                   ("FAILED_PRECONDITION",))
+        yield Case("BackupService/CreateClosedCollection", restores, dict(name=name),
+                   ("INVALID_ARGUMENT",))
+        yield Case("BackupService/AppendBatches", covers("write", name, b"s", b"s\0"),
+                   dict(collection=name + "@0", stream=b"s"), ("NOT_FOUND",))
     yield report(reads_any, [])
     yield Case("BackupService/ListBackups", has("inspect"), dict(after="a"))
     yield Case("BackupService/ForgetBackup", either(reads_any, has("operate")), dict(name="absent"))

@@ -5,7 +5,6 @@ import concurrent.futures
 import os
 import pathlib
 import resource
-import signal
 import tempfile
 import threading
 
@@ -42,32 +41,37 @@ class Contract:
         for name in names:
             child = self.locked(f"{self.location}/{name}//")
             self.assertEqual(child("location"), [f"{self.location}/{name}".encode()])
-            child("replace", name, "text")
+            child("swap", name, "text")
             child("write", "stays", "text")
             self.assertEqual((child.read(name), child.names(name[:2])), (b"text", [name]))
             child("remove", name)
             self.assertEqual(parent("list_child", name), [b"stays"])
         self.assertEqual(parent.names(), sorted(name + "/" for name in names))
 
-    def test_a_second_writer_is_refused_until_the_first_has_left(self):
-        first, second = self.locked(), self.open()
-        first("replace", "M", "1")
-        with self.refused("is being written by another backup; stop that first"):
-            second("lock")
-        with self.refused(""):
-            second("replace", "M", "lost")
-        first("replace", "M", "2")
-        first.close()
-        second("lock")
-        self.assertEqual(second.read("M"), b"2")
-        second("replace", "M", "3")
-        self.assertEqual((second.read("M"), second.names()), (b"3", ["M"]))
+    def test_a_swap_needs_the_expected_content_and_can_be_repeated(self):
+        storage = self.locked()
+        for call in (["1"], ["1"], ["2", "1"], ["2", "1"]):
+            storage("swap", "M", *call)
+        for call in (["M", "3"], ["M", "3", "1"], ["absent", "3", "1"]):
+            with self.refused("", "ALREADY_EXISTS"):
+                storage("swap", *call)
+        self.assertEqual((storage.read("M"), storage.names()), (b"2", ["M"]))
 
 
 class FolderTest(Contract, driven.Test):
     def fill(self, _, names):
         for name in names:
             pathlib.Path(self.location, name).touch()
+
+    def test_a_second_writer_is_refused_until_the_first_has_left(self):
+        first, second = self.locked(), self.open()
+        with self.refused("is being written by another backup; stop that first"):
+            second("lock")
+        with self.refused(""):
+            second("swap", "M", "lost")
+        first.close()
+        second("lock")
+        second("swap", "M", "text")
 
     def test_files_are_private_and_links_and_pipes_do_no_harm(self):
         storage, place = self.locked(), pathlib.Path(self.location)
@@ -83,9 +87,9 @@ class FolderTest(Contract, driven.Test):
 
     def test_a_failed_write_leaves_nothing(self):
         storage = self.locked()
-        storage("replace", "M", "old")
+        storage("swap", "M", "old")
         resource.prlimit(storage.process.pid, resource.RLIMIT_FSIZE, (10, 10))
-        for method, name in (("write", "file"), ("replace", "M")):
+        for method, name in (("write", "file"), ("swap", "M")):
             with self.refused("make room"):
                 storage(method, name, "x" * 11)
         self.assertEqual((storage.names(), storage.read("M")), (["M"], b"old"))
@@ -97,7 +101,7 @@ class FolderTest(Contract, driven.Test):
             first.read("M")
         self.locked()
         with self.refused("was replaced"):
-            first("replace", "M", "text")
+            first("swap", "M", "text")
 
 
 class BucketTest(Contract, driven.Test):
@@ -121,50 +125,21 @@ class BucketTest(Contract, driven.Test):
         with self.refused("create the bucket"):
             self.open("s3://absent").read("M")
 
-    def test_a_paused_writer_cannot_undo_the_work_of_its_successor(self):
-        first = self.locked()
-        first("replace", "M", "first")
-        first.process.send_signal(signal.SIGSTOP)
-        with self.refused("stopped", "CANCELLED"):
-            self.open()("lock", "stop")
-        second = self.locked()
-        first.process.send_signal(signal.SIGCONT)
-        for call in (("replace", "M", "late"), ("remove", "M"), ("lock",)):
-            with self.refused("taken over"):
-                first(*call)
-        first.close()
-        self.assertEqual((second.read("M"), len(self.server.sizes(self.id()))), (b"first", 2))
-        second("replace", "M", "second")
-        second.close()
-        self.assertEqual(self.server.sizes(self.id()), {self.id() + "/M": 6})
-
-    def test_one_of_several_simultaneous_writers_wins(self):
+    def test_one_of_several_simultaneous_creations_wins(self):
+        writers = [self.locked() for _ in range(4)]
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            calls = [pool.submit(one, "lock") for one in [self.open() for _ in range(4)]]
-        refusals = [str(call.exception()) for call in calls if call.exception()]
-        self.assertEqual(["another backup" in text for text in refusals], [True] * 3, refusals)
+            calls = [pool.submit(one, "swap", "M", number) for number, one in enumerate(writers)]
+        self.assertEqual([b"%d" % number for number, call in enumerate(calls)
+                          if not call.exception()], [writers[0].read("M")])
 
-    def test_a_change_by_somebody_else_is_not_overwritten(self):
-        storage = self.locked()
-        storage("replace", "old", "mine")
-        with self.refused("", "NOT_FOUND"):
-            storage.read("new")
-        for name in ("old", "new"):
-            self.server.request("PUT", f"{self.id()}/{name}", b"theirs")
-            for _ in range(2):
-                with self.refused("changed by another writer"):
-                    storage("replace", name, "late")
-                self.assertEqual(storage.read(name), b"theirs")
-
-    def test_kills_of_the_server_cost_neither_the_lock_nor_a_file(self):
+    def test_kills_of_the_server_cost_no_file(self):
         storage, written, done = self.locked(), [], threading.Event()
 
         def write():
             while not done.is_set():
                 try:
-                    storage("write", len(written), len(written))
-                    storage("replace", "M", os.urandom(8))
-                    self.assertEqual(len(storage.names()), len(written) + 2)
+                    storage(("write", "swap")[len(written) % 2], len(written), len(written))
+                    self.assertEqual(len(storage.names()), len(written) + 1)
                     written.append(storage.read(len(written)))
                 except driven.Refusal as refusal:
                     self.assertRegex(str(refusal), "^UNAVAILABLE")

@@ -2,11 +2,9 @@
 """The errors that S3's documents describe, and servers that depart from them."""
 
 import threading
-import time
 
 from tests.harness import network
-from tests.harness.waiting import until
-from tests.system.storage import driven, scripted_s3
+from tests.system.storage import scripted_s3
 from tests.system.storage.scripted_s3 import HANG_UP, LOCK, Answer, error
 
 
@@ -21,7 +19,7 @@ class RequestTest(scripted_s3.Test):
         storage = self.open()
         for fault in (error(503, "SlowDown"), error(200, "InternalError"), Answer(502, b"<html>"),
                       error(409, "OperationAborted"), error(400, "RequestTimeout"), Answer(429),
-                      error(400, "BadDigest"), Answer(200, b"Welcome"), HANG_UP):
+                      error(400, "BadDigest"), Answer(200, b"Welcome"), Answer(404), HANG_UP):
             self.server.script = [fault]
             storage("write", "file", repr(fault))
             self.assertEqual(storage.read("file").decode(), repr(fault))
@@ -38,7 +36,6 @@ class RequestTest(scripted_s3.Test):
         for fault, advice in (
                 (error(403, "AccessDenied", "<Message>a\nb</Message>"), r"a\\nb.*s3:GetObject"),
                 (error(403, "InvalidObjectState"), "archive class"),
-                (Answer(404, b"<html/>"), "AWS_ENDPOINT_URL"),
                 (Answer(302, b"", {"Location": "/backups/p/other"}), "AWS_ENDPOINT_URL"),
                 (Answer(206, b"ab", {"Content-Range": "bytes 0-1/9"}), "wrong part"),
                 (Answer(200, bytes(66 << 20)), "too long")):
@@ -100,53 +97,53 @@ class RequestTest(scripted_s3.Test):
 
 class WriterTest(scripted_s3.Test):
     def test_a_lost_answer_is_resolved_by_reading(self):
-        storage = self.locked()
-        storage("replace", "M", "first")
-        for fault in (HANG_UP, error(500, "InternalError")):
-            self.server.script = [lambda request: self.server.serve(request) and fault]
-            storage("replace", "M", repr(fault))
-            self.assertEqual(self.server.requests[-1].method, "GET")
-        self.server.script = [error(409, "ConditionalRequestConflict")]
-        storage("replace", "M", "last")
-        self.assertEqual(storage.read("M"), b"last")
-
-    def test_a_late_write_of_its_own_is_no_rival(self):
         storage, server = self.locked(), self.server
-        storage("replace", "M", "first")
-        server.script = [Answer(503)] * 9
-        with self.refused("", "UNAVAILABLE"):
-            storage("replace", "M", "late")
-        (late,) = (request for request in server.requests if request.body == b"late")
-        server.script = [server.serve, lambda request: server.serve(late) and server.serve(request)]
-        storage("replace", "M", "last")
+        for name, fault in enumerate((HANG_UP, error(500, "InternalError"))):
+            server.script = [server.serve, lambda request: server.serve(request) and fault]
+            storage("swap", name, "text")
+            self.assertEqual(server.requests[-1].method, "GET")
+        server.script = [server.serve, error(409, "ConditionalRequestConflict")]
+        storage("swap", "M", "last")
         self.assertEqual(storage.read("M"), b"last")
 
-    def test_a_long_outage_does_not_cost_the_lock(self):
-        storage = self.locked()
-        self.server.outage = HANG_UP
-        time.sleep(12)
-        with self.refused("", "UNAVAILABLE"):
-            storage("replace", "M", "first")
-        self.server.outage = None
-        storage("replace", "M", "last")
-        self.assertEqual(storage.read("M"), b"last")
+    def test_a_rival_between_the_read_and_the_write_wins(self):
+        storage, server = self.locked(), self.server
+        server.script = [server.serve, lambda request: server.objects.update(
+            {request.target: b"theirs"}) or server.serve(request)]
+        with self.refused("", "ALREADY_EXISTS"):
+            storage("swap", "M", "mine")
+        self.assertEqual(storage.read("M"), b"theirs")
 
-    def test_a_lock_that_a_successor_has_released_is_lost(self):
-        storage = self.locked()
-        with self.server.mutex:
-            del self.server.objects[LOCK]
-        with self.assertRaisesRegex(driven.Refusal, "taken over"):
-            until(lambda: storage("replace", "M", "text"))
+    def test_the_lock_of_a_released_command_is_heeded_until_it_is_silent(self):
+        serve = self.server.serve
+        self.server.objects[LOCK] = b"holder"
+        self.server.serve = lambda request: self.server.objects.update(
+            {LOCK: self.server.objects[LOCK] + b"+"}) or serve(request)
+        with self.refused("is being written by another backup"):
+            self.locked()
+        self.server.serve = serve
+        self.locked()
+        self.assertEqual(self.server.objects, {})
 
     def test_changes_are_noticed_on_servers_without_conditions(self):
         for self.server.conditions in ("ignored", "rejected", "never true"):
             storage = self.locked()
-            storage("replace", "M", "mine")
-            self.server.objects["/backups/p/M"] = b"theirs"
-            with self.refused("changed by another writer"):
-                storage("replace", "M", "late")
-            storage.close()
-            self.assertEqual(self.server.objects, {"/backups/p/M": b"theirs"})
+            storage("swap", "M", "first")
+            storage("swap", "M", "theirs", "first")
+            for expected in ([], ["first"]):
+                with self.refused("", "ALREADY_EXISTS"):
+                    storage("swap", "M", "late", *expected)
+            self.assertEqual(self.server.objects.pop("/backups/p/M"), b"theirs")
+
+    def test_only_writes_carry_the_headers_for_encryption(self):
+        header = "x-amz-server-side-encryption"
+        for variables, sent in ((dict(RASPUTIN_S3_ENCRYPTION="aes256"), ["AES256"]),
+                                (dict(RASPUTIN_S3_KMS_KEY_ID="alias/a"), ["aws:kms", "alias/a"])):
+            self.open(**variables)("swap", sent[0], "text")
+            self.assertEqual([[value for name, value in request.headers.items() if header in name]
+                              for request in self.server.requests[-2:]], [[], sent])
+        with self.refused("set RASPUTIN_S3_ENCRYPTION to"):
+            self.open(RASPUTIN_S3_ENCRYPTION="yes").names()
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """A small server of S3 on the loopback, whose next answers a test can dictate.
 
-It checks signatures and checksums. The requests of the lock bypass the script, because they come at
-any time. Lists are always empty.
+It checks signatures and checksums. The requests for the lock of version 0.4.0 bypass the script.
+Lists are always empty.
 """
 
 import base64

@@ -1,0 +1,101 @@
+// Writers that share a folder without knowing of each other, and files of the index that get lost.
+
+#include "client/archive/publisher.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/storage/folder.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::client::backup {
+namespace {
+
+class PublisherTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    std::filesystem::remove_all(path_);
+    ASSERT_TRUE(archive_.Lock().ok());
+  }
+
+  static Manifest ManifestAt(uint64_t mark) {
+    Manifest manifest;
+    manifest.add_bases();
+    manifest.set_last_mark(mark);
+    manifest.mutable_tail()->add_pieces()->set_encoded(Tail());
+    return manifest;
+  }
+  static const std::string& Tail() {
+    static const auto* const tail = new std::string(RandomBytes(100'000));
+    return *tail;
+  }
+
+  std::unique_ptr<Publisher> Start() {
+    return std::make_unique<Publisher>(&archive_, ReadIndex(&archive_).value());
+  }
+  uint64_t LastMark() { return ReadManifest(&archive_).value().last_mark(); }
+  std::vector<std::string> Commits() { return archive_.List(kCommitPrefix).value(); }
+
+  const std::string path_ = testing::TempDir() + "/published";
+  Archive archive_{std::make_unique<storage::Folder>(path_), {}};
+};
+
+TEST_F(PublisherTest, APausedWriterFailsWhetherItsNextNumberIsTakenOrRemovedAgain) {
+  for (const bool successor_ends : {false, true}) {
+    const auto first = Start();
+    ASSERT_TRUE(first->Publish(ManifestAt(1)).ok());
+    auto second = Start();
+    ASSERT_TRUE(second->Publish(ManifestAt(2)).ok());
+    if (successor_ends) second.reset();
+    for (int attempt = 0; attempt < 2; ++attempt) EXPECT_FALSE(first->Publish(ManifestAt(3)).ok());
+    EXPECT_EQ(LastMark(), 2u);
+  }
+}
+
+TEST_F(PublisherTest, CommitsStayFewAndSmall) {
+  const auto writer = Start();
+  for (uint64_t mark = 1; mark <= 250; ++mark) ASSERT_TRUE(writer->Publish(ManifestAt(mark)).ok());
+  EXPECT_EQ(LastMark(), 250u);
+  const std::vector<std::string> names = Commits();
+  EXPECT_LT(names.size(), 205u);
+  EXPECT_LE(std::count_if(names.begin(), names.end(),
+                          [this](const std::string& name) {
+                            return archive_.ReadBytes(name).value_or("").size() > 500;
+                          }),
+            2);
+}
+
+TEST_F(PublisherTest, TheLastCommitAndTheCopyStandInForEachOther) {
+  for (const uint64_t mark : {1, 2}) {
+    ASSERT_TRUE(Start()->Publish(ManifestAt(mark)).ok());
+    ASSERT_EQ(Commits().size(), 1u);
+    const std::string name = mark == 1 ? kManifestName : Commits()[0];
+    ASSERT_TRUE(archive_.storage()->Write(name, "changed").ok());
+    EXPECT_TRUE(absl::IsDataLoss(ReadIndex(&archive_).value().spare));
+    EXPECT_EQ(LastMark(), mark);
+    ASSERT_TRUE(archive_.Remove({name}).ok());
+    EXPECT_EQ(LastMark(), mark);
+  }
+}
+
+TEST_F(PublisherTest, ALostPatchIsDamageAndLeavesTheEarlierRestorePoints) {
+  const auto writer = Start();
+  Manifest manifest = ManifestAt(0);
+  for (uint64_t mark = 1; mark <= 3; ++mark) {
+    manifest.set_last_mark(mark);
+    manifest.mutable_tail()->add_pieces()->set_encoded(RandomBytes(1000));
+    ASSERT_TRUE(writer->Publish(manifest).ok());
+  }
+  const std::vector<std::string> names = Commits();
+  ASSERT_TRUE(archive_.Remove({names.begin() + 1, names.end() - 1}).ok());
+  EXPECT_TRUE(absl::IsDataLoss(ReadIndex(&archive_).value().damage));
+  EXPECT_EQ(LastMark(), 1u);
+}
+
+}  // namespace
+
+}  // namespace rasputin::client::backup

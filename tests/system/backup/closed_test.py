@@ -1,0 +1,138 @@
+#!/usr/bin/python3
+"""Clients, backups and other restores meet a restore that has not ended."""
+
+import json
+import os
+
+from tests.harness import network
+from tests.harness.callers import Caller
+from tests.harness.waiting import until
+from tests.system.backup.harness import Cluster, Test, await_mark
+
+STREAM = dict(stream=b"s")
+CELL = dict(metric="m", values=[1])
+CALLS = {
+    "KV": [("KvService/Get", dict(key=b"k")), ("KvService/Set", dict(key=b"k")),
+           ("KvService/Scan", {}), ("ChangeService/Subscribe", {})],
+    "LOG": [("LogService/Append", dict(records=[{}], **STREAM)), ("LogService/Read", STREAM)],
+    "OBJECT": [("ObjectService/Put", dict(name=b"n")), ("ObjectService/List", {})],
+    "TIMESERIES": [("TimeseriesService/Record", dict(cells=[CELL])),
+                   ("TimeseriesService/Scan", {})],
+    "ETCD": [("KeyspaceService/Describe", {})],
+}
+
+
+class ClosedTest(Test):
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster(self)
+        self.caller = Caller(self.cluster.endpoints[0])
+        self.addCleanup(self.caller.close)
+
+    def close(self, name, kind="KV", **fields):
+        return self.cluster.call("BackupService/CreateClosedCollection", name=name, token=7,
+                                 type="COLLECTION_TYPE_" + kind, **fields)[0].collection.id
+
+    def revision(self):
+        return self.cluster.call("KeyspaceService/Describe", collection="k")[0].revision
+
+    def test_all_types_tell_clients_to_try_again_until_they_are_opened(self):
+        for kind, calls in CALLS.items():
+            name = kind.ljust(128, "x")
+            number = self.close(name, kind)
+            for rpc, fields in calls:
+                answer = self.caller.call(rpc, collection=name, **fields)
+                self.assertEqual(answer.code, "UNAVAILABLE", f"{rpc}: {answer}")
+                self.cluster.call(rpc, collection=f"{name}@{number}", **fields)
+            self.cluster.run("collection", "open", name, "--yes")
+            for rpc, fields in calls:
+                self.caller.ok(rpc, collection=name, **fields)
+
+    def test_a_repeat_shuts_out_its_predecessor(self):
+        self.cluster.set(b"saved")
+        self.cluster.run("backup", self.backup)
+        first = f"copy@{self.close('copy')}"
+        self.cluster.set(b"half", collection=first)
+        self.cluster.run("restore", self.backup, "--into=copy")
+        late = self.caller.call("KvService/Set", collection=first, key=b"k")
+        self.assertNotEqual(late.code, "OK")
+        self.assertNotEqual(self.caller.call("BackupService/OpenCollections", names=[first]).code,
+                            "OK")
+        self.assertEqual(list(self.cluster.rows("copy")), [b"saved"])
+
+    def test_a_seal_on_data_is_named_and_lifted_by_the_repeat(self):
+        self.cluster.set(b"k")
+        self.cluster.run("backup", self.backup)
+        self.cluster.call("BackupService/SealCollection", name="default", id=2)
+        self.cluster.run("range", "split", "m")
+        self.assertNotEqual(self.caller.call("KvService/Set", 0.5, key=b"z").code, "OK")
+        self.assertTrue(self.cluster.unfinished_restores())
+        self.cluster.fails(4, "is not empty", "restore", self.backup)
+        self.cluster.set(b"y")
+        self.assertEqual(self.cluster.unfinished_restores(), [])
+
+    def test_default_is_replaced_after_a_released_restore_only_on_request(self):
+        self.cluster.set(b"saved")
+        self.cluster.run("backup", self.backup)
+        self.cluster.set(b"!rasputin-restore-unfinished", b"restoring default of backup 1 at 1")
+        self.cluster.fails(4, "clients may have written", "restore", self.backup)
+        self.cluster.run("restore", self.backup, "--discard-unfinished")
+        self.cluster.restart(0)
+        self.assertEqual(list(self.cluster.rows()), [b"saved"])
+        self.cluster.fails(4, "cannot be dropped", "collection", "drop", "default", "--yes")
+
+    def test_backups_name_a_closed_collection_and_keep_its_last_copy(self):
+        self.cluster.run("collection", "create", "orders")
+        self.cluster.set(b"k", collection="orders")
+        self.cluster.run("backup", self.backup, "--keep=1")
+        self.cluster.run("collection", "drop", "orders", "--yes")
+        self.close("orders")
+        follower = self.cluster.start("backup", self.folder / "followed", "--follow")
+        await_mark(follower)
+        self.assertIn("'orders' is not saved while it is closed", follower.err.read_text())
+        for _ in range(2):
+            self.cluster.fails(0, "last copy", "backup", self.backup, "--keep=1")
+        old, new = sorted(self.backup.iterdir())
+        self.cluster.fails(1, "'orders' is not restored", "restore", new, "--dry-run")
+        self.cluster.run("restore", old, "--collection=orders")
+        await_mark(follower, self.cluster.set(b"l", collection="orders"))
+        self.cluster.run("restore", self.folder / "followed", "--collection=orders", "--into=copy")
+        self.assertEqual(list(self.cluster.rows("copy")), [b"k", b"l"])
+
+    def test_no_way_back_lowers_a_revision(self):
+        file = self.folder / "etcd.db"
+        self.cluster.run("collection", "create", "k", "--type=etcd")
+        self.cluster.run("backup", self.backup, "--collection=k")
+        self.cluster.run("etcd", "export", "k", file)
+        restore, load = ["restore", self.backup], ["etcd", "import", "k", file]
+        revisions = []
+        for words in (restore, load, [*restore, f"--revision-min={10**14}"], load, restore):
+            self.cluster.run("collection", "drop", "k", "--yes")
+            self.cluster.fails(0, "14 digits" if len(revisions) > 1 else "", *words)
+            revisions.append(self.revision())
+        self.assertEqual(revisions, sorted(set(revisions)))
+        self.assertLess(revisions[1], 10**14)
+        self.cluster.fails(0, "--etcd-tls=copy=", *restore, "--into=copy", "--dry-run")
+
+    def test_a_restore_has_what_was_trimmed_later_and_warns_of_retention_by_size(self):
+        self.cluster.run("collection", "create", "jobs", "--type=log")
+        self.cluster.run("backup", self.backup, "--collection=jobs")
+        for _ in range(50):
+            (last,) = self.cluster.call("LogService/Append", collection="jobs", **STREAM,
+                                        records=[dict(value=os.urandom(1000))])
+        self.cluster.call("LogService/Trim", collection="jobs", before=50, **STREAM)
+        self.cluster.run("collection", "update", "jobs", "--retention-bytes=10KiB")
+        self.cluster.restart(0)
+        until(lambda: self.cluster.nodes.http(0, "readyz")[0] == 200)
+        await_mark(self.cluster.start("backup", self.backup, "--collection=jobs", "--follow"),
+                   last.version)
+        restore = ("restore", self.backup, "--into=copy", "--at", last.version)
+        self.assertIn("--retention-bytes", json.dumps(self.cluster.run(*restore, "--dry-run")))
+        self.cluster.run(*restore, "--without-retention")
+        pages = self.cluster.call("LogService/Read", collection="copy", **STREAM)
+        batches = [batch for page in pages for batch in page.batches]
+        self.assertEqual((len(batches), len({batch.version for batch in batches})), (50, 1))
+
+
+if __name__ == "__main__":
+    network.main()
