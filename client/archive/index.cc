@@ -108,7 +108,9 @@ absl::StatusOr<Index> ReadIndexOnce(Archive* archive) {
     return status;
   if (!copy.ok()) return index;
   // A writer that ends brings MANIFEST up to date before it leaves only one commit.
-  if (numbers.size() == 1) std::swap(index.spare, index.damage);
+  if (numbers.size() == 1 && !copy->is_followed()) std::swap(index.spare, index.damage);
+  if (numbers.empty() && copy->is_followed())
+    index.damage = DamageError(archive->PathOf(std::string(kCommitPrefix) + "*"), "is missing");
   const absl::StatusOr<bool> is_better = IsCopyBetter(archive, *copy, index);
   if (!is_better.ok()) return is_better.status();
   if (*is_better) index.manifest = *std::move(copy);

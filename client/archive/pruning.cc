@@ -20,14 +20,49 @@ constexpr uint64_t kBasesPerWindowMax = 100;
 
 // A collection to which the right was lost stays for kGraceMs, however short the window is.
 uint64_t KeptMs(const Manifest& manifest) {
+  uint64_t kept_ms = manifest.window_ms();
+  if (const archive::v1::Closure* closure = FindClosedWithCopy(manifest))
+    kept_ms += MsOfVersion(manifest.last_mark() - std::min(closure->after(), manifest.last_mark()));
   for (const SavedCollection& saved : manifest.collections()) {
     if (IsHidden(saved) && ReachOf(saved) + VersionAtMs(kGraceMs) > manifest.last_mark())
-      return std::max(manifest.window_ms(), kGraceMs);
+      return std::max(kept_ms, kGraceMs);
   }
-  return manifest.window_ms();
+  return kept_ms;
 }
 
 }  // namespace
+
+void NoteClosed(std::set<std::string> closed, uint64_t after, Manifest* manifest) {
+  for (archive::v1::Closure& closure : *manifest->mutable_closures()) {
+    if (closure.until() == 0 && closed.erase(closure.name()) == 0) closure.set_until(after);
+  }
+  for (const std::string& name : closed) {
+    archive::v1::Closure* const closure = manifest->add_closures();
+    closure->set_name(name);
+    closure->set_after(after);
+  }
+}
+
+std::set<std::string> ClosedAt(const Manifest& manifest, uint64_t at) {
+  std::set<std::string> names;
+  for (const archive::v1::Closure& closure : manifest.closures()) {
+    if (at > closure.after() && (closure.until() == 0 || at <= closure.until()))
+      names.insert(closure.name());
+  }
+  return names;
+}
+
+const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest) {
+  for (const archive::v1::Closure& closure : manifest.closures()) {
+    if (closure.until() != 0) continue;
+    // The copy may also be among the retired ones.
+    if (!manifest.retired().empty()) return &closure;
+    for (const SavedCollection& saved : manifest.collections()) {
+      if (saved.collection().name() == closure.name()) return &closure;
+    }
+  }
+  return nullptr;
+}
 
 void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* manifest) {
   const bool is_shorter =
@@ -69,7 +104,9 @@ bool ForgetBeforeWindow(uint64_t now, Manifest* manifest) {
   manifest->mutable_bases()->DeleteSubrange(0, first);
   const Base& oldest = manifest->bases(0);
   manifest->set_first_mark(oldest.usable_from());
-  manifest->clear_closed();
+  EraseIf(manifest->mutable_closures(), [&](const archive::v1::Closure& closure) {
+    return closure.until() != 0 && closure.until() < oldest.usable_from();
+  });
   const auto is_old = [&](const archive::v1::Run& run) {
     return EpochOfRun(run.name()) < oldest.version();
   };

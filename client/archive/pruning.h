@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_ARCHIVE_PRUNING_H_
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,14 @@ namespace rasputin::client::backup {
 inline bool IsHidden(const SavedCollection& saved) {
   return saved.dropped() && saved.interrupted();
 }
+
+// Brings the closures up to date with the names that are `closed` at some time above `after`.
+void NoteClosed(std::set<std::string> closed, uint64_t after, Manifest* manifest);
+// Returns the collections that were closed at the restore point.
+std::set<std::string> ClosedAt(const Manifest& manifest, uint64_t at);
+// Returns the oldest closure that goes on while the backup has an earlier copy of that name, or
+// null. The window stands still for it.
+const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest);
 
 // What may be a mistake costs no file for this long, while the command warns.
 inline constexpr uint64_t kGraceMs = uint64_t{24} * 3'600'000;

@@ -105,6 +105,11 @@ absl::Status Publisher::End() {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (std::exchange(has_ended_, true) || number_ < first_number_ || !unsent_.empty())
     return absl::CancelledError();
+  if (Manifest last; last.ParseFromString(content_) && last.is_followed()) {
+    last.clear_is_followed();
+    content_ = last.SerializeAsString();
+    is_copied_ = false;
+  }
   Prepare(content_, /*whole=*/true, /*ends=*/true);
   absl::Status status = SendPrepared();
   if (status.ok()) status = WriteCopy();

@@ -82,6 +82,20 @@ TEST_F(PublisherTest, TheLastCommitAndTheCopyStandInForEachOther) {
   }
 }
 
+TEST_F(PublisherTest, TheCopyStandsInForAFollowersCommitsOnlyAfterItsEnd) {
+  for (const bool ends : {true, false}) {
+    const auto writer = Start();
+    Manifest manifest = ManifestAt(1);
+    manifest.set_is_followed(true);
+    ASSERT_TRUE(writer->Publish(manifest).ok());
+    if (ends) {
+      ASSERT_TRUE(writer->End().ok());
+    }
+    ASSERT_TRUE(archive_.Remove(Commits()).ok());
+    EXPECT_EQ(ReadIndex(&archive_).value().damage.ok(), ends);
+  }
+}
+
 TEST_F(PublisherTest, ALostPatchIsDamageAndLeavesTheEarlierRestorePoints) {
   const auto writer = Start();
   Manifest manifest = ManifestAt(0);

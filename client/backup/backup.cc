@@ -16,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "client/archive/file_name.h"
 #include "client/archive/legacy_format.h"
+#include "client/archive/pruning.h"
 #include "client/archive/publisher.h"
 #include "client/backup/base_copy.h"
 #include "client/backup/follower.h"
@@ -61,9 +62,10 @@ absl::Status Clear(Archive* archive, Publisher* publisher) {
 
 absl::Status CheckNames(Source* source) {
   for (const std::string& name : source->options().collections) {
-    const absl::StatusOr<Source::Collections> found = source->List({name});
+    std::set<std::string> closed;
+    const absl::StatusOr<Source::Collections> found = source->List({name}, &closed);
     if (!found.ok()) return found.status();
-    if (!found->empty() || source->Closed().contains(name)) continue;
+    if (!found->empty() || !closed.empty()) continue;
     return absl::FailedPreconditionError(absl::StrCat("there is no collection to save named '",
                                                       absl::CEscape(name),
                                                       "'; see `rasputin collection ls`"));
@@ -75,7 +77,7 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
   const BackupOptions& options = source->options();
   absl::StatusOr<Moment> moment = ChooseMoment(source);
   if (!moment.ok()) return moment.status();
-  std::set<std::string> closed = source->Closed();
+  std::set<std::string> closed = moment->closed;
   absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
   if (!copy.ok()) return copy.status();
   Manifest manifest;
@@ -102,7 +104,8 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
   manifest.set_window_ms(options.window_ms);
   manifest.set_history(moment->history);
   closed.insert(copy->closed.begin(), copy->closed.end());
-  manifest.mutable_closed()->Add(closed.begin(), closed.end());
+  NoteClosed(closed, moment->version - 1, &manifest);
+  manifest.set_is_followed(options.follow);
   *manifest.add_bases() = copy->base;
   return BackedUp{std::move(manifest), std::move(copy->amounts)};
 }
@@ -193,6 +196,7 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* fo
       found->cluster_id() == 0 ? CheckSameCollections(*archive, *found, source) : absl::OkStatus();
   if (status.ok()) status = FindRevisions(archive, found);
   if (!status.ok()) return status;
+  found->set_is_followed(true);
   options.on_begin(cluster_id);
   // A backup without an id takes that of this cluster. Nothing is reported or written under it
   // before the cluster has accepted the marks.

@@ -63,7 +63,8 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
   Moment moment;
   std::set<uint64_t> closed;
   for (int attempt = 0; attempt < kMomentAttemptsMax; ++attempt) {
-    absl::StatusOr<Source::Collections> listed = source->List(options.collections);
+    moment.closed.clear();
+    absl::StatusOr<Source::Collections> listed = source->List(options.collections, &moment.closed);
     if (!listed.ok()) return listed.status();
     std::erase_if(*listed, [&](const auto& one) {
       return moment.version != 0 && one.second.created_version() > moment.version;

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,8 +21,9 @@ namespace rasputin::client::backup {
 struct Moment {
   uint64_t version = 0;
   std::vector<SavedCollection> collections;
-  uint64_t next_number = 0;  // See Base.
-  std::string history;       // It covers the version [T-93].
+  uint64_t next_number = 0;      // See Base.
+  std::string history;           // It covers the version [T-93].
+  std::set<std::string> closed;  // A restore had closed these collections.
 };
 
 struct BaseCopy {

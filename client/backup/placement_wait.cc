@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "api/nodes/node_groups.h"
 
 namespace rasputin::client::backup {
@@ -56,6 +57,19 @@ bool IsPlaced(const type::v1::RangeDescriptor& range, const std::set<uint64_t>& 
 }
 
 }  // namespace
+
+absl::Status CheckLabels(Admin* admin, const std::string& name,
+                         const type::v1::CollectionOptions& options) {
+  const auto& required = options.placement().required_labels();
+  if (required.empty()) return absl::OkStatus();
+  const auto stores = admin->ListStores();
+  if (absl::IsPermissionDenied(stores.status())) return absl::OkStatus();
+  if (!stores.ok() || !StoresThatFit(*stores, options).empty()) return stores.status();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "no store has the labels ", absl::StrJoin(required, ",", absl::PairFormatter("=")),
+      ", which the collection '", name,
+      "' requires; start nodes with this --locality, or restore with --without-options"));
+}
 
 absl::Status AwaitPlacement(Admin* admin, const std::string& name,
                             const type::v1::CollectionOptions& options) {

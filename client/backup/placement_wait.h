@@ -14,6 +14,11 @@
 
 namespace rasputin::client::backup {
 
+// Fails with FAILED_PRECONDITION if no store has the required labels. A user who may not list the
+// stores learns that later, from the creation.
+absl::Status CheckLabels(Admin* admin, const std::string& name,
+                         const type::v1::CollectionOptions& options);
+
 // Fails with FAILED_PRECONDITION if no store has the required labels, or if no range of the
 // collection has changed for a minute.
 absl::Status AwaitPlacement(Admin* admin, const std::string& name,

@@ -112,10 +112,7 @@ class Restorer {
     absl::Status status = cluster_.backups.Open({});
     can_close_ = status.ok();
     if (!absl::IsUnimplemented(status)) return status;
-    if (options_.discards_unfinished)
-      return absl::FailedPreconditionError(
-          "--discard-unfinished needs cluster version 13; finish the upgrade, or drop or empty the "
-          "unfinished collections yourself");
+
     options_.on_note(
         "below cluster version 13 the collections cannot be closed, so keep their clients out "
         "until the restore has ended, or finish the upgrade first");
@@ -182,6 +179,7 @@ class Restorer {
     replay_.collections.push_back(&target.saved());
     if (!aged.empty()) options_.on_aged(target.name(), aged);
     if (absl::StartsWith(note, "restoring ")) {
+      result_->incomplete = true;
       result_->left_out.push_back(
           absl::StrCat("the collection '", saved.name(),
                        "' was itself being restored when it was saved, SO IT MAY BE INCOMPLETE; "

@@ -16,7 +16,9 @@ absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOpt
   const Manifest& manifest = reader.manifest();
   const uint64_t last = manifest.last_mark();
   const uint64_t at = options.at;
-  if (!reader.damage().ok() && (at == 0 || at > last)) return reader.damage();
+  if (!reader.damage().ok() && (at == 0 || at > last))
+    return absl::DataLossError(absl::StrCat(
+        reader.damage().message(), ", or do without the latest changes and give --at ", last));
   if (at == 0) {
     // Named collections need not wait for others that lag.
     const std::set<std::string> names(options.collections.begin(), options.collections.end());
@@ -79,10 +81,8 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
         "all collections were dropped by then; choose an earlier restore point with --at");
   }
   result->incomplete = !result->behind.empty();
-  for (const std::string& name : manifest.closed()) {
-    if (at != manifest.first_mark() || !names.empty() || chosen.contains(name) ||
-        !options.into.empty())
-      continue;
+  for (const std::string& name : ClosedAt(manifest, at)) {
+    if (!names.empty() || chosen.contains(name) || !options.into.empty()) continue;
     result->left_out.push_back(WasClosedText(name));
     result->incomplete = true;
   }

@@ -14,6 +14,8 @@
 #include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
 #include "client/backup/placement_wait.h"
+#include "client/bulk_writer.h"
+#include "client/status.h"
 #include "google/protobuf/util/message_differencer.h"
 
 namespace rasputin::client::backup {
@@ -54,7 +56,41 @@ absl::Status RestoreTarget::Inspect() {
                      "' has another type, other partitions or other levels than the saved one; "
                      "drop it, or restore under another name with --collection and --into"));
   }
-  return IsOpen() ? CheckEmpty() : absl::OkStatus();
+  absl::Status status = IsOpen() ? CheckEmpty() : absl::OkStatus();
+  if (status.ok() && IsOpen() && !is_discarded_) status = CheckNoHistory();
+  return status.ok() ? CheckLabels(&cluster_->admin, name_, FinalOptions()) : status;
+}
+
+// The history of an emptied collection may have the only copy of the writes since the backup.
+absl::Status RestoreTarget::CheckNoHistory() const {
+  // The restore that has sealed it has looked before.
+  if (collection_.options().history_retention_ms() == 0 || collection_.sealed() ||
+      collection_.type() == type::v1::COLLECTION_TYPE_ETCD)
+    return absl::OkStatus();
+  txn::v1::SnapshotRequest snapshot;
+  snapshot.add_intervals()->set_collection(name_);
+  snapshot.set_hold_ms(1);
+  const auto now = cluster_->client.Snapshot(snapshot);
+  if (!now.ok()) return now.status();
+  change::v1::SubscribeRequest request;
+  request.set_collection(name_);
+  request.set_keys_only(true);
+  bool has_changes = false;
+  absl::Status status;
+  for (uint64_t oldest = 1; oldest > request.after(); oldest = OldestVersionOf(status)) {
+    request.set_after(oldest);
+    status = cluster_->client.Subscribe(request, [&](const auto& page) {
+      has_changes = !page.changes().empty();
+      return !has_changes && page.complete_to() < now->version();
+    });
+  }
+  if (!has_changes) return status;
+  return absl::FailedPreconditionError(
+      absl::StrCat("the collection '", name_,
+                   "' is empty, but its history has writes that the restore would destroy; restore "
+                   "it under another name with --collection and --into, or give the history up "
+                   "with `rasputin collection update ",
+                   name_, " --history 0`"));
 }
 
 absl::Status RestoreTarget::CheckEmpty() {
@@ -74,7 +110,9 @@ absl::Status RestoreTarget::CheckEmpty() {
         "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
         "collection, or restore it under another name with --collection and --into"));
   }
-  if (options_.discards_unfinished && absl::StrContains(*note, " of ")) return absl::OkStatus();
+  // The note of `restore --lost` names no backup, and stands in a collection that is in use.
+  is_discarded_ = options_.discards_unfinished && absl::StrContains(*note, " of ");
+  if (is_discarded_) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("the collection '", name_,
                    "' holds an unfinished restore that did not close it, so clients may have "
@@ -154,7 +192,8 @@ CollectionOptions RestoreTarget::OptionsWhileLoading() const {
 
 absl::Status RestoreTarget::Begin(bool can_close) {
   const bool closes = can_close && !KeepsUsers();
-  absl::Status status = closes || !collection_.ready() ? Create(closes) : absl::OkStatus();
+  absl::Status status = is_discarded_ && !closes ? DiscardInPlace() : absl::OkStatus();
+  if (status.ok() && (closes || !collection_.ready())) status = Create(closes);
   if (!status.ok()) return status;
   is_begun_ = true;
   was_async_ = collection_.options().durability() == type::v1::DURABILITY_ASYNC;
@@ -190,6 +229,31 @@ absl::Status RestoreTarget::Create(bool closed) {
   }
   if (created.ok()) collection_ = *created;
   return created.status();
+}
+
+// A kv collection may be `default`, which cannot be dropped. Its mark stays for the next attempt.
+absl::Status RestoreTarget::DiscardInPlace() {
+  if (copier_ != nullptr) {
+    absl::Status dropped = cluster_->admin.DropCollection(name_).status();
+    return dropped.ok() ? Create(/*closed=*/false) : dropped;
+  }
+  BulkOptions bulk;
+  bulk.collection = name_;
+  BulkWriter writer(&cluster_->client, bulk);
+  kv::v1::ScanRequest scan;
+  scan.set_collection(name_);
+  scan.set_keys_only(true);
+  absl::Status status;
+  const absl::Status scanned = cluster_->client.Scan(scan, [&](const kv::v1::KeyValue& row) {
+    kv::v1::BatchOperation operation;
+    operation.mutable_delete_()->set_key(row.key());
+    if (row.key() != kUnfinishedKey) status = writer.Add(std::move(operation), 0);
+    return status.ok();
+  });
+  status.Update(scanned);
+  status.Update(writer.Finish());
+  for (const BulkWriter::Refusal& refusal : writer.TakeRefusals()) status.Update(refusal.status);
+  return status;
 }
 
 absl::Status RestoreTarget::BeginInPlace() {

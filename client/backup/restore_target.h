@@ -48,10 +48,12 @@ class RestoreTarget {
   bool IsOpen() const { return collection_.ready() && collection_.closed_by() == 0; }
   bool KeepsUsers() const { return IsOpen() && copier_ != nullptr && copier_->KeepsUsers(); }
   absl::Status CheckEmpty();
+  absl::Status CheckNoHistory() const;
   absl::StatusOr<uint64_t> CountKeys(uint64_t limit) const;
   absl::StatusOr<std::string> ReadUnfinishedKey() const;
   type::v1::CollectionOptions OptionsWhileLoading() const;
   absl::Status Create(bool closed);
+  absl::Status DiscardInPlace();
   absl::Status BeginInPlace();
   absl::Status SetOptions(const type::v1::CollectionOptions& options);
 
@@ -62,6 +64,7 @@ class RestoreTarget {
   const std::string origin_;
   std::unique_ptr<ItemCopier> copier_;
   type::v1::Collection collection_;
+  bool is_discarded_ = false;  // It holds an unfinished restore, which the user has given up.
   bool is_begun_ = false;
   bool was_async_ = false;
 };

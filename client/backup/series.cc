@@ -51,7 +51,7 @@ absl::StatusOr<std::vector<std::string>> ListSeries(Archive* place) {
 constexpr char kKeptUntilPrefix[] = "kept-until-";
 
 bool WasClosed(const Manifest& manifest, const std::string& name) {
-  return std::count(manifest.closed().begin(), manifest.closed().end(), name) > 0;
+  return ClosedAt(manifest, manifest.first_mark()).contains(name);
 }
 
 void AddCopied(const Manifest& manifest, std::set<std::string>* copied) {
@@ -172,6 +172,18 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
 absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
                                          const Manifest& newest,
                                          const std::set<std::string>& copied) {
+  const auto stay = [&](const std::string& what) {
+    problem_ = absl::FailedPreconditionError(
+        absl::StrCat(archive->storage()->location(), " stays, because it ", what));
+    source_->options().on_note(std::string(problem_.message()));
+    return true;
+  };
+  const absl::Status history = source_->CheckHistory(old.history());
+  if (absl::IsOutOfRange(history) || absl::IsUnimplemented(history))
+    return stay(
+        "may have the last copy of writes that the cluster lost when it was put back or recovered; "
+        "move it away, or delete it");
+  if (!history.ok()) return history;
   for (const SavedCollection& saved : old.collections()) {
     const std::string& name = saved.collection().name();
     if (copied.contains(name) || WasClosed(old, name)) continue;
@@ -188,11 +200,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
           "because it is deleted after ",
           DateOf(*until));
     }
-    problem_ = absl::FailedPreconditionError(absl::StrCat(
-        archive->storage()->location(), " stays, because it has the last copy of the collection '",
-        name, "', which ", why));
-    source_->options().on_note(std::string(problem_.message()));
-    return true;
+    return stay(absl::StrCat("has the last copy of the collection '", name, "', which ", why));
   }
   return false;
 }

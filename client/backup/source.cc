@@ -72,16 +72,18 @@ absl::StatusOr<uint64_t> Source::ClusterId() {
   return absl::SimpleAtoi(history.substr(0, history.find('/')), &id) ? id : 0;
 }
 
-absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>& names) {
+absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>& names,
+                                                 std::set<std::string>* closed) {
   Collections found;
   const auto add = [&](const type::v1::Collection& one) {
     const bool of_users =
         one.type() == type::v1::COLLECTION_TYPE_KV || CopierOf(one.type()) != nullptr;
     const std::lock_guard<std::mutex> lock(mutex_);
     if (one.closed_by() == 0) {
-      closed_.erase(one.name());
-    } else if (!one.dropping() && closed_.insert(one.name()).second) {
-      options_->on_note(ClosedText(one.name()));
+      noted_closed_.erase(one.name());
+    } else if (!one.dropping()) {
+      if (closed != nullptr) closed->insert(one.name());
+      if (noted_closed_.insert(one.name()).second) options_->on_note(ClosedText(one.name()));
     }
     if (of_users && one.closed_by() == 0 && one.ready() && !one.dropping()) {
       found[one.id()] = one;
@@ -132,11 +134,6 @@ absl::Status Source::CheckHistory(const std::string& history) const {
   service::ReadChangesRequest request;
   request.set_history(history);
   return history.empty() ? absl::OkStatus() : backups()->ReadChanges(request).status();
-}
-
-std::set<std::string> Source::Closed() {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  return closed_;
 }
 
 absl::Status Source::Persist(const ShouldStop& should_stop, PieceWriter* writer,

@@ -51,8 +51,9 @@ class Source {
   // Returns 0 if the user lacks the right `inspect`, and the cluster is below version 5.
   absl::StatusOr<uint64_t> ClusterId();
   // Lists those of the named collections that hold users' data at present. No name means all.
-  // Closed ones are left out, and noted once.
-  absl::StatusOr<Collections> List(const std::vector<std::string>& names);
+  // Closed ones are left out, noted once, and added to `closed`.
+  absl::StatusOr<Collections> List(const std::vector<std::string>& names,
+                                   std::set<std::string>* closed = nullptr);
   // Works like BackupService.ReadChanges for any number of cursors, also with nodes that lack that
   // call. Returns the version at which it has closed them. A caller who will save up to that
   // version
@@ -62,8 +63,7 @@ class Source {
                                 std::string* history = nullptr);
   // Gives OUT_OF_RANGE unless the cluster that answers now has passed this point of a history.
   absl::Status CheckHistory(const std::string& history) const;
-  // Returns the collections that were closed when they were last listed.
-  std::set<std::string> Closed();
+
   // Copies the rows at a version that the caller holds. A drop gives NOT_FOUND.
   absl::StatusOr<Saved> CopyRows(const SavedCollection& saved, uint64_t at, PieceWriter* writer,
                                  const ShouldStop& should_stop);
@@ -97,7 +97,7 @@ class Source {
   std::atomic<uint64_t> records_ = 0;
   std::atomic<uint64_t> default_hold_ms_ = 600'000;
   std::mutex mutex_;  // It guards the next two.
-  std::set<std::string> closed_;
+  std::set<std::string> noted_closed_;
   std::chrono::steady_clock::time_point paced_until_;
 };
 

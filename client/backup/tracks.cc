@@ -208,9 +208,12 @@ absl::Status Tracks::CollectJobs(std::chrono::milliseconds wait) {
 }
 
 absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile() {
-  const absl::StatusOr<Source::Collections> listed = source_->List(source_->options().collections);
+  std::set<std::string> closed;
+  const absl::StatusOr<Source::Collections> listed =
+      source_->List(source_->options().collections, &closed);
   if (!listed.ok()) return listed.status();
   if (absl::Status same = CheckListed(*listed); !same.ok()) return same;
+  NoteClosed(std::move(closed), listed_at_, manifest_);
   for (auto next = tracks_.begin(); next != tracks_.end();) {
     const auto track = next++;
     if (listed->contains(track->first)) continue;

@@ -110,6 +110,12 @@ void WindowKeeper::ReportProblem() {
   if (const absl::Status& unread = checker_.problem(); !unread.ok())
     warning = absl::DataLossError(
         absl::StrCat("not all restore points can be restored: ", unread.message()));
+  if (const archive::v1::Closure* closure = FindClosedWithCopy(*manifest_);
+      closure != nullptr && manifest_->window_ms() != 0) {
+    warning.Update(absl::FailedPreconditionError(absl::StrCat(
+        "no restore point is removed while the collection '", closure->name(),
+        "' is closed, because it may be its last copy; finish its restore, or give that up")));
+  }
   if (manifest_->shorter_window_ms() != 0) {
     warning.Update(absl::FailedPreconditionError(absl::StrCat(
         "--window ", absl::FormatDuration(absl::Milliseconds(manifest_->shorter_window_ms())),

@@ -56,8 +56,12 @@ bool Activity::AddLease(int64_t id, std::chrono::seconds granted, std::chrono::s
   const bool is_renewed =
       known != leases_.end() &&
       asked - (granted - left) > known->second.last + std::chrono::milliseconds(100);
-  if (is_renewed || known == leases_.end())
-    Add(name, std::min(now, now - (granted - left) + std::chrono::seconds(1)), &leases_);
+  if (!is_renewed && known != leases_.end()) return false;
+  const Clock::time_point renewed_at =
+      std::min(now, now - (granted - left) + std::chrono::seconds(1));
+  Add(name, renewed_at, &leases_);
+  // No pause may be known yet. Libraries renew after a third of the time to live.
+  if (granted / 3 <= kAwaitedPauseMax) quiet_at_ = std::max(quiet_at_, renewed_at + granted / 2);
   return is_renewed;
 }
 

@@ -39,6 +39,7 @@ TEST(Activity, OnlyALeaseWhoseEndMovesIsRenewed) {
     return activity.AddLease(7, seconds(30), seconds(left), AtSecond(second), AtSecond(second));
   };
   EXPECT_FALSE(look(2, 27));
+  EXPECT_EQ(activity.QuietAt(), AtSecond(15));
   EXPECT_FALSE(look(4, 26));
   EXPECT_FALSE(look(9, 20));
   EXPECT_TRUE(look(12, 27));

@@ -702,6 +702,7 @@ TEST_F(Keyspace, RaisesItsTermWithEachJumpOnlyFromVersionNine) {
                                      edits_.Put(DataKey(1, key), EncodeRowHeader({1}, 0) + payload);
                                    });
   EXPECT_GT(Read({}).state().term(), loaded + 90);
+  EXPECT_TRUE(Read({}).state().loading());
 }
 
 TEST_F(Keyspace, MeasuresTheKeysThatDoNotFitIntoAPage) {

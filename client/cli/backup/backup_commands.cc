@@ -17,6 +17,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "client/archive/pruning.h"
 #include "client/backup/backup.h"
 #include "client/backup/reporter.h"
 #include "client/backup/series.h"
@@ -155,8 +156,7 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     if (saved.interrupted())
       absl::StrAppend(&marks, name, " has a gap after ", MarkText(last), "\n");
   }
-  for (const std::string& name : manifest.closed()) {
-    if (!manifest.journals().empty()) break;
+  for (const std::string& name : backup::ClosedAt(manifest, manifest.last_mark())) {
     json["closed"].push_back(name);
     absl::StrAppend(&marks, name, " was closed, and is not saved\n");
   }
@@ -184,9 +184,10 @@ class BackupCommand {
       reporter_->End(done.ok() ? series_problem_ : done.status(), !is_over);
     }
     if (!done.ok()) return FailOnBackup(context_, done.status());
-    return options_.follow
-               ? kDone
-               : Describe(context_, archive(), done->manifest, std::move(done->amounts));
+    if (options_.follow) return kDone;
+    const int code = Describe(context_, archive(), done->manifest, std::move(done->amounts));
+    const bool lacks_named = !options_.collections.empty() && !done->manifest.closures().empty();
+    return code == kDone && lacks_named ? kNo : code;
   }
 
  private:

@@ -5,31 +5,57 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
 #include "api/restores/revision_rule.h"
 #include "client/backup/cluster.h"
 #include "client/backup/keyspace_client.h"
+#include "client/backup/restore.h"
 #include "client/cli/backup/backup_commands.h"
 
 namespace rasputin::client {
 namespace {
 
-absl::Status OpenAsItIs(const ClientOptions& options, const std::string& name) {
-  backup::Cluster cluster(options);
-  const auto found = cluster.admin.GetCollection(name);
+// A closed collection that has never become ready is empty, and its options may be the reason.
+absl::StatusOr<type::v1::Collection> FindReady(backup::Cluster* cluster, const std::string& name) {
+  const auto found = cluster->admin.GetCollection(name);
   if (!found.ok()) return found.status();
-  type::v1::Collection collection = found->collection();
-  if (absl::StartsWith(collection.options().restore_note(), "restoring ") &&
-      collection.closed_by() != 0) {
+  const type::v1::Collection& old = found->collection();
+  if (old.ready() || old.closed_by() == 0) return old;
+  backup::service::CreateClosedCollectionRequest request;
+  request.set_name(name);
+  request.set_type(old.type());
+  request.set_replaces(old.id());
+  *request.mutable_options() = old.options();
+  request.mutable_options()->clear_placement();
+  return cluster->backups.CreateClosed(request);
+}
+
+absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collection& collection) {
+  if (absl::StartsWith(collection.options().restore_note(), "restoring ")) {
     admin::v1::UpdateCollectionRequest update;
     update.set_name(api::ServedName(collection));
-    update.mutable_options()->Swap(collection.mutable_options());
+    *update.mutable_options() = collection.options();
     update.mutable_options()->clear_restore_note();
-    if (const auto updated = cluster.admin.UpdateCollection(update); !updated.ok())
-      return updated.status();
+    return cluster->admin.UpdateCollection(update).status();
   }
+  if (collection.type() != type::v1::COLLECTION_TYPE_KV || collection.closed_by() != 0 ||
+      collection.sealed())
+    return absl::OkStatus();
+  kv::v1::DeleteRequest removal;
+  removal.set_collection(collection.name());
+  removal.set_key(backup::kUnfinishedKey);
+  return cluster->client.Delete(removal).status();
+}
+
+absl::Status OpenAsItIs(const ClientOptions& options, const std::string& name) {
+  backup::Cluster cluster(options);
+  const absl::StatusOr<type::v1::Collection> found = FindReady(&cluster, name);
+  if (!found.ok()) return found.status();
+  const type::v1::Collection& collection = *found;
+  if (absl::Status status = RemoveRestoreMark(&cluster, collection); !status.ok()) return status;
   if (collection.closed_by() != 0 || collection.sealed()) {
     if (absl::Status status = cluster.backups.Open({collection}); !status.ok()) return status;
   }

@@ -130,7 +130,7 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
                                 Counted(count, "collection"), "."));
   problem.set_advice(
       "If `rasputin restore` still runs, wait for it. Otherwise repeat the same command. To give "
-      "the restore up, drop the collection, or use `rasputin collection open`.");
+      "the restore up and keep what is there, use `rasputin collection open`.");
   *problems->add_problems() = std::move(problem);
 }
 

@@ -193,7 +193,7 @@ std::vector<CommandRow> BackupCommands() {
          "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
          "one in another cluster."},
         {"discard-unfinished", "", "",
-         "Replaces an unfinished restore of version 0.4.0, with all that clients wrote there."},
+         "Replaces an unfinished restore that was not closed, with all that clients wrote there."},
         {"with-leases", "", "",
          "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
         {"without-keyspace-users", "", "",

@@ -94,10 +94,47 @@ class ClosedTest(Test):
             self.cluster.fails(0, "last copy", "backup", self.backup, "--keep=1")
         old, new = sorted(self.backup.iterdir())
         self.cluster.fails(1, "'orders' is not restored", "restore", new, "--dry-run")
+        self.cluster.fails(1, "is not saved", "backup", self.folder / "named",
+                           "--collection=default,orders")
+        await_mark(follower, await_mark(follower) + 1)
+        self.cluster.fails(1, "'orders' is not restored", "restore", self.folder / "followed",
+                           "--dry-run")
         self.cluster.run("restore", old, "--collection=orders")
         await_mark(follower, self.cluster.set(b"l", collection="orders"))
         self.cluster.run("restore", self.folder / "followed", "--collection=orders", "--into=copy")
         self.assertEqual(list(self.cluster.rows("copy")), [b"k", b"l"])
+
+    def test_a_window_stands_still_for_the_last_copy_of_a_closed_collection(self):
+        self.cluster.run("collection", "create", "orders")
+        follower = self.cluster.start("backup", self.backup, "--window=3s")
+        await_mark(follower)
+        saved = await_mark(follower, self.cluster.set(b"k", collection="orders"))
+        old = self.cluster.call("CollectionService/GetCollection", name="orders")[0].collection
+        self.cluster.call("BackupService/SealCollection", name="orders", id=old.id)
+        self.close("orders", replaces=old.id, seal=1)
+        await_mark(follower, saved + (10_000 << 16))
+        self.assertIn("may be its last copy", follower.err.read_text())
+        self.cluster.run("restore", self.backup, "--collection=orders", "--at", saved)
+        self.assertEqual(list(self.cluster.rows("orders")), [b"k"])
+
+    def test_the_history_of_an_emptied_collection_is_not_replaced(self):
+        self.cluster.run("collection", "update", "default", "--history=7d")
+        self.cluster.run("backup", self.backup)
+        self.cluster.run("collection", "create", "unused", "--history=7d")
+        self.cluster.run("restore", self.backup, "--into=unused")
+        self.cluster.set(b"k")
+        self.cluster.run("kv", "del", "k")
+        self.cluster.fails(4, "its history has writes", "restore", self.backup)
+        self.cluster.run("collection", "update", "default", "--history=0")
+        self.cluster.run("restore", self.backup)
+
+    def test_a_collection_that_never_got_its_replicas_can_be_opened(self):
+        answer = self.caller.call("BackupService/CreateClosedCollection", name="far", token=7,
+                                  type="COLLECTION_TYPE_KV",
+                                  options=dict(placement=dict(required_labels=dict(zone="moon"))))
+        self.assertEqual(answer.code, "FAILED_PRECONDITION")
+        self.cluster.run("collection", "open", "far", "--yes")
+        self.cluster.set(b"k", collection="far")
 
     def test_no_way_back_lowers_a_revision(self):
         file = self.folder / "etcd.db"

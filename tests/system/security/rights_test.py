@@ -257,6 +257,20 @@ class RightsTest(SecurityCase):
         self.user("janitor", grant("operate")).ok("LeaseService/Revoke", **lease)
         self.assertFalse(self.root.ok("KvService/Get", key=b"leased").found)
 
+    def test_a_client_lease_needs_the_right_to_write_what_hangs_on_it(self):
+        rasputin = self.cluster.rasputin
+        rasputin("collection", "create", "events", "--type=log")
+        owner = self.user("demoted", grant("write", "default"))
+        rasputin("role", "update", "demoted", "--allow", "read,write:events=clicks", "--wait")
+        lease = dict(lease_id=owner.ok("LeaseService/Grant", ttl_ms=600_000).lease_id)
+        owner.ok("KvService/Set", key=b"kept", **lease)
+        owner.ok("LogService/Join", collection="events", stream=b"clicks", group="g", **lease)
+        owner.ok("LeaseService/KeepAlive", **lease)
+        rasputin("role", "update", "demoted", "--remove", "write:default", "--wait")
+        for rpc in ("KeepAlive", "Revoke"):
+            self.assertEqual(owner.call("LeaseService/" + rpc, **lease).code, DENIED)
+        self.assertTrue(self.root.ok("KvService/Get", key=b"kept").found)
+
     def test_a_scan_survives_a_change_for_somebody_else(self):
         scan = self.user("patient", grant("read", "default")).start(
             "KvService/Scan", request_of("KvService/Scan", start=b"z"))

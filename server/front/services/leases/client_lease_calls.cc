@@ -13,7 +13,9 @@
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
+#include "kv/format/item_key.h"
 #include "kv/format/key.h"
+#include "kv/types/table.h"
 #include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
@@ -53,12 +55,16 @@ bool Sees(const Caller* caller, const std::string& collection, const std::string
 
 // Returns the full key at which the caller's grant to write `full_key` ends, or "" without one. A
 // dropped collection has no name, and needs no grant.
-std::string EndOfWritable(const Caller* caller, const std::string& collection,
+std::string EndOfWritable(const Caller* caller, const type::v1::Collection& collection,
                           const std::string& full_key) {
   const uint64_t id = client::CollectionOf(full_key);
-  if (collection.empty()) return client::KeyPrefix(id + 1);
+  if (collection.name().empty()) return client::KeyPrefix(id + 1);
   if (caller == nullptr) return "";
-  for (const auto& [start, end] : caller->sight->ListWritable(collection)) {
+  for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
+    if (kv::HasItems(collection.type())) {
+      start = kv::ItemBound(start);
+      end = kv::ItemBound(end);
+    }
     if (client::KeyInBounds(client::UserKeyOf(full_key), start, end))
       return end.empty() ? client::KeyPrefix(id + 1) : client::FullKey(id, end);
   }
@@ -240,9 +246,9 @@ Task<RangeAnswer> ClientLeaseCalls::ListKeys(OpenCall call, lease::v1::GetReques
       if (row.verdict == LeaseRanges::Verdict::kUnmatched) continue;
       const uint64_t collection = client::CollectionOf(row.full_key);
       if (!names.contains(collection)) {
-        const AnswerOr<std::string> found = co_await FindName(collection, call.deadline);
+        const auto found = co_await FindCollection(collection, call.deadline);
         if (!found.ok()) co_return found;
-        names[collection] = *found;
+        names[collection] = found->name();
       }
       const std::string& name = names[collection];
       if (name.empty() || !Sees(calls_->CallerOf(call.id), name, row.full_key)) continue;
@@ -262,13 +268,15 @@ Task<RangeAnswer> ClientLeaseCalls::ListKeys(OpenCall call, lease::v1::GetReques
   co_return RangeAnswer();
 }
 
-Task<AnswerOr<std::string>> ClientLeaseCalls::FindName(uint64_t collection_id, Instant deadline) {
-  if (const std::string* cached = router_->CollectionName(collection_id)) co_return *cached;
+Task<AnswerOr<type::v1::Collection>> ClientLeaseCalls::FindCollection(uint64_t collection_id,
+                                                                      Instant deadline) {
+  if (const std::string* name = router_->CollectionName(collection_id))
+    co_return *CHECK_NOTNULL(router_->FindCollection(*name));
   storage::v1::MetaQuery query;
   query.set_collection_id(collection_id);
   const auto result = co_await meta_->Query(std::move(query), deadline);
   if (!result.ok() || result->collections().empty()) co_return result;
-  co_return result->collections(0).name();
+  co_return result->collections(0);
 }
 
 Task<CallResult> ClientLeaseCalls::List(OpenCall call, lease::v1::ListRequest request) {
@@ -324,10 +332,9 @@ Task<CallResult> ClientLeaseCalls::CheckWritable(OpenCall call, uint64_t lease_i
     std::vector<LeaseRanges::Row> forbidden;
     for (LeaseRanges::Row& row : page->keys) {
       if (row.full_key < granted_to) continue;
-      const AnswerOr<std::string> name =
-          co_await FindName(client::CollectionOf(row.full_key), call.deadline);
-      if (!name.ok()) co_return ToCallResult(name, *router_);
-      granted_to = EndOfWritable(calls_->CallerOf(call.id), *name, row.full_key);
+      const auto home = co_await FindCollection(client::CollectionOf(row.full_key), call.deadline);
+      if (!home.ok()) co_return ToCallResult(home, *router_);
+      granted_to = EndOfWritable(calls_->CallerOf(call.id), *home, row.full_key);
       if (granted_to.empty()) forbidden.push_back(std::move(row));
     }
     const auto keys = co_await ranges_->CheckKeys(std::move(forbidden), call.deadline);

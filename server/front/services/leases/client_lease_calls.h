@@ -58,7 +58,7 @@ class ClientLeaseCalls : public FrontPart {
   Task<RangeAnswer> ListKeys(OpenCall call, lease::v1::GetRequest request,
                              lease::v1::GetResponse* response);
   // The name of a dropped collection is empty.
-  Task<AnswerOr<std::string>> FindName(uint64_t collection_id, Instant deadline);
+  Task<AnswerOr<type::v1::Collection>> FindCollection(uint64_t collection_id, Instant deadline);
 
   ClientLeaseIds* const ids_;
   LeaseRanges* const ranges_;

@@ -102,10 +102,12 @@ Task<RefusalOr<KeyspaceLink::Collection>> KeyspaceLink::Resolve(uint64_t keyspac
   query.set_collection_id(keyspace);
   const auto answer = co_await meta_->Query(query, EtcdStepDeadline(now(), deadline));
   if (const Collection* known = Find(keyspace)) co_return *known;
-  if (!answer.ok()) co_return ToEtcdResult(ToCallResult(answer, *router_));
-  co_return RefuseCall(absl::StatusCode::kNotFound, rasputin::v1::ERROR_REASON_NOT_FOUND,
-                       "the keyspace of this port was dropped or is not ready: see "
-                       "`rasputin collection list`");
+  if (!answer.ok() && answer.outcome() != range::Outcome::kNotFound)
+    co_return ToEtcdResult(ToCallResult(answer, *router_));
+  // The port closes soon, or goes on with the keyspace that a restore has put in its place.
+  co_return RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_NOT_FOUND,
+                       "the keyspace of this port was dropped, is being restored or is not ready: "
+                       "see `rasputin collection list`");
 }
 
 template <typename Message>

@@ -295,6 +295,22 @@ TEST_F(KeyspaceUsers, ALeaseWithoutAnOwnerBelongsToWhoeverMayWriteItsKeys) {
   EXPECT_EQ(Revoke(nobody_, 3), "");
 }
 
+class KeyspaceUsersWithJudgedOwners : public KeyspaceUsers {
+ protected:
+  KeyspaceUsersWithJudgedOwners() : KeyspaceUsers(range::kRestoresClusterVersion) {}
+};
+
+TEST_F(KeyspaceUsersWithJudgedOwners, AnOwnerLosesHisLeaseWithTheRightToItsKeys) {
+  Caller user{"writer", "", 0, 0, false, nullptr, false};
+  cluster_.caller = &user;
+  for (const int64_t lease : {1, 2}) Grant(lease);
+  ASSERT_EQ(Put(nobody_, "a", 2, 1) + Put(nobody_, "z", 2, 2), "");
+  const SightOfA sight;
+  user.sight = &sight;
+  EXPECT_EQ(Revoke(nobody_, 1), "");
+  EXPECT_EQ(Revoke(nobody_, 2), kDenied);
+}
+
 TEST_F(KeyspaceUsers, WatchesAndLocksLoseWhatTheirUserLoses) {
   Enable();
   Grant(1);
