@@ -14,7 +14,6 @@
 #include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
 #include "client/backup/placement_wait.h"
-#include "client/bulk_writer.h"
 #include "client/status.h"
 #include "google/protobuf/util/message_differencer.h"
 
@@ -124,11 +123,7 @@ absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {
   kv::v1::ScanRequest scan;
   scan.set_collection(api::ServedName(collection_));
   scan.set_limit(limit);
-  scan.set_keys_only(true);
-  uint64_t count = 0;
-  const absl::Status status = cluster_->client.Scan(scan, [&](const auto&) { return ++count > 0; });
-  if (!status.ok()) return status;
-  return count;
+  return cluster_->client.Count(scan);
 }
 
 absl::StatusOr<std::string> RestoreTarget::ReadUnfinishedKey() const {
@@ -237,23 +232,13 @@ absl::Status RestoreTarget::DiscardInPlace() {
     absl::Status dropped = cluster_->admin.DropCollection(name_).status();
     return dropped.ok() ? Create(/*closed=*/false) : dropped;
   }
-  BulkOptions bulk;
-  bulk.collection = name_;
-  BulkWriter writer(&cluster_->client, bulk);
-  kv::v1::ScanRequest scan;
-  scan.set_collection(name_);
-  scan.set_keys_only(true);
-  absl::Status status;
-  const absl::Status scanned = cluster_->client.Scan(scan, [&](const kv::v1::KeyValue& row) {
-    kv::v1::BatchOperation operation;
-    operation.mutable_delete_()->set_key(row.key());
-    if (row.key() != kUnfinishedKey) status = writer.Add(std::move(operation), 0);
-    return status.ok();
-  });
-  status.Update(scanned);
-  status.Update(writer.Finish());
-  for (const BulkWriter::Refusal& refusal : writer.TakeRefusals()) status.Update(refusal.status);
-  return status;
+  txn::v1::Interval below;
+  below.set_collection(name_);
+  txn::v1::Interval above = below;
+  below.set_end(kUnfinishedKey);
+  above.set_start(below.end() + '\0');
+  absl::Status status = cluster_->client.DeleteInterval(below).status();
+  return status.ok() ? cluster_->client.DeleteInterval(above).status() : status;
 }
 
 absl::Status RestoreTarget::BeginInPlace() {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <functional>
@@ -72,6 +73,31 @@ absl::StatusOr<uint64_t> KeptUntil(Archive* archive, uint64_t now) {
   if (absl::Status status = archive->Put(absl::StrCat(kKeptUntilPrefix, until), ""); !status.ok())
     return status;
   return until;
+}
+
+// Returns whether the cluster was put back or recovered since `old`, and so may lack its writes.
+absl::StatusOr<bool> IsOfLostHistory(Source* source, const Manifest& old, const Manifest& newest) {
+  absl::Status status = source->CheckHistory(old.history());
+  if (absl::IsOutOfRange(status) || absl::IsUnimplemented(status)) return true;
+  if (!status.ok()) return status;
+  std::set<uint64_t> present;
+  for (const SavedCollection& saved : newest.collections()) present.insert(saved.collection().id());
+  Cursors cursors;
+  for (const SavedCollection& saved : old.collections()) {
+    if (present.contains(saved.collection().id()))
+      cursors.push_back(CursorOf(saved.collection(), saved.complete_to()));
+  }
+  bool is_lost = false;
+  const auto take = [&](size_t, uint64_t, const service::CursorResult* result) {
+    is_lost |= result->disowned();
+    const absl::Status polled = StatusOfResult(*result);
+    return absl::IsOutOfRange(polled) || absl::IsNotFound(polled) ? absl::OkStatus() : polled;
+  };
+  status = source->Persist(source->options().should_stop, [&] {
+    return source->Poll(cursors, 0, std::chrono::milliseconds(1), take).status();
+  });
+  if (!status.ok()) return status;
+  return is_lost;
 }
 
 // Gives an error if a restore or a follower uses the backup. A reader's clock may be a day behind.
@@ -178,12 +204,13 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
     source_->options().on_note(std::string(problem_.message()));
     return true;
   };
-  const absl::Status history = source_->CheckHistory(old.history());
-  if (absl::IsOutOfRange(history) || absl::IsUnimplemented(history))
+  const absl::StatusOr<bool> is_lost = IsOfLostHistory(source_, old, newest);
+  if (!is_lost.ok()) return is_lost.status();
+  if (*is_lost)
     return stay(
         "may have the last copy of writes that the cluster lost when it was put back or recovered; "
         "move it away, or delete it");
-  if (!history.ok()) return history;
+
   for (const SavedCollection& saved : old.collections()) {
     const std::string& name = saved.collection().name();
     if (copied.contains(name) || WasClosed(old, name)) continue;

@@ -78,6 +78,8 @@ bool Shorten(admin::v1::ListCollectionsResponse* answer) {
   for (type::v1::Collection& collection : *answer->mutable_collections()) {
     had_options = had_options || collection.has_options();
     collection.clear_options();
+    collection.clear_replaces();
+    collection.clear_seal();
   }
   if (had_options) return true;
   answer->set_more(true);

@@ -9,6 +9,9 @@
 #include "kv/changes/row_slice.h"
 #include "kv/collection_type.h"
 #include "kv/format/item_key.h"
+#include "kv/history/row_reader.h"
+#include "kv/log/log_keys.h"
+#include "kv/log/log_rows.h"
 #include "kv/types/table.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -30,11 +33,27 @@ std::string NameAfter(absl::string_view key) {
   return name;
 }
 
-absl::Status Count(KeySpan span, const Engine& engine, storage::v1::SurveyResult* result) {
+// [C-12] Trimmed records that are held do not count, like other history. So the head of a partition
+// stands for its records.
+absl::StatusOr<uint64_t> CountLogRow(const RowSlice& row) {
+  const LogRow kind =
+      ParseLogPosition(ParseItemKey(UserKeyOf(row.key())).value_or(ItemKeyParts()).position).row;
+  const uint64_t own = row.key().size() + row.value_size();
+  if (kind != LogRow::kHead) return kind == LogRow::kBatches ? 0 : own;
+  const auto head = DecodeLogHead(TakeRow(std::string(row.value())));
+  if (!head.ok()) return head.status();
+  return own + head->end().size_bytes() - head->oldest().size_bytes();
+}
+
+absl::Status Count(bool is_log, KeySpan span, const Engine& engine,
+                   storage::v1::SurveyResult* result) {
   int64_t steps = kCountSteps;
   RowSlice rows(engine, &span, &steps);
   for (; rows.Valid(); rows.Next()) {
-    result->set_bytes(result->bytes() + rows.key().size() + rows.value_size());
+    const absl::StatusOr<uint64_t> bytes =
+        is_log ? CountLogRow(rows) : rows.key().size() + rows.value_size();
+    if (!bytes.ok()) return bytes.status();
+    result->set_bytes(result->bytes() + *bytes);
   }
   const absl::StatusOr<bool> done = rows.Finish();
   if (done.ok() && !*done) result->set_key(std::string(UserKeyOf(span.begin)));
@@ -79,7 +98,10 @@ absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& reques
   } else if (const std::optional<uint64_t> bytes = *counted) {
     result.set_bytes(*bytes);
   } else if (read.count()) {
-    if (absl::Status status = Count(span, *engine, &result); !status.ok()) return status;
+    if (absl::Status status =
+            Count(TypeOf(scope).Owns(Operation::kLogAppend), span, *engine, &result);
+        !status.ok())
+      return status;
   } else {
     result.set_bytes(engine->ApproximateBytes(span.begin, span.end));
   }

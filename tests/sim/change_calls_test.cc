@@ -286,7 +286,7 @@ TEST_F(Polls, AnIdleRangeCostsOneCommandAndNoWait) {
     EXPECT_LT(cluster_->scheduler().now() - before, 200 * kMillisecond);
     Run(2 * kSecond);
   }
-  EXPECT_EQ(applied, 20);
+  EXPECT_EQ(applied, 30);  // The meta range counts each poll [T-93].
 }
 
 TEST_F(Polls, BringTheChangesOfUpToEightRangesInOrder) {

@@ -17,6 +17,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/restores/closed_name.h"
 #include "client/admin.h"
 #include "client/auth.h"
 #include "client/backup/keyspace_client.h"
@@ -178,7 +179,8 @@ void AddKeyspacePorts(const Context& context, const Collection& collection, Json
 // The options are shown even if the keyspace's range does not answer.
 void AddKeyspaceState(const Context& context, const Collection& collection, Json* json,
                       Rows* rows) {
-  const auto state = backup::KeyspaceClient(context.options, collection.name()).Describe();
+  const auto state =
+      backup::KeyspaceClient(context.options, api::ServedName(collection)).Describe();
   if (!state.ok())
     return context.Note(absl::StrCat("the state is not known: ", state.status().message()));
   for (const auto& [label, name, value] : {

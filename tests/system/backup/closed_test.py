@@ -151,6 +151,18 @@ class ClosedTest(Test):
         self.assertLess(revisions[1], 10**14)
         self.cluster.fails(0, "--etcd-tls=copy=", *restore, "--into=copy", "--dry-run")
 
+    def test_held_records_do_not_count_against_the_quota(self):
+        def append(size):
+            return self.caller.call("LogService/Append", collection="jobs", **STREAM,
+                                    records=[dict(value=os.urandom(size))]).code
+
+        self.cluster.run("collection", "create", "jobs", "--type=log", "--history=1h",
+                         "--quota-bytes=1MiB")
+        self.assertEqual(append(2 << 20), "OK")
+        until(lambda: append(1) == "RESOURCE_EXHAUSTED")
+        self.cluster.call("LogService/Trim", collection="jobs", before=1, **STREAM)
+        until(lambda: append(1) == "OK")
+
     def test_a_restore_has_what_was_trimmed_later_and_warns_of_retention_by_size(self):
         self.cluster.run("collection", "create", "jobs", "--type=log")
         self.cluster.run("backup", self.backup, "--collection=jobs")

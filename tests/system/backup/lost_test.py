@@ -204,6 +204,8 @@ class LostRangesTest(harness.Test):
         cells = cluster.cells()
         reads = {stream: cluster.call("LogService/Read", collection="events", stream=stream)[-1]
                  for stream in (b"tail", b"used")}
+        nightly = ("backup", self.folder / "nightly", "--keep=1", "--collection=users")
+        cluster.run(*nightly)
         self.lose_store_3(cluster)
 
         cluster.kill([1, 2])
@@ -223,6 +225,7 @@ class LostRangesTest(harness.Test):
 
         self.assertEqual(cluster.rows("users"), {b"a": b"after the backup"})
         until(lambda: cluster.rows("healthy") == {})  # Neither the lease nor the vote holds a key.
+        cluster.fails(0, "last copy of writes", *nightly)
         cluster.set(b"m-txn", collection="healthy")
         cluster.set(b"m-rewritten", b"since", collection="users")
         self.assertEqual(cluster.append(b"used", b"since"), 0)
