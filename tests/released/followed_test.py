@@ -35,8 +35,8 @@ class FollowedTest(unittest.TestCase):
         self.manifest = self.backup / "MANIFEST"
         self.node = self.enterContext(keyspace.single_node(self.folder))
 
-    def follow(self, flag, is_done):
-        with nodes.spawn(self.node.command_line("backup", self.backup, flag, "--timeout=60s"),
+    def follow(self, flags, is_done):
+        with nodes.spawn(self.node.command_line("backup", self.backup, *flags, "--timeout=60s"),
                          stdout=subprocess.PIPE) as follower:
             try:
                 follower.stdout.readline()
@@ -66,9 +66,9 @@ class FollowedTest(unittest.TestCase):
         after = unleased_keys()
         with open(self.backup / "3.changes", "ab") as changes:
             changes.write(b"\0\0\1\0 a torn block")
-        self.follow("--follow", lambda: True)
+        self.follow(["--follow"], lambda: True)
         mixed = shutil.copytree(self.backup, self.folder / "mixed")
-        self.follow("--window=1s", lambda: not any(self.backup.glob("3.*")))
+        self.follow(["--window=1s", "--shorten-window"], lambda: not any(self.backup.glob("3.*")))
         self.node.kill(0)
         self.assertEqual(self.restored(mixed, "--at", mark), before)
         for backup in (mixed, self.backup):

@@ -26,6 +26,7 @@ EXCUSES = {
         "certs show"),
     "Each step must wait for all nodes and clients; tests/system/security does that.": (
         "certs rotate",),
+    "It gives up data on purpose; tests/system/backup has it.": ("collection open",),
     "It needs Kubernetes; tests/packaging has it.": ("kubernetes start", "kubernetes stop"),
 }
 EXCUSED = {name for names in EXCUSES.values() for name in names}

@@ -32,7 +32,7 @@ void AddHidden(TxnOperation::Kind kind, std::string key, uint64_t version,
 }
 
 void Extend(const LeaseRanges& ranges, const std::map<uint64_t, uint64_t>& versions,
-            BranchOperations* branch) {
+            const std::set<uint64_t>& own, BranchOperations* branch) {
   std::set<uint64_t> guarded;
   for (int i = 0, count = branch->size(); i < count; ++i) {
     const uint64_t id = branch->Get(i).lease_id();
@@ -48,6 +48,7 @@ void Extend(const LeaseRanges& ranges, const std::map<uint64_t, uint64_t>& versi
                 branch);
     }
     AddHidden(TxnOperation::KIND_SET, ranges.FullKeyOf(kv::AttachmentKey(id, key)), 0, branch);
+    if (own.contains(id)) branch->rbegin()->set_value("o");
   }
 }
 
@@ -77,15 +78,18 @@ Task<AttachAnswer> AttachKeys(LeaseRanges* ranges, const Caller* caller,
 
   AttachAnswer answer;
   std::map<uint64_t, uint64_t> versions;  // The living leases have these versions.
+  std::set<uint64_t> own;                 // These belong to the caller.
   for (size_t i = 0; i < leases.size(); ++i) {
     const AnswerOr<LeaseRanges::Result>& lease = leases[i];
     if (!lease.ok()) static_cast<RangeAnswer&>(answer) = lease;
     if (lease->state() == LeaseRanges::Result::STATE_FOREIGN) answer.is_foreign = true;
     if (lease->state() == LeaseRanges::Result::STATE_ALIVE)
       versions[reads[i].lease_ids(0)] = lease->version();
+    if (!reads[i].user().empty() && reads[i].user() == lease->lease().user())
+      own.insert(reads[i].lease_ids(0));
   }
-  Extend(*ranges, versions, transaction->mutable_operations());
-  Extend(*ranges, versions, transaction->mutable_otherwise());
+  Extend(*ranges, versions, own, transaction->mutable_operations());
+  Extend(*ranges, versions, own, transaction->mutable_otherwise());
   co_return answer;
 }
 

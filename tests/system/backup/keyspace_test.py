@@ -61,9 +61,9 @@ class Keyspace:
     def keys(self):
         return list(self.call("KV", "Range", **ALL).kvs)
 
-    def watch(self):
+    def watch(self, **fields):
         stub, _ = ETCD.methods("etcdserverpb.Watch", channel=self._channel)["Watch"]
-        request = ETCD.message("etcdserverpb.WatchRequest")(create_request=ALL)
+        request = ETCD.message("etcdserverpb.WatchRequest")(create_request=ALL | fields)
         stream = stub(iter([request]), timeout=PATIENCE_SECONDS)
         assert next(stream).created
         return stream
@@ -132,6 +132,9 @@ class KeyspaceTest(harness.Test):
         second = self.create("second", 2380)
         watch = second.watch()
         self.cluster.run(*restore, "--into=second")
+        self.assertEqual(watch.code().name, "UNAVAILABLE")  # A client then resumes it.
+        second = Keyspace(self, 2380)
+        watch = second.watch(start_revision=2)
         self.assertEqual(second.keys(), [key for key in self.first.keys() if not key.lease])
         self.assertGreater(next(one for one in watch if one.canceled).compact_revision, SKIPPED)
         used = second.put(b"c")

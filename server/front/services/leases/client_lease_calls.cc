@@ -341,6 +341,14 @@ Task<CallResult> ClientLeaseCalls::CheckWritable(OpenCall call, uint64_t lease_i
     if (!keys.ok()) co_return ToCallResult(keys, *router_);
     for (const LeaseRanges::Row& row : *keys) {
       if (row.verdict == LeaseRanges::Verdict::kUnmatched) continue;
+      kv::v1::GetRequest get;
+      get.set_key(kv::AttachmentKey(lease_id, row.full_key));
+      RangeCall read = ItemRead(kv::Operation::kGet, collection->id(), get.key(),
+                                absl::Cord(get.SerializeAsString()), call.deadline);
+      const auto attachment = co_await dispatcher_->Ask<kv::v1::GetResponse>(std::move(read));
+      if (!attachment.ok()) co_return ToCallResult(attachment, *router_);
+      // An operator may entrust keys to a lease whose owner could never write them.
+      if (attachment->value().empty()) continue;
       co_return RefuseCall(absl::StatusCode::kPermissionDenied,
                            rasputin::v1::ERROR_REASON_PERMISSION_DENIED,
                            "the client lease has keys that the caller may not write: let it run "
