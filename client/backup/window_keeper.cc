@@ -65,7 +65,7 @@ void WindowKeeper::AdoptBase() {
 }
 
 absl::Status WindowKeeper::BeginBase(uint64_t version) {
-  Moment moment{version, {}, manifest_->next_number(), manifest_->history()};
+  Moment moment{version, {}, manifest_->next_number(), manifest_->history(), {}};
   for (const SavedCollection& saved : manifest_->collections()) {
     if (HasEnded(saved)) continue;
     // Rows of a later version would lie in an earlier epoch.

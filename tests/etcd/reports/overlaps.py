@@ -72,8 +72,10 @@ def restore_under_a_watcher(store):
     watches = [store.connect(1).watch(key=b"restored", start_revision=start)
                for start in (seen + 1, 0)]
     store.check("restore", backup, "--collection", KEYSPACE)
-    for watch in watches:
-        response = next(watch.responses)
+    store.await_service()
+    for watch, start in zip(watches, (seen + 1, watches[1].created.header.revision + 1)):
+        assert watch.responses.code() == grpc.StatusCode.UNAVAILABLE, watch.responses
+        response = next(store.connect(1).watch(key=b"restored", start_revision=start).responses)
         assert response.canceled and response.compact_revision > seen, response
     [pair] = store.connect(1).call("KV/Range", key=b"restored").kvs
     assert (pair.value, pair.mod_revision) == (b"saved", saved), pair

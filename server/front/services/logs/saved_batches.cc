@@ -16,10 +16,12 @@
 #include "range/types/formats.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
+#include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/offered_calls.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/services/logs/record_check.h"
+#include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
 namespace {
