@@ -23,14 +23,14 @@ class Life:
 class Facts:
     def __init__(self, since: float) -> None:
         self.since = since
-        self.lives: dict[str, Life] = {}
+        self.lives: dict[str, Life] = {}  # The client adds to it while it is judged.
 
     def certain(self, first: float, last: float) -> set[str]:
-        return {fact for fact, life in self.lives.items()
+        return {fact for fact, life in self.lives.copy().items()
                 if life.has_come < first - _SLACK and life.may_go > last + _SLACK}
 
     def possible(self, first: float, last: float) -> set[str]:
-        return {fact for fact, life in self.lives.items()
+        return {fact for fact, life in self.lives.copy().items()
                 if life.may_come < last + _SLACK and life.has_gone > first - _SLACK}
 
     def remove(self, facts: Iterable[str], began: float, ended: float) -> None:

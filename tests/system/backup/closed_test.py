@@ -157,8 +157,8 @@ class ClosedTest(Test):
                                     records=[dict(value=os.urandom(size))]).code
 
         self.cluster.run("collection", "create", "jobs", "--type=log", "--history=1h",
-                         "--quota-bytes=1MiB")
-        self.assertEqual(append(2 << 20), "OK")
+                         "--quota-bytes=100KiB")
+        self.assertEqual(append(500_000), "OK")
         until(lambda: append(1) == "RESOURCE_EXHAUSTED")
         self.cluster.call("LogService/Trim", collection="jobs", before=1, **STREAM)
         until(lambda: append(1) == "OK")
