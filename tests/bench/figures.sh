@@ -45,7 +45,11 @@ measure() {  # PART
     backups)
       rm -rf "$folder/backups"
       "${python[@]}" tests/bench/backups.py --programs "$programs" --folder "$folder/backups" \
-        --gb 0.5
+        --gb 0.5 || return
+      for cost in appends uploads memory; do
+        PYTHONPATH=. "${python[@]}" tests/bench/backup_costs.py "$cost" --programs "$programs" ||
+          return
+      done
       ;;
     zones) "${python[@]}" tests/bench/zones.py --programs "$programs" ;;
     partitions)
