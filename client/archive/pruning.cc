@@ -84,16 +84,8 @@ uint64_t VersionOfRows(const SavedCollection& saved, const Base& base) {
                                              : saved.version();
 }
 
-bool IsUnwitnessed(const Manifest& manifest, const Base& base, uint64_t at) {
-  return base.version() <= manifest.unwitnessed_until() &&
-         at > std::max(base.version(), manifest.unwitnessed_after());
-}
-
 bool IsBaseDue(const Manifest& manifest) {
   const Base& base = *manifest.bases().rbegin();
-  if (IsUnwitnessed(manifest, base, manifest.last_mark()) &&
-      manifest.unwitnessed_until() < manifest.last_mark())
-    return true;
   if (manifest.window_ms() == 0) return false;
   const uint64_t age_ms = MsOfVersion(manifest.last_mark() - base.version());
   uint64_t changed = 0;

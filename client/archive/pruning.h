@@ -38,10 +38,7 @@ void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* ma
 // Returns the version of the rows with which a restore from the base begins. Later records are
 // changes. Those of a collection that has joined the backup since can be older than the base.
 uint64_t VersionOfRows(const SavedCollection& saved, const Base& base);
-// Returns whether a restore from the base replays changes whose history nothing has checked.
-bool IsUnwitnessed(const Manifest& manifest, const Base& base, uint64_t at);
-// Returns true if the newest base is as old as the window, or its changes outweigh it. A base is
-// also due when a time without witnesses has ended.
+// Returns true if the newest base is as old as the window, or its changes outweigh it.
 bool IsBaseDue(const Manifest& manifest);
 // Takes out what no restore point of the window before `now` needs. Returns whether there was any.
 bool ForgetBeforeWindow(uint64_t now, Manifest* manifest);

@@ -28,6 +28,8 @@
 namespace rasputin::client::backup {
 namespace {
 
+constexpr int kFirstCopiesMax = 3;
+
 absl::Status Unusable(const Archive& archive, absl::string_view reason) {
   return absl::FailedPreconditionError(
       absl::StrCat(absl::Utf8SafeCEscape(archive.storage()->location()), " ", reason));
@@ -74,31 +76,51 @@ absl::Status CheckNames(Source* source) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
+// Repeats a copy during which the nodes may have been put back.
+absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, HistoryWitness* witness,
+                                        Moment* moment, Manifest* manifest) {
   const BackupOptions& options = source->options();
-  absl::StatusOr<Moment> moment = ChooseMoment(source);
-  if (!moment.ok()) return moment.status();
-  std::set<std::string> closed = moment->closed;
+  for (int attempt = 1; attempt <= kFirstCopiesMax; ++attempt) {
+    absl::StatusOr<Moment> chosen = ChooseMoment(source);
+    if (!chosen.ok()) return chosen.status();
+    *moment = *std::move(chosen);
+    manifest->set_history(moment->history);
+    manifest->set_last_mark(moment->version);
+    absl::Status status =
+        source->Persist(options.should_stop, [&] { return witness->Begin(manifest); });
+    if (!status.ok()) return status;
+    absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
+    absl::StatusOr<bool> is_sure = false;
+    const auto confirm = [&] { return (is_sure = witness->Confirm(*manifest)).status(); };
+    status = copy.ok() ? source->Persist(options.should_stop, confirm) : copy.status();
+    if (!is_sure.value_or(false) || !(options.follow || options.is_in_series))
+      witness->End(manifest);
+    if (!status.ok()) return status;
+    if (*is_sure) return copy;
+    DiscardBase(archive, moment->version);
+    options.on_note("all nodes may have restarted on older disks, so the copy does not count");
+  }
+  return absl::FailedPreconditionError(
+      "no node has kept a call open during any copy; finish the upgrade, or give the user the "
+      "right `inspect`");
+}
+
+absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, HistoryWitness* witness) {
+  const BackupOptions& options = source->options();
+  Moment moment;
   Manifest manifest;
-  manifest.set_history(moment->history);
-  HistoryWitness witness(source, &manifest);
-  absl::Status status = source->Persist(options.should_stop, [&] { return witness.Begin(); });
-  if (!status.ok()) return status;
-  absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
-  status = copy.ok() ? source->Persist(options.should_stop,
-                                       [&] { return witness.Vouch(moment->version); })
-                     : copy.status();
-  if (!status.ok() || !(options.follow || options.is_in_series)) witness.End();
-  if (!status.ok()) return status;
-  for (SavedCollection& saved : moment->collections) {
+  absl::StatusOr<BaseCopy> copy = CopyOneHistory(source, archive, witness, &moment, &manifest);
+  if (!copy.ok()) return copy.status();
+  std::set<std::string> closed = moment.closed;
+  for (SavedCollection& saved : moment.collections) {
     if (!copy->amounts.contains(saved.number())) {
       options.on_note(
           absl::StrCat("the collection '", saved.collection().name(),
                        "' is left out, because it was dropped before it could be saved"));
       continue;
     }
-    saved.set_version(moment->version);
-    saved.set_complete_to(moment->version);
+    saved.set_version(moment.version);
+    saved.set_complete_to(moment.version);
     saved.set_revision(copy->revisions.at(saved.number()));
     *manifest.add_collections() = std::move(saved);
   }
@@ -107,24 +129,23 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
         closed.empty() ? "you may see no collection; see `rasputin whoami`"
                        : "all collections are closed; finish their restore first");
   manifest.mutable_names()->Add(options.collections.begin(), options.collections.end());
-  manifest.set_first_mark(moment->version);
-  manifest.set_last_mark(moment->version);
-  manifest.set_next_number(moment->next_number);
+  manifest.set_first_mark(moment.version);
+  manifest.set_next_number(moment.next_number);
   manifest.set_window_ms(options.window_ms);
   closed.insert(copy->closed.begin(), copy->closed.end());
-  NoteClosed(closed, moment->version - 1, &manifest);
+  NoteClosed(closed, moment.version - 1, &manifest);
   manifest.set_is_followed(options.follow);
   *manifest.add_bases() = copy->base;
   return BackedUp{std::move(manifest), std::move(copy->amounts)};
 }
 
 absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publisher,
-                               uint64_t cluster_id) {
+                               HistoryWitness* witness, uint64_t cluster_id) {
   absl::Status status = CheckNames(source);
   if (status.ok()) status = Clear(archive, publisher);
   if (!status.ok()) return status;
   source->options().on_begin(cluster_id);
-  absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive);
+  absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive, witness);
   if (!begun.ok()) {
     const bool is_owner = publisher->End().ok();
     const auto left = archive->storage()->List("");
@@ -246,14 +267,13 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
         absl::StrCat(found->damage.message(),
                      "; the changes behind it are saved again, as far as the cluster has them"));
   Publisher publisher(archive, *found);
-  if (manifest.has_value() && HasReleasedFormat(found->file.value_or("")))
-    manifest->set_inherited_mark(manifest->last_mark());
-  absl::StatusOr<BackedUp> backup = manifest.has_value()
-                                        ? Continue(&source, archive, &*manifest, *cluster_id)
-                                        : Begin(&source, archive, &publisher, *cluster_id);
+  HistoryWitness witness(&source);
+  absl::StatusOr<BackedUp> backup =
+      manifest.has_value() ? Continue(&source, archive, &*manifest, *cluster_id)
+                           : Begin(&source, archive, &publisher, &witness, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
   absl::StatusOr<Manifest> followed =
-      Follower(&source, archive, &publisher, std::move(backup->manifest)).Run();
+      Follower::Run(&source, archive, &publisher, &witness, std::move(backup->manifest));
   if (!followed.ok()) return followed.status();
   return BackedUp{*std::move(followed), {}};
 }

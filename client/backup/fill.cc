@@ -78,12 +78,23 @@ class CollectionFill {
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
-    const absl::Status status = Read([&](Record* record) {
+    const std::unique_ptr<ItemCopier> log =
+        saved_.collection().type() == type::v1::COLLECTION_TYPE_LOG
+            ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
+            : nullptr;
+    absl::Status status = Read([&](Record* record) {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
-      if (rows_.MayBeLost(*record)) forecast.Add(*record);
+      if (!rows_.MayBeLost(*record)) return absl::OkStatus();
+      forecast.Add(*record);
+      if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
+    // A cluster that cannot close collections also has no trim with a condition.
+    if (status.ok() && log != nullptr && log->MayHarmLiveWrites()) {
+      status = cluster_->backups.Open({});
+      if (absl::IsUnimplemented(status)) status = RefuseBesideSenders(name_, options_);
+    }
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(); !aged.empty()) options_.on_aged(name_, aged);
     return true;
@@ -273,7 +284,6 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
   if (absl::Status fits = CheckLossFits(cluster, manifest, *loss, *mark); !fits.ok()) return fits;
   const auto chosen = ChooseLostRanges(*loss, options.collections);
   if (!chosen.ok()) return chosen.status();
-  if (absl::Status sure = CheckWitnessed(reader, options, *mark); !sure.ok()) return sure;
   Cluster clients(cluster);
   std::vector<std::unique_ptr<CollectionFill>> fills;
   for (const auto& [id, ranges] : *chosen) {

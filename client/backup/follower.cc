@@ -24,14 +24,18 @@ constexpr milliseconds kRoundPauseMax{1000};
 // Each range of a round costs the cluster one write.
 constexpr milliseconds kPausePerRange{1};
 constexpr milliseconds kLaggardNotePause{5000};
+constexpr int kStartsWithoutCommitMax = 10;
 
 }  // namespace
 
-Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest)
+Follower::Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
+                   Manifest* durable)
     : source_(source),
       options_(source->options()),
       archive_(archive),
-      manifest_(std::move(manifest)),
+      witness_(witness),
+      durable_(durable),
+      manifest_(*durable),
       durable_mark_(manifest_.last_mark()),
       journal_(archive, publisher, &manifest_),
       holds_(source, {}),
@@ -40,16 +44,26 @@ Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Manif
   holds_.Keep(tracks_.Unsaved());
 }
 
-absl::StatusOr<Manifest> Follower::Run() {
-  if (absl::Status status = Survey(); !status.ok()) return status;
-  absl::Status status = Follow();
-  if (status.ok()) status = CatchUp();
-  if (status.ok()) return manifest_;
-  options_.on_note(absl::StrCat("the backup is good up to restore point ", MarkText(durable_mark_),
-                                absl::IsOutOfRange(status)
-                                    ? ", but cannot be continued; begin a new one in another folder"
-                                    : "; the same command continues it"));
-  return status;
+absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publisher* publisher,
+                                       HistoryWitness* witness, Manifest manifest) {
+  const BackupOptions& options = source->options();
+  for (int starts = 1;; ++starts) {
+    const uint64_t began_at = manifest.last_mark();
+    Follower follower(source, archive, publisher, witness, &manifest);
+    if (absl::Status status = follower.Survey(); !status.ok()) return status;
+    absl::Status status = follower.Follow();
+    if (status.ok()) status = follower.CatchUp();
+    if (manifest.last_mark() > began_at) starts = 0;
+    if (follower.is_confirmed_ && witness->has_lost_sight() && starts < kStartsWithoutCommitMax)
+      continue;
+    archive->StopWaiting();
+    if (status.ok()) return follower.manifest_;
+    options.on_note(absl::StrCat(
+        "the backup is good up to restore point ", MarkText(follower.durable_mark_),
+        absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
+                                   : "; the same command continues it"));
+    return status;
+  }
 }
 
 absl::Status Follower::Survey() {
@@ -65,11 +79,26 @@ absl::Status Follower::Survey() {
   return absl::OkStatus();
 }
 
+absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
+  if (!is_confirmed_) {
+    const absl::StatusOr<bool> is_sure = witness_->Confirm(manifest_);
+    if (!is_sure.ok()) return is_sure.status();
+    is_confirmed_ = true;
+    if (!*is_sure) {
+      options_.on_note(
+          "the backup cannot tell whether the nodes were put back on older disks since its last "
+          "restore point, so it copies all rows again");
+      tracks_.CopyAllAgain();
+    }
+  }
+  return tracks_.Advance(until);
+}
+
 absl::Status Follower::Follow() {
   bool was_well = true;
   for (Clock::time_point next_commit; !options_.should_stop();) {
     const Clock::time_point began = Clock::now();
-    const absl::StatusOr<Tracks::Round> round = tracks_.Advance(0);
+    const absl::StatusOr<Tracks::Round> round = Advance(0);
     if (!round.ok() && !MayPassWithTime(round.status())) return round.status();
     const absl::Status& failure = round.ok() ? round->failure : round.status();
     if (std::exchange(was_well, failure.ok()) != failure.ok()) {
@@ -82,8 +111,8 @@ absl::Status Follower::Follow() {
       if (began >= next_commit) {
         status = Commit();
         if (status.ok() && !round->found_gap) next_commit = began + options_.mark_interval;
-      } else if (manifest_.witness_lease() != 0) {
-        status = witness_.Vouch(durable_mark_);
+      } else {
+        status = witness_->Watch();
       }
       if (!status.ok() && !MayPassWithTime(status)) return status;
       const milliseconds of_ranges = kPausePerRange * static_cast<int64_t>(round->ranges);
@@ -100,7 +129,7 @@ absl::Status Follower::CatchUp() {
   std::optional<uint64_t> goal;
   Clock::time_point until;
   for (uint64_t seen = UINT64_MAX, close_at = 0;; std::this_thread::sleep_for(kStopCheckPause)) {
-    const absl::StatusOr<Tracks::Round> round = tracks_.Advance(close_at);
+    const absl::StatusOr<Tracks::Round> round = Advance(close_at);
     if (!round.ok()) return round.status();
     if (absl::Status status = Commit(); !status.ok()) return status;
     if (!goal.has_value() && round->failure.ok()) goal = round->floor;
@@ -143,13 +172,14 @@ absl::Status Follower::Commit() {
   // poll.
   if (absl::Status same = source_->CheckHistory(manifest_.history()); !same.ok()) return same;
   if (!MoveMarks()) return absl::OkStatus();
-  absl::Status status = witness_.Vouch(durable_mark_);
+  absl::Status status = witness_->Vouch(&manifest_);
   if (!status.ok()) return status;
   if (options_.save_rights(manifest_.cluster_id())) manifest_.set_has_rights(true);
   status = window_.BeforeCommit(tracks_.closed_at());
   if (status.ok()) status = journal_.Commit();
   if (!status.ok()) return status;
-  witness_.AfterCommit();
+  witness_->AfterCommit(manifest_);
+  if (manifest_.history().empty()) *durable_ = manifest_;
   holds_.Keep(tracks_.Unsaved());
   if (manifest_.last_mark() > durable_mark_ && !window_.demands_base()) {
     durable_mark_ = manifest_.last_mark();

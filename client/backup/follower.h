@@ -22,18 +22,20 @@ namespace rasputin::client::backup {
 
 class Follower {
  public:
-  // The pointers must outlive the follower.
-  Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest);
-  ~Follower() { archive_->StopWaiting(); }
-
   // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
-  absl::StatusOr<Manifest> Run();
+  static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
+                                      HistoryWitness* witness, Manifest manifest);
 
  private:
   using Clock = std::chrono::steady_clock;
 
+  // It begins with `durable`. While the history has no name, it leaves each commit there.
+  Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
+           Manifest* durable);
+
   // Looks at the files that an earlier command has left.
   absl::Status Survey();
+  absl::StatusOr<Tracks::Round> Advance(uint64_t until);
   absl::Status Follow();
   absl::Status CatchUp();
   // Writes the manifest if any collection has got on.
@@ -45,14 +47,16 @@ class Follower {
   Source* const source_;
   const BackupOptions& options_;
   Archive* const archive_;
+  HistoryWitness* const witness_;
+  Manifest* const durable_;
   Manifest manifest_;
+  bool is_confirmed_ = false;  // The witness has compared the cluster with the manifest.
   uint64_t durable_mark_;
   std::vector<std::string> orphans_;
   Clock::time_point next_laggard_note_;
   JournalWriter journal_;
   // It keeps the history while the storage or the marks stand still.
   HoldKeeper holds_;
-  HistoryWitness witness_{source_, &manifest_};
   Tracks tracks_;
   WindowKeeper window_;
 };

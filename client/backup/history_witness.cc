@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <thread>
 #include <utility>
 
@@ -57,70 +56,101 @@ absl::StatusOr<Testimony> AskWitnesses(Source* source, uint64_t lease, uint64_t 
   const absl::StatusOr<bool> has_run = HasRunSince(source, since);
   if (IsWorthWaiting(has_run.status())) return has_run.status();
   if (has_run.value_or(false)) return Testimony::kSameHistory;
-  if (is_gone) return Testimony::kLeaseIsGone;
-  return has_run.ok() ? Testimony::kAllRestarted : Testimony::kNone;
+  return is_gone ? Testimony::kLeaseIsGone : Testimony::kNone;
 }
 
-absl::Status HistoryWitness::Vouch(uint64_t published) {
-  return Renew([&] { return Check(published); });
-}
-
-// The new lease comes first. Otherwise the disks could go back between the two calls.
-absl::Status HistoryWitness::Renew(const std::function<absl::Status()>& check) {
-  const uint64_t before = manifest_->witness_lease();
-  if (names_history_ && before == 0) return absl::OkStatus();
-  const absl::StatusOr<uint64_t> granted = manifest_->history().empty()
-                                               ? source_->cluster()->client.GrantLease(kWitnessLife)
-                                               : uint64_t{0};
-  if (IsWorthWaiting(granted.status())) return granted.status();
-  if (absl::Status status = check ? check() : absl::OkStatus(); !status.ok()) {
-    Revoke(granted.value_or(0));
-    return status;
-  }
-  if (before != durable_lease_) Revoke(before);
-  manifest_->set_witness_lease(granted.value_or(0));
-  names_history_ = !manifest_->history().empty();
+absl::Status HistoryWitness::Begin(Manifest* manifest) {
+  if (!manifest->history().empty()) return absl::OkStatus();
+  const uint64_t now = LocalVersion();
+  calls_.emplace(source_->cluster()->client.options());
+  if (absl::Status opened = calls_->Renew().status(); !opened.ok()) return opened;
+  const absl::StatusOr<uint64_t> lease = Grant(*manifest);
+  if (!lease.ok()) return lease.status();
+  manifest->set_witness_lease(*lease);
+  watched_at_ = now;
+  have_calls_ended_ = false;
   return absl::OkStatus();
 }
 
-absl::Status HistoryWitness::Check(uint64_t published) {
-  const uint64_t lease = manifest_->witness_lease();
-  const absl::StatusOr<Testimony> testimony = AskWitnesses(source_, lease, published);
-  if (!testimony.ok() || *testimony == Testimony::kSameHistory) return testimony.status();
+absl::StatusOr<bool> HistoryWitness::Confirm(const Manifest& manifest) {
+  durable_lease_ = manifest.witness_lease();
+  if (!manifest.history().empty()) {
+    calls_.reset();
+    return true;
+  }
+  if (!calls_.has_value()) calls_.emplace(source_->cluster()->client.options());
+  const uint64_t now = LocalVersion();
+  absl::StatusOr<bool> has_run_on = HasRunOn();
+  if (!has_run_on.ok() || *has_run_on) return has_run_on;
+  const absl::StatusOr<Testimony> testimony =
+      AskWitnesses(source_, durable_lease_, manifest.last_mark());
+  if (!testimony.ok()) return testimony.status();
   if (*testimony == Testimony::kLeaseIsGone) {
     return absl::OutOfRangeError(absl::StrCat(
-        "the history of the backup is gone: the cluster lacks its client lease ", lease,
+        "the history of the backup is gone: the cluster lacks its client lease ", durable_lease_,
         ", so it was put back on older disks or recovered, or somebody has revoked that lease"));
   }
-  if (!manifest_->bases().empty()) {
-    if (*testimony == Testimony::kAllRestarted && published != manifest_->inherited_mark())
-      manifest_->clear_inherited_mark();
-    if (manifest_->unwitnessed_until() < manifest_->bases(0).version())
-      manifest_->set_unwitnessed_after(published);
-    manifest_->set_unwitnessed_until(std::max(manifest_->last_mark(), manifest_->partial_mark()));
-  } else if (*testimony == Testimony::kAllRestarted) {
-    return absl::OutOfRangeError(
-        "all nodes have restarted during the copy, perhaps on older disks; repeat the command");
+  watched_at_ = now;
+  have_calls_ended_ = false;
+  return *testimony == Testimony::kSameHistory;
+}
+
+// Calls may also end at a proxy, or go only to one node. So the uptimes have the last word.
+absl::StatusOr<bool> HistoryWitness::HasRunOn() {
+  const uint64_t now = LocalVersion();
+  const absl::StatusOr<bool> has_lasted = calls_->Renew();
+  if (!has_lasted.ok()) return has_lasted.status();
+  have_calls_ended_ |= !*has_lasted;
+  if (watched_at_ != 0 && have_calls_ended_) {
+    const absl::StatusOr<bool> has_run = HasRunSince(source_, watched_at_);
+    if (IsWorthWaiting(has_run.status())) return has_run.status();
+    if (!has_run.value_or(false)) watched_at_ = 0;
   }
-  if (std::exchange(has_noted_, true)) return absl::OkStatus();
-  source_->options().on_note(
-      *testimony == Testimony::kAllRestarted
-          ? "all nodes have restarted, and the backup cannot tell whether on older disks, so it "
-            "takes a new full copy"
-          : "the backup would not notice if the nodes were put back on older disks; finish the "
-            "upgrade, or give its user the right `inspect`");
+  if (watched_at_ == 0) return false;
+  have_calls_ended_ = false;
+  watched_at_ = now;
+  return true;
+}
+
+absl::Status HistoryWitness::Watch() {
+  const absl::StatusOr<bool> has_run_on = calls_.has_value() ? HasRunOn() : true;
+  if (!has_run_on.ok() || *has_run_on) return has_run_on.status();
+  return absl::FailedPreconditionError(
+      "the backup keeps losing its calls to all nodes, and so cannot tell whether they were put "
+      "back on older disks; finish the upgrade, or give its user the right `inspect`");
+}
+
+// The new lease comes first. Otherwise the disks could go back between the two steps.
+absl::Status HistoryWitness::Vouch(Manifest* manifest) {
+  if (!calls_.has_value()) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> lease = Grant(*manifest);
+  if (!lease.ok()) return lease.status();
+  if (absl::Status status = Watch(); !status.ok()) {
+    Revoke(*lease);
+    return status;
+  }
+  if (manifest->witness_lease() != durable_lease_) Revoke(manifest->witness_lease());
+  manifest->set_witness_lease(*lease);
   return absl::OkStatus();
 }
 
-void HistoryWitness::AfterCommit() {
-  const uint64_t before = std::exchange(durable_lease_, manifest_->witness_lease());
-  if (before != durable_lease_) Revoke(before);
+absl::StatusOr<uint64_t> HistoryWitness::Grant(const Manifest& manifest) {
+  if (!manifest.history().empty()) return 0;
+  const absl::StatusOr<uint64_t> lease = source_->cluster()->client.GrantLease(kWitnessLife);
+  if (IsWorthWaiting(lease.status())) return lease.status();
+  return lease.value_or(0);
 }
 
-void HistoryWitness::End() {
-  AfterCommit();
-  manifest_->clear_witness_lease();
-  AfterCommit();
+void HistoryWitness::AfterCommit(const Manifest& manifest) {
+  const uint64_t before = std::exchange(durable_lease_, manifest.witness_lease());
+  if (before != durable_lease_) Revoke(before);
+  if (!manifest.history().empty()) calls_.reset();
+}
+
+void HistoryWitness::End(Manifest* manifest) {
+  Revoke(manifest->witness_lease());
+  manifest->clear_witness_lease();
+  durable_lease_ = 0;
 }
 
 // It does no harm if the lease stays.

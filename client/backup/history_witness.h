@@ -1,27 +1,26 @@
 // Notices a cluster on older disks while that cluster is too old to name its history [T-93].
 //
-// A client lease that is granted after a read exists only on disks that have all that was read.
-// Each round grants a new one, and goes on only if the one before still exists. Where there is no
-// lease, a store that has run all the time shows that the nodes were not put back. Without either,
-// the manifest says which changes lack a witness. The class is not thread-safe.
+// Nodes cannot be put back without a restart. So reads count only if some node has kept running
+// until a client lease is granted after them. After a restart, that lease exists only on disks that
+// have all that is saved. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_HISTORY_WITNESS_H_
 #define RASPUTIN_CLIENT_BACKUP_HISTORY_WITNESS_H_
 
 #include <cstdint>
-#include <functional>
+#include <optional>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/archive/manifest.h"
+#include "client/backup/open_calls.h"
 #include "client/backup/source.h"
 
 namespace rasputin::client::backup {
 
 enum class Testimony : uint8_t {
   kSameHistory,
-  kLeaseIsGone,   // All stores have restarted too, or the user may not know.
-  kAllRestarted,  // There is no lease to ask for.
+  kLeaseIsGone,  // All stores have restarted too, or the user may not know.
   kNone,
 };
 
@@ -31,31 +30,36 @@ absl::StatusOr<Testimony> AskWitnesses(Source* source, uint64_t lease, uint64_t 
 
 class HistoryWitness {
  public:
-  // Both must outlive the witness.
-  HistoryWitness(Source* source, Manifest* manifest)
-      : source_(source), manifest_(manifest), names_history_(!manifest->history().empty()) {}
+  // The source must outlive the witness.
+  explicit HistoryWitness(Source* source) : source_(source) {}
 
-  // Comes before the first read of a new backup.
-  absl::Status Begin() { return Renew({}); }
-  // Vouches for all that was read since the version `published`. Gives OUT_OF_RANGE if the cluster
-  // has gone back.
-  absl::Status Vouch(uint64_t published);
+  // Comes after the moment of a new backup is chosen, and before its first read.
+  absl::Status Begin(Manifest* manifest);
+  // Returns whether the cluster is known to have all that the manifest has, and watches it from now
+  // on. Gives OUT_OF_RANGE if it has gone back.
+  absl::StatusOr<bool> Confirm(const Manifest& manifest);
+  // Fails if all nodes may have restarted since Confirm. What was read since the last commit must
+  // then be dropped.
+  absl::Status Watch();
+  bool has_lost_sight() const { return calls_.has_value() && watched_at_ == 0; }
+  // Works like Watch, and gives the manifest a new lease, which it needs before each commit.
+  absl::Status Vouch(Manifest* manifest);
   // Revokes the lease that the manifest, which is durable now, no longer names.
-  void AfterCommit();
-  // Revokes all leases. The manifest then names none.
-  void End();
+  void AfterCommit(const Manifest& manifest);
+  // Revokes the lease of a backup that nothing will continue.
+  void End(Manifest* manifest);
 
  private:
-  // Asks `check` after the new lease is granted, and before it replaces the old one.
-  absl::Status Renew(const std::function<absl::Status()>& check);
-  absl::Status Check(uint64_t published);
+  absl::StatusOr<bool> HasRunOn();
+  // Returns 0 if the user may not have a lease, or the manifest needs none.
+  absl::StatusOr<uint64_t> Grant(const Manifest& manifest);
   void Revoke(uint64_t lease);
 
   Source* const source_;
-  Manifest* const manifest_;
-  uint64_t durable_lease_ = manifest_->witness_lease();
-  bool names_history_;  // The manifest's history covers all that was read.
-  bool has_noted_ = false;
+  std::optional<OpenCalls> calls_;  // There are none once the manifest names the history.
+  uint64_t watched_at_ = 0;         // Some node has run from Confirm up to this version.
+  bool have_calls_ended_ = false;   // That has happened since `watched_at_`.
+  uint64_t durable_lease_ = 0;
 };
 
 }  // namespace rasputin::client::backup

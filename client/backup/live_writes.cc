@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "client/backup/item_copier.h"
 #include "client/status.h"
 #include "client/versions.h"
@@ -33,6 +34,16 @@ bool LastStates::Takes(const Record& record) {
   if (record.position() == kObjectBytesPosition) return takes_;
   const auto last = last_changes_.find(record.key());
   return takes_ = !record.deleted() && (last == last_changes_.end() || last->second == seen_);
+}
+
+absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options) {
+  if (options.senders_are_stopped) return absl::OkStatus();
+  const std::string text = absl::StrCat(
+      "below cluster version 13 the restore could destroy what clients write to the collection '",
+      collection, "' meanwhile; finish the upgrade, or stop them and give --senders-stopped");
+  if (!options.dry_run) return absl::FailedPreconditionError(text);
+  options.on_note(text);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<uint64_t> SetAbsentKeys(Client* client, const std::string& collection,

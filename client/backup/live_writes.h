@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "client/archive/record.h"
 #include "client/backup/record_lanes.h"
+#include "client/backup/restore.h"
 #include "client/client.h"
 
 namespace rasputin::client::backup {
@@ -34,6 +35,9 @@ class LastStates {
   std::map<std::string, uint64_t> last_changes_;  // The number of the record, by key.
   bool takes_ = false;                            // That was the answer for the last key or head.
 };
+
+// Refuses to write where that could destroy clients' writes, unless the operator has stopped them.
+absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options);
 
 // So many consecutive keys should go to one lane. All lanes together then have no more operations
 // under way than a range remembers of one client.

@@ -145,17 +145,11 @@ class Restorer {
   absl::Status CheckSendersAreStopped(const RestoreTarget& target) const {
     const bool is_new_name =
         target.name() != target.saved().collection().name() && target.collection().id() == 0;
-    if (can_close_ || options_.senders_are_stopped || is_new_name || target.copier() == nullptr ||
+    if (can_close_ || is_new_name || target.copier() == nullptr ||
         !target.copier()->MayHarmLiveWrites()) {
       return absl::OkStatus();
     }
-    const std::string text = absl::StrCat(
-        "below cluster version 13 the collection '", target.name(),
-        "' cannot be closed, so the restore could destroy what clients write meanwhile; finish the "
-        "upgrade, or stop them and give --senders-stopped");
-    if (!options_.dry_run) return absl::FailedPreconditionError(text);
-    options_.on_note(text);
-    return absl::OkStatus();
+    return RefuseBesideSenders(target.name(), options_);
   }
 
   // This includes the seals of an earlier attempt.
@@ -413,7 +407,6 @@ absl::Status Restore(const ClientOptions& cluster, const BackupReader& reader,
   result->mark = *mark;
   const auto chosen = ChooseCollections(reader.manifest(), options, result);
   if (!chosen.ok()) return chosen.status();
-  if (absl::Status sure = CheckWitnessed(reader, options, *mark); !sure.ok()) return sure;
   return Restorer(cluster, reader, options, *chosen, result).Run();
 }
 

@@ -35,11 +35,10 @@ struct RestoreOptions {
   bool discards_unfinished = false;
   // It may fill time series and trimmed logs that cannot be closed.
   bool senders_are_stopped = false;
-  bool is_same_history = false;  // The restore point needs no witness.
-  bool with_retention = true;    // Otherwise nothing is trimmed, rolled up or expires.
-  bool dry_run = false;          // Everything is checked, and nothing is changed.
-  uint64_t now_ms = 0;           // The time for `on_aged`.
-  uint64_t revision_min = 0;     // Keyspaces go on at this revision or above.
+  bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
+  bool dry_run = false;        // Everything is checked, and nothing is changed.
+  uint64_t now_ms = 0;         // The time for `on_aged`.
+  uint64_t revision_min = 0;   // Keyspaces go on at this revision or above.
 
   std::function<void(const std::string&)> on_note;
   // All functions must be set. All records are checked before the first one is loaded. Between the

@@ -94,21 +94,6 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
       "--into renames one collection; choose it with --collection");
 }
 
-absl::Status CheckWitnessed(const BackupReader& reader, const RestoreOptions& options,
-                            uint64_t mark) {
-  const Manifest& manifest = reader.manifest();
-  const Base& base = reader.BaseFor(mark);
-  if (options.is_same_history || !IsUnwitnessed(manifest, base, mark)) return absl::OkStatus();
-  const uint64_t sure = std::max(base.version(), manifest.unwitnessed_after());
-  const std::string doubt = absl::StrCat(
-      "the backup could not check whether the nodes were put back on older disks after ",
-      DateOf(sure), "; if they were, restore with --at ", sure);
-  if (manifest.unwitnessed_after() != manifest.inherited_mark())
-    return absl::FailedPreconditionError(doubt + ", and otherwise with --same-history");
-  options.on_note(doubt);
-  return absl::OkStatus();
-}
-
 std::string WasClosedText(const std::string& name) {
   return absl::StrCat(
       "the collection '", name,

@@ -23,10 +23,6 @@ absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOpt
 absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     const Manifest& manifest, const RestoreOptions& options, Restored* result);
 
-// Refuses a restore point that might mix two histories.
-absl::Status CheckWitnessed(const BackupReader& reader, const RestoreOptions& options,
-                            uint64_t mark);
-
 // These return a sentence that says how to restore an entry of Restored::behind or `dropped`.
 std::string BehindText(const std::string& name, uint64_t last_mark);
 std::string DroppedText(const std::string& name, uint64_t last_mark);

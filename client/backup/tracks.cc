@@ -62,6 +62,18 @@ Cursors Tracks::Unsaved() const {
   return cursors;
 }
 
+void Tracks::CopyAllAgain() {
+  CHECK_EQ(round_, 0U);
+  for (const auto& [id, track] : tracks_) {
+    SavedCollection& saved = *track.saved;
+    if (saved.version() == 0) continue;
+    saved.set_interrupted(true);
+    Track* const successor = Add(saved.collection(), ReachOf(saved), 0);
+    successor->rows_at = closed_at_ + 1;
+    successor->follows_on = true;
+  }
+}
+
 // The list is read after the close. So it has every collection that a transaction below the close
 // may have written.
 absl::StatusOr<Tracks::Round> Tracks::Advance(uint64_t until) {
@@ -294,7 +306,8 @@ absl::StatusOr<bool> Tracks::Judge(Track* track) {
       track->polled.ok() && track->failed_jobs > 1 ? track->last_job : track->polled;
   if (MayPass(error)) return false;
   SavedCollection& saved = *track->saved;
-  const bool is_new = saved.absent_at() != 0 && saved.complete_to() == saved.version();
+  const bool is_new = saved.absent_at() != 0 && saved.complete_to() == saved.version() &&
+                      (!track->follows_on || track->polled.ok());
   // [E-18] A load leaves no changes, but it only happens to a keyspace that was never written.
   const bool was_loaded = IsKeyspace(saved) && saved.revision() <= 1 && track->polled.ok();
   if (!absl::IsOutOfRange(error) || (source_->options().window_ms == 0 && !is_new && !was_loaded))

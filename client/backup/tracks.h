@@ -41,6 +41,10 @@ class Tracks {
   // takes long goes on beside later rounds.
   absl::StatusOr<Round> Advance(uint64_t until);
 
+  // Saves all rows again, at the version after the last piece, so that no later restore point needs
+  // an earlier piece. It must come before the first round.
+  void CopyAllAgain();
+
   // No piece reaches beyond this version.
   uint64_t closed_at() const { return closed_at_; }
   // The manifest has every collection that existed at this version.
@@ -57,6 +61,7 @@ class Tracks {
     std::shared_ptr<ChangeRecorder> recorder;  // A job has it for itself.
     std::future<absl::StatusOr<Saved>> job;
     uint64_t job_round = 0;
+    bool follows_on = false;  // It has got its `rows_at` from CopyAllAgain.
     bool subscribed = false;
     bool is_wide = false;  // No poll will bring its changes.
     absl::Status polled;

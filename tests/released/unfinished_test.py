@@ -94,12 +94,37 @@ class UnfinishedUpgradeTest(Test):
         self.ends(slow, 4, "older disks")
         self.run_cli(*series, message="put back")
         self.assertEqual(len(list((self.folder / "series").glob("backup-*"))), 2)
+        paused = self.set("b", "2")
         follower = self.start("backup", self.backup, ONLY, "--follow")
-        first = await_mark(follower, self.set("b", "2"))
-        restore = ("restore", self.backup, "--into=copy")
-        self.run_cli(*restore, "--at", first, code=4, message="--same-history")
-        until(lambda: self.nodes.cli(*restore).returncode == 0)
-        self.nodes.check("kv", "get", "lost", "--collection=copy", code=1)
+        await_mark(follower, paused)
+        self.assertEqual(self.restored("lost", "b", at=paused), [b"", b"2"])
+
+    def restored(self, *keys, at=None):
+        name = f"copy-{os.urandom(4).hex()}"
+        self.run_cli("restore", self.backup, "--into", name, *(["--at", at] if at else []))
+        return [self.nodes.cli("kv", "get", key, "--collection", name).stdout.strip()
+                for key in keys]
+
+    def test_changes_that_no_lease_covers_are_read_again_after_a_restart(self):
+        follower = self.start("backup", self.backup, ONLY, "--follow", "--mark-interval=1h")
+        first = await_mark(follower)
+        until(lambda: int(self.run_cli("verify-backup", self.backup)["last_mark"]) > first)
+        for node in range(3):
+            self.nodes.process(node).send_signal(signal.SIGSTOP)
+        for node in range(3):
+            take_copy(self.nodes.storage(node))
+        for node in range(3):
+            self.nodes.process(node).send_signal(signal.SIGCONT)
+        self.nodes.check("kv", "import", ONLY, data="".join(
+            json.dumps(dict(key=f"lost{i}", value=os.urandom(50_000).hex())) + "\n"
+            for i in range(60)).encode())
+        files = set(self.backup.glob("[0-9]*"))
+        until(lambda: set(self.backup.glob("[0-9]*")) - files)
+        self.restart(put_back)
+        self.set("b", "2")
+        follower.terminate()
+        self.ends(follower)
+        self.assertEqual(self.restored("lost0", "b"), [b"", b"2"])
 
     def log_in(self, *rights):
         """Returns the flags of a user with these rights."""
@@ -111,18 +136,39 @@ class UnfinishedUpgradeTest(Test):
         self.run_cli("token", "create", "saver", "--out", token, "--wait")
         return f"--token-file={token}", f"--certs-dir={self.nodes.certs}/public"
 
-    def test_a_restore_refuses_changes_that_had_no_witness(self):
-        follower = self.start("backup", self.backup, ONLY, "--follow",
-                              *self.log_in("read:accounts"))
-        first = await_mark(follower)
-        await_mark(follower, self.set("a", "1"))
-        restore = ("restore", self.backup, "--into=copy", "--dry-run")
-        self.run_cli(*restore, code=4, message="could not check")
-        self.run_cli(*restore, "--same-history")
-        self.run_cli("verify-backup", self.backup, message="could not check")
-        until(lambda: self.nodes.cli("cluster", "upgrade", "--finish").returncode == 0)
-        until(lambda: self.nodes.cli(*restore).returncode == 0)
-        self.run_cli(*restore, "--at", first + 1, code=4, message="could not check")
+    def test_a_user_without_leases_copies_all_again_after_a_restart_of_all_nodes(self):
+        user = self.log_in("read:accounts")
+        self.run_cli("collection", "update", "accounts", "--history=1h")
+        self.restart(take_copy)
+        follower = self.start("backup", self.backup, ONLY, "--follow", *user)
+        await_mark(follower)
+        before = self.set("lost", "1")
+        await_mark(follower, before)
+        self.assertNotIn("all rows again", follower.err.read_text())
+        self.restart(put_back)
+        after = self.set("b", "2")
+        await_mark(follower, after)
+        self.assertEqual(self.restored("lost", "b", at=before), [b"1", b""])
+        self.assertEqual(self.restored("lost", "b", at=after), [b"", b"2"])
+        self.run_cli("verify-backup", self.backup)
+
+    def test_a_user_without_leases_repeats_a_copy_that_a_restart_has_interrupted(self):
+        user = self.log_in("read:accounts")
+        self.run_cli("collection", "update", "accounts", "--history=1h")
+
+        def fill(value):
+            self.nodes.check("kv", "import", ONLY, data="".join(
+                json.dumps(dict(key=f"{i:03}", value=value * 20_000)) + "\n"
+                for i in range(600)).encode())
+
+        fill("a")
+        self.restart(take_copy)
+        fill("b")
+        slow = self.start("backup", self.backup, ONLY, "--bytes-per-second=2MiB", *user)
+        until(lambda: any(self.backup.glob("*base*")))
+        self.restart(put_back)
+        self.ends(slow, 0, "does not count")
+        self.assertEqual({value[:1] for value in self.restored("000", "599")}, {b"a"})
 
     def test_a_collection_that_joins_late_has_changes_from_before_the_base(self):
         user = self.log_in("read:accounts", "inspect")

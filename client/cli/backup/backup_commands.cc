@@ -20,7 +20,6 @@
 #include "client/archive/pruning.h"
 #include "client/backup/backup.h"
 #include "client/backup/reporter.h"
-#include "client/backup/restore_point.h"
 #include "client/backup/series.h"
 #include "client/cli/backup/backup_flags.h"
 #include "client/cli/backup/backup_rights.h"
@@ -311,10 +310,6 @@ int VerifyBackup(const Context& context) {
   progress.End();
   if (!amounts.ok()) return FailOnBackup(context, amounts.status());
   if (!reader->spare().ok()) context.Note(std::string(reader->spare().message()));
-  backup::RestoreOptions restore;
-  restore.on_note = [&context](const std::string& sentence) { context.Note(sentence); };
-  const absl::Status sure = CheckWitnessed(*reader, restore, reader->manifest().last_mark());
-  if (!sure.ok()) context.Note(std::string(sure.message()));
   return Describe(context, archive->get(), reader->manifest(), *std::move(amounts));
 }
 

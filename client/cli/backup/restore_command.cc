@@ -54,7 +54,6 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
   options->revision_min = *revision_min;
   options->discards_unfinished = line.Has("discard-unfinished");
   options->senders_are_stopped = line.Has("senders-stopped");
-  options->is_same_history = line.Has("same-history");
   options->at = *at;
   options->with_leased_keys = line.Has("with-leased-keys");
   options->with_leases = line.Has("with-leases");

@@ -164,8 +164,6 @@ CommandRow RestoreCommand(const FlagRow& collections) {
        {"senders-stopped", "", "",
         "Confirms that nothing writes to the time series and logs. Only a cluster below version 13 "
         "needs that."},
-       {"same-history", "", "",
-        "Confirms that the nodes were not put back on older disks, if the backup could not tell."},
        {"with-leases", "", "",
         "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
        {"without-keyspace-users", "", "",
