@@ -24,6 +24,9 @@ inline constexpr uint64_t kSampleTimeMaxMs = uint64_t{1} << 48;
 // Within a batch, the series that it spells out have the ids from this one on.
 inline constexpr uint32_t kFirstSpelledId = uint32_t{1} << 31;
 
+// An *erasure* has this byte in the place of samples. Its series lose their samples of the run.
+inline constexpr char kErasureByte = '\x80';
+
 class SampleBatchWriter {
  public:
   // Takes the key of a series, and returns its id within the batch.
@@ -76,8 +79,11 @@ struct SampleBatch {
     return batch;
   }
 
+  bool is_erasure() const { return samples.size() == 1 && samples[0] == kErasureByte; }
+
   // Gives `visit` each sample's id in the run, its time, and its value as a number of a cell. The
   // run had `known` series before. Returns false, perhaps after some visits, if one is malformed.
+  // An erasure counts as malformed.
   template <typename Visit>
   bool ForEachSample(uint32_t known, Visit visit) const {
     uint64_t id = ~uint64_t{0};

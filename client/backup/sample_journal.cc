@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_reader.h"
@@ -78,10 +79,15 @@ absl::Status WaitingSamples::Drain(const Visitor& visit) {
 absl::Status WaitingSamples::DrainRun(const Batches& batches, const Visitor& visit) {
   std::vector<api::SampleBatch> opened;
   std::vector<absl::string_view> series;
+  absl::flat_hash_set<absl::string_view> erased;
   size_t bytes = 0;
   for (const auto& [number, encoded] : batches) {
     std::optional<api::SampleBatch> batch = api::SampleBatch::Open(encoded);
     if (!batch.has_value()) return MalformedRecordError();
+    if (batch->is_erasure()) {  // [C-55] It follows all samples of the run.
+      erased.insert(batch->spelled.begin(), batch->spelled.end());
+      continue;
+    }
     series.insert(series.end(), batch->spelled.begin(), batch->spelled.end());
     bytes += batch->samples.size();
     opened.push_back(*std::move(batch));
@@ -99,7 +105,7 @@ absl::Status WaitingSamples::DrainRun(const Batches& batches, const Visitor& vis
       known += static_cast<uint32_t>(batch.spelled.size());
     }
     for (size_t i = 0; i < per_pass; ++i) {
-      if (samples[i].empty()) continue;
+      if (samples[i].empty() || erased.contains(series[first + i])) continue;
       api::SortSamples(&samples[i]);
       if (absl::Status status = visit(series[first + i], samples[i]); !status.ok()) return status;
     }

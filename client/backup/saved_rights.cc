@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/restores/unfinished_rights.h"
 #include "client/archive/index.h"
 #include "client/archive/record.h"
 
@@ -190,8 +191,18 @@ absl::StatusOr<uint64_t> RestoreRights(Auth* auth, const SavedRights& rights) {
     if (const auto refused = auth->RefuseCertificate(request); !refused.ok())
       return refused.status();
   }
-  if (absl::Status status = RestoreRolesAndUsers(auth, rights); !status.ok()) return status;
-  return RestoreTokens(auth, rights);
+  auth::v1::PutRoleRequest mark;
+  mark.mutable_role()->set_name(api::kUnfinishedRightsRole);
+  absl::Status status = auth->PutRole(mark).status();
+  if (status.ok()) status = RestoreRolesAndUsers(auth, rights);
+  if (!status.ok()) return status;
+  absl::StatusOr<uint64_t> left_out = RestoreTokens(auth, rights);
+  if (!left_out.ok()) return left_out;
+  auth::v1::DeleteRoleRequest unmark;
+  unmark.set_name(api::kUnfinishedRightsRole);
+  status = auth->DeleteRole(unmark).status();
+  if (!status.ok() && !absl::IsNotFound(status)) return status;
+  return left_out;
 }
 
 }  // namespace rasputin::client::backup

@@ -55,6 +55,11 @@ bool MayKeepTooMuch(const RangeScope& scope, uint64_t command_version, uint64_t 
          scope.window->IsOpen(command_version);
 }
 
+void GiveUpHistory(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch) {
+  scope.window->Edit().row.set_since(std::max(HorizonOf(scope), command_version));
+  scope.window->Save(scope.range_id, batch);
+}
+
 RowWriter::RowWriter(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch)
     : scope_(scope),
       command_version_(command_version),

@@ -29,6 +29,9 @@ inline constexpr uint64_t kKeptBytesMax = 64 << 20;
 // Returns false if a command that writes so many keys need not be checked against that limit.
 bool MayKeepTooMuch(const RangeScope& scope, uint64_t command_version, uint64_t keys);
 
+// [T-64] Ends the history before this version, whoever holds it. The window must be open.
+void GiveUpHistory(const RangeScope& scope, uint64_t command_version, IndexedBatch* batch);
+
 class RowWriter {
  public:
   // `scope` and `batch` must outlive the writer.

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "kv/engine/indexed_batch.h"
@@ -25,28 +26,53 @@ using LaneRuns = google::protobuf::RepeatedPtrField<storage::v1::LaneRun>;
 
 inline std::string FenceKey(absl::string_view series) { return StreamKey(series, 0); }
 
-// Shuts out these runs, and the earlier ones of their lanes.
-inline void PutFence(const RangeScope& scope, absl::string_view series, const LaneRuns& drained,
-                     uint64_t version, IndexedBatch* batch) {
-  if (drained.empty()) return;
-  storage::v1::DeleteSeriesCommand list;
-  *list.mutable_drained() = drained;
+// Only `drained` and `is_early` of the command are set.
+inline absl::StatusOr<storage::v1::DeleteSeriesCommand> ReadFence(const RangeScope& scope,
+                                                                  absl::string_view series,
+                                                                  uint64_t version,
+                                                                  const IndexedBatch& batch) {
+  const absl::StatusOr<std::optional<OwnedRow>> row =
+      ReadRow(scope, FenceKey(series), version, batch);
+  if (!row.ok()) return row.status();
+  storage::v1::DeleteSeriesCommand fence;
+  if (!row->has_value()) return fence;
+  const std::optional<StreamMark> mark = StreamMark::Decode((*row)->payload());
+  if (!mark.has_value() || !fence.ParseFromString(mark->total)) return DamagedSeriesRow();
+  return fence;
+}
+
+// Shuts out these runs, and the earlier ones of their lanes. With `is_early`, some may still wait.
+inline absl::Status PutFence(const RangeScope& scope, absl::string_view series,
+                             const LaneRuns& drained, bool is_early, uint64_t version,
+                             IndexedBatch* batch) {
+  if (drained.empty()) return absl::OkStatus();
+  absl::StatusOr<storage::v1::DeleteSeriesCommand> fence =
+      ReadFence(scope, series, version, *batch);
+  if (!fence.ok()) return fence.status();
+  LaneRuns& runs = *fence->mutable_drained();
+  if (!fence->is_early()) runs.Clear();
+  for (const storage::v1::LaneRun& run : drained) {
+    const auto known = std::find_if(runs.begin(), runs.end(),
+                                    [&run](const auto& one) { return one.lane() == run.lane(); });
+    if (known == runs.end()) {
+      *runs.Add() = run;
+    } else {
+      known->set_run(std::max(known->run(), run.run()));
+    }
+  }
+  if (is_early) fence->set_is_early(true);
   std::string payload;
-  StreamMark{0, (version >> 16) * 1'000'000, list.SerializeAsString()}.AppendTo(&payload);
+  StreamMark{0, (version >> 16) * 1'000'000, fence->SerializeAsString()}.AppendTo(&payload);
   PutHiddenRow(scope, FenceKey(series), version, payload, batch);
+  return absl::OkStatus();
 }
 
 inline absl::StatusOr<bool> IsFencedOff(const RangeScope& scope, absl::string_view series,
                                         const storage::v1::LaneRun& run, uint64_t version,
                                         const IndexedBatch& batch) {
-  const absl::StatusOr<std::optional<OwnedRow>> row =
-      ReadRow(scope, FenceKey(series), version, batch);
-  if (!row.ok()) return row.status();
-  if (!row->has_value()) return false;
-  const std::optional<StreamMark> mark = StreamMark::Decode((*row)->payload());
-  storage::v1::DeleteSeriesCommand list;
-  if (!mark.has_value() || !list.ParseFromString(mark->total)) return DamagedSeriesRow();
-  return std::any_of(list.drained().begin(), list.drained().end(), [&run](const auto& drained) {
+  const auto fence = ReadFence(scope, series, version, batch);
+  if (!fence.ok()) return fence.status();
+  return std::any_of(fence->drained().begin(), fence->drained().end(), [&run](const auto& drained) {
     return drained.lane() == run.lane() && drained.run() >= run.run();
   });
 }

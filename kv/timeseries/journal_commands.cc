@@ -3,7 +3,6 @@
 #include "kv/timeseries/journal_commands.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -15,6 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "api/timeseries/sample_batch.h"
 #include "kv/format/key.h"
+#include "kv/history/row_writer.h"
 #include "kv/history/window.h"
 #include "kv/timeseries/journal_rows.h"
 #include "kv/timeseries/levels.h"
@@ -34,7 +34,6 @@ static_assert(api::kSampleTimeMaxMs == kCellTimeMaxMs);
 constexpr uint64_t kViewedSeriesBytes = 96;
 // A lane takes no batch while so many of its runs wait for their handover.
 constexpr int kWaitingRunsMax = 2;
-constexpr size_t kDiscardsBytesMax = 32 << 10;
 constexpr uint64_t kRunBytesMax = uint64_t{1} << 30;
 // Only a clock that was wrong, and has been rewound [T-60], gives a version so far ahead.
 constexpr uint64_t kRewoundMs = uint64_t{24} * 3600 * 1000;
@@ -86,15 +85,22 @@ JournalAppended::Fate JudgeAppend(const RangeScope& scope, uint64_t version, uin
   return JournalAppended::FATE_UNSPECIFIED;
 }
 
-// [C-55] Each append writes the lane's row, so the oldest discards give way.
-void AddDiscard(const storage::v1::TimeseriesRead& discard, JournalRun* run) {
-  auto& discards = *run->mutable_discards();
-  for (const storage::v1::TimeseriesRead& known : discards) {
-    if (known.start() == discard.start() && known.query() == discard.query()) return;
-  }
-  *discards.Add() = discard;
-  while (discards.size() > 1 && run->ByteSizeLong() > kDiscardsBytesMax)
-    discards.erase(discards.begin());
+// [C-55] Returns false if the run keeps the samples. A scan has shown them in cells, and no change
+// would tell its reader that those are gone. A backup notices the end of this range's history.
+bool Erase(const RangeScope& scope, uint64_t version, const storage::v1::JournalUpkeep& upkeep,
+           JournalRun* run, IndexedBatch* batch) {
+  const bool is_held = KeepsHistory(scope, version);
+  if (is_held && (!scope.frugal || IsBypassed(scope, version))) return false;
+  if (upkeep.erased().empty()) return true;
+  if (is_held) GiveUpHistory(scope, version, batch);
+  api::SampleBatchWriter erasure;
+  for (const std::string& series : upkeep.erased()) erasure.Spell(series);
+  PutHiddenRow(scope, BatchKey(upkeep.lane(), run->id(), run->batches()), version,
+               erasure.Finish() + api::kErasureByte, batch);
+  run->set_batches(run->batches() + 1);
+  run->set_last_version(version);
+  run->set_has_erasure(true);
+  return true;
 }
 
 bool IsBatchOf(const api::SampleBatch& samples, uint32_t known) {
@@ -163,18 +169,20 @@ absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Comman
                                            IndexedBatch* batch) {
   storage::v1::JournalUpkeep upkeep;
   if (!upkeep.ParseFromString(std::string(command.body)) || !HasLane(scope, upkeep.lane()) ||
-      upkeep.lanes() > kLanesMax) {
+      upkeep.lanes() > kLanesMax ||
+      !std::all_of(upkeep.erased().begin(), upkeep.erased().end(), IsSeriesKey)) {
     return MalformedJournalCommand();
   }
   absl::StatusOr<JournalLane> lane = LoadLane(scope, upkeep.lane(), *batch);
   if (!lane.ok()) return lane.status();
   if (upkeep.lanes() != 0) lane->set_lanes(upkeep.lanes());
+  bool refuses_erasure = false;
   for (auto run = lane->mutable_runs()->begin(); run != lane->mutable_runs()->end();) {
     if (run->id() == upkeep.finish() && run->sealed() && run->handed_over() == 0)
       run->set_handed_over(std::max(upkeep.handed_over(), command.version));
     if (run->id() == upkeep.seal()) run->set_sealed(true);
-    if (upkeep.has_discard() && run->id() <= upkeep.seal()) AddDiscard(upkeep.discard(), &*run);
-    if (run->handed_over() != 0) run->clear_discards();
+    if (run->id() == upkeep.erase_in() && run->sealed() && run->handed_over() == 0)
+      refuses_erasure = !Erase(scope, command.version, upkeep, &*run, batch);
     if (!IsGarbage(*run, JournalHorizon(scope, command.version), command.version)) {
       ++run;
       continue;
@@ -184,6 +192,7 @@ absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Comman
     run = lane->mutable_runs()->erase(run);
   }
   PutHiddenRow(scope, LaneKey(upkeep.lane()), command.version, lane->SerializeAsString(), batch);
+  lane->set_refuses_erasure(refuses_erasure);
   return Responding(*lane);
 }
 

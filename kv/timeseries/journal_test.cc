@@ -240,6 +240,33 @@ TEST_F(JournalTest, AFenceShutsOutOnlyTheDrainedRuns) {
   EXPECT_EQ(Count(), 1);
 }
 
+TEST_F(JournalTest, ALaterFenceKeepsTheRunsOfAnEarlyOne) {
+  storage::v1::DeleteSeriesCommand deletion;
+  deletion.add_series(SeriesOfHost(0));
+  deletion.add_drained()->set_run(5);
+  deletion.set_is_early(true);
+  Apply<storage::v1::DeleteSeriesResult>(Operation::kDeleteSeries, deletion);
+  deletion.mutable_drained(0)->set_run(4);
+  deletion.set_is_early(false);
+  Apply<storage::v1::DeleteSeriesResult>(Operation::kDeleteSeries, deletion);
+  HandOver(0, {kBegin}, /*run=*/5);
+  EXPECT_EQ(Count(), 0);
+}
+
+TEST_F(JournalTest, AnErasureTakesOnlyItsSeriesOutOfOneRun) {
+  Append(BatchOf(0, Spaced(kBegin, 1000, 100)));
+  Append(BatchOf(1, Spaced(kBegin, 1000, 10)), 0, /*run_bytes=*/1);
+  Append(BatchOf(0, {kBegin + 1}));
+  EXPECT_EQ(Count(), 111);
+  storage::v1::JournalUpkeep erasure;
+  erasure.set_erase_in(
+      Read<JournalPage>(Operation::kJournalRead, storage::v1::JournalRead()).lanes(0).runs(0).id());
+  erasure.add_erased(SeriesOfHost(0));
+  EXPECT_FALSE(
+      Apply<storage::v1::JournalLane>(Operation::kJournalUpkeep, erasure).refuses_erasure());
+  EXPECT_EQ(Count(), 11);
+}
+
 TEST_F(JournalTest, SamplesBeyondAFullCellStayUntilTheLastLevelExpires) {
   const Times early = Spaced(kBegin, 40, 30'000);
   const Times late = Spaced(kBegin + 1, 40, 30'000);

@@ -51,6 +51,12 @@ size_t RunView::Series::Add(uint64_t time_ms, absl::string_view number) {
   return samples_.capacity() - before;
 }
 
+size_t RunView::Series::Erase() {
+  const size_t before = samples_.capacity();
+  std::string().swap(samples_);
+  return before - samples_.capacity();
+}
+
 void RunView::Series::Read(std::vector<api::Sample>* samples) const {
   samples->clear();
   api::Sample sample;
@@ -74,6 +80,10 @@ bool RunView::Add(absl::string_view bytes) {
   for (const absl::string_view key : batch->spelled) by_id_.push_back(FindOrAdd(key));
   bytes_ += batch->spelled.size() * sizeof(void*);
   ++batches_;
+  if (batch->is_erasure()) {
+    for (size_t id = known; id < by_id_.size(); ++id) bytes_ -= by_id_[id]->Erase();
+    return true;
+  }
   return batch->ForEachSample(known,
                               [this](uint32_t id, uint64_t time_ms, absl::string_view number) {
                                 bytes_ += by_id_[id]->Add(time_ms, number);

@@ -38,6 +38,8 @@ class RunView {
 
     // Returns by how many bytes the memory has grown.
     size_t Add(uint64_t time_ms, absl::string_view number);
+    // Returns by how many bytes it has shrunk. No sample may be added afterwards.
+    size_t Erase();
 
     absl::string_view key_;
     // For each sample, a varint tells the change of the gap in time, and whether a number follows.

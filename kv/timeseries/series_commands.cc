@@ -133,8 +133,11 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
     SetFate(cell.place(), fate, &receipt);
   }
   if (absl::Status status = editor.Finish(); !status.ok()) return status;
-  for (const RecordedCell& cell : record.cells())
-    PutFence(scope, cell.series(), record.drained(), command.version, batch);
+  for (const RecordedCell& cell : record.cells()) {
+    absl::Status status = PutFence(scope, cell.series(), record.drained(), /*is_early=*/false,
+                                   command.version, batch);
+    if (!status.ok()) return status;
+  }
   if (command.session.has_value())
     sessions.Remember(command.session->sequence, Operation::kRecord, receipt);
 

@@ -140,7 +140,9 @@ absl::StatusOr<storage::v1::DeleteSeriesResult> DeleteSeries(
     IndexedBatch* batch) {
   SeriesEraser eraser(scope, version, command.rows_max(), batch);
   for (const std::string& series : command.series()) {
-    PutFence(scope, series, command.drained(), version, batch);
+    absl::Status status =
+        PutFence(scope, series, command.drained(), command.is_early(), version, batch);
+    if (!status.ok()) return status;
     if (!eraser.Erase(series, command.tidies())) break;
   }
   return eraser.Finish();

@@ -23,13 +23,23 @@ namespace {
 using timeseries::v1::DeleteSeriesRequest;
 using timeseries::v1::DeleteSeriesResponse;
 
+// A page takes about a second.
+constexpr int kIdlePagesNoted = 10;
+
 // `total` is the number of series that are expected, or 0.
 absl::StatusOr<DeleteSeriesResponse> DeleteWithProgress(const Context& context,
                                                         const DeleteSeriesRequest& request,
                                                         uint64_t total) {
   Progress progress(context, request.dry_run() ? "series counted" : "series deleted");
   uint64_t done = 0;
+  int idle_pages = 0;
   auto response = Timeseries(context.options).DeleteSeries(request, [&](uint64_t series) {
+    idle_pages = series == done ? idle_pages + 1 : 0;
+    if (idle_pages == kIdlePagesNoted && !request.dry_run()) {
+      context.Note(
+          "the deletion may be waiting for recent samples to reach their series; on a full disk, "
+          "end the collection's holds and --history, finish an upgrade, or make room");
+    }
     done = series;
     progress.Show(done, total);
   });

@@ -2,6 +2,7 @@
 
 #include "server/front/access/authenticator.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdlib>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/restores/unfinished_rights.h"
 #include "client/identity/token.h"
 #include "rasputin/storage/v1/access.pb.h"
 #include "server/front/ports/ports.h"
@@ -95,8 +97,15 @@ Authenticator::Result Authenticator::Authenticate(const CallCredentials& credent
 
 bool Authenticator::AwaitsRights(const CallCredentials& credentials) const {
   if (!credentials.encrypted || rights_ == nullptr) return false;
-  if (!TokenIdOf(credentials).empty()) return rights_->book().tokens().empty();
-  return credentials.certificate != nullptr && rights_->book().users().empty();
+  const absl::string_view token_id = TokenIdOf(credentials);
+  if (token_id.empty() && credentials.certificate == nullptr) return false;
+  if (rights_->HasRole(api::kUnfinishedRightsRole)) return true;
+  if (rights_->FindToken(token_id) != nullptr) return false;
+  const auto& users = rights_->book().users();
+  return std::all_of(users.begin(), users.end(), [this](const storage::v1::UserRecord& record) {
+    const Rights::User* const user = rights_->FindUser(record.user().name());
+    return user != nullptr && user->grants.Has(type::v1::ACTION_ADMIN);
+  });
 }
 
 void Authenticator::Refresh() {

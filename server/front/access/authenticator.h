@@ -55,8 +55,8 @@ class Authenticator {
   // Every credential of the call must be valid. Beside a certificate, the token says who calls.
   // The error is UNAUTHENTICATED, or UNAVAILABLE if this node's rights are missing or too old.
   Result Authenticate(const CallCredentials& credentials, int64_t now_seconds);
-  // Returns whether the cluster has no record of the kind that the credentials need. That is so in
-  // a new cluster, until its rights are restored.
+  // Returns whether a restore of the rights may yet make the credentials valid. That is so while
+  // one runs, and in a cluster whose only users are administrators, who could run it.
   bool AwaitsRights(const CallCredentials& credentials) const;
   // See RightsHolder::generation.
   uint64_t generation() const { return holder_->generation(); }

@@ -35,6 +35,7 @@ class Rights {
   // These two return null if there is no such record.
   const User* FindUser(absl::string_view name) const;
   const storage::v1::TokenRecord* FindToken(absl::string_view id) const;
+  bool HasRole(absl::string_view name) const { return roles_.contains(name); }
   bool IsRefused(absl::string_view key_id) const { return refused_.contains(key_id); }
 
  private:

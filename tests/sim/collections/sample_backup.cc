@@ -111,8 +111,18 @@ std::vector<std::pair<std::string, uint64_t>> SampleBackup::WaitingSamples() con
   std::vector<std::pair<std::string, uint64_t>> samples;
   for (const auto& [run, batches] : runs_) {
     std::vector<absl::string_view> series;
+    const size_t first = samples.size();
     for (const auto& [number, bytes] : batches) {
       const api::SampleBatch batch = api::SampleBatch::Open(bytes).value();
+      if (batch.is_erasure()) {
+        const auto is_erased = [&batch](const auto& sample) {
+          return std::count(batch.spelled.begin(), batch.spelled.end(), sample.first) > 0;
+        };
+        samples.erase(std::remove_if(samples.begin() + static_cast<ptrdiff_t>(first), samples.end(),
+                                     is_erased),
+                      samples.end());
+        continue;
+      }
       const auto known = static_cast<uint32_t>(series.size());
       series.insert(series.end(), batch.spelled.begin(), batch.spelled.end());
       const auto take = [&](uint32_t id, uint64_t time_ms, absl::string_view) {

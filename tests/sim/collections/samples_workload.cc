@@ -49,6 +49,7 @@ constexpr char kHandedOver[] = "samples: a piece was handed over";
 constexpr char kInterrupted[] = "samples: a node was killed at a step of a handover";
 constexpr char kBesideHandover[] = "samples: a read ran beside a handover";
 constexpr char kPastHandover[] = "samples: a snapshot was read after a later handover";
+constexpr char kErased[] = "samples: a deletion has erased series in a run";
 constexpr char kDrained[] = "samples: a deletion has set a fence";
 constexpr char kIndexed[] = "samples: a page of the label index was written";
 constexpr char kRefilled[] = "samples: scanned cells were written back";
@@ -129,6 +130,8 @@ class Samples final : public Workload {
       NoteBatch(Parse<storage::v1::JournalAppend>(command.body));
     } else if (command.operation == kv::Operation::kRecord) {
       is_step = NoteRecord(Parse<storage::v1::RecordCommand>(command.body));
+    } else if (command.operation == kv::Operation::kJournalUpkeep) {
+      if (Parse<storage::v1::JournalUpkeep>(command.body).erased_size() > 0) stage_->Hit(kErased);
     } else if (command.operation == kv::Operation::kDeleteSeries) {
       if (Parse<storage::v1::DeleteSeriesCommand>(command.body).drained_size() > 0)
         stage_->Hit(kDrained);
@@ -579,7 +582,7 @@ class Samples final : public Workload {
 WorkloadKind SamplesWorkload() {
   WorkloadKind kind{"samples",
                     {kJournaled, kSeveralLanes, kHandedOver, kInterrupted, kBesideHandover,
-                     kPastHandover, kDrained, kIndexed, kRefilled, kReplayed, kFollowed}};
+                     kPastHandover, kDrained, kErased, kIndexed, kRefilled, kReplayed, kFollowed}};
   kind.tune = [](Random* random, ClusterOptions* cluster) {
     server::TimeseriesOptions& options = cluster->front.timeseries;
     options.run_age_max = std::chrono::milliseconds(random->Between(50, 1500));

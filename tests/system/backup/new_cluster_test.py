@@ -60,6 +60,8 @@ class RightsTest(harness.Test):
         self.assertEqual(new.caller(token=token).get(b"k").code, "UNAUTHENTICATED")
         for _ in range(2):
             self.assertIn("2 tokens", new.rasputin("restore", self.backup, "--only-rights"))
+        self.assertEqual([role.name for role in new.caller().ok("AuthService/ListRoles").roles],
+                         ["web"])
         for text in (token, child):
             until(lambda: new.caller(token=text).get(b"k").code == "OK")
         self.assertEqual(new.caller(token=token).call("KvService/Set", key=b"k").code,

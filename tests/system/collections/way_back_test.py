@@ -236,6 +236,28 @@ class Series(Load):
         return sum(point.histogram.count for page in pages for point in page.points)
 
 
+class Samples(Series):
+    """These are Prometheus's, so they wait in the journal."""
+
+    ITEM_BYTES = 20
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.next_ms = int(time.time() - 3000) * 1000
+
+    def send(self, half, items):
+        first_ms, self.next_ms = self.next_ms, self.next_ms + len(items) // 1000
+        answer = self.cluster.caller.call(
+            "prometheus.RemoteStorage/Write", 10, headers=[("rasputin-collection", NAME)],
+            timeseries=[dict(labels=[dict(name=b"__name__", value=half),
+                                     dict(name=b"pod", value=b"%d" % pod)],
+                             samples=[dict(timestamp=at, value=random.random())
+                                      for at in range(first_ms, self.next_ms)])
+                        for pod in range(1000)])
+        # A sender must try again, so its refusals have another code.
+        return answer._replace(code="RESOURCE_EXHAUSTED") if "disk" in answer.message else answer
+
+
 class Keyspace(Load):
     TYPE = "etcd"
     ITEM_BYTES = 4000
@@ -343,6 +365,15 @@ class OneNodeTest(Case):
 
     def test_time_series(self):
         self.follow_the_manual(Series)
+
+    def test_samples_in_the_journal(self):
+        load = self.fill(Samples(self.cluster))
+        load.delete_a()
+        self.cluster.restart()
+        self.assertEqual(load.count("a"), 0)
+        self.assertIn(load.count("b") - load.acknowledged, range(load.unknown + 1))
+        load.run("metrics", "delete", "b", "--yes")
+        self.expect_room(load)
 
     def test_keyspace(self):
         self.follow_the_manual(Keyspace)

@@ -138,6 +138,22 @@ class MetricsHttpTest(SecurityCase):
         self.assertIn("127.0.0.1", doctor())
         self.assertEqual(self.post("/v1/metrics", export("a"), PROTOBUF), (200, b""))
 
+    def test_an_unknown_token_keeps_its_backlog_until_the_rights_are_restored(self):
+        self.begin(tls=True)
+        operator = self.cluster.add_user("operator", grant("admin"))
+        unknown = operator[:4] + "0" * 16 + operator[20:]
+
+        def expect(status):
+            self.refused(status, "token", "/api/v1/write", remote_write("a"),
+                         SNAPPY | {"Authorization": "Bearer " + unknown})
+
+        expect(503)
+        self.root.ok("AuthService/PutRole", role=dict(name="rasputin-restore-unfinished"))
+        self.cluster.add_user("writer", grant("write", "web"))
+        expect(503)
+        self.root.ok("AuthService/DeleteRole", name="rasputin-restore-unfinished", wait=True)
+        expect(401)
+
     def test_rights_are_those_of_grpc(self):
         self.begin(tls=True)
         writer = self.cluster.add_user("writer", grant("write", "web"))

@@ -24,6 +24,7 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/services/timeseries/erasure.h"
 #include "server/front/services/timeseries/journal_access.h"
 #include "server/front/services/timeseries/series_pages.h"
 #include "server/front/services/timeseries/series_requests.h"
@@ -61,9 +62,9 @@ class DeleteCalls::Deletion : public FrontContext {
           "the page_token does not belong to this metric: pass it on unchanged");
     }
     if (const std::string prefix = WaitingPrefix();
-        next_.size() == prefix.size() + sizeof(uint64_t) && absl::StartsWith(next_, prefix)) {
+        next_.size() >= prefix.size() + sizeof(uint64_t) && absl::StartsWith(next_, prefix)) {
       sealed_run_ = kv::ReadFixed64(absl::string_view(next_).substr(prefix.size()));
-      next_ = kv::ItemKey(request_.metric());
+      next_ = kv::ItemKey(request_.metric()) + next_.substr(prefix.size() + sizeof(uint64_t));
     }
     if (absl::Status status = CheckQuery(query); !status.ok()) return status;
     return ListDoubtfulLabels();
@@ -84,37 +85,42 @@ class DeleteCalls::Deletion : public FrontContext {
       const std::optional<CallResult> refusal = co_await FindLabel(doubtful_.back());
       if (refusal.has_value()) co_return *refusal;
     }
-    const AnswerOr<bool> is_drained = co_await Drain();
+    const AnswerOr<bool> is_drained = co_await Drain(*collection);
     if (!is_drained.ok()) co_return Fail(is_drained);
     if (*is_drained) {
       const RangeAnswer answer = co_await DeletePages();
       if (!answer.ok()) co_return Fail(answer);
-    } else {
-      next_ = WaitingPrefix();
-      kv::AppendFixed64(sealed_run_, &next_);
+    }
+    // Nodes before cluster version 14 know no key behind the run.
+    if (!*is_drained || (is_early_ && !next_.empty())) {
+      std::string token = WaitingPrefix();
+      kv::AppendFixed64(sealed_run_, &token);
+      next_ = token + next_.substr(kv::ItemKey(request_.metric()).size());
     }
     response_.set_next_page_token(next_);
     co_return OkResult(response_);
   }
 
  private:
-  // A token that begins so says that the deletion waits for the handover of a run.
+  // A token that begins so names the last run that matters, and then the rest of the next key.
   std::string WaitingPrefix() const { return kv::ItemKey(request_.metric()) + "\xff\xff"; }
 
-  // [C-55] Returns whether the series have got the samples that the first call found in the
-  // journal.
-  Task<AnswerOr<bool>> Drain() {
+  // [C-55] Returns whether the journal is rid of the samples that the first call found there.
+  Task<AnswerOr<bool>> Drain(Items::Collection collection) {
     if (request_.dry_run()) co_return true;
     JournalAccess journal(*this, collection_);
+    read_.set_start(next_);
     if (request_.page_token().empty()) {
-      read_.set_start(next_);
-      const bool discards = version_->in_force() >= range::kPointsClusterVersion;
-      const AnswerOr<uint64_t> sealed = co_await journal.SealFor(read_, discards, deadline_);
-      has_discarded_ = discards && (!sealed.ok() || *sealed != 0);
+      const AnswerOr<uint64_t> sealed = co_await journal.SealFor(read_, deadline_);
       if (!sealed.ok()) co_return static_cast<const RangeAnswer&>(sealed);
       sealed_run_ = *sealed;
     }
-    const auto drained = co_await journal.AwaitHandover(sealed_run_, ends_, deadline_);
+    is_early_ = sealed_run_ != 0 && version_->in_force() >= range::kPointsClusterVersion;
+    Erasure erasure(*this, std::move(collection), read_, ends_, deadline_);
+    auto draining =
+        is_early_ ? erasure.Run(sealed_run_) : journal.AwaitHandover(sealed_run_, ends_, deadline_);
+    const auto drained = co_await std::move(draining);
+    has_erased_ = erasure.has_begun();
     if (!drained.ok()) co_return static_cast<const RangeAnswer&>(drained);
     if (!drained->has_value()) co_return false;
     drained_ = (*drained)->runs;
@@ -208,6 +214,7 @@ class DeleteCalls::Deletion : public FrontContext {
     storage::v1::DeleteSeriesCommand command;
     command.set_rows_max(options_->timeseries.roll_up_rows);
     command.mutable_drained()->Add(drained_.begin(), drained_.end());
+    command.set_is_early(is_early_);
     const int end = std::min(page.rows_size(), first_row + kDeletedPerCommand);
     for (int i = first_row; i < end; ++i) command.add_series(page.rows(i).key());
     RangeCall call = ItemWrite(kv::Operation::kDeleteSeries, collection_, command.series(0),
@@ -218,7 +225,7 @@ class DeleteCalls::Deletion : public FrontContext {
 
   CallResult Fail(RangeAnswer answer) const {
     range::Response& response = answer.response;
-    if (has_deleted_ || has_discarded_ || response.outcome == range::Outcome::kOutcomeUnknown) {
+    if (has_deleted_ || has_erased_ || response.outcome == range::Outcome::kOutcomeUnknown) {
       response.outcome = range::Outcome::kOutcomeUnknown;
       response.message =
           absl::StrCat("some series may have been deleted: repeat the request; a range said: ",
@@ -237,10 +244,11 @@ class DeleteCalls::Deletion : public FrontContext {
   storage::v1::TimeseriesRead read_;
   std::optional<SeriesPages> pages_;
   uint64_t sealed_run_ = 0;
+  bool is_early_ = false;  // It does not wait for the handover of the runs up to that one.
   std::vector<storage::v1::LaneRun> drained_;
   std::string next_;  // The call goes on at this key. It is empty behind the last series.
   bool has_deleted_ = false;
-  bool has_discarded_ = false;  // The journal may drop samples, whatever else fails.
+  bool has_erased_ = false;
   timeseries::v1::DeleteSeriesResponse response_;
 };
 

@@ -10,13 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "api/timeseries/packed_samples.h"
 #include "api/timeseries/series.h"
 #include "kv/format/key.h"
-#include "kv/timeseries/series_filter.h"
-#include "kv/timeseries/series_rows.h"
 #include "range/types/formats.h"
 #include "rasputin/storage/v1/journal.pb.h"
 #include "server/front/directory/cluster_version.h"
@@ -32,33 +28,10 @@ constexpr Duration kHandoverStepDuration = std::chrono::seconds(30);
 // A replica applies so many in a few milliseconds.
 constexpr size_t kPiecesPerCommand = 256;
 constexpr size_t kHandoverCommandsMax = 2;
-// Besides single samples, so much of a run may use a full disk's reserve. A drop needs the rest.
+// So much of a run with an erasure may use a full disk's reserve. A drop needs the rest.
 constexpr size_t kReserveBytesMax = 2 << 20;
-constexpr size_t kOneSampleBytesMax = 32;
 
-// [C-55] Leaves only one sample of each series that a deletion has asked for, so that it is found.
-void Discard(const storage::v1::TimeseriesRead& read, storage::v1::JournalPage* page) {
-  timeseries::v1::QueryRequest query;
-  if (!query.ParseFromString(read.query())) return;
-  absl::StatusOr<kv::SeriesFilter> filter = kv::SeriesFilter::Make(query.conditions());
-  if (!filter.ok()) return;  // The deletion then finds them in their cells.
-  std::string last;
-  std::string unused;
-  std::vector<api::Sample> samples;
-  google::protobuf::RepeatedPtrField<storage::v1::SamplePiece> kept;
-  for (storage::v1::SamplePiece& piece : *page->mutable_pieces()) {
-    const absl::string_view series = kv::SeriesOf(piece.key());
-    if (series == last) continue;
-    if (series >= read.start() && series < read.end() && filter->Admits(series, &unused)) {
-      last = std::string(series);
-      samples.clear();
-      if (api::UnpackSamples(piece.samples(), &samples))
-        piece.set_samples(api::PackSamples({&samples.back(), 1}));
-    }
-    *kept.Add() = std::move(piece);
-  }
-  page->mutable_pieces()->Swap(&kept);
-}
+}  // namespace
 
 std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page) {
   std::vector<Shipment> shipments;
@@ -79,8 +52,6 @@ std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::
   return shipments;
 }
 
-}  // namespace
-
 Task<bool> Handover::Step(Items::Collection collection, const storage::v1::JournalRun* run) {
   const Instant deadline = now().boot + kHandoverStepDuration;
   JournalAccess journal(*this, collection.id());
@@ -95,13 +66,11 @@ Task<bool> Handover::Step(Items::Collection collection, const storage::v1::Journ
 
   std::vector<Task<Delivered>> deliveries;
   size_t sent_bytes = sent_bytes_;
-  for (const storage::v1::TimeseriesRead& discard : run->discards()) Discard(discard, &*page);
   for (Shipment& shipment : ShipmentsOf(run_, &*page)) {
     shipment.keeps_points = version_->in_force() >= range::kPointsClusterVersion;
-    for (const storage::v1::RecordedCell& cell : shipment.cells) {
-      if (cell.histogram().size() > kOneSampleBytesMax) sent_bytes += cell.histogram().size();
-    }
-    shipment.serves_deletion = !run->discards().empty() && sent_bytes <= kReserveBytesMax;
+    for (const storage::v1::RecordedCell& cell : shipment.cells)
+      sent_bytes += cell.series().size() + cell.histogram().size();
+    shipment.serves_deletion = run->has_erasure() && sent_bytes <= kReserveBytesMax;
     deliveries.push_back(DeliverCells(*this, collection, std::move(shipment), deadline));
   }
   const std::vector<Delivered> results =

@@ -9,12 +9,17 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/services/timeseries/delivery.h"
 
 namespace rasputin::server {
+
+// Moves the pieces of a page into the commands that bring them to their series.
+std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page);
 
 class Handover : public FrontContext {
  public:

@@ -36,8 +36,22 @@ void JoinPages(JournalPage* next, JournalPage* all) {
   while (!end.empty() && !pieces.empty() && pieces.rbegin()->key() >= end) pieces.RemoveLast();
 }
 
-// Returns nullopt while a sealed run up to the id waits.
-std::optional<DrainedRuns> FindDrained(const JournalPage& page, uint64_t id) {
+bool HasAwaitedRun(const JournalPage& page, uint64_t last_run) {
+  for (const storage::v1::JournalLane& lane : page.lanes()) {
+    for (const storage::v1::JournalRun& run : lane.runs()) {
+      if (IsAwaited(run, last_run)) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+bool IsAwaited(const storage::v1::JournalRun& run, uint64_t last_run) {
+  return run.sealed() && run.handed_over() == 0 && run.id() <= last_run;
+}
+
+DrainedRuns DrainedUpTo(const JournalPage& page, uint64_t last_run) {
   DrainedRuns drained;
   for (const storage::v1::JournalLane& lane : page.lanes()) {
     storage::v1::LaneRun& last = drained.runs.emplace_back();
@@ -45,15 +59,12 @@ std::optional<DrainedRuns> FindDrained(const JournalPage& page, uint64_t id) {
     last.set_run(lane.last_run());
     for (const storage::v1::JournalRun& run : lane.runs()) {
       drained.version = std::max(drained.version, run.handed_over());
-      if (run.handed_over() != 0) continue;
-      if (run.sealed() && run.id() <= id) return std::nullopt;
-      last.set_run(std::min(last.run(), run.id() - 1));
+      if (run.handed_over() == 0 && !IsAwaited(run, last_run))
+        last.set_run(std::min(last.run(), run.id() - 1));
     }
   }
   return drained;
 }
-
-}  // namespace
 
 // The version is raised only after all stores have prepared it, and they hear of the raise later.
 bool JournalAccess::MayExist() const {
@@ -130,12 +141,10 @@ Task<AnswerOr<JournalPage>> JournalAccess::ReadEntries(storage::v1::EntriesRead 
   co_return std::move(page);
 }
 
-Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read, bool discards,
+Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read,
                                                 Instant deadline) {
   uint64_t highest = 0;
   if (!MayExist()) co_return highest;
-  storage::v1::JournalUpkeep seal;
-  if (discards) *seal.mutable_discard() = read;
   while (true) {
     const auto page = co_await ReadAll(&read, deadline);
     if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
@@ -147,7 +156,8 @@ Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read
   if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
   for (const storage::v1::JournalLane& lane : page->lanes()) {
     highest = std::max(highest, lane.last_run());
-    if (lane.runs().empty() || (lane.runs().rbegin()->sealed() && !discards)) continue;
+    if (lane.runs().empty() || lane.runs().rbegin()->sealed()) continue;
+    storage::v1::JournalUpkeep seal;
     seal.set_lane(lane.number());
     seal.set_seal(lane.last_run());
     const auto sealed = co_await Send(seal, deadline);
@@ -158,15 +168,13 @@ Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read
 
 Task<AnswerOr<std::optional<DrainedRuns>>> JournalAccess::AwaitHandover(uint64_t run, Instant until,
                                                                         Instant deadline) {
-  std::optional<DrainedRuns> drained(std::in_place);
-  if (!MayExist()) co_return std::move(drained);
+  if (!MayExist()) co_return std::optional(DrainedRuns());
   Backoff backoff(scheduler_, kHandoverPoll, kHandoverPollMax);
   while (true) {
     const auto page = co_await ReadAll(nullptr, deadline);
     if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
-    drained = FindDrained(*page, run);
-    if (drained.has_value()) co_return std::move(drained);
-    if (!co_await backoff.Wait(until)) co_return std::move(drained);
+    if (!HasAwaitedRun(*page, run)) co_return std::optional(DrainedUpTo(*page, run));
+    if (!co_await backoff.Wait(until)) co_return std::optional<DrainedRuns>();
   }
 }
 

@@ -17,10 +17,16 @@ namespace rasputin::server {
 
 // What a command that takes samples away must know of the journal [C-55].
 struct DrainedRuns {
-  std::vector<storage::v1::LaneRun> runs;  // These and all earlier runs have been handed over.
+  // These and all earlier runs have been handed over, or have lost the series in question.
+  std::vector<storage::v1::LaneRun> runs;
   // Snapshots below this version may still read some of them. It is 0 if there are none.
   uint64_t version = 0;
 };
+
+// Returns whether the run is sealed and not handed over, and its id is at most `last_run`.
+bool IsAwaited(const storage::v1::JournalRun& run, uint64_t last_run);
+// Lists the runs that are handed over, together with the awaited ones.
+DrainedRuns DrainedUpTo(const storage::v1::JournalPage& page, uint64_t last_run);
 
 class JournalAccess : public FrontContext {
  public:
@@ -48,9 +54,7 @@ class JournalAccess : public FrontContext {
                                                        Instant deadline);
 
   // Seals all runs if one has a piece for the read. Returns the highest id among them, or else 0.
-  // With `discards`, their handovers leave out the series of the read, even after an error.
-  Task<AnswerOr<uint64_t>> SealFor(storage::v1::TimeseriesRead read, bool discards,
-                                   Instant deadline);
+  Task<AnswerOr<uint64_t>> SealFor(storage::v1::TimeseriesRead read, Instant deadline);
   // Waits until the sealed runs up to this id are handed over. Returns nullopt at `until`.
   Task<AnswerOr<std::optional<DrainedRuns>>> AwaitHandover(uint64_t run, Instant until,
                                                            Instant deadline);

@@ -109,7 +109,7 @@ Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, 
       ReadOfReplaced(*collection, shipment->cells, keeps_samples, options_->timeseries.page_steps);
   if (!read.has_value()) co_return RangeAnswer();
   JournalAccess journal(*this, collection->id());
-  const AnswerOr<uint64_t> sealed = co_await journal.SealFor(*read, /*discards=*/false, deadline);
+  const AnswerOr<uint64_t> sealed = co_await journal.SealFor(*read, deadline);
   if (!sealed.ok() || *sealed == 0) co_return sealed;
   const auto drained = co_await journal.AwaitHandover(*sealed, deadline, deadline);
   if (!drained.ok()) co_return drained;
