@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <set>
 #include <string>
 #include <thread>
@@ -18,6 +19,7 @@
 #include "client/archive/legacy_format.h"
 #include "client/archive/pruning.h"
 #include "client/archive/publisher.h"
+#include "client/archive/threads.h"
 #include "client/backup/base_copy.h"
 #include "client/backup/follower.h"
 #include "client/backup/history_witness.h"
@@ -29,6 +31,7 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr int kFirstCopiesMax = 3;
+constexpr std::chrono::seconds kWatchPause{5};
 
 absl::Status Unusable(const Archive& archive, absl::string_view reason) {
   return absl::FailedPreconditionError(
@@ -89,7 +92,11 @@ absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, Histor
     absl::Status status =
         source->Persist(options.should_stop, [&] { return witness->Begin(manifest); });
     if (!status.ok()) return status;
+    // Confirm learns what this has found.
+    std::optional<Periodic> watch(std::in_place, "backup-watch", kWatchPause,
+                                  [witness] { witness->Watch().IgnoreError(); });
     absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
+    watch.reset();
     absl::StatusOr<bool> is_sure = false;
     const auto confirm = [&] { return (is_sure = witness->Confirm(*manifest)).status(); };
     status = copy.ok() ? source->Persist(options.should_stop, confirm) : copy.status();

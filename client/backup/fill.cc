@@ -93,7 +93,10 @@ class CollectionFill {
     // A cluster that cannot close collections also has no trim with a condition.
     if (status.ok() && log != nullptr && log->MayHarmLiveWrites()) {
       status = cluster_->backups.Open({});
-      if (absl::IsUnimplemented(status)) status = RefuseBesideSenders(name_, options_);
+      if (absl::IsUnimplemented(status)) {
+        refusal_ = RefuseBesideSenders(name_, options_);
+        status = absl::OkStatus();
+      }
     }
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(); !aged.empty()) options_.on_aged(name_, aged);
@@ -115,6 +118,12 @@ class CollectionFill {
     if (present_.restore_note() == FinalOptions().restore_note()) {
       result_->left_out.push_back(
           absl::StrCat("the lost ranges of ", name_, " were filled before"));
+      return absl::OkStatus();
+    }
+    if (!refusal_.ok()) {
+      result_->left_out.emplace_back(refusal_.message());
+      result_->incomplete = true;
+      std::erase(result_->collections, name_);
       return absl::OkStatus();
     }
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
@@ -225,6 +234,7 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
+  absl::Status refusal_;  // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;

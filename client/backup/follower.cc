@@ -54,8 +54,10 @@ absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publish
     absl::Status status = follower.Follow();
     if (status.ok()) status = follower.CatchUp();
     if (manifest.last_mark() > began_at) starts = 0;
-    if (follower.is_confirmed_ && witness->has_lost_sight() && starts < kStartsWithoutCommitMax)
+    if (follower.is_confirmed_ && witness->has_lost_sight() && starts < kStartsWithoutCommitMax) {
+      options.on_note("all nodes may have restarted, so the backup reads its latest changes again");
       continue;
+    }
     archive->StopWaiting();
     if (status.ok()) return follower.manifest_;
     options.on_note(absl::StrCat(
@@ -87,7 +89,9 @@ absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
     if (!*is_sure) {
       options_.on_note(
           "the backup cannot tell whether the nodes were put back on older disks since its last "
-          "restore point, so it copies all rows again");
+          "restore point, so it copies all rows again; if they were, copy the backup before its "
+          "window removes the lost writes; with the right `inspect` or a finished upgrade, it can "
+          "tell more often");
       tracks_.CopyAllAgain();
     }
   }
@@ -100,11 +104,7 @@ absl::Status Follower::Follow() {
     const Clock::time_point began = Clock::now();
     const absl::StatusOr<Tracks::Round> round = Advance(0);
     if (!round.ok() && !MayPassWithTime(round.status())) return round.status();
-    const absl::Status& failure = round.ok() ? round->failure : round.status();
-    if (std::exchange(was_well, failure.ok()) != failure.ok()) {
-      options_.on_note(failure.ok() ? "following again"
-                                    : absl::StrCat("waiting for the cluster: ", failure.message()));
-    }
+    absl::Status failure = round.ok() ? round->failure : round.status();
     milliseconds pause = std::min(options_.mark_interval, kRoundPauseMax);
     if (round.ok()) {
       absl::Status status;
@@ -115,9 +115,14 @@ absl::Status Follower::Follow() {
         status = witness_->Watch();
       }
       if (!status.ok() && !MayPassWithTime(status)) return status;
+      failure.Update(status);
       const milliseconds of_ranges = kPausePerRange * static_cast<int64_t>(round->ranges);
       pause = round->found_gap ? kStopCheckPause
                                : std::max(pause, std::min(of_ranges, source_->default_hold() / 10));
+    }
+    if (std::exchange(was_well, failure.ok()) != failure.ok()) {
+      options_.on_note(failure.ok() ? "following again"
+                                    : absl::StrCat("waiting for the cluster: ", failure.message()));
     }
     while (Clock::now() < began + pause && !options_.should_stop())
       std::this_thread::sleep_for(kStopCheckPause);

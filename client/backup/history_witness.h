@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -24,9 +25,8 @@ enum class Testimony : uint8_t {
   kNone,
 };
 
-// Says whether the cluster still has all that it had at the version `since`. `lease` may be 0.
-// Errors may pass with time.
-absl::StatusOr<Testimony> AskWitnesses(Source* source, uint64_t lease, uint64_t since);
+// Says whether the cluster still has all that the manifest has. Errors may pass with time.
+absl::StatusOr<Testimony> AskWitnesses(Source* source, const Manifest& manifest);
 
 class HistoryWitness {
  public:
@@ -41,7 +41,7 @@ class HistoryWitness {
   // Fails if all nodes may have restarted since Confirm. What was read since the last commit must
   // then be dropped.
   absl::Status Watch();
-  bool has_lost_sight() const { return calls_.has_value() && watched_at_ == 0; }
+  bool has_lost_sight() const { return calls_.has_value() && !is_watching_; }
   // Works like Watch, and gives the manifest a new lease, which it needs before each commit.
   absl::Status Vouch(Manifest* manifest);
   // Revokes the lease that the manifest, which is durable now, no longer names.
@@ -50,15 +50,24 @@ class HistoryWitness {
   void End(Manifest* manifest);
 
  private:
+  // The stores that were running at a version had started at these times.
+  struct Starts {
+    uint64_t at = 0;
+    std::vector<uint64_t> ms;
+  };
+
   absl::StatusOr<bool> HasRunOn();
+  absl::StatusOr<Starts> ReadStarts();
+  absl::Status BeginWatching();
   // Returns 0 if the user may not have a lease, or the manifest needs none.
   absl::StatusOr<uint64_t> Grant(const Manifest& manifest);
   void Revoke(uint64_t lease);
 
   Source* const source_;
   std::optional<OpenCalls> calls_;  // There are none once the manifest names the history.
-  uint64_t watched_at_ = 0;         // Some node has run from Confirm up to this version.
-  bool have_calls_ended_ = false;   // That has happened since `watched_at_`.
+  bool is_watching_ = false;        // Some node has kept running since Confirm.
+  bool have_calls_ended_ = false;   // Only `starts_` can show that now.
+  Starts starts_;
   uint64_t durable_lease_ = 0;
 };
 

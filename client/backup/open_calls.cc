@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <iterator>
 #include <memory>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -25,6 +26,8 @@ namespace {
 constexpr std::chrono::seconds kFirstAnswerWait{5};
 // A node that is down must not slow the backup.
 constexpr std::chrono::milliseconds kFurtherAnswerWait{100};
+// Proxies end connections and streams that are old or silent.
+constexpr std::chrono::seconds kConnectionAgeMax{15};
 
 template <typename Condition>
 bool AwaitAnswers(std::chrono::milliseconds wait, const Condition& has_come) {
@@ -59,6 +62,8 @@ class OpenCalls::Call {
   const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
   bool IsOpen() { return Poll() == State::kOpen; }
   bool HasEnded() { return Poll() == State::kEnded; }
+  // These bytes encode the status SERVING.
+  bool Serves() { return IsOpen() && said_ == "\x08\x01"; }
 
  private:
   State Poll() {
@@ -73,6 +78,9 @@ class OpenCalls::Call {
         stream_->WriteLast(grpc::ByteBuffer(&empty, 1), {}, this);
         state_ = State::kWriting;
       } else {
+        if (grpc::Slice bytes; page_.Valid() && page_.DumpToSingleSlice(&bytes).ok())
+          said_.assign(bytes.begin(), bytes.end());
+        page_.Clear();
         stream_->Read(&page_, this);
         state_ = state_ == State::kWriting ? State::kReading : State::kOpen;
       }
@@ -84,12 +92,12 @@ class OpenCalls::Call {
   grpc::CompletionQueue queue_;
   grpc::ClientContext context_;
   grpc::ByteBuffer page_;
+  std::string said_;
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
   State state_ = State::kStarting;
 };
 
-OpenCalls::OpenCalls(const ClientOptions& cluster)
-    : endpoints_(std::make_unique<Endpoints>(cluster)) {}
+OpenCalls::OpenCalls(ClientOptions cluster) : cluster_(std::move(cluster)) {}
 
 OpenCalls::~OpenCalls() = default;
 
@@ -104,6 +112,11 @@ absl::StatusOr<bool> OpenCalls::Renew() {
 }
 
 void OpenCalls::OpenMissing() {
+  if (const auto now = std::chrono::steady_clock::now();
+      endpoints_ == nullptr || now >= connected_at_ + kConnectionAgeMax) {
+    endpoints_ = std::make_unique<Endpoints>(cluster_);
+    connected_at_ = now;
+  }
   endpoints_->AwaitNames({nullptr, std::chrono::steady_clock::now() + kFirstAnswerWait});
   const std::vector<std::shared_ptr<grpc::Channel>> channels = endpoints_->Channels();
   std::erase_if(calls_, [&](const auto& call) {
@@ -131,8 +144,13 @@ absl::StatusOr<bool> OpenCalls::Probe() {
   }
   bool has_lasted = false;
   const bool is_known = AwaitAnswers(kFirstAnswerWait, [&] {
-    for (const auto& [call, probe] : probes) has_lasted |= probe->IsOpen() && call->IsOpen();
-    return has_lasted || std::ranges::none_of(counted_, &Call::IsOpen);
+    bool is_awaited = false;
+    for (const auto& [call, probe] : probes) {
+      const bool has_answered = probe->IsOpen();
+      has_lasted |= probe->Serves() && call->IsOpen();
+      is_awaited |= !has_answered && call->IsOpen();
+    }
+    return has_lasted || !is_awaited;
   });
   if (!is_known) return absl::UnavailableError("no node has answered a check of its health");
   return has_lasted;

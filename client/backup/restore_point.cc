@@ -23,9 +23,16 @@ absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOpt
     // Named collections need not wait for others that lag.
     const std::set<std::string> names(options.collections.begin(), options.collections.end());
     uint64_t mark = names.empty() ? last : manifest.partial_mark();
+    std::map<std::string, const SavedCollection*> newest;
     for (const SavedCollection& saved : manifest.collections()) {
       if (!names.contains(saved.collection().name()) || ReachOf(saved) < last) continue;
-      mark = std::min(mark, saved.version() > last ? last : saved.complete_to());
+      const SavedCollection*& entry = newest[saved.collection().name()];
+      // A second copy of the rows goes on where the first has ended.
+      if (entry == nullptr || (entry->interrupted() && saved.version() != 0)) entry = &saved;
+    }
+    for (const auto& [name, saved] : newest) mark = std::min(mark, saved->complete_to());
+    for (const auto& [name, saved] : newest) {
+      if (saved->version() > mark) return last;
     }
     return std::max(mark, last);
   }

@@ -210,8 +210,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
   const absl::StatusOr<bool> is_lost = IsOfLostHistory(source_, old, newest);
   if (!is_lost.ok()) return is_lost.status();
   const absl::StatusOr<Testimony> testimony =
-      old.history().empty() ? AskWitnesses(source_, old.witness_lease(), old.last_mark())
-                            : Testimony::kSameHistory;
+      old.history().empty() ? AskWitnesses(source_, old) : Testimony::kSameHistory;
   if (!testimony.ok()) return testimony.status();
   if (*is_lost || *testimony == Testimony::kLeaseIsGone)
     return stay(

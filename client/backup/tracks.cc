@@ -268,7 +268,7 @@ absl::Status Tracks::CheckListed(const Source::Collections& listed) const {
     return absl::OutOfRangeError(absl::StrCat(
         "the history of the backup is gone: the collection '", saved.collection().name(),
         same ? "' is back after its drop" : "' has another name or type",
-        ", so the cluster was recovered or another cluster answers; check --endpoints"));
+        ", so the cluster was put back or recovered, or another one answers; check --endpoints"));
   }
   return absl::OkStatus();
 }

@@ -6,6 +6,7 @@ import os
 import pathlib
 import shutil
 import signal
+import tempfile
 
 from tests.harness import network, nodes
 from tests.harness.callers import Caller, insist
@@ -61,12 +62,20 @@ class UnfinishedUpgradeTest(Test):
 
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")
-        follower = self.start(*follow)
+        stranger = self.enterContext(nodes.Nodes(tempfile.mkdtemp(dir=self.folder), count=1))
+        stranger.start(0)  # It belongs to no cluster, so it proves nothing by running on.
+        follower = self.spawn(self.nodes.command_line(
+            "--output=json", "--timeout=60s", *follow,
+            endpoints=f"{self.nodes.endpoints()},{stranger.endpoint(0)}"))
         await_mark(follower, self.set("a", "1"))
+        follower.send_signal(signal.SIGSTOP)  # It would end if only the stranger answered.
         self.restart(take_copy)
+        follower.send_signal(signal.SIGCONT)
         await_mark(follower, self.set("a", "2"))
+        follower.send_signal(signal.SIGSTOP)
         self.restart(put_back)
         self.set("b", "3")
+        follower.send_signal(signal.SIGCONT)
         self.ends(follower, 4, "older disks")
         other = self.start("backup", self.folder / "other", ONLY, "--follow")
         await_mark(other)
@@ -106,7 +115,7 @@ class UnfinishedUpgradeTest(Test):
                 for key in keys]
 
     def test_changes_that_no_lease_covers_are_read_again_after_a_restart(self):
-        follower = self.start("backup", self.backup, ONLY, "--follow", "--mark-interval=1h")
+        follower = self.start("backup", self.backup, ONLY, "--follow", "--mark-interval=1m")
         first = await_mark(follower)
         until(lambda: int(self.run_cli("verify-backup", self.backup)["last_mark"]) > first)
         for node in range(3):

@@ -153,7 +153,12 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     if (first > manifest.first_mark())
       absl::StrAppend(&marks, name, " is saved from ", MarkText(first), "\n");
     if (saved.dropped()) absl::StrAppend(&marks, name, " was dropped after ", MarkText(last), "\n");
-    if (saved.interrupted())
+    const auto follows_on = [&saved](const backup::SavedCollection& next) {
+      return next.collection().id() == saved.collection().id() &&
+             next.version() == saved.complete_to() + 1;
+    };
+    if (saved.interrupted() &&
+        std::none_of(manifest.collections().begin(), manifest.collections().end(), follows_on))
       absl::StrAppend(&marks, name, " has a gap after ", MarkText(last), "\n");
   }
   for (const std::string& name : backup::ClosedAt(manifest, manifest.last_mark())) {
