@@ -99,7 +99,6 @@ bool Erase(const RangeScope& scope, uint64_t version, const storage::v1::Journal
                erasure.Finish() + api::kErasureByte, batch);
   run->set_batches(run->batches() + 1);
   run->set_last_version(version);
-  run->set_has_erasure(true);
   return true;
 }
 

@@ -84,7 +84,7 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
                         command.keeps_samples()));
   }
   if (command.has_handover()) {
-    AddPiece(command.handover(), cell.histogram());
+    if (!exists_ || !command.serves_deletion()) AddPiece(command.handover(), cell.histogram());
     return CellFate::kRecorded;
   }
   if (const auto refusal = RefuseTime(levels_, cell, now_ms(), scope_.unconfirmed_ms);

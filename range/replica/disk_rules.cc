@@ -71,9 +71,11 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
   if (growth == kv::Growth::kNone) {
     kv::BulkValues* bulk = context.ports->engine->bulk();
-    if (bulk == nullptr || !kv::HasTrait(request.operation, kv::Trait::kTombstones) ||
-        bulk->HasRoomForTombstones())
-      return std::nullopt;
+    // [C-55] Only an erasure makes that command large. The others free the journal's space.
+    const bool lists_keys =
+        kv::HasTrait(request.operation, kv::Trait::kTombstones) ||
+        (request.operation == kv::Operation::kJournalUpkeep && request.body.size() > 64);
+    if (bulk == nullptr || !lists_keys || bulk->HasRoomForTombstones()) return std::nullopt;
     Response refusal =
         refuse("is full, and its deletions have not freed their space yet: further ones",
                "if that lasts, drop a collection, trim a log or enlarge the disk");

@@ -38,7 +38,7 @@ class Erasure : public FrontContext {
   enum class Progress : uint8_t { kDone, kPaused, kRefused };
 
   Task<AnswerOr<Progress>> EraseIn(storage::v1::LaneRun run);
-  // Gives each series its one sample of the page, and then erases them all.
+  // Makes the series of the page that lack a head, and then erases them all.
   Task<AnswerOr<bool>> ErasePage(storage::v1::LaneRun run, storage::v1::JournalPage* page);
   // Returns false if the lane refuses.
   Task<AnswerOr<bool>> Send(storage::v1::JournalUpkeep command);

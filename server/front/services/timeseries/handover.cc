@@ -28,8 +28,6 @@ constexpr Duration kHandoverStepDuration = std::chrono::seconds(30);
 // A replica applies so many in a few milliseconds.
 constexpr size_t kPiecesPerCommand = 256;
 constexpr size_t kHandoverCommandsMax = 2;
-// So much of a run with an erasure may use a full disk's reserve. A drop needs the rest.
-constexpr size_t kReserveBytesMax = 2 << 20;
 
 }  // namespace
 
@@ -52,7 +50,7 @@ std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::
   return shipments;
 }
 
-Task<bool> Handover::Step(Items::Collection collection, const storage::v1::JournalRun* run) {
+Task<bool> Handover::Step(Items::Collection collection) {
   const Instant deadline = now().boot + kHandoverStepDuration;
   JournalAccess journal(*this, collection.id());
   storage::v1::JournalRead request;
@@ -65,12 +63,8 @@ Task<bool> Handover::Step(Items::Collection collection, const storage::v1::Journ
   if (!page.ok()) co_return false;
 
   std::vector<Task<Delivered>> deliveries;
-  size_t sent_bytes = sent_bytes_;
   for (Shipment& shipment : ShipmentsOf(run_, &*page)) {
     shipment.keeps_points = version_->in_force() >= range::kPointsClusterVersion;
-    for (const storage::v1::RecordedCell& cell : shipment.cells)
-      sent_bytes += cell.series().size() + cell.histogram().size();
-    shipment.serves_deletion = run->has_erasure() && sent_bytes <= kReserveBytesMax;
     deliveries.push_back(DeliverCells(*this, collection, std::move(shipment), deadline));
   }
   const std::vector<Delivered> results =
@@ -79,7 +73,6 @@ Task<bool> Handover::Step(Items::Collection collection, const storage::v1::Journ
     if (!delivered.response.ok()) co_return false;
     handed_over_ = std::max(handed_over_, delivered.response->version());
   }
-  sent_bytes_ = sent_bytes;
   counters_->timeseries.pieces_handed_over += page->pieces_size();
   if (!page->resume_key().empty()) {
     next_ = page->resume_key();

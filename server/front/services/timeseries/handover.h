@@ -5,7 +5,6 @@
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_HANDOVER_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_HANDOVER_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -30,14 +29,13 @@ class Handover : public FrontContext {
   bool is_finished() const { return is_finished_; }
 
   // Delivers the next page, and finishes the run behind the last. Returns false after a failure,
-  // and the next call then tries the same again. `run` must outlive the task.
-  Task<bool> Step(Items::Collection collection, const storage::v1::JournalRun* run);
+  // and the next call then tries the same again.
+  Task<bool> Step(Items::Collection collection);
 
  private:
   const storage::v1::LaneRun run_;
   std::string next_;          // The pieces before this key are delivered.
   uint64_t handed_over_ = 0;  // No command that has delivered them had a higher version.
-  size_t sent_bytes_ = 0;
   bool is_finished_ = false;
 };
 

@@ -159,13 +159,11 @@ class JournalJob::Tending : public FrontContext {
   // Works on the oldest waiting run, and returns whether that has gone well.
   Task<bool> HandOver(const JournalPage* page) {
     storage::v1::LaneRun oldest;
-    const JournalRun* waiting = nullptr;
     for (const JournalLane& lane : page->lanes()) {
       const auto run = std::find_if(lane.runs().begin(), lane.runs().end(), IsWaiting);
       if (run == lane.runs().end() || (oldest.run() != 0 && oldest.run() <= run->id())) continue;
       oldest.set_lane(lane.number());
       oldest.set_run(run->id());
-      waiting = &*run;
     }
     if (oldest.run() == 0) {
       failing_since_.reset();
@@ -177,7 +175,7 @@ class JournalJob::Tending : public FrontContext {
     do {
       if (!Leads()) co_return false;
       if (!failing_since_.has_value()) failing_since_ = now().boot;
-      if (!co_await handover->Step(range_.collection, waiting)) co_return false;
+      if (!co_await handover->Step(range_.collection)) co_return false;
       failing_since_.reset();
     } while (!handover->is_finished());
     handover.reset();
