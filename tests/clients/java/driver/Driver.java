@@ -31,6 +31,8 @@ import rasputin.client.Cursor;
 import rasputin.client.Lease;
 import rasputin.client.LeaseInfo;
 import rasputin.client.Leases;
+import rasputin.client.LogProducer;
+import rasputin.client.Pipeline;
 import rasputin.client.RasputinClient;
 import rasputin.client.RasputinException;
 
@@ -60,6 +62,9 @@ public final class Driver {
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       Command command = new Command(JsonParser.parseString(line).getAsJsonObject());
       output.println(GSON.toJson(driver.answer(command)));
+      if (command.op().equals("end_unclosed")) {
+        return;
+      }
     }
   }
 
@@ -140,6 +145,7 @@ public final class Driver {
       case "stop" -> stop();
       case "parallel" -> parallel(command.parts("commands"));
       case "lease" -> lease(command, command.timed(client.leases(), Leases::withTimeout));
+      case "end" -> leaveUnclosed(command);
       case "logged" -> observer.logged();
       case "lock", "unlock", "leader", "observe", "cache", "produce", "member" ->
           recipes.run(command);
@@ -174,6 +180,20 @@ public final class Driver {
   private Object close() {
     if (client != null) {
       client.close();
+    }
+    return null;
+  }
+
+  private Object leaveUnclosed(Command c) {
+    String collection = c.text("collection");
+    if (c.has("records")) {
+      LogProducer producer = client.logs(collection).stream(c.bytes("stream")).producer();
+      c.parts("records").forEach(record -> producer.send(LogCommands.record(record)));
+    } else if (c.has("operations")) {
+      Pipeline pipeline = client.collection(collection).pipeline();
+      c.parts("operations").forEach(one -> pipeline.execute(KeyCommands.operation(one)));
+    } else {
+      new TimeseriesCommands(this, c).filledRecorder();
     }
     return null;
   }

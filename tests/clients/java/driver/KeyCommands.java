@@ -205,7 +205,7 @@ final class KeyCommands {
     return c.with(condition, "collection", (o, f) -> o.in(c.text(f)));
   }
 
-  private static Operation<?> operation(Command c) {
+  static Operation<?> operation(Command c) {
     Operation<?> operation = switch (c.op()) {
       case "get" -> get(c);
       case "set" -> set(c);

@@ -44,7 +44,7 @@ final class ObjectCommands {
     try {
       return switch (c.op()) {
         case "object_put" -> put(options());
-        case "object_get" -> get();
+        case "object_get" -> c.has("attempts") ? Answers.fields("not_applicable", true) : get();
         case "object_stat" -> driver.call(
             () -> objects.stat(name, reading), () -> objects.async().stat(name, reading));
         case "object_delete" -> Answers.fields("success", delete(c.number("expected_version")));
@@ -71,14 +71,19 @@ final class ObjectCommands {
 
   private Object put(PutOptions options) throws IOException {
     PutResult result;
-    if (c.has("path") && !c.has("fail_after") && Files.isRegularFile(Path.of(c.text("path")))) {
+    if (c.has("attempts") || c.has("skip")) {
+      try (InputStream source = new FileInputStream(c.text("path"))) {
+        source.skipNBytes(c.number("skip"));
+        result = putRepeatedly(source, options, c.integer("attempts"));
+      }
+    } else if (c.has("path") && !c.has("fail_after")
+        && Files.isRegularFile(Path.of(c.text("path")))) {
       Path file = Path.of(c.text("path"));
       result = driver.call(
           () -> putFile(file, options), () -> objects.async().putFile(name, file, options));
     } else if (c.has("path")) {
       try (InputStream source = source()) {
-        result = driver.call(
-            () -> put(source, options), () -> objects.async().put(name, source, options));
+        result = putRepeatedly(source, options, 1);
       }
     } else {
       Bytes data = c.bytes("data");
@@ -87,6 +92,19 @@ final class ObjectCommands {
     }
     return Answers.fields(
         "success", result.success(), "version", result.version(), "size", result.size());
+  }
+
+  private PutResult putRepeatedly(InputStream source, PutOptions options, int attempts) {
+    for (int attempt = 1; ; attempt++) {
+      try {
+        return driver.call(
+            () -> put(source, options), () -> objects.async().put(name, source, options));
+      } catch (RasputinException e) {
+        if (attempt >= attempts) {
+          throw e;
+        }
+      }
+    }
   }
 
   private PutResult put(InputStream source, PutOptions options) {

@@ -97,6 +97,7 @@ final class RecipeCommands {
 
   private Object rows(Command c) throws InterruptedException {
     if (c.has("version") && !cache.await(c.number("version"), c.duration("wait_ms"))) {
+      cache.rows(Bytes.EMPTY); // A cache that has failed throws the cause.
       throw new IllegalStateException("the cache has not reached the version: " + cache.error());
     }
     return cache.rows(c.bytes("prefix"));

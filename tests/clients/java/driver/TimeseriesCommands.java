@@ -57,13 +57,18 @@ final class TimeseriesCommands {
     return Answers.fields("refusals", result.refusals());
   }
 
-  private Object useRecorder() {
+  Recorder filledRecorder() {
     Recorder recorder = series.recorder();
     for (Command cell : c.parts("cells")) {
       for (double value : cell.reals("values")) {
         recorder.series(cell.text("metric"), cell.map("labels")).add(value);
       }
     }
+    return recorder;
+  }
+
+  private Object useRecorder() {
+    Recorder recorder = filledRecorder();
     boolean failed = false;
     try {
       recorder.close();

@@ -19,6 +19,11 @@ import rasputin.client.internal.RequestProto.RequestId;
  */
 record Caller(Cluster cluster, String collection, long timeout, long deliveryTimeout,
     long attemptTimeout, Node leader) {
+  /** Blocking code that gives the result of a future. */
+  interface Task<T> {
+    T call(UserFuture<T> future) throws Exception;
+  }
+
   /** Returns the one spelling of a collection's name. That of {@code default} is empty. */
   static String canonical(String name) {
     return name.equals("default") ? "" : name;
@@ -103,11 +108,16 @@ record Caller(Cluster cluster, String collection, long timeout, long deliveryTim
 
   /** Runs blocking code on a thread of the client. Cancelling the future interrupts it. */
   <T> CompletableFuture<T> onThread(Callable<T> code) {
+    return onThreadWith(future -> code.call());
+  }
+
+  /** Does the same for code that needs its own future. */
+  <T> CompletableFuture<T> onThreadWith(Task<T> code) {
     AtomicReference<Future<?>> running = new AtomicReference<>();
     UserFuture<T> future = new UserFuture<>(() -> running.get().cancel(true));
     running.set(cluster.threads.submit(() -> {
       try {
-        future.deliver(cluster.threads, code.call(), null);
+        future.deliver(cluster.threads, code.call(future), null);
       } catch (Exception | Error e) {
         future.deliver(cluster.threads, null, e);
       }

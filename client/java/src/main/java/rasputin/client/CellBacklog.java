@@ -73,6 +73,10 @@ final class CellBacklog {
     return lost;
   }
 
+  synchronized long waitingValues() {
+    return cells.stream().mapToLong(Waiting::values).sum();
+  }
+
   synchronized void startSending() {
     if (sender == null && !cells.isEmpty()) {
       sender = caller.cluster().threads.submit(this::send);
@@ -118,21 +122,21 @@ final class CellBacklog {
     if (interrupted != null) {
       interrupted.cancel(true);
     }
-    warn();
+    warn(true);
   }
 
   /** Logs new losses, at most once a minute and at the end. */
-  void warn() {
+  void warn(boolean atEnd) {
     String line;
     synchronized (this) {
-      if (lost == warnedOf || !ended && System.nanoTime() - warnedAt < WARNING_NANOS) {
+      if (lost == warnedOf || !atEnd && System.nanoTime() - warnedAt < WARNING_NANOS) {
         return;
       }
       warnedOf = lost;
       warnedAt = System.nanoTime();
       line = "a Rasputin recorder has lost " + lost + " values: " + latest.getMessage();
     }
-    caller.cluster().logger.log(System.Logger.Level.WARNING, line);
+    caller.cluster().buffers.warn(line);
   }
 
   /** Removes the first cells. With an error, they are lost. */
@@ -177,7 +181,7 @@ final class CellBacklog {
         } else {
           settle(first.size(), e);
         }
-      } catch (InvalidProtocolBufferException | RuntimeException e) {
+      } catch (InvalidProtocolBufferException | RuntimeException | Error e) {
         settle(first.size(), Failure.fault(e).toException(true));
       }
     }

@@ -9,14 +9,10 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** The nodes, credentials, request ids and threads of one client. It is thread-safe. */
 final class Cluster {
-  /** Closing waits so long for the producers. */
-  private static final long GRACE_NANOS = TimeUnit.SECONDS.toNanos(5);
-
   final Session session = new Session();
   final Threads threads;
   final Rotation rotation;
@@ -31,10 +27,7 @@ final class Cluster {
   final AtomicLong appendTurn = new AtomicLong();
   /** This holds the numbers of partitions of the logs that were appended to by key. */
   final Map<String, Catalog.PartitionCount> partitionCounts = new ConcurrentHashMap<>();
-  /** These producers have unanswered records. */
-  final Set<LogProducer> producing = ConcurrentHashMap.newKeySet();
-  /** These recorders are open. */
-  final Set<Recorder> recorders = ConcurrentHashMap.newKeySet();
+  final Buffers buffers;
 
   private final InstantSource wallClock;
   private final CredentialFiles credentials;
@@ -52,6 +45,7 @@ final class Cluster {
       List<ClientInterceptor> interceptors) {
     this.logger = logger;
     this.interceptors = interceptors;
+    buffers = new Buffers(logger);
     outage = new Outage(logger, endpoints);
     this.wallClock = wallClock;
     this.credentials = credentials;
@@ -140,17 +134,16 @@ final class Cluster {
   }
 
   void close() {
-    long deadline = System.nanoTime() + GRACE_NANOS;
-    producing.forEach(producer -> producer.finishBy(deadline));
-    recorders.forEach(recorder -> recorder.closeBy(deadline));
+    buffers.finishAtClose();
     closed = true;
     // Another thread may have made a recorder meanwhile.
-    recorders.forEach(recorder -> recorder.closeBy(System.nanoTime()));
+    buffers.recorders.forEach(recorder -> recorder.closeBy(System.nanoTime()));
     running.forEach(work -> work.abort(Failure.CLOSED));
     rotation.close();
     if (leaders != null) {
       leaders.close();
     }
     threads.close();
+    buffers.unhook();
   }
 }

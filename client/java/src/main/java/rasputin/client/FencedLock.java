@@ -117,6 +117,14 @@ public final class FencedLock implements AutoCloseable {
   /** Runs on a thread of the client, and gives the lease up when the key is not the lock's. */
   private void watch() {
     lease.whenLost().thenRun(() -> states.close());
+    try {
+      watchUntilLost();
+    } finally {
+      lease.abandon();
+    }
+  }
+
+  private void watchUntilLost() {
     for (; !isLost(); states = new Watch(caller, key)) {
       try {
         if (states.stream().anyMatch(state -> state.map(Entry::version).orElse(0L) != token)) {

@@ -5,6 +5,7 @@ package rasputin.client;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
@@ -12,9 +13,14 @@ import java.util.concurrent.TimeUnit;
  * A copy in memory of all keys with a prefix. It shows whole transactions and never goes back, but
  * it may lag, and keeps its state in an outage. A value that expires is hidden from then on by this
  * machine's clock. It is thread-safe, and uses a thread of the client until it is closed.
+ *
+ * <p>Its reads throw the cause once it has outgrown its limit, and while the cluster refuses it, as
+ * after the loss of a right or of the collection.
  */
 public final class KeyCache implements AutoCloseable {
   private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final Set<Reason> PASSING =
+      Set.of(Reason.HISTORY_GONE, Reason.OVERLOADED, Reason.NOT_INITIALIZED);
 
   private final Caller caller;
   private final KeyRange range;
@@ -26,6 +32,8 @@ public final class KeyCache implements AutoCloseable {
   private final Object lock = new Object();
   private CacheState state;
   private RasputinException error;
+  /** While this is set, the state may be wrong for more than an outage, and reads fail [L-30]. */
+  private RasputinException failure;
   private boolean stopped;
 
   private KeyCache(Caller caller, KeyRange range, long bytesMax) {
@@ -44,6 +52,7 @@ public final class KeyCache implements AutoCloseable {
   /** Returns the state of a key. One without the cache's prefix is never found. */
   public Optional<Entry> get(Bytes key) {
     synchronized (lock) {
+      checkSound();
       return Optional.ofNullable(state.entries.get(key))
           .filter(entry -> livesAt(entry, System.currentTimeMillis()));
     }
@@ -57,6 +66,7 @@ public final class KeyCache implements AutoCloseable {
   /** Returns the entries whose keys begin with a prefix, in their order and all of one state. */
   public List<Entry> rows(Bytes prefix) {
     synchronized (lock) {
+      checkSound();
       long now = System.currentTimeMillis();
       return state.entries.tailMap(prefix).values().stream()
           .takeWhile(entry -> entry.key().raw.startsWith(prefix.raw))
@@ -79,15 +89,15 @@ public final class KeyCache implements AutoCloseable {
 
   /**
    * Waits at most so long until the cache has reached a version, such as that of a write to one of
-   * its keys, and tells whether it has. It does not wait for a cache that has stopped.
+   * its keys, and tells whether it has and can be read. It does not wait for a stopped cache.
    */
   public boolean await(long version, Duration time) throws InterruptedException {
     long until = System.nanoTime() + Limits.nanos("the wait", time);
     synchronized (lock) {
-      while (state.version < version && !stopped && until - System.nanoTime() > 0) {
+      while (!hasReached(version) && !stopped && until - System.nanoTime() > 0) {
         TimeUnit.NANOSECONDS.timedWait(lock, until - System.nanoTime());
       }
-      return state.version >= version;
+      return hasReached(version);
     }
   }
 
@@ -103,6 +113,24 @@ public final class KeyCache implements AutoCloseable {
   public void close() {
     report(Failure.bare(Code.CANCELLED, "the cache is closed").toException(), true);
     follower.cancel(true);
+  }
+
+  private boolean hasReached(long version) {
+    return failure == null && state.version >= version;
+  }
+
+  private void checkSound() {
+    if (failure != null) {
+      throw failure.copy();
+    }
+  }
+
+  /** Tells whether an error is neither an outage, nor a closing, nor mended by loading anew. */
+  private static boolean isRefusal(RasputinException error) {
+    return switch (error.code()) {
+      case UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, UNKNOWN, INTERNAL -> false;
+      default -> error.reason().filter(PASSING::contains).isEmpty();
+    };
   }
 
   private static boolean livesAt(Entry entry, long millis) {
@@ -184,6 +212,9 @@ public final class KeyCache implements AutoCloseable {
       if (!stopped) {
         error = why;
         stopped = forGood;
+        if (why == null || isRefusal(why) || forGood && why.code() != Code.CANCELLED) {
+          failure = why;
+        }
       }
       lock.notifyAll();
     }

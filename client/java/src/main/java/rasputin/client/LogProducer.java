@@ -17,7 +17,7 @@ import rasputin.client.internal.RequestProto;
  * Appends each record once. Records with one key share a partition and keep their order, and those
  * without a key are spread. After a failure it sends nothing more, and its calls throw that error.
  * Each batch is repeated through outages for five minutes, unless the client or the view names a
- * timeout. It is thread-safe, and must be closed.
+ * timeout. It is thread-safe. Close it to learn the outcome.
  */
 public final class LogProducer implements AutoCloseable {
   private static final Method<LogProto.ProduceResponse> PRODUCE =
@@ -50,6 +50,7 @@ public final class LogProducer implements AutoCloseable {
     this.durability = durability;
     this.caller = caller.withTimeout(Duration.ofNanos(caller.deliveryTimeout()));
     this.stream = stream;
+    caller.cluster().buffers.hookIn();
   }
 
   /** Takes a record of at most 1 MiB to append it later. It blocks while 16 MiB are unanswered. */
@@ -74,7 +75,7 @@ public final class LogProducer implements AutoCloseable {
       last.bytes += bytes;
       openBytes += bytes + OVERHEAD_BYTES;
       if (accepted++ == appended) {
-        caller.cluster().producing.add(this);
+        caller.cluster().buffers.producers.add(this);
       }
     }
     sendNext();
@@ -120,8 +121,11 @@ public final class LogProducer implements AutoCloseable {
     flush();
   }
 
-  /** Waits for the earlier records until the deadline or an interrupt, and throws nothing. */
-  void finishBy(long deadline) {
+  /**
+   * Waits for the earlier records until the deadline or an interrupt. It returns how many records
+   * still wait, which is none after a failure, as that has a warning of its own.
+   */
+  long finishBy(long deadline) {
     synchronized (lock) {
       long goal = accepted;
       try {
@@ -131,6 +135,7 @@ public final class LogProducer implements AutoCloseable {
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
       }
+      return failure == null ? accepted - appended : 0;
     }
   }
 
@@ -176,10 +181,23 @@ public final class LogProducer implements AutoCloseable {
   }
 
   private void answered(Batch batch, Throwable error) {
-    if (error != null) {
-      caller.cluster().logger.log(System.Logger.Level.WARNING,
-          "a Rasputin producer has given up; unconfirmed() has its records: " + error.getMessage());
+    try {
+      if (error != null) {
+        caller.cluster().buffers.warn("a Rasputin producer has given up; unconfirmed() has its "
+            + unanswered() + " records: " + error.getMessage());
+      }
+    } finally {
+      settle(batch, error);
     }
+  }
+
+  private long unanswered() {
+    synchronized (lock) {
+      return accepted - appended;
+    }
+  }
+
+  private void settle(Batch batch, Throwable error) {
     synchronized (lock) {
       if (error == null) {
         appended += batch.records.size();
@@ -191,7 +209,7 @@ public final class LogProducer implements AutoCloseable {
         waiting.addFirst(batch);
       }
       if (failure != null || appended == accepted) {
-        caller.cluster().producing.remove(this);
+        caller.cluster().buffers.producers.remove(this);
       }
       sending = false;
       lock.notifyAll();

@@ -69,14 +69,17 @@ public final class ObjectCollection {
 
   /**
    * Writes an object of any size from a stream, which it does not close. The object appears when
-   * the stream has ended. Memory does not grow with the object. A stream that is at its end gives
-   * an empty object, so open the source anew before you try again. A {@code FileInputStream} whose
+   * the stream has ended. Memory does not grow with the object. A {@code FileInputStream} whose
    * file grows gives its initial length, and one whose file shrinks is refused.
+   *
+   * <p>The put begins at the stream's position. Unless it succeeds, it moves a plain stream of a
+   * file or an array back there. Any other stream that it has read gives {@link
+   * Reason#FAILED_PRECONDITION} from then on, unless the program has evidently moved it back.
    *
    * @throws IOException The source has thrown this, and nothing was written.
    */
   public PutResult put(Bytes name, InputStream source, PutOptions options) throws IOException {
-    return new Upload(caller, name, options).put(source, SourceFile.of(source));
+    return Source.put(new Upload(caller, name, options), source, result -> true);
   }
 
   /**
@@ -257,7 +260,8 @@ public final class ObjectCollection {
 
     /** Starts {@link ObjectCollection#put(Bytes, InputStream, PutOptions)} on another thread. */
     public CompletableFuture<PutResult> put(Bytes name, InputStream source, PutOptions options) {
-      return caller.onThread(() -> ObjectCollection.this.put(name, source, options));
+      return caller.onThreadWith(
+          future -> Source.put(new Upload(caller, name, options), source, future::promise));
     }
 
     /** Starts {@link ObjectCollection#putFile(Bytes, Path, PutOptions)} on another thread. */

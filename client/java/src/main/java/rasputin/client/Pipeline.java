@@ -21,6 +21,8 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   Pipeline(Caller caller) {
     this.caller = caller;
     queue = new PipelineQueue(caller);
+    caller.cluster().buffers.hookIn();
+    caller.cluster().buffers.pipelines.add(queue);
     caller.cluster().enter(queue);
     Threads.daemon("pipeline", new PipelineSender(caller, queue)).start();
   }

@@ -13,6 +13,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import rasputin.client.internal.KvProto;
 
@@ -45,6 +46,7 @@ final class PipelineQueue implements Cluster.Abortable {
   private final java.util.concurrent.locks.Condition work = lock.newCondition();
   private long lastId;
   private long openBytes;
+  private long failures;
   /** No time of any operation lies before this one. */
   private long sweepAt = System.nanoTime();
   private long reopenAt = sweepAt;
@@ -97,6 +99,30 @@ final class PipelineQueue implements Cluster.Abortable {
     return futures;
   }
 
+  long openCount() {
+    return counted(open::size);
+  }
+
+  long failures() {
+    return counted(() -> failures);
+  }
+
+  /** Waits for the earlier operations, and returns how many are open or have ever failed. */
+  long finishBy(long deadline) {
+    return counted(() -> {
+      long last = lastId;
+      try {
+        while (!open.isEmpty() && open.keySet().iterator().next() <= last
+            && deadline - System.nanoTime() > 0) {
+          room.awaitNanos(deadline - System.nanoTime());
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      }
+      return open.size() + failures;
+    });
+  }
+
   void refuseFurther() {
     locked(() -> {
       refusal = Objects.requireNonNullElse(refusal, CLOSED);
@@ -127,6 +153,7 @@ final class PipelineQueue implements Cluster.Abortable {
       work.signal();
     });
     cluster.leave(this);
+    cluster.buffers.pipelines.remove(this);
   }
 
   /** Runs a step under the lock, and lets the sender look at what it has changed. */
@@ -315,6 +342,7 @@ final class PipelineQueue implements Cluster.Abortable {
   }
 
   private void fail(PipelineTask<?> task) {
+    failures++;
     finish(task);
     task.future.deliver(cluster.threads, null, task.repeats.error());
   }
@@ -339,6 +367,15 @@ final class PipelineQueue implements Cluster.Abortable {
     if (task.stream != null) {
       task.stream.owed--;
       task.stream = null;
+    }
+  }
+
+  private long counted(LongSupplier count) {
+    lock.lock();
+    try {
+      return count.getAsLong();
+    } finally {
+      lock.unlock();
     }
   }
 

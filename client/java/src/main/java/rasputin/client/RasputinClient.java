@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * A client of one cluster. Make one for the whole program, and share it between threads. Its own
@@ -104,10 +105,11 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
 
     /**
      * Names one or more nodes as {@code host:port}. A host without a port has 8880, and an IPv6
-     * address stands in brackets.
+     * address stands in brackets. A string may list several, as in {@code "a:1,b:2"}.
      */
     public Builder endpoints(List<String> addresses) {
-      endpoints = addresses.stream().map(Endpoint::parse).toList();
+      endpoints = addresses.stream()
+          .flatMap(list -> Stream.of(list.split(",", -1))).map(Endpoint::parse).toList();
       return this;
     }
 

@@ -13,8 +13,8 @@ import rasputin.client.internal.SeriesProto;
 
 /**
  * Counts values in memory, and sends them in the background. While the cluster cannot be reached,
- * the cells wait in bounded memory, and none counts twice. It is thread-safe. Close it or its
- * client, or the last values are not sent.
+ * the cells wait in bounded memory, and none counts twice. It is thread-safe. The last values
+ * are sent when it or its client is closed, or when the program ends.
  */
 public final class Recorder implements AutoCloseable {
   private static final int METRIC_BYTES = 1024;
@@ -91,6 +91,19 @@ public final class Recorder implements AutoCloseable {
     }
   }
 
+  /** Begins to send all values so far. */
+  void startSending() {
+    handOver(true);
+    backlog.startSending();
+  }
+
+  /** Waits for what is being sent, reports new losses, and returns how many values still wait. */
+  long finishBy(long deadline) {
+    backlog.finishBy(deadline);
+    backlog.warn(true);
+    return backlog.waitingValues();
+  }
+
   /** Closes by the deadline, and throws nothing. */
   void closeBy(long deadline) {
     refuseSeries();
@@ -107,14 +120,14 @@ public final class Recorder implements AutoCloseable {
 
   private void end() {
     rounds.cancel(false);
-    caller.cluster().recorders.remove(this);
+    caller.cluster().buffers.recorders.remove(this);
     backlog.end();
   }
 
   private void endIntervals() {
     handOver(false);
     backlog.startSending();
-    backlog.warn();
+    backlog.warn(false);
   }
 
   private void handOver(boolean unfinishedToo) {

@@ -63,6 +63,16 @@ final class SourceFile {
     return size() == 0 ? wanted : (int) Math.min(wanted, size() - read);
   }
 
+  /** Returns to the first position after so many bytes were read, and tells whether it could. */
+  boolean moveBack(long read) throws IOException {
+    // A device may accept any position without moving.
+    if (channel == null || channel.position() != position + read) {
+      return false;
+    }
+    channel.position(position);
+    return true;
+  }
+
   /** Lets a file grow. That one is read again, since it may have been written anew. */
   void checkUnchanged(CRC32C read) throws IOException {
     boolean changed = size() > 0 && (channel.size() != length || path != null && wasWritten());

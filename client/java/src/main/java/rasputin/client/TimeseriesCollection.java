@@ -62,7 +62,8 @@ public final class TimeseriesCollection {
   /** Makes a recorder, which counts values in memory and sends them once an interval. */
   public Recorder recorder(RecorderOptions options) {
     Recorder recorder = new Recorder(caller, options);
-    caller.cluster().recorders.add(recorder);
+    caller.cluster().buffers.hookIn();
+    caller.cluster().buffers.recorders.add(recorder);
     caller.cluster().checkOpen();
     return recorder;
   }

@@ -7,6 +7,9 @@ import java.util.concurrent.CompletableFuture;
 /** A future that ends its call when the user cancels it, or when {@code orTimeout} strikes. */
 final class UserFuture<T> extends CompletableFuture<T> {
   private final Runnable abort;
+  /** At most one of these two is ever set. */
+  private T promised;
+  private boolean endedByUser;
 
   UserFuture(Runnable abort) {
     this.abort = abort;
@@ -23,25 +26,43 @@ final class UserFuture<T> extends CompletableFuture<T> {
     });
   }
 
+  /** Makes this the result even if the user ends the future, unless the user has done so. */
+  synchronized boolean promise(T value) {
+    promised = endedByUser ? null : value;
+    return !endedByUser;
+  }
+
   @Override
   public boolean cancel(boolean mayInterruptIfRunning) {
-    return abortIf(super.cancel(mayInterruptIfRunning));
+    return mayEnd() && abortIf(super.cancel(mayInterruptIfRunning));
   }
 
   @Override
   public boolean complete(T value) {
-    return abortIf(super.complete(value));
+    return mayEnd() && abortIf(super.complete(value));
   }
 
   @Override
   public boolean completeExceptionally(Throwable error) {
-    return abortIf(super.completeExceptionally(error));
+    return mayEnd() && abortIf(super.completeExceptionally(error));
   }
 
-  private boolean abortIf(boolean endedByUser) {
-    if (endedByUser) {
+  private boolean mayEnd() {
+    T value;
+    synchronized (this) {
+      value = promised;
+      endedByUser = value == null;
+    }
+    if (value != null) {
+      super.complete(value);
+    }
+    return value == null;
+  }
+
+  private boolean abortIf(boolean ended) {
+    if (ended) {
       abort.run();
     }
-    return endedByUser;
+    return ended;
   }
 }

@@ -1,0 +1,255 @@
+// Covers what the scenarios cannot see of [L-27], [L-28] and [L-30].
+
+package rasputin.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.grpc.Metadata;
+import io.grpc.Status;
+import java.io.BufferedInputStream;
+import java.io.ByteArrayInputStream;
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import rasputin.client.internal.ChangeProto;
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.LogProto;
+import rasputin.client.internal.ObjectProto;
+import rasputin.client.internal.SeriesProto;
+import rasputin.client.internal.TxnProto;
+
+@Timeout(120)
+class LossesTest {
+  private static final Bytes NAME = Bytes.of("name");
+  private static final byte[] DATA = "0123456789".getBytes(StandardCharsets.UTF_8);
+
+  private final FakeNode node = new FakeNode();
+  private final RasputinClient client = RasputinClient.builder().endpoints(node.address())
+      .timeout(Duration.ofMinutes(1)).attemptTimeout(Duration.ofMinutes(1)).build();
+  private final ObjectCollection files = client.objects("files");
+  /** This has the content of each put that has reached the node. */
+  private final List<String> sent = new CopyOnWriteArrayList<>();
+  @TempDir
+  private Path folder;
+
+  LossesTest() throws IOException {}
+
+  @AfterEach
+  void close() {
+    client.close();
+    node.close();
+  }
+
+  @Test
+  void aFailedConditionMovesFilesAndArraysBack() throws IOException {
+    failConditions();
+    for (InputStream source :
+        List.of(new FileInputStream(file().toFile()), Files.newInputStream(file()), array())) {
+      try (source) {
+        source.skipNBytes(3);
+        assertFalse(files.put("name", source).success());
+        assertEquals("3456789", new String(source.readAllBytes(), StandardCharsets.UTF_8));
+      }
+    }
+  }
+
+  @Test
+  void aUsedStreamIsRefusedUntilTheProgramResetsIt() throws IOException {
+    failConditions();
+    InputStream source = new BufferedInputStream(array());
+    source.mark(100);
+    files.put("name", source);
+    for (int i = 0; i < 2; i++) {
+      assertThrows(RasputinException.FailedPrecondition.class, () -> files.put("name", source));
+    }
+    source.reset();
+    files.put("name", source);
+    assertEquals(List.of("0123456789", "0123456789"), sent);
+  }
+
+  @Test
+  void aStreamThatIsRefilledDoesNotCountAsReset() throws IOException {
+    failConditions();
+    byte[] buffer = DATA.clone();
+    InputStream source = new ByteArrayInputStream(buffer) {};
+    files.put("name", source);
+    buffer[0]++;
+    source.reset();
+    assertThrows(RasputinException.FailedPrecondition.class, () -> files.put("name", source));
+  }
+
+  @Test
+  void anInterruptedThreadLeavesItsFileOpen() throws IOException {
+    try (InputStream source = new FileInputStream(file().toFile())) {
+      Thread.currentThread().interrupt();
+      assertThrows(RasputinException.Cancelled.class, () -> files.put("name", source));
+      assertTrue(Thread.interrupted());
+      assertEquals('0', source.read());
+    }
+  }
+
+  @Test
+  void aPutAfterACancelledOneSendsAllBytes() throws IOException, InterruptedException {
+    AtomicBoolean first = new AtomicBoolean(true);
+    node.stream("ObjectService/Put", ObjectProto.PutRequest.parser(), (request, call) -> {
+      if (!first.compareAndSet(true, false)) {
+        sent.add(request.getData().toStringUtf8());
+        call.sendMessage(ObjectProto.PutResponse.newBuilder().setSuccess(true).build());
+        call.close(Status.OK, new Metadata());
+      }
+    });
+    try (InputStream source = new FileInputStream(file().toFile())) {
+      var future = files.async().put(NAME, source, PutOptions.defaults());
+      while (first.get()) {
+        Thread.sleep(1);
+      }
+      future.cancel(true);
+      files.put("name", source);
+    }
+    assertEquals(List.of("0123456789"), sent);
+  }
+
+  @Test
+  void aFutureEitherReportsASuccessOrLetsItsPutKnow() {
+    UserFuture<String> promised = new UserFuture<>(() -> {});
+    assertTrue(promised.promise("stored"));
+    assertFalse(promised.cancel(true));
+    assertEquals("stored", promised.getNow(null));
+    UserFuture<String> cancelled = new UserFuture<>(() -> {});
+    assertTrue(cancelled.cancel(true));
+    assertFalse(cancelled.promise("stored"));
+  }
+
+  @Test
+  void aStuckProducerDoesNotUseUpTheTimeOfARecorder() {
+    node.unary("TimeseriesService/Record", SeriesProto.RecordRequest.parser(),
+        request -> SeriesProto.RecordResponse.getDefaultInstance());
+    client.logs("l").stream("s").producer().send(LogRecord.of("r"));
+    Recorder recorder = client.timeseries("m").recorder();
+    recorder.series("metric").add(1);
+    client.close();
+    assertEquals(0, recorder.lost());
+  }
+
+  @Test
+  void theEndOfAProgramCountsWhatIsRefusedOrUnanswered() throws Exception {
+    String said = run("exit");
+    for (String part : List.of(" 1 records", " 2 operations", " 3 values", "lost 1 values")) {
+      assertTrue(said.contains(part), said);
+    }
+  }
+
+  @Test
+  void closingTheClientCountsTheOperationsOfPipelines() throws Exception {
+    node.stream("LogService/Produce", LogProto.ProduceRequest.parser(),
+        (request, call) -> FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND));
+    node.unary("TimeseriesService/Record", SeriesProto.RecordRequest.parser(),
+        request -> SeriesProto.RecordResponse.getDefaultInstance());
+    String said = run("close");
+    assertTrue(said.contains(" 1 records") && said.contains(" 2 operations"), said);
+  }
+
+  @Test
+  void aCacheFailsWhileItsCollectionIsGoneAndOutlivesItsClient() throws InterruptedException {
+    AtomicBoolean gone = new AtomicBoolean(true);
+    node.unary("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(),
+        request -> TxnProto.SnapshotResponse.newBuilder().setVersion(1).build());
+    node.unary("KvService/Scan", KvProto.ScanRequest.parser(),
+        request -> KvProto.ScanResponse.getDefaultInstance());
+    node.stream("ChangeService/Subscribe", ChangeProto.SubscribeRequest.parser(), (ask, call) -> {
+      if (gone.get()) {
+        FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND);
+      } else {
+        call.sendMessage(ChangeProto.SubscribeResponse.newBuilder().setCompleteTo(2).build());
+      }
+    });
+    KeyCache cache = client.cache("");
+    node.stream("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(), (request, call) -> {
+      if (gone.get()) {
+        FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND);
+      } else {
+        call.sendMessage(TxnProto.SnapshotResponse.newBuilder().setVersion(2).build());
+        call.close(Status.OK, new Metadata());
+      }
+    });
+    while (cache.await(1, Duration.ZERO)) {
+      Thread.sleep(1);
+    }
+    assertThrows(RasputinException.NotFound.class, () -> cache.get("k"));
+    gone.set(false);
+    assertTrue(cache.await(2, Duration.ofMinutes(1)));
+    client.close();
+    assertFalse(cache.await(3, Duration.ofMinutes(1)));
+    assertEquals(List.of(), cache.rows(""));
+  }
+
+  @Test
+  void aStringMayListSeveralEndpoints() throws IOException {
+    node.unary("KvService/Get", KvProto.GetRequest.parser(),
+        request -> KvProto.GetResponse.getDefaultInstance());
+    try (FakeNode other = new FakeNode();
+        RasputinClient both = RasputinClient.connect(node.address() + "," + other.address())) {
+      assertEquals(List.of(Endpoint.parse(node.address()), Endpoint.parse(other.address())),
+          both.caller.cluster().rotation.endpoints);
+      assertTrue(both.get("k").isEmpty());
+    }
+    assertThrows(RasputinException.InvalidArgument.class,
+        () -> RasputinClient.connect(node.address() + ","));
+  }
+
+  /** A program that closes no buffer. Its arguments are a node and the way in which it ends. */
+  static final class Program {
+    private Program() {}
+
+    public static void main(String[] arguments) {
+      RasputinClient client = RasputinClient.connect(arguments[0]);
+      client.logs("l").stream("s").producer().send(LogRecord.of("r"));
+      Pipeline pipeline = client.pipeline();
+      List.of("a", "b").forEach(key -> pipeline.set(key, "v"));
+      Recorder.Series series = client.timeseries("m").recorder().series("metric");
+      List.of(1.0, 2.0, 3.0, Double.NaN).forEach(series::add);
+      if (arguments[1].equals("close")) {
+        client.close();
+      }
+      System.exit(0);
+    }
+  }
+
+  private String run(String end) throws IOException, InterruptedException {
+    Process program = new ProcessBuilder(System.getProperty("java.home") + "/bin/java",
+        "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"),
+        Program.class.getName(), node.address(), end).redirectErrorStream(true).start();
+    String said = new String(program.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    assertEquals(0, program.waitFor(), said);
+    return said;
+  }
+
+  private void failConditions() {
+    node.unary("ObjectService/Put", ObjectProto.PutRequest.parser(), request -> {
+      sent.add(request.getData().toStringUtf8());
+      return ObjectProto.PutResponse.newBuilder().setSuccess(false).build();
+    });
+  }
+
+  private Path file() throws IOException {
+    return Files.write(folder.resolve("file"), DATA);
+  }
+
+  private static InputStream array() {
+    return new ByteArrayInputStream(DATA);
+  }
+}
