@@ -4,6 +4,7 @@
 
 const { types } = require('node:util');
 const { invalid } = require('./errors');
+const { take } = require('./spent');
 const { toLong } = require('./wire');
 
 const KEY_BYTES_MAX = 8 << 10;
@@ -74,8 +75,11 @@ function text(given, what) {
  * @param {string} what
  */
 function list(given, what) {
-  if (typeof given === 'object' && given !== null && Symbol.iterator in given) return [...given];
-  throw invalid(`${what} must be an array`);
+  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given)) {
+    throw invalid(`${what} must be an array`);
+  }
+  take(given, what);
+  return [...given];
 }
 
 /**

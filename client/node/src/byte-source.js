@@ -5,6 +5,7 @@ const { types } = require('node:util');
 const check = require('./arguments');
 const { ignore, invalid } = require('./errors');
 const { SourceFile } = require('./source-file');
+const { take } = require('./spent');
 const { EMPTY } = require('./wire');
 
 /** @import { Bytes } from '../types' */
@@ -29,6 +30,7 @@ class ByteSource {
       this.#rest = check.bytes(data, 'the data');
       return;
     }
+    take(data, 'the data');
     // A second put with the same stream would replace the object with an empty one.
     if (data?.readableEnded) throw invalid('the stream has already been read to its end');
     this.#data = data;

@@ -4,7 +4,7 @@
 const check = require('./arguments');
 const { CachedRows } = require('./cached-rows');
 const { subscribe } = require('./changes');
-const { HistoryGoneError, NotFoundError, closed, ignore } = require('./errors');
+const { HistoryGoneError, closed, ignore } = require('./errors');
 const { Scan } = require('./scan');
 const { Scope, startTimer } = require('./scope');
 const { EMPTY, toBigInt } = require('./wire');
@@ -13,6 +13,8 @@ const { EMPTY, toBigInt } = require('./wire');
 /** @import { Caller } from './caller' */
 
 const PAUSE_MS = 500;
+// Unlike an outage, these errors do not pass by themselves.
+const REFUSALS = ['NOT_FOUND', 'PERMISSION_DENIED', 'UNAUTHENTICATED'];
 
 /** @implements {api.Cache} */
 class Cache {
@@ -22,6 +24,11 @@ class Cache {
   #waiters = new Set();
   /** @type {{history?: string | undefined}} */
   #origin = {};
+  /**
+   * Reads fail with this until a new snapshot is loaded [L-30].
+   * @type {api.RasputinError | undefined}
+   */
+  #failure;
   #stopped = false;
   #bytesMax;
   #caller;
@@ -70,13 +77,13 @@ class Cache {
 
   /** @type {api.Cache['get']} */
   get(key) {
-    this.#plan.scope.check();
+    this.#check();
     return this.#rows.get(check.key(key));
   }
 
   /** @type {api.Cache['rows']} */
   rows(prefix = EMPTY) {
-    this.#plan.scope.check();
+    this.#check();
     return this.#rows.withPrefix(check.bytes(prefix, 'prefix'));
   }
 
@@ -85,11 +92,12 @@ class Cache {
     check.options(options);
     const wanted = toBigInt(check.required(check.uint64(version, 'the version'), 'the version'));
     const waitMs = check.duration(options.waitMs, 'waitMs') ?? Infinity;
+    const isReached = () => !this.#failure && this.version >= wanted;
     const wait = new Scope().child(options.signal);
     try {
       await wait.race(
         new Promise((resolve) => {
-          const look = () => (this.version >= wanted || this.#stopped) && resolve(undefined);
+          const look = () => (isReached() || this.#stopped) && resolve(undefined);
           this.#waiters.add(look);
           wait.onEnd(() => this.#waiters.delete(look));
           wait.onEnd(startTimer(waitMs, () => resolve(undefined)));
@@ -99,7 +107,7 @@ class Cache {
     } finally {
       wait.end();
     }
-    return this.version >= wanted;
+    return isReached();
   }
 
   async close() {
@@ -108,6 +116,11 @@ class Cache {
 
   [Symbol.asyncDispose]() {
     return this.close();
+  }
+
+  #check() {
+    this.#plan.scope.check();
+    if (this.#failure) throw this.#failure;
   }
 
   async #run() {
@@ -119,8 +132,8 @@ class Cache {
       } catch (error) {
         this.#plan.scope.check();
         this.error = /** @type {api.RasputinError} */ (error);
-        // A collection that was dropped may come back with other keys.
-        mustLoad ||= error instanceof HistoryGoneError || error instanceof NotFoundError;
+        if (REFUSALS.includes(this.error.code)) this.#failure = this.error;
+        mustLoad ||= error instanceof HistoryGoneError || this.#failure !== undefined;
       }
     }
   }
@@ -135,6 +148,7 @@ class Cache {
     rows.advance(scan.version ?? 0n);
     this.#rows = rows;
     this.#origin = {};
+    this.#failure = undefined;
     this.#advanced();
   }
 
@@ -146,8 +160,8 @@ class Cache {
       for await (const { changes, completeTo } of batches) {
         for (const change of changes) this.#rows.apply(change);
         this.#rows.advance(completeTo);
-        this.#advanced();
         this.#checkSize(this.#rows);
+        this.#advanced();
       }
     } finally {
       forget();
@@ -158,7 +172,7 @@ class Cache {
   #checkSize(rows) {
     const excess = rows.excess();
     if (!excess) return;
-    this.error = excess;
+    this.error = this.#failure = excess;
     this.#stop();
     throw excess;
   }

@@ -72,7 +72,8 @@ class Caller {
   /** @param {api.ClientOptions} options */
   constructor(options) {
     const endpoints = options?.endpoints ?? [];
-    const typed = typeof endpoints === 'string' ? [endpoints] : check.list(endpoints, 'endpoints');
+    const typed =
+      typeof endpoints === 'string' ? endpoints.split(',') : check.list(endpoints, 'endpoints');
     if (typed.length === 0) throw invalid('endpoints must name at least one host:port');
     const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs');
     this.timeoutMs = timeoutMs ?? 10_000;

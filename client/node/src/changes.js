@@ -56,7 +56,7 @@ function subscribe(caller, options, origin = {}) {
     held = [];
     return { ...request, after: toLong(mark), history: origin.history };
   };
-  return new Cursor(caller.plan(options), async function* (plan) {
+  const batches = new Cursor(caller.plan(options), async function* (plan) {
     for await (const response of follow(caller, changes.Subscribe, resumeRequest, plan)) {
       origin.history = response.history || origin.history;
       for (const change of response.changes) held.push(changeOf(change, keysOnly));
@@ -68,6 +68,7 @@ function subscribe(caller, options, origin = {}) {
       yield [{ changes: whole, completeTo: mark }];
     }
   });
+  return options.after === undefined ? Cursor.begin(batches) : batches;
 }
 
 /**

@@ -26,6 +26,7 @@ const {
 const { Pipeline } = require('./pipeline');
 const { Scan, countKeys, deleteInterval } = require('./scan');
 const { holdSnapshot } = require('./snapshots');
+const { consuming } = require('./spent');
 const { Timeseries } = require('./timeseries');
 const { runTransaction } = require('./transaction');
 
@@ -101,7 +102,7 @@ class Client {
    * @returns {Promise<any>}
    */
   async batch(operations, options = {}) {
-    return new Batch(operations).run(this.#caller, options);
+    return consuming(() => new Batch(operations).run(this.#caller, options));
   }
 
   /** @type {api.Client['pipeline']} */
@@ -113,7 +114,7 @@ class Client {
   /** @type {api.Client['commit']} */
   async commit(given, options = {}) {
     check.without(options, ['collection'], 'name it in each comparison and operation');
-    return commit(this.#caller, given, this.#caller.plan(options));
+    return consuming(() => commit(this.#caller, given, this.#caller.plan(options)));
   }
 
   /** @type {api.Client['transaction']} */

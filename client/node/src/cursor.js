@@ -3,12 +3,15 @@
 'use strict';
 
 const { ignore } = require('./errors');
+const { startTimer } = require('./scope');
 
 /** @import * as api from '../types' */
 /** @import { Plan } from './caller' */
 /** @import { Scope } from './scope' */
 
 const LEFT = Symbol('the reader has left');
+// An open stream keeps the process alive, so one that nobody has asked for is ended.
+const UNREAD_MAX_MS = 1000;
 
 /**
  * @template T
@@ -19,6 +22,7 @@ class Cursor {
   #page = [];
   #index = 0;
   #done = false;
+  #wanted = false;
   /** @type {Scope | undefined} */
   #scope;
   /** @type {AsyncGenerator<T[], void> | undefined} */
@@ -39,18 +43,39 @@ class Cursor {
     this.#produce = produce;
   }
 
+  /**
+   * Loads the first page before anybody asks for it [L-29]. If nobody does soon, the cursor keeps
+   * only that page. `produce` is then called once more, and must go on behind it.
+   * @template T
+   * @param {Cursor<T>} cursor
+   */
+  static begin(cursor) {
+    const rest = () => {
+      if (cursor.#wanted) return;
+      cursor.#endCall();
+      cursor.#scope = cursor.#pages = undefined;
+    };
+    cursor.#open().then(() => startTimer(UNREAD_MAX_MS, rest, false), ignore);
+    return cursor;
+  }
+
   ready() {
-    if (this.#first === undefined && !this.#done) {
+    this.#wanted = true;
+    return this.#open();
+  }
+
+  #open() {
+    if (this.#scope === undefined && !this.#done) {
       this.#scope = this.#plan.scope.child(this.#plan.signal);
       this.#pages = this.#produce({ ...this.#plan, scope: this.#scope, signal: undefined });
-      this.#first = this.#load();
+      this.#first ??= this.#load();
     }
     return this.#first ?? Promise.resolve();
   }
 
   /** @returns {Promise<IteratorResult<T, undefined>>} */
   async next() {
-    if (this.#first === undefined) this.ready();
+    if (!this.#wanted) this.ready();
     while (!this.#done) {
       if (this.#loading) await this.#loading;
       else if (this.#index < this.#page.length && !this.#scope?.ended) {
@@ -85,6 +110,10 @@ class Cursor {
 
   #release() {
     this.#page = [];
+    this.#endCall();
+  }
+
+  #endCall() {
     this.#scope?.end(LEFT);
     this.#pages?.return().catch(ignore);
   }

@@ -5,7 +5,7 @@ const check = require('./arguments');
 const { inScope } = require('./caller');
 const { statesOf, watch } = require('./changes');
 const { Cursor } = require('./cursor');
-const { ignore, refusal, unmet } = require('./errors');
+const { NotFoundError, ignore, refusal, unmet } = require('./errors');
 const { GET, keyRequest, kv } = require('./operations');
 const { PAUSE_MS, Tenure } = require('./tenure');
 const { EMPTY, service, toBigInt } = require('./wire');
@@ -55,15 +55,20 @@ class Lock {
     for (;;) {
       try {
         for await (const entry of watch(caller, key, { collection, signal: this.signal })) {
-          if (entry?.version === this.token) continue;
-          this.#scope.end(unmet("the lock's key is gone or was replaced; stop what it protects"));
-          return this.#lease.abandon();
+          if (entry?.version !== this.token) return this.#loseKey();
         }
-      } catch {
+      } catch (error) {
+        // The key has gone with its collection.
+        if (error instanceof NotFoundError) return this.#loseKey();
         // During an outage, the lease alone says how long the lock lasts.
         await this.#scope.sleep(PAUSE_MS);
       }
     }
+  }
+
+  #loseKey() {
+    this.#scope.end(unmet("the lock's key is gone or was replaced; stop what it protects"));
+    this.#lease.abandon();
   }
 
   /** @type {api.Lock['waitUntilLost']} */

@@ -69,22 +69,26 @@ function readLog(caller, place, options) {
   const limit = check.integer(options.limit, 'limit', 1);
   /** @type {Message} */
   let request = { ...fixed, ...startOf(options), limit };
-  return new Cursor(caller.plan(options), async function* (plan) {
-    /** @type {bigint | undefined} */
-    let until;
+  /** @type {bigint | undefined} */
+  let until;
+  const records = new Cursor(caller.plan(options), async function* (plan) {
     for await (const response of follow(caller, log.Read, () => request, plan)) {
       const next = toBigInt(response.nextOffset);
       if (until === undefined) {
         until = fixed.follow ? LAST_OFFSET : toBigInt(response.endOffset);
         if (limit !== undefined && next + BigInt(limit) < until) until = next + BigInt(limit);
       }
-      yield recordsOf(response, until);
-      if (next >= until) return;
       // "From the end" must not begin again at another node, which would skip records.
       const history = response.history || request.history;
-      request = { ...fixed, fromOffset: toLong(next), limit: toLong(until - next), history };
+      if (next < until) {
+        request = { ...fixed, fromOffset: toLong(next), limit: toLong(until - next), history };
+      }
+      yield recordsOf(response, until);
+      if (next >= until) return;
     }
   });
+  // Without `follow`, a read from the end is empty whenever it begins.
+  return options.fromEnd && fixed.follow ? Cursor.begin(records) : records;
 }
 
 module.exports = { log, readLog, recordsOf };

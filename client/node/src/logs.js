@@ -8,6 +8,7 @@ const { invalid } = require('./errors');
 const { log, readLog } = require('./log-reader');
 const { Member } = require('./member');
 const { Producer, recordOf } = require('./producer');
+const { consuming } = require('./spent');
 const { EMPTY, toBigInt, toNumber, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -91,7 +92,12 @@ class Logs {
   }
 
   /** @type {api.Logs['append']} */
-  async append(stream, records, options = {}) {
+  append(stream, records, options = {}) {
+    return consuming(() => this.#append(stream, records, options));
+  }
+
+  /** @type {api.Logs['append']} */
+  async #append(stream, records, options = {}) {
     const plan = this.#caller.plan(options);
     const request = this.#request(stream, {
       records: check.list(records, 'the records').map(recordOf),

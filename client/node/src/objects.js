@@ -8,6 +8,7 @@ const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { Download } = require('./download');
 const { invalid } = require('./errors');
+const { consuming } = require('./spent');
 const { objects, putObject } = require('./upload');
 const { EMPTY, toBigInt, toNumber, toOptional, toTexts } = require('./wire');
 
@@ -79,7 +80,12 @@ class Objects {
   }
 
   /** @type {api.Objects['put']} */
-  async put(name, data, options = {}) {
+  put(name, data, options = {}) {
+    return consuming(() => this.#put(name, data, options));
+  }
+
+  /** @type {api.Objects['put']} */
+  async #put(name, data, options = {}) {
     const source = new ByteSource(data);
     try {
       const object = this.#request(name, { options: putOptionsOf(options) });

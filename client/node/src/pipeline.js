@@ -3,6 +3,7 @@
 
 const check = require('./arguments');
 const { RasputinError, closed } = require('./errors');
+const { warnAtExit } = require('./exit');
 const {
   CAS,
   DELETE,
@@ -31,18 +32,31 @@ const WINDOW_BYTES = 16 << 20;
 class Unobserved {
   /** @type {Outcome<unknown>[]} */
   #outcomes = [];
+  #dropped = 0;
+
+  get isEmpty() {
+    return this.#outcomes.length === 0;
+  }
+
+  count() {
+    return this.#dropped + this.#outcomes.filter((outcome) => !outcome.observed).length;
+  }
 
   /** @param {Outcome<unknown>} outcome */
   add(outcome) {
     const outcomes = this.#outcomes;
     while (outcomes.at(-1)?.observed) outcomes.pop();
     // A pipeline that is never flushed must not keep every error of a long outage.
-    if (outcomes.length === WINDOW_OPERATIONS) outcomes.splice(1, WINDOW_OPERATIONS / 2);
+    if (outcomes.length === WINDOW_OPERATIONS) {
+      const dropped = outcomes.splice(1, WINDOW_OPERATIONS / 2);
+      this.#dropped += dropped.filter((each) => !each.observed).length;
+    }
     if (!outcome.observed) outcomes.push(outcome);
   }
 
   /** Returns the first that still nobody has asked for, and forgets all. */
   take() {
+    this.#dropped = 0;
     return this.#outcomes.splice(0).find((outcome) => !outcome.observed);
   }
 }
@@ -65,6 +79,7 @@ class Pipeline {
   #awaitingRoom = [];
   #refused = new Unobserved();
   #unknown = new Unobserved();
+  #journal;
   #timeoutMs;
   #scope;
   #sender;
@@ -74,6 +89,7 @@ class Pipeline {
    * @param {Plan} plan
    */
   constructor(caller, plan) {
+    this.#journal = caller.journal;
     this.#timeoutMs = plan.timeoutMs;
     this.#scope = plan.scope.child(plan.signal);
     this.#sender = new PipelineSender(caller, this.#scope, {
@@ -85,10 +101,14 @@ class Pipeline {
     });
     if (this.#scope.ended) return;
     this.#scope.onEnd(() => {
+      const isFlushing = this.#flushes.size > 0;
       const all = [...this.#sender.open, ...this.#queue.splice(0).slice(this.#queueHead)];
       this.#queueHead = 0;
       for (const operation of all) this.#cancel(operation, this.#scope.reason);
       this.#sender.stop();
+      // A flush that is under way reports the failures itself.
+      if (!plan.signal?.aborted && !isFlushing) this.#warnOfLoss();
+      warnAtExit(this.#warnOfLoss, false);
     });
   }
 
@@ -131,6 +151,7 @@ class Pipeline {
     await undefined;
     // A refusal must not hide a write that may have taken effect [L-6].
     const [unknown, refused] = [this.#unknown.take(), this.#refused.take()];
+    this.#guardExit();
     await (unknown ?? refused);
   }
 
@@ -145,6 +166,21 @@ class Pipeline {
 
   [Symbol.asyncDispose]() {
     return this.close();
+  }
+
+  #warnOfLoss = () => {
+    const count = this.#unfinished + this.#unknown.count() + this.#refused.count();
+    if (count === 0) return;
+    this.#journal.log(
+      'warn',
+      `a Rasputin pipeline ends with ${count} unconfirmed operations; ` +
+        'await its close before the client or the program ends',
+    );
+  };
+
+  #guardExit() {
+    const due = this.#unfinished > 0 || !this.#unknown.isEmpty || !this.#refused.isEmpty;
+    warnAtExit(this.#warnOfLoss, due);
   }
 
   #checkOpen() {
@@ -169,7 +205,7 @@ class Pipeline {
       if (signal?.aborted) throw signal.reason;
       const operation = new PipelineOperation(++this.#lastId, kind, request, timeoutMs);
       if (signal) operation.detach = onAbort(signal, () => this.#cancel(operation, signal.reason));
-      this.#unfinished++;
+      if (++this.#unfinished === 1) this.#guardExit();
       if (this.#hasRoom()) this.#admit(operation);
       else this.#queue.push(operation);
       return operation.outcome;
@@ -221,6 +257,7 @@ class Pipeline {
   #watch(outcome, unknown) {
     outcome.silence();
     (unknown ? this.#unknown : this.#refused).add(outcome);
+    this.#guardExit();
     return outcome;
   }
 
@@ -228,7 +265,7 @@ class Pipeline {
   #ended(operation) {
     operation.ended = true;
     operation.detach();
-    this.#unfinished--;
+    if (--this.#unfinished === 0) this.#guardExit();
     for (const flush of this.#flushes) {
       if (operation.id > flush.lastId || --flush.left > 0) continue;
       this.#flushes.delete(flush);

@@ -3,6 +3,7 @@
 
 const check = require('./arguments');
 const { closed, invalid } = require('./errors');
+const { warnAtExit } = require('./exit');
 const { log } = require('./log-reader');
 const { EMPTY, root } = require('./wire');
 
@@ -115,8 +116,17 @@ class Producer {
     if (this.#failure) throw this.#failure.error;
   }
 
+  #warnOfExit = () => {
+    this.#caller.journal.log(
+      'warn',
+      `the program ends with ${this.#queue.length} unconfirmed records in a Rasputin producer; ` +
+        'await its close first',
+    );
+  };
+
   async #produce() {
     this.#caller.producing.add(this);
+    warnAtExit(this.#warnOfExit, true);
     const records = [];
     let total = 0;
     for (const { record, size } of this.#queue) {
@@ -133,12 +143,14 @@ class Producer {
     } catch (error) {
       this.#failure = { error };
       this.#bytes = 0;
+      const left = this.#queue.length;
       this.#caller.journal.log(
         'warn',
-        `a Rasputin producer has given up; unconfirmed has its records: ${error}`,
+        `a Rasputin producer has given up; unconfirmed has its ${left} records: ${error}`,
       );
     }
     this.#caller.producing.delete(this);
+    warnAtExit(this.#warnOfExit, false);
     this.#call = this.#queue.length > 0 && !this.#failure ? this.#produce() : undefined;
   }
 }

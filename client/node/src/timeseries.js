@@ -4,6 +4,7 @@
 const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
+const { consuming } = require('./spent');
 const { collect } = require('./streams');
 const { namesOf, service, toBigInt, toNumber, toTexts } = require('./wire');
 
@@ -121,7 +122,12 @@ class Timeseries {
   }
 
   /** @type {api.Timeseries['record']} */
-  async record(cells, options = {}) {
+  record(cells, options = {}) {
+    return consuming(() => this.#record(cells, options));
+  }
+
+  /** @type {api.Timeseries['record']} */
+  async #record(cells, options = {}) {
     const request = {
       collection: this.#collection,
       cells: check.list(cells, 'the cells').map(cellRequest),
@@ -176,7 +182,16 @@ class Timeseries {
   }
 
   /** @type {api.Timeseries['deleteSeries']} */
-  async deleteSeries(metric, conditions, options = {}) {
+  deleteSeries(metric, conditions, options = {}) {
+    return consuming(() => this.#deleteSeries(metric, conditions, options));
+  }
+
+  /**
+   * @param {string} metric
+   * @param {Parameters<typeof conditionsOf>[0]} conditions
+   * @param {api.CallOptions & {dryRun?: boolean | undefined}} options
+   */
+  async #deleteSeries(metric, conditions, options) {
     const plan = { ...this.#caller.plan(options), write: !options.dryRun };
     /** @type {Message} */
     const request = {

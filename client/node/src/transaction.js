@@ -11,6 +11,7 @@ const { ConflictError, RasputinError, invalid, unmet } = require('./errors');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { DELETE, SET, keyRequest, kv, setRequest } = require('./operations');
 const { Scan } = require('./scan');
+const { noting, spend } = require('./spent');
 const { Turns } = require('./turns');
 const { toBuffer, toLong } = require('./wire');
 
@@ -43,6 +44,11 @@ class Footprint {
   writes = new Map();
   /** @type {Message[]} */
   appends = [];
+  /**
+   * The appends have read these iterators, which would give a further run nothing.
+   * @type {object[]}
+   */
+  sources = [];
   /**
    * The next run waits in this queue, if the commit has named one.
    * @type {Buffer | undefined}
@@ -240,7 +246,8 @@ class Transaction {
   /** @type {api.FullTransaction['append']} */
   append(collection, stream, records, options = {}) {
     check.options(options);
-    for (const append of appendsOf({ ...options, collection, stream, records })) {
+    const given = { ...options, collection, stream, records };
+    for (const append of noting(this.#footprint.sources, () => appendsOf(given))) {
       this.#footprint.appends.push(this.#inCollection(append));
     }
   }
@@ -334,9 +341,11 @@ function runTransaction(caller, body, options) {
         );
         await footprint.end();
         if (await commitRun(caller, footprint, committing)) return result;
+        spend(footprint.sources);
       } catch (error) {
         const inBody = !footprint.ended;
         footprint.ended = true;
+        spend(footprint.sources);
         const again =
           error instanceof ConflictError ||
           (inBody && (await isOutOfDate(caller, footprint, committing, error)));

@@ -11,10 +11,10 @@ const { join } = require('node:path');
 const { test } = require('node:test');
 const { promisify } = require('node:util');
 const { ServerCredentials } = require('@grpc/grpc-js');
-const { answer, answerEach, hang, startNode } = require('./fake-node');
+const { answer, answerEach, hang, refuse, startNode } = require('./fake-node');
 
 /** Runs `body` with a `client` in a process of its own, and returns what it prints. */
-async function run(options, body) {
+async function run(options, body, warning = /^$/) {
   const program = `import { Client } from 'rasputin-client';
     const client = new Client(${JSON.stringify(options)}); ${body}`;
   const { stdout, stderr } = await promisify(execFile)(
@@ -22,7 +22,7 @@ async function run(options, body) {
     ['--input-type=module', '--eval', program],
     { cwd: __dirname, timeout: 30_000 },
   );
-  assert.equal(stderr, '');
+  assert.match(stderr, warning);
   return stdout.trim();
 }
 
@@ -107,7 +107,30 @@ test('a program ends after close, although calls hang', async (t) => {
   });
   const body = `client.pipeline().set('k', 'v'); client.subscribe().ready(); ${PRINT_GET}
     await client.get('k'); await client.close();`;
-  assert.equal(await run({ endpoints, timeoutMs: 600_000 }, body), 'null');
+  const warning = /^rasputin: .* 1 unconfirmed operations.*\n$/;
+  assert.equal(await run({ endpoints, timeoutMs: 600_000 }, body, warning), 'null');
+});
+
+test('iterators that nobody reads keep no program alive, and fail in silence', async (t) => {
+  const endpoints = await startNode(t, {
+    'change/Subscribe': (_request, call) => call.write({ completeTo: 1 }),
+    'log/Read': refuse(7),
+  });
+  const body = `client.subscribe(); client.logs('l').read('s', { fromEnd: true, follow: true });`;
+  await run({ endpoints }, body);
+});
+
+test('a program says that it has used a pipeline of a closed client', async (t) => {
+  const endpoints = await startNode(t, {});
+  const body = `const pipeline = client.pipeline(); await client.close(); pipeline.set('k', 'v');`;
+  await run({ endpoints }, body, /^rasputin: .* 1 unconfirmed operations.*\n$/);
+});
+
+test('a program says how many operations have failed without anybody asking', async (t) => {
+  const endpoints = await startNode(t, { 'kv/Pipeline': answerEach(() => ({ set: {} })) });
+  const body = `const pipeline = client.pipeline(); pipeline.set('k', 'v');
+    pipeline.set('', 'v'); pipeline.set('', 'v'); await pipeline.set('', 'v').catch(() => {});`;
+  await run({ endpoints }, body, /^rasputin: .* 2 unconfirmed operations.*\n$/);
 });
 
 test('a program ends after close, although a handshake hangs', async (t) => {

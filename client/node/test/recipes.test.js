@@ -85,6 +85,8 @@ test('a cache that grows too large stops, and so ends a wait', async (t) => {
   const cache = await client.cache({ bytesMax: 1000 });
   assert.equal(await cache.waitFor(5n), false);
   assert.ok(cache.error instanceof ResourceExhaustedError);
+  assert.throws(() => cache.get('k'), ResourceExhaustedError);
+  assert.throws(() => cache.rows(), ResourceExhaustedError);
   await cache.close();
   assert.throws(() => cache.get('k'), ClosedError);
 });

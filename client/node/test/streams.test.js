@@ -165,7 +165,8 @@ test('an upload takes a large buffer, and a source that uses its buffer again', 
 });
 
 test('a stream that was already read does not become an empty object', async (t) => {
-  const objects = (await connect(t, { 'object/Put': answer() })).objects('o');
+  const client = await connect(t, { 'object/Put': answer(() => ({ success: true })) });
+  const objects = client.objects('o');
   const source = new PassThrough().end('data');
   await objects.put('n', source);
   await assert.rejects(objects.put('n', source), InvalidArgumentError);

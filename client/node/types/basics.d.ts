@@ -41,7 +41,8 @@ export interface Interval extends InCollection {
 }
 
 /**
- * An iterator for `for await`, which can be read once. It asks for nothing until it is read.
+ * An iterator for `for await`, which can be read once. It asks for nothing until it is read,
+ * except that a subscription from now on and a follower from the end of a log ask for their start.
  * Its `timeoutMs` applies to each step, and its `signal` to the whole of it.
  */
 export interface Cursor<T> extends AsyncIterableIterator<T>, AsyncDisposable {

@@ -18,6 +18,8 @@ export interface CacheOptions extends CallOptions, InCollection {
  * Shows whole transactions and never goes back, but may lag. During an outage it keeps its state,
  * and if the history is gone by then, it loads a new snapshot. A value that expires is hidden from
  * then on by this machine's clock. An open cache keeps the process alive.
+ *
+ * Reads throw the cause once the cache is too large, and while it lacks its right or collection.
  */
 export interface Cache extends AsyncDisposable {
   /** The cache has every change up to this version. */

@@ -59,7 +59,10 @@ export type Interceptor = (options: any, nextCall: any) => any;
 
 /** The options of a client. */
 export interface ClientOptions {
-  /** Each is `host:port`. A host alone has the port 8880. An IPv6 address stands in brackets. */
+  /**
+   * Each is `host:port`. A host alone has the port 8880. An IPv6 address stands in brackets. One
+   * string may list several, as in `a:1,b:2`.
+   */
   endpoints: string | readonly string[];
   /**
    * A call has this time for all its attempts. The default is 10 seconds, but five minutes for the

@@ -69,8 +69,9 @@ export interface Objects {
   /**
    * Writes an object from bytes, a stream or another iterable of chunks. It appears as a whole or
    * not at all. If the source fails, the call rejects with its error. If the call ends early, it
-   * destroys the source. The stream of a file that grows gives its initial length, and any other
-   * change meanwhile is refused.
+   * destroys the source. A stream or iterator of a call that has not succeeded is refused from then
+   * on. The stream of a file that grows gives its initial length, and any other change meanwhile is
+   * refused.
    */
   put(
     name: Bytes,

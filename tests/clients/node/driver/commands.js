@@ -163,6 +163,16 @@ async function produce(s, c) {
   return { appended: producer.appended };
 }
 
+async function endUnclosed(s, c) {
+  if (c.records) {
+    const producer = logs(s, c).producer(c.stream);
+    for (const record of c.records) await producer.send(record);
+  } else {
+    const pipeline = s.client.pipeline();
+    for (const each of c.operations) KEY_CALLS[each.op](pipeline, each);
+  }
+}
+
 function member(s, c) {
   const keep = (delivery) => {
     s.delivery = delivery;
@@ -189,16 +199,25 @@ async function* failingSource(path, size) {
   throw new OwnError();
 }
 
-function putObject({ client }, c) {
-  const source = () =>
-    c.failAfter === undefined ? createReadStream(c.path) : failingSource(c.path, c.failAfter);
-  return client
-    .objects(c.collection)
-    .put(c.name, c.data ?? source(), c)
-    .catch(failedIfOwn);
+function sourceOf({ path, skip, failAfter }) {
+  if (failAfter !== undefined) return failingSource(path, failAfter);
+  return createReadStream(path, { start: skip || undefined });
+}
+
+async function putObject({ client }, c) {
+  const source = c.data ?? sourceOf(c);
+  for (let left = c.attempts ?? 1; ; left--) {
+    try {
+      return await client.objects(c.collection).put(c.name, source, c);
+    } catch (error) {
+      if (left === 1 || !(error instanceof RasputinError)) return failedIfOwn(error);
+    }
+  }
 }
 
 async function getObject({ client }, c) {
+  // The library gives a stream, and takes no target.
+  if (c.attempts) return { notApplicable: true };
   const found = await client.objects(c.collection).getStream(c.name, c);
   if (!found) return null;
   const { body, ...info } = found;
@@ -296,6 +315,7 @@ const COMMANDS = {
   },
   cache_get: (s, c) => s.cache.get(c.key),
   produce,
+  end_unclosed: endUnclosed,
   member,
   member_commit: commitDelivery,
   create_collection: (s, c) => s.client.collections.create(c.collection, settingsOf(c)),

@@ -24,7 +24,12 @@ async function answer(session, command) {
 async function main() {
   const session = new Session();
   for await (const line of createInterface({ input: process.stdin })) {
-    process.stdout.write(`${printAnswer(await answer(session, parseCommand(line)))}\n`);
+    const command = parseCommand(line);
+    process.stdout.write(`${printAnswer(await answer(session, command))}\n`);
+    if (command.op !== 'end_unclosed') continue;
+    if (command.atOnce) process.exit();
+    process.stdin.destroy();
+    return;
   }
   await session.client?.close();
 }

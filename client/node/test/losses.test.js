@@ -1,0 +1,116 @@
+// Tests that repeated calls, late readers and refused background work hide no loss.
+'use strict';
+
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const { Readable } = require('node:stream');
+const { test } = require('node:test');
+const { Client, FailedPreconditionError, PermissionDeniedError } = require('..');
+const { toNumber } = require('../src/wire');
+const { answer, connect, refuse, startNode, until } = require('./fake-node');
+
+function* only(item) {
+  yield item;
+}
+
+test('an iterator is refused after a failed call has read it, but an array is not', async (t) => {
+  const methods = 'object/Put log/Append txn/Commit kv/Batch timeseries/Record'.split(' ');
+  methods.push('timeseries/DeleteSeries');
+  const client = await connect(t, Object.fromEntries(methods.map((name) => [name, refuse(7)])));
+  const record = { value: 'v' };
+  for (const [item, call] of [
+    ['data', (all) => client.objects('o').put('n', all)],
+    [record, (all) => client.logs('l').append('s', all)],
+    [record, (records) => client.commit({ appends: [{ collection: 'l', stream: 's', records }] })],
+    [{ type: 'delete', key: 'k' }, (all) => client.batch(all)],
+    [1, (values) => client.timeseries('t').record([{ metric: 'm', values }])],
+    [{ label: 'l', values: ['v'] }, (all) => client.timeseries('t').deleteSeries('m', all)],
+  ]) {
+    const [array, iterator] = [[item], only(item)];
+    for (const all of [array, array, iterator]) {
+      await assert.rejects(call(all), PermissionDeniedError);
+    }
+    await assert.rejects(call(iterator), FailedPreconditionError);
+  }
+});
+
+test('a stream is refused after a put whose condition did not hold', async (t) => {
+  const objects = (await connect(t, { 'object/Put': answer() })).objects('o');
+  const source = Readable.toWeb(Readable.from([Buffer.from('data')]));
+  assert.equal((await objects.put('n', source, { expectedAbsent: true })).success, false);
+  await assert.rejects(objects.put('n', source), FailedPreconditionError);
+});
+
+test('a second run of a transaction does not commit without its records', async (t) => {
+  let commits = 0;
+  const client = await connect(t, {
+    'kv/Get': answer(),
+    'txn/Commit': answer(() => ({ success: commits++ > 0 })),
+  });
+  const records = only({ value: 'v' });
+  const body = async (tx) => {
+    await tx.get('k');
+    tx.append('l', 's', records);
+  };
+  await assert.rejects(client.transaction(body), FailedPreconditionError);
+});
+
+test('iterators that are read late go on where they began', async (t) => {
+  const ends = [];
+  const client = await connect(t, {
+    'change/Subscribe': ({ after }, call) => {
+      ends.push(once(call, 'cancelled'));
+      call.write({ completeTo: toNumber(after) + 7 });
+    },
+    'log/Read': ({ fromEnd, fromOffset }, call) => {
+      ends.push(once(call, 'cancelled'));
+      const batches = fromEnd ? [] : [{ firstOffset: fromOffset, records: [{}] }];
+      call.write({ nextOffset: 5 + batches.length, batches });
+    },
+  });
+  const batches = client.subscribe();
+  const records = client.logs('l').read('s', { fromEnd: true, follow: true });
+  await until(() => ends.length === 2);
+  await Promise.all(ends);
+  assert.equal((await batches.next()).value.completeTo, 7n);
+  assert.equal((await batches.next()).value.completeTo, 14n);
+  assert.equal((await records.next()).value.offset, 5n);
+});
+
+test('a cache fails while it is refused, and recovers with a new snapshot', async (t) => {
+  let [version, code] = [3, 0];
+  const client = await connect(t, {
+    'txn/Snapshot': (...call) => (code ? refuse(code) : answer(() => ({ version })))(...call),
+    'kv/Scan': answer(),
+    'change/Subscribe': (request, call) => {
+      if (version === 4) return call.write({ completeTo: 4 });
+      code = 5;
+      refuse(code)(request, call);
+    },
+  });
+  const cache = await client.cache();
+  await until(() => cache.error);
+  assert.throws(() => cache.get('k'), { code: 'NOT_FOUND' });
+  [version, code] = [4, 0];
+  assert.ok(await cache.waitFor(4n));
+  assert.equal(cache.get('k'), null);
+});
+
+test('a lock is lost with its collection', async (t) => {
+  const client = await connect(t, {
+    'lease/Grant': answer(() => ({ leaseId: 5 })),
+    'lock/Acquire': answer(() => ({ acquired: true, token: 8 })),
+    'kv/Get': refuse(5),
+  });
+  const lock = await client.lock('k', { ttlMs: 600_000 });
+  await lock.waitUntilLost();
+  assert.ok(lock.signal.reason instanceof FailedPreconditionError);
+});
+
+test('one string may list several endpoints', async (t) => {
+  const nodes = [0, 1].map(() => startNode(t, { 'kv/Get': answer() }));
+  const client = new Client({ endpoints: (await Promise.all(nodes)).join(',') });
+  t.after(() => client.close());
+  assert.equal(await client.get('k'), null);
+  assert.throws(() => new Client({ endpoints: 'a:1,' }), { code: 'INVALID_ARGUMENT' });
+});
