@@ -23,6 +23,9 @@ const (
 // Cache is a copy in memory of all keys with a prefix. It shows whole transactions and never goes
 // back, but it may lag, and keeps its state in an outage. A value that expires is hidden from then
 // on by this machine's clock. It is safe for concurrent use, and must be closed.
+//
+// A cache is empty once it is too large, and while it lacks its right or its collection.
+// [Cache.Err] and [Cache.Await] then give the cause, so check Err where a key's absence matters.
 type Cache struct {
 	client   *Client
 	settings settings
@@ -32,6 +35,7 @@ type Cache struct {
 	mu       sync.RWMutex
 	state    *cacheState
 	err      error
+	dropped  bool // The rows are gone until a new snapshot is loaded [L-30].
 	stopped  bool
 	advanced signal
 }
@@ -85,7 +89,7 @@ func (c *Cache) load(ctx context.Context) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.state, c.err = state, nil
+	c.state, c.err, c.dropped = state, nil, false
 	c.advanced.wake()
 	return nil
 }
@@ -101,14 +105,13 @@ func (c *Cache) run(ctx context.Context) {
 			}
 		}
 		if cursor != nil {
-			err = c.client.subscribe(ctx, &c.settings, c.interval, cursor, c.apply)
-			err = cmp.Or(err, c.checkSize(c.state))
-		}
-		// A collection that was dropped may come back with other keys.
-		if errors.Is(err, ErrHistoryGone) || errors.Is(err, ErrNotFound) {
-			cursor = nil
+			err = cursor.read(ctx, c.client.followChanges(&c.settings, c.interval, cursor), c.apply)
+			err = cmp.Or(err, c.Err())
 		}
 		c.report(err, false)
+		if c.dropped || errors.Is(err, ErrHistoryGone) {
+			cursor = nil
+		}
 		c.client.sleep(ctx, cachePause)
 	}
 	if !errors.Is(err, errCacheFull) {
@@ -120,7 +123,18 @@ func (c *Cache) run(ctx context.Context) {
 func (c *Cache) report(err error, stopped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.err, c.stopped = err, stopped
+	c.stopped = stopped
+	c.setError(err)
+}
+
+// setError needs the lock. It drops the rows for errors that, unlike an outage, do not pass by
+// themselves.
+func (c *Cache) setError(err error) {
+	lasting := []error{errCacheFull, ErrNotFound, ErrPermissionDenied, ErrUnauthenticated}
+	if slices.ContainsFunc(lasting, func(kind error) bool { return errors.Is(err, kind) }) {
+		c.state, c.dropped = &cacheState{}, true
+	}
+	c.err = err
 	c.advanced.wake()
 }
 
@@ -128,8 +142,7 @@ func (c *Cache) apply(batch ChangeBatch) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state.apply(batch)
-	c.err = c.checkSize(c.state)
-	c.advanced.wake()
+	c.setError(c.checkSize(c.state))
 	return c.err == nil
 }
 
@@ -172,7 +185,8 @@ func (c *Cache) Rows(prefix string) []Entry {
 	return rows
 }
 
-// Version returns the version up to which the cache has every change.
+// Version returns the version up to which the cache has every change, or 0 if it has dropped
+// its rows.
 func (c *Cache) Version() Version {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -180,12 +194,12 @@ func (c *Cache) Version() Version {
 }
 
 // Await waits until the cache has reached a version, such as that of a write to one of its keys. It
-// fails when the context ends or the cache stops.
+// fails when the context ends, and when the cache stops or drops its rows.
 func (c *Cache) Await(ctx context.Context, version Version) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for ; c.state.version < version; c.advanced.wait(ctx, &c.mu) {
-		if c.stopped {
+	for ; c.dropped || c.state.version < version; c.advanced.wait(ctx, &c.mu) {
+		if c.dropped || c.stopped {
 			return c.err
 		}
 		if ctx.Err() != nil {

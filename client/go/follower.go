@@ -4,9 +4,12 @@
 package rasputin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"iter"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -14,8 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A follower receives responses of the type R. It has no goroutine and reads only when it is asked,
-// so the user's time is never silence, and the window of gRPC bounds what is read ahead.
+// A stream that has begun is closed if nobody reads it in this time.
+const unreadTimeMax = time.Second
+
+// A follower receives responses of the type R. Apart from begin, it reads only when it is asked, so
+// the user's time is never silence, and the window of gRPC bounds what is read ahead.
 type follower[R any] struct {
 	client *Client
 	plan   plan
@@ -29,6 +35,8 @@ type follower[R any] struct {
 	// Since the last call of served, so many streams broke, and next took so long after the first.
 	breaks  int
 	failing time.Duration
+	// awaitFirst is set from begin until the first call of next.
+	awaitFirst func() (*R, error)
 }
 
 func newFollower[R any](c *Client, p plan, method string,
@@ -41,8 +49,43 @@ func newFollower[R any](c *Client, p plan, method string,
 // served says that the stream has got beyond its first response.
 func (f *follower[R]) served() { f.breaks, f.failing = 0, 0 }
 
+// begin asks for the first response in the background [L-29]. If next is not called soon, only that
+// response is kept, and a new stream goes on behind it.
+func (f *follower[R]) begin(ctx context.Context) {
+	var response *R
+	var err error
+	wanted, done := make(chan struct{}), make(chan struct{})
+	if f.client.spawn(func() {
+		defer close(done)
+		response, _, err = f.receive(ctx)
+		select {
+		case <-wanted:
+			return
+		case <-time.After(unreadTimeMax):
+		case <-f.client.lifetime.Done():
+		}
+		f.close()
+	}) != nil {
+		return
+	}
+	f.awaitFirst = func() (*R, error) {
+		close(wanted)
+		<-done
+		return response, cmp.Or(err, f.client.ended(ctx))
+	}
+}
+
 // next returns the next response, and whether it is the first of its stream.
 func (f *follower[R]) next(ctx context.Context) (response *R, first bool, err error) {
+	if f.awaitFirst == nil {
+		return f.receive(ctx)
+	}
+	response, err = f.awaitFirst()
+	f.awaitFirst = nil
+	return response, true, err
+}
+
+func (f *follower[R]) receive(ctx context.Context) (response *R, first bool, err error) {
 	if err := f.client.ended(ctx); err != nil {
 		return nil, false, err
 	}
@@ -72,6 +115,25 @@ func (f *follower[R]) next(ctx context.Context) (response *R, first bool, err er
 		return failed
 	})
 	return response, true, err
+}
+
+// iterateFollower gives each loop a follower of its own, which prepare makes together with the
+// function that reads it. With fromNow, that of the first loop begins at once.
+func iterateFollower[R, T any](ctx context.Context, refusal error, fromNow bool,
+	prepare func() (*follower[R], func(yield func(T) bool) error)) iter.Seq2[T, error] {
+	var begun atomic.Pointer[func(yield func(T) bool) error]
+	if refusal == nil && fromNow {
+		stream, run := prepare()
+		stream.begin(ctx)
+		begun.Store(&run)
+	}
+	return iterate(refusal, func(yield func(T) bool) error {
+		if run := begun.Swap(nil); run != nil {
+			return (*run)(yield)
+		}
+		_, run := prepare()
+		return run(yield)
+	})
 }
 
 // open does not use the context of the attempt, which the stream outlives.

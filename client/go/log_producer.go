@@ -101,8 +101,8 @@ func (p *Producer) run() {
 		p.mu.Unlock()
 		err := p.produce(batch.records)
 		if err != nil {
-			p.log.client.logger().Warn(
-				"a Rasputin producer has given up; Unconfirmed has its records", "error", err)
+			p.log.client.logger().Warn("a Rasputin producer has given up; Unconfirmed has its records",
+				"records", p.unanswered(), "error", err)
 		}
 		p.mu.Lock()
 		if p.err = err; err == nil {
@@ -115,6 +115,12 @@ func (p *Producer) run() {
 	}
 	p.sending = false
 	p.log.client.producing.Delete(p)
+}
+
+func (p *Producer) unanswered() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.accepted - p.appended
 }
 
 func (p *Producer) produce(records []*logv1.Record) error {

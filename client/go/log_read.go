@@ -53,7 +53,8 @@ func FromTime(t time.Time) Option {
 	})
 }
 
-// FromEnd begins a read of a log behind its newest record.
+// FromEnd begins a read of a log behind its newest record. [Log.Read] asks for that offset at once,
+// but does not wait for the answer. [OnStart] tells when it has come.
 func FromEnd() Option {
 	return readLogOption("FromEnd", nil, func(r *logv1.ReadRequest) {
 		r.Start = &logv1.ReadRequest_FromEnd{FromEnd: true}
@@ -98,21 +99,25 @@ func (l *Log) Read(ctx context.Context, stream string, partition int,
 		logReadOption|skipTrimmedOption|limitOption|atOption|atLeastOption|stalenessOption)
 	s.log = cmp.Or(s.log, &logSettings{})
 	err = cmp.Or(err, checkPartition(partition))
-	return iterate(err, func(yield func(StoredRecord) bool) error {
-		request := &logv1.ReadRequest{Collection: l.collection, Stream: []byte(stream),
-			Partition: uint32(partition), Limit: s.limit, At: s.at, AtLeastVersion: s.atLeast,
-			StalenessMaxMs: s.stalenessMs, SkipTrimmed: s.has(skipTrimmedOption)}
-		for _, change := range s.log.changes {
-			change(request)
-		}
-		return l.read(ctx, &s, request, yield)
-	})
+	initial := &logv1.ReadRequest{Collection: l.collection, Stream: []byte(stream),
+		Partition: uint32(partition), Limit: s.limit, At: s.at, AtLeastVersion: s.atLeast,
+		StalenessMaxMs: s.stalenessMs, SkipTrimmed: s.has(skipTrimmedOption)}
+	for _, change := range s.log.changes {
+		change(initial)
+	}
+	return iterateFollower(ctx, err, initial.GetFromEnd(),
+		func() (*follower[logv1.ReadResponse], func(func(StoredRecord) bool) error) {
+			request := proto.Clone(initial).(*logv1.ReadRequest)
+			stream := newFollower[logv1.ReadResponse](l.client, s.plan,
+				logv1.LogService_Read_FullMethodName, func() proto.Message { return request })
+			return stream, func(yield func(StoredRecord) bool) error {
+				return l.read(ctx, &s, request, stream, yield)
+			}
+		})
 }
 
 func (l *Log) read(ctx context.Context, s *settings, request *logv1.ReadRequest,
-	yield func(StoredRecord) bool) error {
-	stream := newFollower[logv1.ReadResponse](l.client, s.plan,
-		logv1.LogService_Read_FullMethodName, func() proto.Message { return request })
+	stream *follower[logv1.ReadResponse], yield func(StoredRecord) bool) error {
 	defer stream.close()
 	response, first, err := stream.next(ctx)
 	if err != nil {

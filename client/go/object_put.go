@@ -52,19 +52,24 @@ func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, option
 // An *os.File above the limit is refused at once, and one that grows gives its initial length. Any
 // other change meanwhile gives [ErrFailedPrecondition].
 //
+// Put begins at the position of the source. Unless it succeeds, it moves an [io.Seeker] back there,
+// and leaves a *bytes.Buffer as it was. Any other source that it has read from then gives
+// [ErrFailedPrecondition] in later puts.
+//
 // If the source fails, Put returns that error as it is. Put reads in the caller's goroutine, so the
 // context cannot interrupt a Read that blocks. Close the source for that.
 func (o *Objects) Put(ctx context.Context, name string, source io.Reader, options ...Option) (
-	PutResult, error) {
+	result PutResult, err error) {
 	s, err := o.client.settings(options, "Put", conditionOption|attributesOption|expiryOption)
 	if err := cmp.Or(err, o.client.ended(ctx)); err != nil {
 		return PutResult{}, err
 	}
 	how, err := s.putOptions()
-	if err != nil {
+	if err := cmp.Or(err, checkUnspent(source)); err != nil {
 		return PutResult{}, err
 	}
-	source, size := watchSource(source)
+	source, size, giveBack := borrowSource(source)
+	defer func() { giveBack(err == nil && result.Success) }()
 	var head bytes.Buffer
 	if _, err := head.ReadFrom(io.LimitReader(source, smallObjectBytesMax+1)); err != nil {
 		return PutResult{}, err

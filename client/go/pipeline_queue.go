@@ -263,11 +263,16 @@ func (p *Pipeline) lateness(op *pipelineOp) *Error {
 // abandon ends all operations, because the client is closed. It takes the lock.
 func (p *Pipeline) abandon() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	open := p.queue.open
 	p.closed = cmp.Or(p.closed, closedError("client"))
 	for _, op := range p.queue.byID {
 		if !op.ended() {
 			p.interrupt(op, p.closed)
 		}
+	}
+	p.mu.Unlock()
+	if open > 0 {
+		p.client.logger().Warn("a Rasputin pipeline ends with unconfirmed operations; close it "+
+			"before its client", "operations", open)
 	}
 }

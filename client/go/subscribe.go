@@ -45,19 +45,28 @@ type ChangeBatch struct {
 // subscription begins, and later ones may be empty too. It goes on at another node after a break.
 // It fails when no node has served it for the timeout, or with [ErrHistoryGone]. It takes
 // [InCollection], [After], [WithKeysOnly] and [WithOrderByKey].
+//
+// Without [After], it asks for its beginning at once, but does not wait for the answer. Only the
+// first batch shows that it has begun. A second loop over the iterator begins anew.
 func (c *Client) Subscribe(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[ChangeBatch, error] {
 	s, err := c.settings(options, "Subscribe",
 		collectionOption|afterOption|keysOnlyOption|byKeyOption)
-	return iterate(cmp.Or(err, interval.check()), func(yield func(ChangeBatch) bool) error {
-		cursor := &changeCursor{mark: Version(s.after), keysOnly: s.has(keysOnlyOption)}
-		return c.subscribe(ctx, &s, interval, cursor, yield)
-	})
+	return iterateFollower(ctx, cmp.Or(err, interval.check()), s.after == 0,
+		func() (*changeFollower, func(func(ChangeBatch) bool) error) {
+			cursor := &changeCursor{mark: Version(s.after), keysOnly: s.has(keysOnlyOption)}
+			stream := c.followChanges(&s, interval, cursor)
+			return stream, func(yield func(ChangeBatch) bool) error {
+				return cursor.read(ctx, stream, yield)
+			}
+		})
 }
 
-func (c *Client) subscribe(ctx context.Context, s *settings, interval Interval,
-	cursor *changeCursor, yield func(ChangeBatch) bool) error {
-	stream := newFollower[changev1.SubscribeResponse](c, s.plan,
+type changeFollower = follower[changev1.SubscribeResponse]
+
+func (c *Client) followChanges(s *settings, interval Interval,
+	cursor *changeCursor) *changeFollower {
+	return newFollower[changev1.SubscribeResponse](c, s.plan,
 		changev1.ChangeService_Subscribe_FullMethodName, func() proto.Message {
 			cursor.held = nil
 			return &changev1.SubscribeRequest{
@@ -66,13 +75,17 @@ func (c *Client) subscribe(ctx context.Context, s *settings, interval Interval,
 				After: uint64(cursor.mark), ByKey: s.has(byKeyOption),
 				KeysOnly: cursor.keysOnly, History: cursor.history}
 		})
+}
+
+func (c *changeCursor) read(ctx context.Context, stream *changeFollower,
+	yield func(ChangeBatch) bool) error {
 	defer stream.close()
 	for {
 		response, first, err := stream.next(ctx)
 		if err != nil {
 			return err
 		}
-		batch, ready := cursor.take(response)
+		batch, ready := c.take(response)
 		if ready && !first {
 			stream.served()
 		}

@@ -171,14 +171,27 @@ func putObject(ctx context.Context, objects *rasputin.Objects, c *command) (
 		return rasputin.PutResult{}, err
 	}
 	defer file.Close()
+	if c.Skip != 0 {
+		if _, err := file.Seek(c.Skip, io.SeekStart); err != nil {
+			return rasputin.PutResult{}, err
+		}
+	}
 	var source io.Reader = file
 	if c.FailAfter != nil {
 		source = io.MultiReader(io.LimitReader(file, *c.FailAfter), iotest.ErrReader(errPlanned))
 	}
-	return objects.Put(ctx, string(c.Name), source, c.objectOptions()...)
+	for left := c.Attempts; ; left-- {
+		result, err := objects.Put(ctx, string(c.Name), source, c.objectOptions()...)
+		if err == nil || left <= 1 {
+			return result, err
+		}
+	}
 }
 
 func getObject(ctx context.Context, objects *rasputin.Objects, c *command) (any, error) {
+	if c.Attempts != 0 { // The library gives a reader, and takes no target.
+		return object{"not_applicable": true}, nil
+	}
 	reader, err := objects.Get(ctx, string(c.Name), c.objectOptions()...)
 	if err != nil {
 		return nil, err

@@ -36,8 +36,8 @@ type command struct {
 	Value, Data, Holder                 []byte
 	Endpoints                           []string
 	Type                                rasputin.CollectionType
-	Count                               int
-	Amount                              int64
+	Count, Attempts                     int
+	Amount, Skip                        int64
 	Before                              uint64
 	Limit, Partition, Partitions        *int
 	Offset, Length                      int64

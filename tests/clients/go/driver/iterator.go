@@ -20,8 +20,9 @@ func open[T, Item any](d *driver, begin func(context.Context) iter.Seq2[T, error
 	d.stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	d.iterator = &iterator{cancel: cancel}
+	items := begin(ctx)
 	d.iterator.next, d.iterator.stop = iter.Pull2(func(yield func(any, error) bool) {
-		for item, err := range begin(ctx) {
+		for item, err := range items {
 			if !yield(convert(item), err) {
 				return
 			}
