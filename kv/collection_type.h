@@ -43,6 +43,9 @@ enum class Growth : uint8_t {
   kRows = 1,
   // It is a piece, which is also refused while the disk is nearly full.
   kBulk = 2,
+  // It adds a few rows, and a run of such writes frees more in the end. So it counts like kRows,
+  // but may use a quarter of a full disk's reserve.
+  kPacking = 3,
 };
 
 // Says which replica may answer a read, and when. By default the read is linearizable.

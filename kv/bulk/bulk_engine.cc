@@ -124,6 +124,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   DiskRoom Room(bool for_piece) const override { return reserve_.Room(for_piece); }
   void SpendReserve() override { reserve_.Spend(); }
   bool ReserveIsLow() const override { return reserve_.IsLow(*rows_); }
+  bool ReserveIsAmple() const override { return reserve_.IsAmple(*rows_); }
   bool HasRoomForTombstones() override { return reserve_.HasRoomForTombstones(*rows_); }
   std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
   bool SeeksMissing() const override {

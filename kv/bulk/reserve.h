@@ -33,6 +33,7 @@ class Reserve {
 
   // See BulkValues::ReserveIsLow.
   bool IsLow(const Engine& rows) const { return Given() > 0 && Left(rows) < Given() / 2; }
+  bool IsAmple(const Engine& rows) const { return Given() > 0 && Left(rows) > Given() / 4 * 3; }
 
   // Counts the tombstones of a batch that was written.
   void OnWritten(const EngineBatch& batch) {

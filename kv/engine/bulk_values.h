@@ -49,6 +49,8 @@ class BulkValues {
   virtual void SpendReserve() = 0;
   // Returns true if the reserve was spent, and less than half of its space is still free.
   virtual bool ReserveIsLow() const = 0;
+  // Returns true if the reserve was spent, and three quarters of it are left.
+  virtual bool ReserveIsAmple() const = 0;
   // Returns false if the tombstones of further deletions would take the last third of the spent
   // reserve, which purges and drops need.
   virtual bool HasRoomForTombstones() = 0;

@@ -20,6 +20,8 @@
 namespace rasputin::kv {
 
 inline constexpr uint32_t kLanesMax = 64;
+// Each piece may rewrite a full cell, so a full disk takes only handovers of so few [C-53].
+inline constexpr int kFrugalPiecesMax = 4;
 
 // Returns the key with which a lane begins, or for kLanesMax the end of the last one.
 inline std::string LaneStart(uint32_t lane) {

@@ -17,6 +17,7 @@
 #include "kv/timeseries/handover_fence.h"
 #include "kv/timeseries/journal_commands.h"
 #include "kv/timeseries/journal_read.h"
+#include "kv/timeseries/journal_rows.h"
 #include "kv/timeseries/label_index.h"
 #include "kv/timeseries/series_commands.h"
 #include "kv/timeseries/series_counts.h"
@@ -86,6 +87,7 @@ class Type final : public CollectionType {
     storage::v1::RecordCommand record;
     if (!record.ParseFromString(std::string(body))) return Growth::kRows;
     if (record.serves_deletion()) return Growth::kNone;
+    if (record.has_handover() && record.cells_size() <= kFrugalPiecesMax) return Growth::kPacking;
     for (const storage::v1::RecordedCell& cell : record.cells()) {
       if (!cell.histogram().empty() || cell.stream() != 0) return Growth::kRows;
     }

@@ -14,6 +14,16 @@
 #include "range/replica/refusals.h"
 
 namespace rasputin::range {
+namespace {
+
+bool HasRoomToDelete(const Request& request, kv::BulkValues* bulk) {
+  // [C-55] Only an erasure makes that command large. The others free the journal's space.
+  if (request.operation == kv::Operation::kJournalUpkeep)
+    return request.body.size() <= 64 || !bulk->ReserveIsLow();
+  return !kv::HasTrait(request.operation, kv::Trait::kTombstones) || bulk->HasRoomForTombstones();
+}
+
+}  // namespace
 
 bool HasFullDisk(const ReplicaContext& context) {
   const kv::BulkValues* bulk = context.ports->engine->bulk();
@@ -69,13 +79,11 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
     return std::nullopt;
   }
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
+  kv::BulkValues* bulk = context.ports->engine->bulk();
+  if (growth == kv::Growth::kPacking && bulk != nullptr && bulk->ReserveIsAmple())
+    return std::nullopt;
   if (growth == kv::Growth::kNone) {
-    kv::BulkValues* bulk = context.ports->engine->bulk();
-    // [C-55] Only an erasure makes that command large. The others free the journal's space.
-    const bool lists_keys =
-        kv::HasTrait(request.operation, kv::Trait::kTombstones) ||
-        (request.operation == kv::Operation::kJournalUpkeep && request.body.size() > 64);
-    if (bulk == nullptr || !lists_keys || bulk->HasRoomForTombstones()) return std::nullopt;
+    if (bulk == nullptr || HasRoomToDelete(request, bulk)) return std::nullopt;
     Response refusal =
         refuse("is full, and its deletions have not freed their space yet: further ones",
                "if that lasts, drop a collection, trim a log or enlarge the disk");

@@ -172,6 +172,14 @@ class CumulativeTest(collections.ClusterCase):
                                    **(dict(team="sales") if minute > 30 else {})))
         self.assertEqual(self.points("orders")[0].histogram.sum, HOUR - 60)
 
+    def test_a_collector_that_begins_to_name_the_container_counts_nothing_twice(self):
+        self.create()
+        process = Process(**{"process.pid": "7"})
+        self.send(process.measure(1, 2))
+        process.resource["container.id"] = "abc"
+        self.send(process.measure(3))
+        self.assert_counted(process)
+
     def test_a_pause_is_spread_over_its_steps_until_its_points_come(self):
         self.create("--levels", "10s:1h:1,5m:0:2")
         begin = (int(time.time()) // HOUR - 24) * HOUR

@@ -102,8 +102,11 @@ class Load:
     def call(self, rpc, **fields):
         return insist([self.cluster.caller], rpc, PATIENCE_SECONDS, collection=NAME, **fields)
 
+    def choose_half(self):
+        return b"b" if next(self.numbers) % 2 else b"a"
+
     def write(self):
-        half = b"b" if next(self.numbers) % 2 else b"a"
+        half = self.choose_half()
         answer = self.send(half, [(half + random.randbytes(8).hex().encode(),
                                    random.randbytes(self.ITEM_BYTES)) for _ in range(self.items)])
         if half == b"b" and answer.code == "OK":
@@ -258,6 +261,11 @@ class Samples(Series):
         return answer._replace(code="RESOURCE_EXHAUSTED") if "disk" in answer.message else answer
 
 
+class Flood(Samples):
+    def choose_half(self):
+        return b"a" if next(self.numbers) % 50 else b"b"
+
+
 class Keyspace(Load):
     TYPE = "etcd"
     ITEM_BYTES = 4000
@@ -374,6 +382,9 @@ class OneNodeTest(Case):
         self.assertIn(load.count("b") - load.acknowledged, range(load.unknown + 1))
         load.run("metrics", "delete", "b", "--yes")
         self.expect_room(load)
+
+    def test_a_flood_of_samples_beside_a_few_others(self):
+        self.delete_half(self.fill(Flood(self.cluster)))
 
     def test_keyspace(self):
         self.follow_the_manual(Keyspace)

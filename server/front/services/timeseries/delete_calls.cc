@@ -90,6 +90,7 @@ class DeleteCalls::Deletion : public FrontContext {
     if (*is_drained) {
       const RangeAnswer answer = co_await DeletePages();
       if (!answer.ok()) co_return Fail(answer);
+      if (next_.empty() && read_.end() != kv::ItemEnd(request_.metric())) next_ = read_.end();
     }
     // Nodes before cluster version 14 know no key behind the run.
     if (!*is_drained || (is_early_ && !next_.empty())) {
@@ -115,12 +116,15 @@ class DeleteCalls::Deletion : public FrontContext {
       if (!sealed.ok()) co_return static_cast<const RangeAnswer&>(sealed);
       sealed_run_ = *sealed;
     }
-    is_early_ = sealed_run_ != 0 && version_->in_force() >= range::kPointsClusterVersion;
-    Erasure erasure(*this, std::move(collection), read_, ends_, deadline_);
-    auto draining =
-        is_early_ ? erasure.Run(sealed_run_) : journal.AwaitHandover(sealed_run_, ends_, deadline_);
+    const bool erases = version_->in_force() >= range::kPointsClusterVersion &&
+                        (sealed_run_ != 0 || request_.page_token().empty());
+    Erasure erasure(*this, std::move(collection), read_, deadline_);
+    auto draining = erases ? erasure.Run(&sealed_run_, ends_)
+                           : journal.AwaitHandover(sealed_run_, ends_, deadline_);
     const auto drained = co_await std::move(draining);
     has_erased_ = erasure.has_begun();
+    is_early_ = erases && sealed_run_ != 0;
+    read_.set_end(erasure.end());
     if (!drained.ok()) co_return static_cast<const RangeAnswer&>(drained);
     if (!drained->has_value()) co_return false;
     drained_ = (*drained)->runs;

@@ -2,6 +2,7 @@
 
 #include "server/front/services/timeseries/erasure.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -14,41 +15,45 @@
 
 namespace rasputin::server {
 
-Task<AnswerOr<std::optional<DrainedRuns>>> Erasure::Run(uint64_t last_run) {
+Task<AnswerOr<std::optional<DrainedRuns>>> Erasure::Run(uint64_t* last_run, Instant until) {
   const auto page = co_await journal_.ReadAll(nullptr, deadline_);
   if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
+  const uint64_t bound = *last_run == 0 ? UINT64_MAX : *last_run;
   for (const storage::v1::JournalLane& lane : page->lanes()) {
     for (const storage::v1::JournalRun& run : lane.runs()) {
-      if (!IsAwaited(run, last_run)) continue;
+      if (IsAwaited(run, bound)) *last_run = std::max(*last_run, run.id());
+    }
+  }
+  for (const storage::v1::JournalLane& lane : page->lanes()) {
+    for (const storage::v1::JournalRun& run : lane.runs()) {
+      if (!IsAwaited(run, *last_run)) continue;
       storage::v1::LaneRun name;
       name.set_lane(lane.number());
       name.set_run(run.id());
-      const AnswerOr<Progress> progress = co_await EraseIn(std::move(name));
-      if (!progress.ok()) co_return static_cast<const RangeAnswer&>(progress);
-      if (*progress == Progress::kPaused) co_return std::optional<DrainedRuns>();
-      if (*progress == Progress::kRefused)
-        co_return co_await journal_.AwaitHandover(last_run, ends_, deadline_);
+      const AnswerOr<bool> is_erased = co_await EraseIn(std::move(name));
+      if (!is_erased.ok()) co_return static_cast<const RangeAnswer&>(is_erased);
+      if (!*is_erased) co_return co_await journal_.AwaitHandover(*last_run, until, deadline_);
     }
   }
-  co_return std::optional(DrainedUpTo(*page, last_run));
+  DrainedRuns drained = DrainedUpTo(*page, *last_run);
+  if (!has_begun_) co_return std::optional(std::move(drained));
+  // A run may have been handed over before its erasure came.
+  const auto later = co_await journal_.ReadAll(nullptr, deadline_);
+  if (!later.ok()) co_return static_cast<const RangeAnswer&>(later);
+  drained.version = std::max(drained.version, DrainedUpTo(*later, 0).version);
+  co_return std::optional(std::move(drained));
 }
 
-Task<AnswerOr<Erasure::Progress>> Erasure::EraseIn(storage::v1::LaneRun run) {
+Task<AnswerOr<bool>> Erasure::EraseIn(storage::v1::LaneRun run) {
   storage::v1::JournalRead request;
   request.set_first_lane(run.lane());
   request.set_run(run.run());
   *request.mutable_read() = read_;
-  do {
-    auto page = co_await journal_.ReadRange(request, deadline_);
-    if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
-    request.mutable_read()->set_start(page->resume_key());
-    if (page->pieces().empty()) continue;
-    if (has_begun_ && now().boot >= ends_) co_return Progress::kPaused;
-    const AnswerOr<bool> is_erased = co_await ErasePage(run, &*page);
-    if (!is_erased.ok()) co_return static_cast<const RangeAnswer&>(is_erased);
-    if (!*is_erased) co_return Progress::kRefused;
-  } while (!request.read().start().empty());
-  co_return Progress::kDone;
+  auto page = co_await journal_.ReadRange(std::move(request), deadline_);
+  if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
+  if (!page->resume_key().empty()) read_.set_end(page->resume_key());
+  if (page->pieces().empty()) co_return true;
+  co_return co_await ErasePage(std::move(run), &*page);
 }
 
 // The deletion must find each series among the rows, to leave its fence there.
@@ -61,7 +66,7 @@ Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::J
   if (!is_allowed.ok() || !*is_allowed) co_return is_allowed;
   for (const storage::v1::SamplePiece& piece : page->pieces())
     command.add_erased(std::string(kv::SeriesOf(piece.key())));
-  for (Shipment& shipment : ShipmentsOf(run, page)) {
+  for (Shipment& shipment : ShipmentsOf(run, page, /*is_frugal=*/false)) {
     shipment.keeps_points = shipment.serves_deletion = true;
     const Delivered delivered =
         co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);

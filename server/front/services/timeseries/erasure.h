@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "rasputin/storage/v1/journal.pb.h"
@@ -19,34 +20,34 @@ namespace rasputin::server {
 
 class Erasure : public FrontContext {
  public:
-  // `read` lists the series. After `ends`, the object stops at the first chance.
+  // `read` lists the series.
   Erasure(const FrontContext& context, Items::Collection collection,
-          storage::v1::TimeseriesRead read, Instant ends, Instant deadline)
+          storage::v1::TimeseriesRead read, Instant deadline)
       : FrontContext(context),
         collection_(std::move(collection)),
         journal_(context, collection_.id()),
         read_(std::move(read)),
-        ends_(ends),
         deadline_(deadline) {}
 
-  // Works like JournalAccess::AwaitHandover, but a run need only be rid of these series.
-  Task<AnswerOr<std::optional<DrainedRuns>>> Run(uint64_t last_run);
+  // Works like JournalAccess::AwaitHandover, but a run need only be rid of the series before end().
+  // It erases one page of each run, because a full disk must get room back as the deletion goes on.
+  // A `*last_run` of 0 becomes the newest run that waits, in which an earlier attempt may have
+  // erased.
+  Task<AnswerOr<std::optional<DrainedRuns>>> Run(uint64_t* last_run, Instant until);
+  const std::string& end() const { return read_.end(); }
   // Returns whether samples may be gone.
   bool has_begun() const { return has_begun_; }
 
  private:
-  enum class Progress : uint8_t { kDone, kPaused, kRefused };
-
-  Task<AnswerOr<Progress>> EraseIn(storage::v1::LaneRun run);
+  // These three return false if the lane refuses.
+  Task<AnswerOr<bool>> EraseIn(storage::v1::LaneRun run);
   // Makes the series of the page that lack a head, and then erases them all.
   Task<AnswerOr<bool>> ErasePage(storage::v1::LaneRun run, storage::v1::JournalPage* page);
-  // Returns false if the lane refuses.
   Task<AnswerOr<bool>> Send(storage::v1::JournalUpkeep command);
 
   const Items::Collection collection_;
   JournalAccess journal_;
-  const storage::v1::TimeseriesRead read_;
-  const Instant ends_;
+  storage::v1::TimeseriesRead read_;
   const Instant deadline_;
   bool has_begun_ = false;
 };

@@ -10,9 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/series.h"
 #include "kv/format/key.h"
+#include "kv/timeseries/journal_rows.h"
 #include "range/types/formats.h"
 #include "rasputin/storage/v1/journal.pb.h"
 #include "server/front/directory/cluster_version.h"
@@ -31,10 +33,12 @@ constexpr size_t kHandoverCommandsMax = 2;
 
 }  // namespace
 
-std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page) {
+std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page,
+                                  bool is_frugal) {
+  const size_t pieces_max = is_frugal ? kv::kFrugalPiecesMax : kPiecesPerCommand;
   std::vector<Shipment> shipments;
   for (storage::v1::SamplePiece& piece : *page->mutable_pieces()) {
-    if (shipments.empty() || shipments.back().cells.size() == kPiecesPerCommand) {
+    if (shipments.empty() || shipments.back().cells.size() == pieces_max) {
       Shipment& shipment = shipments.emplace_back();
       shipment.is_idempotent = shipment.wants_quorum = shipment.new_format = shipment.packs = true;
       shipment.handover = run;
@@ -63,13 +67,14 @@ Task<bool> Handover::Step(Items::Collection collection) {
   if (!page.ok()) co_return false;
 
   std::vector<Task<Delivered>> deliveries;
-  for (Shipment& shipment : ShipmentsOf(run_, &*page)) {
+  for (Shipment& shipment : ShipmentsOf(run_, &*page, is_frugal_)) {
     shipment.keeps_points = version_->in_force() >= range::kPointsClusterVersion;
     deliveries.push_back(DeliverCells(*this, collection, std::move(shipment), deadline));
   }
   const std::vector<Delivered> results =
       co_await WhenAll(scheduler_, std::move(deliveries), kHandoverCommandsMax);
   for (const Delivered& delivered : results) {
+    is_frugal_ |= absl::StrContains(delivered.response.response.message, "is full: writes");
     if (!delivered.response.ok()) co_return false;
     handed_over_ = std::max(handed_over_, delivered.response->version());
   }

@@ -18,7 +18,8 @@
 namespace rasputin::server {
 
 // Moves the pieces of a page into the commands that bring them to their series.
-std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page);
+std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page,
+                                  bool is_frugal);
 
 class Handover : public FrontContext {
  public:
@@ -36,6 +37,7 @@ class Handover : public FrontContext {
   const storage::v1::LaneRun run_;
   std::string next_;          // The pieces before this key are delivered.
   uint64_t handed_over_ = 0;  // No command that has delivered them had a higher version.
+  bool is_frugal_ = false;    // A full disk has refused a command.
   bool is_finished_ = false;
 };
 

@@ -249,7 +249,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   if (target_.packs) point_.total.set_is_summary(list.kind == otlp::Metric::kSummary);
   // This has what stays when a Collector describes the same counter in another way.
   if (target_.packs && point_.start_ns != 0) {
-    uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.process_hash);
+    uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
     lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
     point_.total.set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
   }
