@@ -27,6 +27,13 @@ class FailingFile:
         return data
 
 
+async def repeat(attempts, call):
+    for _ in range(attempts - 1):
+        with contextlib.suppress(rasputin.RasputinError):
+            return await call()
+    return await call()
+
+
 class Commands:
     def __init__(self, runner):
         self._runner = runner
@@ -254,6 +261,18 @@ class Commands:
             return {"appended": producer.appended, "unconfirmed": producer.unconfirmed}
         return {"appended": producer.appended}
 
+    async def end_unclosed(self, collection="", stream=None, records=(), operations=(), **fields):
+        if records:
+            producer = self._client.logs(collection).producer(stream)
+            for record in wire.records(records):
+                await producer.send(record)
+        if operations:
+            pipeline = self._client.pipeline()
+            for one in operations:
+                await getattr(pipeline, one.pop("op").replace("cas", "compare_and_set"))(**one)
+        if cells := fields.get("cells"):
+            self._recorder_with(collection, cells)
+
     async def member(self, collection, **fields):
         def keep(delivery):
             self._delivery = delivery
@@ -316,17 +335,24 @@ class Commands:
         await self._client.logs(collection).release(**fields)
 
     async def object_put(self, collection, data=b"", path=None, fail_after=None, **fields):
+        objects = self._client.objects(collection)
+        attempts, skip = fields.pop("attempts", 1), fields.pop("skip", 0)
         with open(path, "rb") if path else contextlib.nullcontext(data) as source:
+            if skip:
+                source.seek(skip)
             if fail_after is not None:
                 source = FailingFile(source, fail_after)
             try:
-                return await self._client.objects(collection).put(data=source, **fields)
+                return await repeat(attempts, lambda: objects.put(data=source, **fields))
             except OwnError:
                 return {"failed": True}
 
-    async def object_get(self, collection, path, **fields):
+    async def object_get(self, collection, path, attempts=1, skip=0, **fields):
+        objects = self._client.objects(collection)
         with open(path, "wb") as file:
-            return await self._client.objects(collection).download(into=file, **fields)
+            if skip:
+                file.seek(skip)
+            return await repeat(attempts, lambda: objects.download(into=file, **fields))
 
     async def object_stat(self, collection, **fields):
         return await self._client.objects(collection).stat(**fields)
@@ -343,11 +369,15 @@ class Commands:
         measurements = [wire.measurement(**cell) for cell in cells]
         return await self._client.timeseries(collection).record(measurements, **options)
 
-    async def timeseries_recorder(self, collection, cells):
-        recorder, failed = self._client.timeseries(collection).recorder(), False
+    def _recorder_with(self, collection, cells):
+        recorder = self._client.timeseries(collection).recorder()
         for cell in cells:
             for value in cell["values"]:
                 recorder.series(cell["metric"], cell.get("labels")).add(value)
+        return recorder
+
+    async def timeseries_recorder(self, collection, cells):
+        recorder, failed = self._recorder_with(collection, cells), False
         try:
             await recorder.close()
         except rasputin.RasputinError:

@@ -30,8 +30,13 @@ class AsyncioRunner:
         self.start_afresh()
 
     def start_afresh(self):
-        self._inherited = getattr(self, "_loop", None)
-        self._loop = asyncio.new_event_loop()
+        self._inherited = getattr(self, "_runner", None)
+        self._runner = asyncio.Runner()
+        self._loop = self._runner.get_loop()
+
+    def end(self):
+        """Ends the loop as `asyncio.run` does."""
+        self._runner.close()
 
     def read_line(self):
         """The loop runs meanwhile, so that leases are renewed."""
@@ -68,6 +73,9 @@ class BlockingRunner:
         signal.signal(signal.SIGALRM, signal.default_int_handler)
 
     def start_afresh(self):
+        pass
+
+    def end(self):
         pass
 
     def read_line(self):
@@ -119,6 +127,9 @@ def main(kind, variant=None):
         forks = command["op"] == "fork"
         answer = in_child(runner, command["commands"]) if forks else runner.answer(command)
         print(json.dumps(answer), flush=True)
+        if command["op"] == "end_unclosed":
+            runner.end()
+            return
     runner.answer({"op": "close"})
 
 

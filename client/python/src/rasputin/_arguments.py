@@ -6,6 +6,7 @@ import operator
 from collections.abc import Iterable
 from typing import Protocol, TypeVar
 
+from rasputin import _spent
 from rasputin.errors import InvalidArgumentError
 
 T = TypeVar("T")
@@ -54,7 +55,7 @@ def listed(name: str, items: Iterable[T]) -> list[T]:
     """Returns a list. Text and bytes are refused, because Python would take them apart."""
     if isinstance(items, str | bytes | bytearray | memoryview):
         raise TypeError(f"{name} must be a list, also if there is only one")
-    return list(items)
+    return _spent.drain(items)
 
 
 def too_large(what: str, size: int, limit: int) -> InvalidArgumentError:

@@ -40,13 +40,13 @@ def _address_of(typed: str) -> str:
             return f"{match['host']}:{port}"
     raise InvalidArgumentError(
         f"{typed!r} is no endpoint; write host:port, put an IPv6 address in brackets, "
-        "and pass several endpoints as a list"
+        "and pass several endpoints as a list or as one text with commas"
     )
 
 
 def parse(endpoints: str | Iterable[str]) -> tuple[str, ...]:
     """Returns each endpoint once, as host:port."""
-    typed = [endpoints] if isinstance(endpoints, str) else endpoints
+    typed = endpoints.split(",") if isinstance(endpoints, str) else endpoints
     addresses = tuple(dict.fromkeys(map(_address_of, typed)))
     if not addresses:
         raise InvalidArgumentError("a client needs at least one endpoint")

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from rasputin import _arguments as arguments
+from rasputin import _spent
 from rasputin._arguments import Data, as_bytes
 from rasputin._kv_messages import Fields
 from rasputin._protocol import Message
@@ -14,7 +15,7 @@ def record_fields(record: NewRecord | Data) -> Fields:
     if not isinstance(record, NewRecord):
         return {"value": as_bytes(record)}
     headers = []
-    for header in record.headers:
+    for header in _spent.drain(record.headers):
         # Python would also take a name of two letters for a pair.
         if not isinstance(header, tuple | list):
             raise TypeError("headers must be pairs of a name and a value, such as a dict's items()")

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 
 from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
+from rasputin import _spent
 from rasputin._kv_messages import Fields
 from rasputin._protocol import Message
 from rasputin.metrics import (
@@ -23,7 +24,7 @@ from rasputin.metrics import (
 
 def texts(given: str | Iterable[str]) -> list[str]:
     """Takes a single text for a list of one, not for a list of its characters."""
-    return [given] if isinstance(given, str) else list(given)
+    return [given] if isinstance(given, str) else _spent.drain(given)
 
 
 def cell_fields(measurement: Measurement) -> Fields:

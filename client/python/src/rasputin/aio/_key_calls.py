@@ -5,11 +5,13 @@ from collections.abc import Iterable
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
+from rasputin import _spent
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._batch import BatchOutcomes
 from rasputin._failure import Failure
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller, encode
+from rasputin.aio._draining import draining
 from rasputin.aio._nodes import Link
 from rasputin.aio._pump import Pump
 from rasputin.aio.pipeline import Pipeline
@@ -200,6 +202,7 @@ class KeyCalls:
             await pages.scope.close()
         return count
 
+    @draining
     async def batch(
         self,
         operations: Iterable[Get | Set | CompareAndSet | Delete],
@@ -214,7 +217,7 @@ class KeyCalls:
         Returns the result or the error of each operation. It raises an error only if the batch got
         no answer at all.
         """
-        operations = list(operations)
+        operations = _spent.drain(operations)
         if not operations:
             return []
         request = messages.batch_request(operations, collection)

@@ -5,6 +5,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import inspect
 import sys
@@ -22,7 +23,7 @@ from typing import Any, ParamSpec, Protocol, TypeVar
 
 import grpc
 
-from rasputin import _channels, _failure, _forks
+from rasputin import _channels, _exit, _failure, _forks
 from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
@@ -35,6 +36,8 @@ Future = asyncio.Future
 Worker = asyncio.Task[None]
 INTERCEPTOR_KINDS = (grpc.aio.ClientInterceptor,)
 CANCELLATIONS = (asyncio.CancelledError,)
+
+_FILE_SECONDS = 5.0
 
 
 class _Readable(Protocol):
@@ -145,7 +148,7 @@ def enterable(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Ente
 
 def start(function: Callable[[], Coroutine[Any, Any, None]], name: str) -> Worker:
     """Runs a function in the background."""
-    return asyncio.create_task(function(), name=name)
+    return asyncio.get_running_loop().create_task(function(), name=name)
 
 
 def in_event_loop() -> bool:
@@ -156,11 +159,13 @@ def in_event_loop() -> bool:
 can_start = in_event_loop
 
 
-def at_exit(action: Callable[[bool], Coroutine[Any, Any, None]]) -> None:
-    """Does nothing, because no loop runs at the exit. Workers learn of it by their cancellation."""
+def at_exit(report: _exit.Report, finish: Callable[[float], Awaitable[None]]) -> None:
+    """Only reports, because no loop runs at the exit. Workers learn of it by their cancellation."""
+    _exit.add(report, None)
 
 
-forget_at_exit = at_exit
+def end_at_exit(end: Callable[[], None], worker: Worker | None) -> None:
+    """Does nothing, because no task runs at the exit."""
 
 
 async def let_others_run() -> None:
@@ -194,18 +199,28 @@ def settle(future: asyncio.Future[Any], outcome: object) -> None:
         future.set_result(outcome)
 
 
-async def _use_file(method: Callable[[Any], Any], argument: object) -> Any:
-    """Calls `read` or `write`. An ordinary file may block, so a thread serves it."""
+async def use_file(method: Callable[..., Any], *arguments: object, patient: bool = False) -> Any:
+    """Calls a method of a file. An ordinary file may block, so a thread serves it.
+
+    If it is `patient`, a cancellation waits a while, or the thread would move the file later.
+    """
     if inspect.iscoroutinefunction(method):
-        return await method(argument)
-    result = await asyncio.to_thread(method, argument)
+        return await method(*arguments)
+    run = contextvars.copy_context().run
+    work = asyncio.get_running_loop().run_in_executor(None, lambda: run(method, *arguments))
+    try:
+        result = await (asyncio.shield(work) if patient else work)
+    except asyncio.CancelledError:
+        if patient:
+            await asyncio.wait([work], timeout=_FILE_SECONDS)
+        raise
     return await result if inspect.isawaitable(result) else result
 
 
-async def chunks_of(source: Any, size: int) -> AsyncIterator[bytes]:
+async def chunks_of(source: Any, size: int, patient: bool) -> AsyncIterator[bytes]:
     """Yields the bytes of a Source. It reads a file in parts of this size."""
     if hasattr(source, "read"):
-        while (chunk := await _use_file(source.read, size)) not in (b"", ""):
+        while (chunk := await use_file(source.read, size, patient=patient)) not in (b"", ""):
             yield chunk
     elif isinstance(source, AsyncIterable):
         async for chunk in source:
@@ -215,13 +230,13 @@ async def chunks_of(source: Any, size: int) -> AsyncIterator[bytes]:
             yield chunk
 
 
-async def write(sink: Sink, data: bytes) -> object:
+async def write(sink: Sink, data: bytes, patient: bool) -> object:
     """Writes to a sink, and returns what that answers."""
     if isinstance(sink, asyncio.StreamWriter):
         sink.write(data)
         await sink.drain()
         return None
-    return await _use_file(sink.write, data)
+    return await use_file(sink.write, data, patient=patient)
 
 
 def _cancellations() -> int:

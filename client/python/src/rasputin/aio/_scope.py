@@ -23,6 +23,7 @@ class Scope:
         self._children: set[Scope] = set()
         self._at_end: set[Callable[[], None]] = set()
         self._workers: set[runtime.Worker] = set()
+        self._sweep_at = 0
         if parent is not None:
             parent._children.add(self)
             if parent.ended:
@@ -43,8 +44,11 @@ class Scope:
         worker = runtime.start(function, f"rasputin-{name}")
         scope: Scope | None = self
         while scope is not None:
-            ended = [other for other in list(scope._workers) if not runtime.is_running(other)]
-            scope._workers.difference_update(ended)
+            # A look at all workers for each new one would make a burst quadratic.
+            if len(scope._workers) >= scope._sweep_at:
+                ended = [other for other in list(scope._workers) if not runtime.is_running(other)]
+                scope._workers.difference_update(ended)
+                scope._sweep_at = 2 * len(scope._workers)
             scope._workers.add(worker)
             scope = scope._parent
         return worker

@@ -1,5 +1,6 @@
 """A copy in memory of the keys with a prefix [L-15]."""
 
+import copy
 import time
 from collections.abc import Iterable
 from typing import Self
@@ -8,7 +9,7 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
 from rasputin._cached_rows import CachedRows
-from rasputin._failure import Closed
+from rasputin._failure import Closed, is_outage
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
@@ -16,7 +17,13 @@ from rasputin.aio._changes import Subscription
 from rasputin.aio._feed import Feed
 from rasputin.aio._scope import Scope
 from rasputin.aio.scan import Pages, Scan
-from rasputin.errors import CacheTooLargeError, HistoryGoneError, NotFoundError, RasputinError
+from rasputin.errors import (
+    CacheTooLargeError,
+    ClosedError,
+    HistoryGoneError,
+    NotFoundError,
+    RasputinError,
+)
 from rasputin.results import ChangeBatch
 
 _PAUSE_SECONDS = 0.5
@@ -27,6 +34,9 @@ class Cache:
 
     During an outage it keeps its state. If the history is gone by then, it loads a new snapshot.
     A value that expires is hidden from then on by this machine's clock.
+
+    Reads raise the cause while the cluster refuses the cache, as after the loss of a right or of
+    the collection. They do so for good once it has stopped, as with `CacheTooLargeError`.
     """
 
     def __init__(self, caller: Caller, collection: str, prefix: Data, bytes_max: int) -> None:
@@ -36,18 +46,23 @@ class Cache:
         self._caller = caller
         self._changed = runtime.Condition()
         self._error: RasputinError | None = None
+        # Reads raise this. An outage that follows does not clear it [L-30].
+        self._fault: RasputinError | None = None
+        self._stopped = False
         self._scope = Scope(caller.scope)
 
     def get(self, key: Data) -> bytes | None:
         """Returns the value of a key, or None."""
         self._check_open()
         with self._changed:
+            self._check_sound()
             return self._rows.get(arguments.as_bytes(key), time.time())
 
     def rows(self, prefix: Data = b"") -> dict[bytes, bytes]:
         """Returns the keys with this prefix and their values in order, all of one state."""
         self._check_open()
         with self._changed:
+            self._check_sound()
             return self._rows.with_prefix(arguments.as_bytes(prefix), time.time())
 
     @property
@@ -57,7 +72,7 @@ class Cache:
 
     @property
     def error(self) -> RasputinError | None:
-        """Why the cache does not follow at present. It keeps trying unless it is too large."""
+        """Why the cache does not follow at present. It keeps trying unless it has stopped."""
         return self._error
 
     async def wait_for(self, version: int, timeout: Duration | None = None) -> bool:
@@ -84,8 +99,20 @@ class Cache:
         if self._scope.ended:
             raise Closed().error()
 
+    def _check_sound(self) -> None:
+        if self._fault is not None:
+            raise copy.copy(self._fault)
+
     def _has_stopped(self) -> bool:
-        return self._scope.ended or isinstance(self._error, CacheTooLargeError)
+        return self._scope.ended or self._stopped
+
+    def _note(self, error: RasputinError) -> None:
+        with self._changed:
+            self._error = error
+            if not (is_outage(error) or isinstance(error, HistoryGoneError)):
+                self._fault = error
+            self._stopped |= isinstance(error, CacheTooLargeError | ClosedError)
+            self._changed.notify_all()
 
     def _wake(self) -> None:
         with self._changed:
@@ -115,7 +142,7 @@ class Cache:
             pages.scope.end()
         rows.version = request.at
         with self._changed:
-            self._rows, self._error = rows, None
+            self._rows, self._error, self._fault = rows, None, None
             self._changed.notify_all()
         return protocol.SUBSCRIBE.request(after=rows.version, **self._interval)
 
@@ -134,11 +161,22 @@ class Cache:
         with self._changed:
             for batch in batches:
                 self._rows.apply(batch)
-            self._error = None
+            self._error = self._fault = None
             self._changed.notify_all()
-            self._rows.check_size()
+            try:
+                self._rows.check_size()
+            except CacheTooLargeError as error:
+                self._note(error)
+                raise
 
     async def _run(self) -> None:
+        try:
+            await self._keep_following()
+        except BaseException as error:
+            self._note(ClosedError(f"the cache has stopped after {error!r}; make a new one"))
+            raise
+
+    async def _keep_following(self) -> None:
         must_load = False
         while not self._has_stopped():
             try:
@@ -148,6 +186,5 @@ class Cache:
             except RasputinError as error:
                 # A collection that was dropped may come back with other keys.
                 must_load |= isinstance(error, HistoryGoneError | NotFoundError)
-                self._error = error
-                self._wake()
+                self._note(error)
             await self._scope.pause(_PAUSE_SECONDS)

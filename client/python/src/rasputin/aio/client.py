@@ -18,6 +18,7 @@ from rasputin._collection_messages import (
 from rasputin._credentials import CredentialFiles, Path
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
+from rasputin.aio._draining import draining
 from rasputin.aio._key_calls import KeyCalls
 from rasputin.aio._scope import Scope
 from rasputin.aio._transaction_calls import TransactionCalls
@@ -41,7 +42,7 @@ class Client(KeyCalls, TransactionCalls):
     `RasputinError`. Repeats and outages go to the logger "rasputin".
 
     Args:
-        endpoints: One "host:port", or a list of them. A host without a port has 8880.
+        endpoints: One "host:port", or several in a list or with commas. The default port is 8880.
         timeout: The time of a call with all its attempts. The default is 10 s, but five minutes
             for the batches of a producer, the operations of a pipeline, and a transaction that
             waits for its turn.
@@ -205,12 +206,13 @@ class Client(KeyCalls, TransactionCalls):
     async def cache(self, prefix: Data, *, collection: str = "", bytes_max: int = 1 << 30) -> Cache:
         """Loads the keys with a prefix into memory, and keeps them up to date.
 
-        Beyond about `bytes_max`, this raises `CacheTooLargeError`, or the cache stops with it.
+        Beyond about `bytes_max`, this raises `CacheTooLargeError`, or later reads of the cache do.
         """
         cache = Cache(self._caller, collection, prefix, bytes_max)
         await cache._open()
         return cache
 
+    @draining
     async def create_collection(
         self,
         name: str,
@@ -234,6 +236,7 @@ class Client(KeyCalls, TransactionCalls):
         response = await self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
         warn_of_unmet_options(request, response.collection.options)
 
+    @draining
     async def update_collection(
         self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
     ) -> CollectionInfo:

@@ -11,10 +11,11 @@ from rasputin._arguments import Data, Duration, LeaseOrId, Time
 from rasputin._log_messages import record_fields
 from rasputin._protocol import Message, Method
 from rasputin.aio._caller import Caller
+from rasputin.aio._draining import draining
 from rasputin.aio._feed import Feed
 from rasputin.aio._log_reader import LogReader
 from rasputin.aio._scope import Scope
-from rasputin.aio.cursor import Cursor, paged
+from rasputin.aio.cursor import Cursor, begun, paged
 from rasputin.aio.member import Member
 from rasputin.aio.producer import Producer
 from rasputin.errors import InvalidArgumentError, NotFoundError
@@ -53,6 +54,7 @@ class Logs:
         self._collection = collection
         self._counts = counts
 
+    @draining
     async def append(
         self,
         stream: Data,
@@ -161,6 +163,7 @@ class Logs:
         saw first, unless it is to `follow` new records. `limit` counts offsets. With `skip_trimmed`
         it goes on at the oldest record instead of raising `OffsetOutOfRangeError`. The other
         options are those of `Client.get`. The read fails when no node serves it for the timeout.
+        With `from_end` it asks for the end at once, without waiting.
         """
         if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
             raise InvalidArgumentError("give at most one of the arguments that say where to begin")
@@ -178,7 +181,7 @@ class Logs:
             request.from_end = True
         messages.set_read_options(request, at, staleness, False, at_least_version)
         feed = Feed(self._caller, protocol.LOG_READ, request, self._caller.seconds(timeout))
-        return Cursor(feed.scope, LogReader(feed, limit).next)
+        return (begun if from_end else Cursor)(feed.scope, LogReader(feed, limit).next)
 
     async def trim(
         self,

@@ -11,6 +11,7 @@ from rasputin._arguments import Data, Duration
 from rasputin._protocol import Message, Method
 from rasputin.aio import _runtime as runtime
 from rasputin.aio import _upload
+from rasputin.aio._bookmark import Bookmark
 from rasputin.aio._caller import Caller
 from rasputin.aio._download import Download, object_info
 from rasputin.aio._runtime import Sink, Source
@@ -26,6 +27,15 @@ def _objects_and_folders(page: Message) -> Iterable[ObjectInfo | ObjectFolder]:
     entries: list[ObjectInfo | ObjectFolder] = [*map(object_info, page.objects)]
     entries += map(ObjectFolder, page.folders)
     return sorted(entries, key=lambda entry: entry.name)
+
+
+async def _write_all(sink: Sink, data: bytes, patient: bool) -> None:
+    while data:
+        taken = await runtime.write(sink, data, patient)
+        # A file without a buffer may take only a part, or nothing.
+        if not taken and isinstance(sink, io.RawIOBase):
+            raise BlockingIOError("the file takes no bytes now; pass one that blocks")
+        data = data[taken:] if type(taken) is int and taken > 0 else b""
 
 
 class Objects:
@@ -57,7 +67,8 @@ class Objects:
             data: The bytes, a binary file, or an iterable of bytes. An error of the file or the
                 iterable comes out unchanged, and nothing is written. A file or generator that was
                 already read to its end is refused, and so is a file that changes meanwhile.
-                A file that only grows gives its initial length.
+                A file that only grows gives its initial length. Unless the put succeeds, a file
+                goes back to its position. What cannot do so is refused from then on.
             content_type: The kind of content, such as "image/png".
             metadata: Any further texts.
             expected_version: Writes only if the object has this version.
@@ -109,17 +120,16 @@ class Objects:
     ) -> ObjectInfo | None:
         """Writes an object or a part of it into a binary file. Returns None if there is none.
 
-        All bytes are of one version. After an error, the file may hold some of them.
+        All bytes are of one version. After an error, the file has its former position and length.
+        One that has taken bytes and cannot seek is refused from then on.
         """
         download = self._download(name, offset, length, at, read_index, timeout)
-        while (chunks := await download.next()) is not None:
-            for chunk in chunks:
-                while chunk:
-                    taken = await runtime.write(into, chunk)
-                    # A file without a buffer may take only a part, or nothing.
-                    if not taken and isinstance(into, io.RawIOBase):
-                        raise BlockingIOError("the file takes no bytes now; pass one that blocks")
-                    chunk = chunk[taken:] if type(taken) is int and taken > 0 else b""
+        async with Bookmark(into) as bookmark:
+            while (chunks := await download.next()) is not None:
+                for chunk in chunks:
+                    await bookmark.note_write(len(chunk))
+                    await _write_all(into, chunk, bookmark.seeks)
+            bookmark.moved = False
         return download.info
 
     async def stat(

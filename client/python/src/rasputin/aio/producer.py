@@ -1,10 +1,11 @@
 """Appends records in the background, many in one call [L-16]."""
 
 import collections
-from typing import Self
+from collections.abc import Awaitable, Callable
+from typing import Self, TypeVar
 
 from rasputin import _arguments as arguments
-from rasputin import _log_messages
+from rasputin import _exit, _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data
 from rasputin._failure import Closed
@@ -13,7 +14,10 @@ from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._scope import Scope
+from rasputin.errors import OutcomeUnknownError
 from rasputin.logs import NewRecord
+
+T = TypeVar("T")
 
 # These two limits are those of rasputin/log/v1/log.proto.
 _CALL_RECORDS_MAX = 1024
@@ -32,7 +36,8 @@ class Producer:
     """Appends each record once. Those with one key share a partition, and keep their order.
 
     After a failure it sends nothing more, and every call raises that error. As a context manager,
-    it flushes at the end of the block, unless the block was cancelled or interrupted.
+    it flushes at the end of the block, unless the block was cancelled or interrupted. If it is
+    not closed, the end of the program or of its event loop waits up to five seconds for it.
     """
 
     def __init__(self, caller: Caller, template: Message, timeout: float) -> None:
@@ -48,6 +53,8 @@ class Producer:
         self._error: Exception | None = None
         self._started = False
         self._closing = False
+        self._cancelled = False
+        self._reported = 0
 
     @property
     def appended(self) -> int:
@@ -84,6 +91,7 @@ class Producer:
                 self._scope.start(self._run, "producer")
                 self._started = True
                 self._caller.producers.add(self._finish)
+                runtime.at_exit(self._report, self._finish_at_exit)
             self._queue.append((message, size))
             self._bytes += size + _RECORD_BYTES
             if len(self._queue) == 1:
@@ -120,6 +128,34 @@ class Producer:
                 lambda: self._appended >= wanted or self._error is not None, seconds
             )
 
+    async def _finish_at_exit(self, seconds: float) -> None:
+        if not self._scope.inherited:
+            await self._finish(seconds)
+
+    def _report(self, last: bool) -> None:
+        """The producer stays open, because a later handler of the exit may still flush it."""
+        count = 0 if self._scope.inherited else len(self._queue)
+        if count not in (0, self._reported):
+            self._reported = count
+            _exit.warn(count, "producer")
+
+    async def _outlast_loop(self, step: Callable[[], Awaitable[T]]) -> T:
+        """Repeats a cancelled step. A loop cancels all tasks at its end, and waits for them."""
+        try:
+            return await step()
+        except runtime.CANCELLATIONS:
+            if self._cancelled or self._scope.ended:
+                raise
+        self._cancelled = self._closing = True
+        self._scope.start(self._end_soon, "producer-end")
+        return await step()
+
+    async def _end_soon(self) -> None:
+        try:
+            await self._finish(_exit.SECONDS)
+        finally:
+            self._scope.end()
+
     def _wake(self) -> None:
         with self._changed:
             self._changed.notify_all()
@@ -127,22 +163,31 @@ class Producer:
     async def _run(self) -> None:
         failure: Exception | None = None
         try:
-            while (request := await self._next_request()) is not None:
+            while (request := await self._outlast_loop(self._next_request)) is not None:
                 await self._produce(request)
         except Exception as error:
             failure = error
+        except runtime.CANCELLATIONS:
+            self._cancelled = True
+            raise
         finally:
             with self._changed:
                 self._scope.end()
+                if self._cancelled:
+                    # A cancelled attempt may have been executed.
+                    cause = f": {failure}" if failure else ""
+                    failure = OutcomeUnknownError(f"the producer's task was cancelled{cause}")
                 if self._queue:
                     self._error = failure or Closed().error()
                 self._caller.producers.discard(self._finish)
                 self._changed.notify_all()
             if self._error:
                 logger.warning(
-                    "a Rasputin producer has given up; `unconfirmed` has its records: %s",
+                    "a Rasputin producer has given up %d records; see `unconfirmed`: %s",
+                    len(self._queue),
                     self._error,
                 )
+            _exit.forget(self._report)
 
     async def _next_request(self) -> Message | None:
         request, total = protocol.LOG_PRODUCE.request(), 0
@@ -160,13 +205,15 @@ class Producer:
         ids, count = self._caller.ids, len(request.records)
         ticket = ids.begin(request.request_id, count)
         try:
-            await self._caller.call(
-                protocol.LOG_PRODUCE,
-                request,
-                self._timeout,
-                write=True,
-                scope=self._scope,
-                outlasts_overload=True,
+            await self._outlast_loop(
+                lambda: self._caller.call(
+                    protocol.LOG_PRODUCE,
+                    request,
+                    self._timeout,
+                    write=True,
+                    scope=self._scope,
+                    outlasts_overload=True,
+                )
             )
         finally:
             ids.end(ticket)

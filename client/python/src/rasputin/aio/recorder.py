@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping
 from typing import Self
 
-from rasputin import _failure, _forks
+from rasputin import _exit, _failure, _forks
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._outages import logger
@@ -25,7 +25,6 @@ from rasputin.errors import (
 
 # A range knows a request id for ten minutes.
 _REQUEST_SECONDS = 540.0
-_EXIT_SECONDS = 5.0
 _WARNING_SECONDS = 60.0
 
 
@@ -44,9 +43,9 @@ class Recorder:
         self._collection = collection
         self._tally = Tally(interval_ms, bytes_max, series_max, self._start)
         self._scope: Scope | None = None
+        self._sender: runtime.Worker | None = None
         # This says why the first cells had to be sent anew.
         self._stall: Exception | None = None
-        self._exit_has_failed = False
         self._changed = runtime.Condition()
         self._warned_of, self._warned_at = 0, -math.inf
         with _forks.lock:
@@ -114,8 +113,8 @@ class Recorder:
             self._tally.sends = True
         scope.at_end(self._wake)
         self._caller.producers.add(self._finish)
-        runtime.at_exit(self._exit)
-        scope.start(lambda: self._send_cells(scope), "recorder")
+        runtime.at_exit(self._report, self._finish_at_exit)
+        self._sender = scope.start(lambda: self._send_cells(scope), "recorder")
         scope.start(lambda: self._end_intervals(scope), "intervals")
 
     def _wake(self) -> None:
@@ -125,12 +124,26 @@ class Recorder:
     async def _finish(self, seconds: float) -> None:
         await self._send_all(seconds)
 
-    async def _exit(self, last: bool) -> None:
+    async def _finish_at_exit(self, seconds: float) -> None:
+        if self._tally.sends and runtime.can_start():
+            await self._send_all(seconds)
+
+    def _report(self, last: bool) -> None:
         """Other threads may go on adding values until the last run."""
-        if self._tally.sends and not self._exit_has_failed and runtime.can_start():
-            self._exit_has_failed = not await self._send_all(_EXIT_SECONDS)
-        if last and self._scope is not None:
-            await self._scope.close()
+        if not self._tally.sends or self._scope is None:
+            return
+        if last:
+            runtime.end_at_exit(self._scope.end, self._sender)
+            self._give_up()
+        elif waiting := sum(values for _, values in list(self._tally.cells)):
+            logger.warning("a Rasputin recorder has %d values unconfirmed at the exit", waiting)
+
+    def _give_up(self) -> None:
+        tally = self._tally
+        tally.closed = True
+        tally.hand_over_all()
+        tally.settle(len(tally.cells), ClosedError("the recorder is closed"))
+        self._warn()
 
     async def _send_all(self, seconds: float) -> bool:
         tally = self._tally
@@ -172,19 +185,16 @@ class Recorder:
             # An event loop cancels all tasks at its end, and waits for them.
             tally.closed = True
             tally.hand_over_all()
-            deadline = time.monotonic() + _EXIT_SECONDS
+            deadline = time.monotonic() + _exit.SECONDS
             while tally.cells and not scope.ended and (left := deadline - time.monotonic()) > 0:
                 await self._send_request(scope, left)
             raise
         finally:
-            tally.closed = True
-            tally.hand_over_all()
-            tally.settle(len(tally.cells), ClosedError("the recorder is closed"))
+            self._give_up()
             self._caller.producers.discard(self._finish)
-            runtime.forget_at_exit(self._exit)
+            _exit.forget(self._report)
             scope.end()
             self._wake()
-            self._warn()
 
     async def _send_request(self, scope: Scope, seconds: float) -> None:
         tally = self._tally

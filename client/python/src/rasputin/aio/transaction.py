@@ -9,6 +9,7 @@ from typing import TypeVar
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
+from rasputin import _spent
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._attempts import next_wait
 from rasputin._kv_messages import Fields
@@ -305,17 +306,20 @@ async def run(
     waits, turn = 0, b""
     while True:
         transaction = Transaction(caller, seconds, turn, queued_deadline)
-        try:
-            result = await function(transaction)
-        except Exception as error:
-            # Reads that are out of date may have shown the function a state that never was.
-            if isinstance(error, OutcomeUnknownError) or not await transaction._is_out_of_date():
-                raise
-        else:
-            if await transaction._commit():
-                return result
-        finally:
-            transaction._ended = True
+        with _spent.Call() as call:
+            try:
+                result = await function(transaction)
+            except Exception as error:
+                # Outdated reads may have shown the function a state that never was.
+                unknown = isinstance(error, OutcomeUnknownError)
+                if unknown or not await transaction._is_out_of_date():
+                    raise
+            else:
+                if await transaction._commit():
+                    call.succeeded = True
+                    return result
+            finally:
+                transaction._ended = True
         turn = b""
         if transaction._queue:
             deadline = queued_deadline

@@ -96,10 +96,12 @@ class Caller:
 
     def close(self) -> None:
         """Lets producers and recorders finish, and ends all calls, workers and connections."""
-        deadline = time.monotonic() + _GRACE_SECONDS
+        now = time.monotonic()
         try:
-            for finish in list(self.producers):
-                finish(max(deadline - time.monotonic(), 0))
+            # All begin to send before the first one is awaited.
+            for deadline in (now, now + _GRACE_SECONDS):
+                for finish in list(self.producers):
+                    finish(max(deadline - time.monotonic(), 0))
         finally:
             self.scope.end()
             self.nodes.close()

@@ -6,11 +6,13 @@ from collections.abc import Iterable
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
+from rasputin import _spent
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._batch import BatchOutcomes
 from rasputin._failure import Failure
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller, encode
+from rasputin.blocking._draining import draining
 from rasputin.blocking._nodes import Link
 from rasputin.blocking._pump import Pump
 from rasputin.blocking.pipeline import Pipeline
@@ -201,6 +203,7 @@ class KeyCalls:
             pages.scope.close()
         return count
 
+    @draining
     def batch(
         self,
         operations: Iterable[Get | Set | CompareAndSet | Delete],
@@ -215,7 +218,7 @@ class KeyCalls:
         Returns the result or the error of each operation. It raises an error only if the batch got
         no answer at all.
         """
-        operations = list(operations)
+        operations = _spent.drain(operations)
         if not operations:
             return []
         request = messages.batch_request(operations, collection)

@@ -6,6 +6,7 @@ A stream to a leader has a worker that ends with it. gRPC asks for the next mess
 send one. One lock guards the backlog and the legs. Futures are settled without it.
 """
 
+import contextlib
 import dataclasses
 import functools
 import math
@@ -13,13 +14,13 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from rasputin import _failure
+from rasputin import _exit, _failure
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import next_wait
 from rasputin._backlog import Backlog, Lane, Operation
 from rasputin._connect_limit import CONNECT_SECONDS_MAX
-from rasputin._failure import Closed, Failure
+from rasputin._failure import Closed, Failure, Interrupted
 from rasputin._protocol import Message
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
@@ -59,6 +60,9 @@ class Pump:
         self._breaks = 0
         self._started = False
         self._closing = False
+        # These futures were open when the program, its loop or the client began to end.
+        self._last_futures: set[runtime.Future[Any]] = set()
+        self._reported = 0
 
     def offer(
         self, kind: str, request: Message | bytes, timeout: Duration | None
@@ -101,14 +105,14 @@ class Pump:
                 self._progress.wait_for(lambda: self._backlog.has_room() or self.scope.ended)
         return future
 
-    def flush(self) -> None:
+    def flush(self, seconds: float | None = None) -> None:
         """Waits for the operations that have started so far."""
         if self.scope.inherited:
             return
         backlog = self._backlog
         with self._lock:
             last = backlog.last_id
-            self._progress.wait_for(lambda: next(iter(backlog.open), math.inf) > last)
+            self._progress.wait_for(lambda: next(iter(backlog.open), math.inf) > last, seconds)
 
     def close(self, *, wait: bool) -> None:
         """Ends the pipeline, after its results or without them."""
@@ -126,10 +130,34 @@ class Pump:
             self.scope.at_end(self._wake_all)
             self.scope.start(self._run_streams, "pipeline")
             self.scope.start(self._run_clock, "pipeline-clock")
+            runtime.at_exit(self._report, self._finish)
         except BaseException:
             # Without both workers, operations would wait for ever.
             self.scope.end()
             raise
+
+    def _finish(self, seconds: float) -> None:
+        if not self.scope.inherited:
+            self._note_open()
+            self.flush(seconds)
+
+    def _note_open(self) -> None:
+        with self._lock:
+            self._last_futures.update(one.future for one in self._backlog.open.values())
+
+    def _report(self, last: bool) -> None:
+        """Counts errors too, since nobody is left to look at the futures [L-28]."""
+        if self.scope.inherited:
+            return
+        with self._lock:
+            self._note_open()
+            count = sum(
+                not one.done() or (not one.cancelled() and one.exception() is not None)
+                for one in self._last_futures
+            )
+        if count not in (0, self._reported):
+            self._reported = count
+            _exit.warn(count, "pipeline")
 
     def _open_leg(self, leaders: Leaders, link: Link) -> _Leg | None:
         """Begins the stream to a leader, and ends those to nodes that were given up."""
@@ -182,26 +210,43 @@ class Pump:
             self._progress.notify_all()
 
     def _run_clock(self) -> None:
-        backlog = self._backlog
+        cut_off = False
         try:
-            while not self.scope.ended:
-                with self._lock:
-                    wakes = self._clock_wakes = backlog.next_check
-                    self._timers.wait_for(
-                        self._clock_must_look,
-                        None if wakes == math.inf else wakes - time.monotonic(),
-                    )
-                    overdue = (
-                        backlog.check_timers() if backlog.next_check <= time.monotonic() else []
-                    )
-                    streams = [leg.stream for lane, leg in self._legs.items() if lane in overdue]
-                for stream in filter(None, streams):
-                    stream.cancel(_failure.silence(self._caller.attempt_timeout))
-                self._publish()
+            self._mind_timers()
+        except runtime.CANCELLATIONS:
+            # An event loop cancels all tasks at its end, and waits for them.
+            if not self.scope.ended:
+                cut_off = self._closing = True
+                self._note_open()
+                for leg in list(self._to_leaders.values()):
+                    self._leave(leg)
+                self.scope.start(self._mind_timers, "pipeline-clock")
+                self.flush(_exit.SECONDS)
+            raise
         finally:
+            if self._caller.scope.ended and not self._closing:
+                cut_off = True
+                self._note_open()
             self.scope.end()
             with self._lock:
-                backlog.end_all()
+                self._backlog.end_all()
+            self._publish()
+            if cut_off:
+                self._report(True)
+            _exit.forget(self._report)
+
+    def _mind_timers(self) -> None:
+        backlog = self._backlog
+        while not self.scope.ended:
+            with self._lock:
+                wakes = self._clock_wakes = backlog.next_check
+                self._timers.wait_for(
+                    self._clock_must_look, None if wakes == math.inf else wakes - time.monotonic()
+                )
+                overdue = backlog.check_timers() if backlog.next_check <= time.monotonic() else []
+                streams = [leg.stream for lane, leg in self._legs.items() if lane in overdue]
+            for stream in filter(None, streams):
+                stream.cancel(_failure.silence(self._caller.attempt_timeout))
             self._publish()
 
     def _clock_must_look(self) -> bool:
@@ -209,6 +254,19 @@ class Pump:
         return self.scope.ended or bool(backlog.outcomes) or backlog.next_check < self._clock_wakes
 
     def _run_streams(self) -> None:
+        with contextlib.suppress(*runtime.CANCELLATIONS):
+            self._open_streams()
+        if not self.scope.ended:
+            # The event loop is ending, and the clock bounds the time that is left.
+            self._take_back(self._backlog.home)
+            self._open_streams()
+
+    def _take_back(self, lane: Lane) -> None:
+        """Repeats what the stream of a cancelled worker owes."""
+        with self._lock:
+            self._backlog.take_failure(lane, Interrupted(sent=True), renewed=False, connected=True)
+
+    def _open_streams(self) -> None:
         home = self._backlog.home
         while True:
             with self._lock:
@@ -265,6 +323,8 @@ class Pump:
         except Exception as error:
             with self._lock:
                 backlog.end_all(error)
+        except runtime.CANCELLATIONS:
+            self._take_back(leg.lane)
         with self._lock:
             self._leave(leg)
             backlog.lanes.remove(leg.lane)

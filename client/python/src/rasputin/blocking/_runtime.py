@@ -3,9 +3,7 @@
 `rasputin/aio/_runtime.py` offers the same with asyncio. Both are written by hand.
 """
 
-import atexit
 import concurrent.futures
-import contextlib
 import math
 import threading
 import time
@@ -14,7 +12,7 @@ from typing import Any, Protocol, TypeVar
 
 import grpc
 
-from rasputin import _channels, _failure, _forks
+from rasputin import _channels, _exit, _failure, _forks
 from rasputin._credentials import Credentials
 from rasputin._endpoints import Address
 from rasputin._failure import Failure, Interrupted
@@ -36,7 +34,6 @@ INTERCEPTOR_KINDS = (
 
 _LEAVE_SECONDS = 2.0
 _READY: int = grpc.ChannelConnectivity.READY.value[0]
-_exit_actions: set[Callable[[bool], None]] = set()
 
 
 class _Readable(Protocol):
@@ -94,26 +91,14 @@ def can_start() -> bool:
     return True
 
 
-def at_exit(action: Callable[[bool], None]) -> None:
-    """Runs an action when the process ends in an orderly way. It learns if no later run follows."""
-    _exit_actions.add(action)
+at_exit = _exit.add
 
 
-def forget_at_exit(action: Callable[[bool], None]) -> None:
-    """Takes back an action of `at_exit`."""
-    _exit_actions.discard(action)
-
-
-def _run_exit_actions(last: bool) -> None:
-    for action in list(_exit_actions):
-        action(last)
-
-
-atexit.register(_run_exit_actions, True)
-# This hook of concurrent.futures runs when the main thread ends. Python 3.12 can still start
-# threads then, and a child of multiprocessing may end without the actions of atexit.
-with contextlib.suppress(KeyError, RuntimeError):
-    vars(threading)["_register_atexit"](_run_exit_actions, False)
+def end_at_exit(end: Callable[[], None], worker: Worker | None) -> None:
+    """Tells a worker to end, and waits for it."""
+    end()
+    if worker is not None:
+        join(worker)
 
 
 def let_others_run() -> None:
@@ -147,7 +132,12 @@ def settle(future: concurrent.futures.Future[Any], outcome: object) -> None:
         future.set_result(outcome)
 
 
-def chunks_of(source: Any, size: int) -> Iterator[bytes]:
+def use_file(method: Callable[..., Any], *arguments: object, patient: bool = False) -> Any:
+    """Calls a method of a file. Only asyncio needs to be `patient`."""
+    return method(*arguments)
+
+
+def chunks_of(source: Any, size: int, patient: bool) -> Iterator[bytes]:
     """Yields the bytes of a Source. It reads a file in parts of this size."""
     if hasattr(source, "read"):
         while (chunk := source.read(size)) not in (b"", ""):
@@ -156,7 +146,7 @@ def chunks_of(source: Any, size: int) -> Iterator[bytes]:
         yield from source
 
 
-def write(sink: Sink, data: bytes) -> object:
+def write(sink: Sink, data: bytes, patient: bool) -> object:
     """Writes to a sink, and returns what that answers."""
     return sink.write(data)
 

@@ -8,12 +8,14 @@ from typing import TypeVar
 from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
+from rasputin import _spent
 from rasputin._arguments import Data, Duration
 from rasputin._log_messages import append_fields
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Subscription, Wait, Watch
+from rasputin.blocking._draining import draining
 from rasputin.blocking._feed import Feed
-from rasputin.blocking.cursor import Cursor
+from rasputin.blocking.cursor import Cursor, begun
 from rasputin.blocking.transaction import Transaction, run, send_commit
 from rasputin.errors import InvalidArgumentError
 from rasputin.logs import Append
@@ -72,6 +74,7 @@ class TransactionCalls:
         request = protocol.COMMIT.request(operations=messages.branch_fields([add]))
         return int((send_commit(self._caller, request, timeout)).results[0].add.sum)
 
+    @draining
     def commit(
         self,
         operations: Iterable[Get | Set | Delete | Add] = (),
@@ -88,11 +91,11 @@ class TransactionCalls:
         and the conditions of positions count as further comparisons.
         """
         request = protocol.COMMIT.request(
-            comparisons=[messages.comparison_fields(comparison) for comparison in when],
-            operations=messages.branch_fields(operations),
-            otherwise=messages.branch_fields(otherwise),
-            positions=[messages.position_fields(position) for position in positions],
-            appends=append_fields(appends),
+            comparisons=[messages.comparison_fields(one) for one in _spent.drain(when)],
+            operations=messages.branch_fields(_spent.drain(operations)),
+            otherwise=messages.branch_fields(_spent.drain(otherwise)),
+            positions=[messages.position_fields(one) for one in _spent.drain(positions)],
+            appends=append_fields(_spent.drain(appends)),
         )
         response = send_commit(self._caller, request, timeout)
         branch = request.operations if response.success else request.otherwise
@@ -145,10 +148,11 @@ class TransactionCalls:
     ) -> Cursor[ChangeBatch]:
         """Returns every change of some keys once, in batches of whole transactions.
 
-        The changes begin above the version `after`, or else when the cursor begins. The first
-        batch is empty, and later ones may be. With `by_key` only the changes of each key are in
-        order, and those above `complete_to` may come again. The subscription fails when no node
-        has served it for the timeout, or with `HistoryGoneError`.
+        The changes begin above the version `after`. Without it, the cursor asks for the present
+        version at once, without waiting. The first batch is empty, and says that it has begun.
+        Later ones may be empty too. With `by_key` only the changes of each key are in order, and
+        those above `complete_to` may come again. The subscription fails when no node has served it
+        for the timeout, or with `HistoryGoneError`.
         """
         first, last = arguments.interval(prefix, start, end)
         request = protocol.SUBSCRIBE.request(
@@ -160,7 +164,7 @@ class TransactionCalls:
             keys_only=keys_only,
         )
         feed = Feed(self._caller, protocol.SUBSCRIBE, request, self._caller.seconds(timeout))
-        return Cursor(feed.scope, Subscription(feed).next)
+        return (Cursor if request.after else begun)(feed.scope, Subscription(feed).next)
 
     def watch(
         self, key: Data, *, collection: str = "", timeout: Duration | None = None

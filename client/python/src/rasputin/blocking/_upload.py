@@ -17,6 +17,7 @@ from rasputin._failure import Closed
 from rasputin._protocol import Message, Method
 from rasputin._source_file import SourceFile
 from rasputin.blocking import _runtime as runtime
+from rasputin.blocking._bookmark import Bookmark
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._scope import Scope
 from rasputin.errors import InvalidArgumentError, RasputinError
@@ -63,10 +64,21 @@ def put(caller: Caller, request: Message, source: object, timeout: float) -> Mes
     """Writes the object of a PutRequest without data, and returns the PutResponse."""
     if isinstance(source, str | bytes | bytearray | memoryview):
         source = [source]
+    with Bookmark(source) as bookmark:
+        response = _put(caller, request, source, bookmark, timeout)
+        bookmark.moved &= not response.success
+        return response
+
+
+def _put(
+    caller: Caller, request: Message, source: object, bookmark: Bookmark, timeout: float
+) -> Message:
     was_used = _was_used(source)
     file = SourceFile.of(source)
-    reader = _Reader(runtime.chunks_of(file or source, _SMALL_BYTES_MAX))
+    reader = _Reader(runtime.chunks_of(file or source, _SMALL_BYTES_MAX, bookmark.seeks))
+    bookmark.moved = True
     head = reader.read(_SMALL_BYTES_MAX + 1)
+    bookmark.moved = bool(head)
     if was_used and not head:
         raise InvalidArgumentError(
             'the source is already at its end; seek to its start, or pass b"" for an empty object'

@@ -19,6 +19,7 @@ from rasputin._collection_messages import (
 from rasputin._credentials import CredentialFiles, Path
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
+from rasputin.blocking._draining import draining
 from rasputin.blocking._key_calls import KeyCalls
 from rasputin.blocking._scope import Scope
 from rasputin.blocking._transaction_calls import TransactionCalls
@@ -42,7 +43,7 @@ class Client(KeyCalls, TransactionCalls):
     `RasputinError`. Repeats and outages go to the logger "rasputin".
 
     Args:
-        endpoints: One "host:port", or a list of them. A host without a port has 8880.
+        endpoints: One "host:port", or several in a list or with commas. The default port is 8880.
         timeout: The time of a call with all its attempts. The default is 10 s, but five minutes
             for the batches of a producer, the operations of a pipeline, and a transaction that
             waits for its turn.
@@ -204,12 +205,13 @@ class Client(KeyCalls, TransactionCalls):
     def cache(self, prefix: Data, *, collection: str = "", bytes_max: int = 1 << 30) -> Cache:
         """Loads the keys with a prefix into memory, and keeps them up to date.
 
-        Beyond about `bytes_max`, this raises `CacheTooLargeError`, or the cache stops with it.
+        Beyond about `bytes_max`, this raises `CacheTooLargeError`, or later reads of the cache do.
         """
         cache = Cache(self._caller, collection, prefix, bytes_max)
         cache._open()
         return cache
 
+    @draining
     def create_collection(
         self,
         name: str,
@@ -233,6 +235,7 @@ class Client(KeyCalls, TransactionCalls):
         response = self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
         warn_of_unmet_options(request, response.collection.options)
 
+    @draining
     def update_collection(
         self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
     ) -> CollectionInfo:

@@ -2,10 +2,12 @@
 """The iterator over results that come in pages or in a stream."""
 
 import collections
+import contextlib
 from collections.abc import Callable, Iterable
 from typing import Generic, Self, TypeVar
 
 from rasputin._failure import Closed
+from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._scope import Scope
 
@@ -16,9 +18,10 @@ class Cursor(Generic[T]):
     """An iterator that holds calls to the cluster. It serves one reader at a time.
 
     It begins with the first item that is asked for, or when it is entered as a context manager.
-    Leaving the block, closing the cursor or dropping it ends its calls. If a task is cancelled
-    while it waits for an item, the cursor goes on from there when it is asked again. An error ends
-    it. After a `KeyboardInterrupt` during a wait, it raises `ClosedError`.
+    One that reads from now on begins when it is made. Leaving the block, closing the cursor or
+    dropping it ends its calls. If a task is cancelled while it waits for an item, the cursor goes
+    on from there when it is asked again. An error ends it. After a `KeyboardInterrupt` during a
+    wait, it raises `ClosedError`.
     """
 
     def __init__(self, scope: Scope, fetch: Callable[[], Iterable[T] | None]) -> None:
@@ -76,6 +79,34 @@ class Cursor(Generic[T]):
 
     def __del__(self) -> None:
         self._scope.end()
+
+
+def begun(scope: Scope, fetch: Callable[[], Iterable[T] | None]) -> Cursor[T]:
+    """Returns a cursor whose first fetch runs in the background at once [L-29]."""
+    worker: runtime.Worker | None = None
+    first: list[Iterable[T] | Exception | None] = []
+
+    def begin() -> None:
+        try:
+            first.append(fetch())
+        except Exception as error:
+            first.append(error)
+
+    def go_on() -> Iterable[T] | None:
+        nonlocal worker
+        if worker is None:
+            return fetch()
+        runtime.join(worker)
+        worker, outcome = None, first.pop() if first else Closed().error()
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+    cursor = Cursor(scope, go_on)
+    # Without an event loop or a further thread, it begins with its first read.
+    with contextlib.suppress(RuntimeError):
+        worker = scope.start(begin, "beginning")
+    return cursor
 
 
 def paged(caller: Caller, fetch_page: Callable[[Scope], tuple[Iterable[T], bool]]) -> Cursor[T]:

@@ -134,6 +134,12 @@ class Lease:
         return 0.0 if self._scope.ended else left
 
     def _keep_alive(self) -> None:
+        try:
+            self._renew_until_lost()
+        finally:
+            self._scope.end()
+
+    def _renew_until_lost(self) -> None:
         request = protocol.LEASE_KEEP_ALIVE.request(lease_id=self._id)
         while (left := self._left()) > 0:
             due_in = self._renewed + self._ttl / 3 - _now()

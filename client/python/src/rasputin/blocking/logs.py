@@ -12,10 +12,11 @@ from rasputin._arguments import Data, Duration, LeaseOrId, Time
 from rasputin._log_messages import record_fields
 from rasputin._protocol import Message, Method
 from rasputin.blocking._caller import Caller
+from rasputin.blocking._draining import draining
 from rasputin.blocking._feed import Feed
 from rasputin.blocking._log_reader import LogReader
 from rasputin.blocking._scope import Scope
-from rasputin.blocking.cursor import Cursor, paged
+from rasputin.blocking.cursor import Cursor, begun, paged
 from rasputin.blocking.member import Member
 from rasputin.blocking.producer import Producer
 from rasputin.errors import InvalidArgumentError, NotFoundError
@@ -54,6 +55,7 @@ class Logs:
         self._collection = collection
         self._counts = counts
 
+    @draining
     def append(
         self,
         stream: Data,
@@ -162,6 +164,7 @@ class Logs:
         saw first, unless it is to `follow` new records. `limit` counts offsets. With `skip_trimmed`
         it goes on at the oldest record instead of raising `OffsetOutOfRangeError`. The other
         options are those of `Client.get`. The read fails when no node serves it for the timeout.
+        With `from_end` it asks for the end at once, without waiting.
         """
         if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
             raise InvalidArgumentError("give at most one of the arguments that say where to begin")
@@ -179,7 +182,7 @@ class Logs:
             request.from_end = True
         messages.set_read_options(request, at, staleness, False, at_least_version)
         feed = Feed(self._caller, protocol.LOG_READ, request, self._caller.seconds(timeout))
-        return Cursor(feed.scope, LogReader(feed, limit).next)
+        return (begun if from_end else Cursor)(feed.scope, LogReader(feed, limit).next)
 
     def trim(
         self,

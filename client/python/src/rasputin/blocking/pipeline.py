@@ -21,7 +21,8 @@ class Pipeline:
     not wait, because it holds up all results.
 
     As a context manager, the pipeline waits for all results at the end of the block, unless the
-    block was cancelled or interrupted.
+    block was cancelled or interrupted. If it is not closed, the end of the program or of its event
+    loop waits up to five seconds for it.
     """
 
     def __init__(self, pump: Pump) -> None:

@@ -2,10 +2,11 @@
 """Appends records in the background, many in one call [L-16]."""
 
 import collections
-from typing import Self
+from collections.abc import Callable
+from typing import Self, TypeVar
 
 from rasputin import _arguments as arguments
-from rasputin import _log_messages
+from rasputin import _exit, _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data
 from rasputin._failure import Closed
@@ -14,7 +15,10 @@ from rasputin._protocol import Message
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._scope import Scope
+from rasputin.errors import OutcomeUnknownError
 from rasputin.logs import NewRecord
+
+T = TypeVar("T")
 
 # These two limits are those of rasputin/log/v1/log.proto.
 _CALL_RECORDS_MAX = 1024
@@ -33,7 +37,8 @@ class Producer:
     """Appends each record once. Those with one key share a partition, and keep their order.
 
     After a failure it sends nothing more, and every call raises that error. As a context manager,
-    it flushes at the end of the block, unless the block was cancelled or interrupted.
+    it flushes at the end of the block, unless the block was cancelled or interrupted. If it is
+    not closed, the end of the program or of its event loop waits up to five seconds for it.
     """
 
     def __init__(self, caller: Caller, template: Message, timeout: float) -> None:
@@ -49,6 +54,8 @@ class Producer:
         self._error: Exception | None = None
         self._started = False
         self._closing = False
+        self._cancelled = False
+        self._reported = 0
 
     @property
     def appended(self) -> int:
@@ -85,6 +92,7 @@ class Producer:
                 self._scope.start(self._run, "producer")
                 self._started = True
                 self._caller.producers.add(self._finish)
+                runtime.at_exit(self._report, self._finish_at_exit)
             self._queue.append((message, size))
             self._bytes += size + _RECORD_BYTES
             if len(self._queue) == 1:
@@ -121,6 +129,34 @@ class Producer:
                 lambda: self._appended >= wanted or self._error is not None, seconds
             )
 
+    def _finish_at_exit(self, seconds: float) -> None:
+        if not self._scope.inherited:
+            self._finish(seconds)
+
+    def _report(self, last: bool) -> None:
+        """The producer stays open, because a later handler of the exit may still flush it."""
+        count = 0 if self._scope.inherited else len(self._queue)
+        if count not in (0, self._reported):
+            self._reported = count
+            _exit.warn(count, "producer")
+
+    def _outlast_loop(self, step: Callable[[], T]) -> T:
+        """Repeats a cancelled step. A loop cancels all tasks at its end, and waits for them."""
+        try:
+            return step()
+        except runtime.CANCELLATIONS:
+            if self._cancelled or self._scope.ended:
+                raise
+        self._cancelled = self._closing = True
+        self._scope.start(self._end_soon, "producer-end")
+        return step()
+
+    def _end_soon(self) -> None:
+        try:
+            self._finish(_exit.SECONDS)
+        finally:
+            self._scope.end()
+
     def _wake(self) -> None:
         with self._changed:
             self._changed.notify_all()
@@ -128,22 +164,31 @@ class Producer:
     def _run(self) -> None:
         failure: Exception | None = None
         try:
-            while (request := self._next_request()) is not None:
+            while (request := self._outlast_loop(self._next_request)) is not None:
                 self._produce(request)
         except Exception as error:
             failure = error
+        except runtime.CANCELLATIONS:
+            self._cancelled = True
+            raise
         finally:
             with self._changed:
                 self._scope.end()
+                if self._cancelled:
+                    # A cancelled attempt may have been executed.
+                    cause = f": {failure}" if failure else ""
+                    failure = OutcomeUnknownError(f"the producer's task was cancelled{cause}")
                 if self._queue:
                     self._error = failure or Closed().error()
                 self._caller.producers.discard(self._finish)
                 self._changed.notify_all()
             if self._error:
                 logger.warning(
-                    "a Rasputin producer has given up; `unconfirmed` has its records: %s",
+                    "a Rasputin producer has given up %d records; see `unconfirmed`: %s",
+                    len(self._queue),
                     self._error,
                 )
+            _exit.forget(self._report)
 
     def _next_request(self) -> Message | None:
         request, total = protocol.LOG_PRODUCE.request(), 0
@@ -161,13 +206,15 @@ class Producer:
         ids, count = self._caller.ids, len(request.records)
         ticket = ids.begin(request.request_id, count)
         try:
-            self._caller.call(
-                protocol.LOG_PRODUCE,
-                request,
-                self._timeout,
-                write=True,
-                scope=self._scope,
-                outlasts_overload=True,
+            self._outlast_loop(
+                lambda: self._caller.call(
+                    protocol.LOG_PRODUCE,
+                    request,
+                    self._timeout,
+                    write=True,
+                    scope=self._scope,
+                    outlasts_overload=True,
+                )
             )
         finally:
             ids.end(ticket)

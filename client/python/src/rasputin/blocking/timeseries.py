@@ -4,13 +4,14 @@
 from collections.abc import Iterable
 
 from rasputin import _arguments as arguments
-from rasputin import _failure
+from rasputin import _failure, _spent
 from rasputin import _protocol as protocol
 from rasputin import _timeseries_messages as messages
 from rasputin._arguments import Duration, Time
 from rasputin._kv_messages import set_read_options
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller, encode
+from rasputin.blocking._draining import draining
 from rasputin.blocking._nodes import Link
 from rasputin.blocking._scope import Scope
 from rasputin.blocking.cursor import Cursor, paged
@@ -33,6 +34,7 @@ class TimeSeries:
         self._caller = caller
         self._collection = collection
 
+    @draining
     def record(
         self,
         measurements: Iterable[Measurement],
@@ -46,7 +48,7 @@ class TimeSeries:
         """
         request = protocol.TIMESERIES_RECORD.request(
             collection=self._collection,
-            cells=[messages.cell_fields(measurement) for measurement in measurements],
+            cells=[messages.cell_fields(one) for one in _spent.drain(measurements)],
             durability=protocol.DURABILITY_QUORUM if quorum else 0,
         )
         response = self._caller.write(protocol.TIMESERIES_RECORD, request, timeout)
@@ -73,6 +75,7 @@ class TimeSeries:
             arguments.number("series_max", series_max, least=1),
         )
 
+    @draining
     def query(
         self,
         metric: str,
@@ -97,11 +100,11 @@ class TimeSeries:
         request = protocol.TIMESERIES_QUERY.request(
             collection=self._collection,
             metric=metric,
-            conditions=[messages.condition_fields(condition) for condition in where],
+            conditions=[messages.condition_fields(one) for one in _spent.drain(where)],
             from_ms=arguments.time_ms("start", start),
             to_ms=arguments.time_ms("end", end),
             step_ms=arguments.milliseconds("step", step or None),
-            quantiles=list(quantiles),
+            quantiles=_spent.drain(quantiles),
             group_by=messages.texts(group_by),
             with_buckets=with_buckets,
         )
@@ -146,7 +149,9 @@ class TimeSeries:
         and the call is safe to repeat. `dry_run` only counts the series.
         """
         caller, method = self._caller, protocol.TIMESERIES_DELETE
-        conditions = [messages.condition_fields(condition) for condition in where]
+        # An emptied iterator would match all series, so not even a dry run leaves it usable.
+        with _spent.Call():
+            conditions = [messages.condition_fields(one) for one in _spent.drain(where)]
         request = method.request(
             collection=self._collection, metric=metric, conditions=conditions, dry_run=dry_run
         )

@@ -1,0 +1,30 @@
+"""Marks the calls that take iterators, so that a repeat does not find those empty [L-27]."""
+
+import functools
+from collections.abc import Callable, Coroutine
+from typing import Any, ParamSpec, TypeVar
+
+from rasputin import _spent
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+
+def _has_succeeded(result: object) -> bool:
+    """A failed condition and the error of an operation in a batch invite a repeat too."""
+    if isinstance(result, list):
+        return not any(isinstance(one, Exception) for one in result)
+    return getattr(result, "success", True)
+
+
+def draining(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Lets later calls refuse the iterators that a failed call has passed to `_spent.drain`."""
+
+    @functools.wraps(function)
+    async def guarded(*arguments: P.args, **options: P.kwargs) -> T:
+        with _spent.Call() as call:
+            result = await function(*arguments, **options)
+            call.succeeded = _has_succeeded(result)
+            return result
+
+    return guarded

@@ -1,0 +1,200 @@
+"""Tests that no argument, buffer or worker loses data silently [L-27] [L-28] [L-29] [L-30]."""
+
+import asyncio
+import gzip
+import io
+import os
+import threading
+import time
+
+import pytest
+
+import rasputin
+from rasputin import _endpoints
+
+MIB = 1 << 20
+
+
+@pytest.fixture
+def client(endpoint):
+    with rasputin.Client(endpoint) as client:
+        yield client
+
+
+def check_refused_again(call):
+    with pytest.raises(rasputin.RasputinError) as first:
+        call()
+    assert not isinstance(first.value, rasputin.FailedPreconditionError)
+    with pytest.raises(rasputin.FailedPreconditionError, match="earlier call"):
+        call()
+
+
+def test_a_text_may_list_several_endpoints():
+    assert _endpoints.parse("a:1, [::1]:2,b") == ("a:1", "[::1]:2", "b:8880")
+    with pytest.raises(rasputin.InvalidArgumentError):
+        rasputin.Client("a:1,")
+
+
+# The fake node knows none of these calls.
+@pytest.mark.parametrize("make", [iter, lambda items: (one for one in items)])
+@pytest.mark.parametrize(
+    ("item", "call"),
+    [
+        ("value", lambda client, items: client.logs("l").append("s", items)),
+        (rasputin.Set("k", ""), lambda client, items: client.batch(items)),
+        (rasputin.Set("k", ""), lambda client, items: client.commit(items)),
+        (rasputin.Compare("k", version=1), lambda client, items: client.commit(when=items)),
+        ("value", lambda client, items: client.commit(appends=[rasputin.Append("l", "s", items)])),
+        ("value", lambda client, items: client.transaction(lambda t: t.append("l", "s", items))),
+        ("label", lambda client, items: client.timeseries("t").query("m", group_by=items)),
+        (
+            rasputin.LabelCondition("host", ["a"]),
+            lambda client, items: client.timeseries("t").delete_series("m", where=items),
+        ),
+    ],
+)
+def test_an_iterator_of_a_failed_call_is_refused(client, make, item, call):
+    items = make([item])
+    check_refused_again(lambda: call(client, items))
+
+
+def test_an_iterator_of_measurements_is_refused_only_after_a_failure(client):
+    failed, stored = (iter([rasputin.Measurement("m", [1])]) for _ in range(2))
+    check_refused_again(lambda: client.timeseries("hang").record(failed, timeout=0.1))
+    for _ in range(2):
+        client.timeseries("t").record(stored)
+
+
+def test_a_source_that_only_claims_to_seek_is_refused(client):
+    reading, writing = os.pipe()
+    os.write(writing, gzip.compress(bytes(MIB)))
+    os.close(writing)
+    client.close()
+    with open(reading, "rb") as pipe, gzip.open(pipe) as source:
+        check_refused_again(lambda: client.objects("o").put("name", source))
+
+
+def test_a_cancelled_put_goes_back_after_its_last_read(endpoint):
+    reading = threading.Event()
+
+    class Slow(io.BytesIO):
+        def read(self, size):
+            reading.set()
+            time.sleep(0.1)
+            return super().read(size)
+
+    async def main():
+        async with rasputin.aio.Client(endpoint) as client:
+            put = asyncio.create_task(client.objects("o").put("name", source))
+            await asyncio.to_thread(reading.wait)
+            put.cancel()
+            await asyncio.wait([put])
+
+    source = Slow(b"data")
+    source.seek(1)
+    asyncio.run(main())
+    assert source.tell() == 1
+
+
+class Failing:
+    """A file whose second write fails."""
+
+    def __init__(self, file):
+        self._file, self._writes = file, 0
+
+    def write(self, data):
+        self._writes += 1
+        if self._writes == 2:
+            raise OSError("the disk is full")
+        return self._file.write(data)
+
+    def __getattr__(self, name):
+        return getattr(self._file, name)
+
+
+@pytest.mark.parametrize(("mode", "size"), [("ab", 4), ("r+b", 4), ("r+b", 3 * MIB)])
+def test_a_failed_download_leaves_the_position_and_the_length(client, tmp_path, mode, size):
+    (tmp_path / "sink").write_bytes(bytes(size))
+    with open(tmp_path / "sink", mode) as file:
+        file.seek(2)
+        with pytest.raises(OSError, match="full"):
+            client.objects("o").download("name", Failing(file), length=2 * MIB)
+        assert file.tell() == 2
+    assert (tmp_path / "sink").stat().st_size == size
+
+
+def test_a_used_sink_that_cannot_seek_is_refused(client):
+    with gzip.open(io.BytesIO(), "wb") as file:
+        sink = Failing(file)
+        with pytest.raises(OSError, match="full"):
+            client.objects("o").download("name", sink, length=2 * MIB)
+        with pytest.raises(rasputin.FailedPreconditionError):
+            client.objects("o").download("name", sink, length=2 * MIB)
+
+
+def test_each_process_sends_its_own_records_at_its_exit(client, run_program):
+    run_program("""
+        import multiprocessing, rasputin
+
+        def send(count):
+            producer = client.logs("l").producer("at the exit")
+            for _ in range(count):
+                producer.send("record")
+
+        client = rasputin.Client(ENDPOINT)
+        idle = client.logs("l").producer("at the exit")
+        idle.send("record")
+        idle.flush()
+        child = multiprocessing.get_context("fork").Process(target=send, args=[10])
+        child.start()
+        child.join()
+        send(100)
+    """)
+    assert client.get("at the exit").version == 111
+
+
+def test_the_end_of_a_loop_sends_what_waits_and_counts_the_rest(client, endpoint, caplog):
+    async def main():
+        client = rasputin.aio.Client(endpoint)
+        await client.get("key")
+        for name in ("hang", "at the end of a loop"):
+            await client.logs("l").producer(name).send("record")
+        pipeline = client.pipeline()
+        return [await pipeline.set(key, "") for key in ("key", "hang", "hang")]
+
+    assert asyncio.run(main())[0].result()
+    assert client.get("at the end of a loop").version >= 1
+    assert "given up 1 records" in caplog.text and "with 2 operations" in caplog.text
+
+
+def test_closing_a_client_counts_what_its_pipeline_loses(client, caplog):
+    client.pipeline().set("hang", "")
+    client.close()
+    assert "with 1 operations" in caplog.text
+
+
+def test_an_unread_subscription_does_not_disturb_the_exit(run_program):
+    run_program("""
+        import asyncio, rasputin
+        kept = rasputin.Client(ENDPOINT).subscribe(), rasputin.aio.Client(ENDPOINT).subscribe()
+
+        async def main():
+            return rasputin.aio.Client(ENDPOINT).subscribe()
+
+        asyncio.run(main())
+    """)
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_a_lease_and_a_cache_fail_with_their_workers(client, monkeypatch):
+    def fail(*_):
+        raise LookupError
+
+    monkeypatch.setattr(rasputin.blocking.Lease, "_renew_until_lost", fail)
+    assert client.grant_lease(600).wait_lost(20)
+    monkeypatch.setattr(rasputin.blocking.Cache, "_load", lambda _: None)
+    monkeypatch.setattr(rasputin.blocking.Cache, "_follow", fail)
+    cache = client.cache("")
+    assert not cache.wait_for(1, 20)
+    with pytest.raises(rasputin.ClosedError, match="LookupError"):
+        cache.get("key")
