@@ -75,7 +75,7 @@ module Rasputin
     end
 
     def test_a_process_ends_with_everything_left_open
-      assert_equal "", run_program(<<~RUBY)
+      assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, run_program(<<~RUBY))
         at_exit { client.set("k", "v") }
         client.pipeline.set("hang", "v")
         client.subscribe(prefix: "hang").next

@@ -75,7 +75,7 @@ module Rasputin
       cases("endpoints").each do |one|
         next assert_equal [one[:address]], Client.new(one[:typed]).endpoints if one[:address]
 
-        assert_raises(InvalidArgumentError, one[:typed]) { Client.new(one[:typed]) }
+        assert_raises(InvalidArgumentError, one[:typed]) { Client.new([one[:typed]]) }
       end
     end
 

@@ -69,7 +69,8 @@ module CollectionCommands
     return put(command, command[:data]) unless command[:path]
 
     File.open(command[:path], "rb") do |file|
-      put(command, command[:fail_after] ? FailingSource.new(file, command[:fail_after]) : file)
+      source = command[:fail_after] ? FailingSource.new(file, command[:fail_after]) : file
+      repeat(command, file) { put(command, source) }
     end
   rescue Driver::Failed
     { failed: true }
@@ -78,7 +79,7 @@ module CollectionCommands
   def object_get(command)
     File.open(command[:path], "wb") do |file|
       options = command.within(:offset, :length, :at, :read_index)
-      objects(command).download(command[:name], file, **options)
+      repeat(command, file) { objects(command).download(command[:name], file, **options) }
     end
   end
 
@@ -124,6 +125,16 @@ module CollectionCommands
   end
 
   private
+
+  def repeat(command, file)
+    file.seek(command[:skip]) if command[:skip]&.positive?
+    left = command[:attempts] || 1
+    begin
+      yield
+    rescue Rasputin::Error
+      (left -= 1).positive? ? retry : raise
+    end
+  end
 
   def settings(json)
     return json.map { |item| settings(item) } if json.is_a?(Array)

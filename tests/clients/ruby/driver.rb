@@ -91,5 +91,7 @@ end
 driver = Driver.new
 $stdout.sync = true
 $stdin.each_line do |line|
-  puts JSON.generate(driver.answer(Command.new(JSON.parse(line, symbolize_names: true))))
+  command = Command.new(JSON.parse(line, symbolize_names: true))
+  puts JSON.generate(driver.answer(command))
+  break if command[:op] == "end_unclosed"
 end

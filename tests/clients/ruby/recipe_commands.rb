@@ -54,6 +54,15 @@ module RecipeCommands
     { appended: producer.appended, unconfirmed: producer.unconfirmed }
   end
 
+  def end_unclosed(command)
+    if command[:records]
+      records(command).reduce(log(command).producer(command[:stream]), :<<)
+    else
+      add_all(command, :operations, @client.pipeline)
+    end
+    nil
+  end
+
   def member(command)
     options = command.within(:group, :skip_trimmed, :limit,
                              ttl: :ttl_ms, processing_timeout: :processing_timeout_ms)

@@ -6,12 +6,15 @@ module Rasputin
   # Shows whole transactions and never goes back, but may lag. During an outage it keeps its state,
   # and if the history is gone by then, it loads a new snapshot. A value that expires is hidden from
   # then on by this machine's clock. It is made by {Client#cache}, and is thread-safe.
+  #
+  # Reads raise the cause while the cluster refuses the cache, as after the loss of a right or of
+  # the collection. They do so for good once it has stopped, as with {CacheTooLargeError}.
   class Cache
     PAUSE = 0.5
     private_constant :PAUSE
 
-    # @return [Error, nil] why the cache does not follow at present; it keeps trying unless that is
-    #   a {CacheTooLargeError}
+    # @return [Error, nil] why the cache does not follow at present; it keeps trying unless it has
+    #   stopped
     attr_reader :error
 
     # @api private
@@ -24,6 +27,8 @@ module Rasputin
       @lock = Mutex.new
       @advanced = ConditionVariable.new
       @rows = @error = @task = @subscription = nil
+      # Reads raise this. An outage that follows does not clear it [L-30].
+      @fault = nil
       @stopped = false
       @pid = Process.pid
     end
@@ -37,12 +42,12 @@ module Rasputin
     end
 
     # @return [String, nil] the binary value of the key, or nil if it is absent
-    def get(key) = reading { @rows.get(Internal::Arguments.key(key)) }
+    def get(key) = reading { sound_rows.get(Internal::Arguments.key(key)) }
 
     # Reads the keys with a prefix, all of one state. It looks at each key of the cache.
     # @return [Hash{String => String}] the binary keys with their values, in ascending order
     def rows(prefix = "")
-      reading { @rows.with_prefix(Internal::Arguments.bytes(prefix, "prefix")) }.sort.to_h
+      reading { sound_rows.with_prefix(Internal::Arguments.bytes(prefix, "prefix")) }.sort.to_h
     end
 
     # @return [Integer] the version up to which the cache has every change
@@ -82,6 +87,8 @@ module Rasputin
       @lock.synchronize(&)
     end
 
+    def sound_rows = @fault ? raise(@fault.dup) : @rows
+
     def changing
       @lock.synchronize do
         yield
@@ -91,15 +98,28 @@ module Rasputin
 
     def run
       step until @scope.cancelled? || @error.is_a?(CacheTooLargeError)
+    rescue StandardError => e
+      cause = " after #{e.inspect}"
     ensure
+      changing do
+        @stopped = true
+        next if @scope.cancelled? || @error.is_a?(CacheTooLargeError)
+
+        note(ClosedError.new("the cache has stopped#{cause}; make a new one", code: :cancelled))
+      end
       @subscription&.cancel
-      changing { @stopped = true }
+    end
+
+    def note(error)
+      @error = error
+      passing = Internal::Tenure.outage?(error) || error.is_a?(HistoryGoneError)
+      @fault = error if @stopped || !passing
     end
 
     def step
       @subscription ? @subscription.fetch.each { |batch| apply(batch) } : load_snapshot
     rescue Error => e
-      @error = e unless @scope.cancelled?
+      changing { note(e) } unless @scope.cancelled?
       # A collection that was dropped may come back with other keys.
       @subscription = nil if e.is_a?(HistoryGoneError) || e.is_a?(NotFoundError)
       @scope.pause(PAUSE) unless e.is_a?(CacheTooLargeError)
@@ -109,9 +129,11 @@ module Rasputin
       changing do
         batch.changes.each { |change| @rows.apply(change) }
         @rows.advance(batch.complete_to)
-        @error = nil
+        @error = @fault = nil
+        @rows.check_size
+      rescue CacheTooLargeError => e
+        note(e)
       end
-      @rows.check_size
     end
 
     def load_snapshot
@@ -124,8 +146,10 @@ module Rasputin
       rows.advance(scan.version)
       fields = { **@fields, after: scan.version }
       @subscription = Internal::Subscription.new(@transport, @scope, fields, @timeout)
-      changing { @rows = rows }
-      @error = nil
+      changing do
+        @rows = rows
+        @error = @fault = nil
+      end
     end
   end
 end

@@ -38,7 +38,8 @@ module Rasputin
     end
 
     # Makes a client without using the network or gRPC, so it may be made before a fork [L-4].
-    # @param endpoints [String, Array<String>] one or more +host:port+; the default port is 8880
+    # @param endpoints [String, Array<String>] one +host:port+, or several in an Array or with
+    #   commas; the default port is 8880
     # @param timeout [Numeric, nil] the seconds of a call with all its attempts; the default is 10,
     #   but 300 for the batches of a producer, the operations of a pipeline, and a transaction
     #   that awaits its turn
@@ -59,7 +60,7 @@ module Rasputin
       unless [true, false, nil].include?(routing)
         Internal::Arguments.wrong_type("routing", "true, false or nil", routing)
       end
-      addresses = Array(endpoints).map { |typed| Internal::Endpoints.parse(typed) }.uniq.freeze
+      addresses = Internal::Endpoints.parse_all(endpoints)
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
       times = { attempt_timeout:, silence_timeout: }.to_h do |name, given|
         [name, Internal::Arguments.timeout(Internal::Arguments.required(given, name), name)]

@@ -5,8 +5,9 @@
 module Rasputin
   # A lazy Enumerator over something that is fetched from the cluster in parts.
   #
-  # Nothing is sent before the first item is asked for. Leaving +each+ in any way, as +break+,
-  # +first+ and +find+ do, ends the call, and another +each+ begins anew.
+  # One that reads from now on begins when it is made. Any other sends nothing before the first
+  # item is asked for. Leaving +each+ in any way, as +break+, +first+ and +find+ do, ends the call,
+  # and another +each+ begins anew.
   #
   # {#next} and {#peek} keep their place until {#close} or {#rewind}, and +each+ goes on from there.
   # They use no Fiber, and after an error or a Timeout they go on behind the last item. One thread
@@ -14,12 +15,13 @@ module Rasputin
   class Cursor < Enumerator
     # @api private
     # The block gets a scope, and returns a source. Its +fetch+ returns more items, or nil.
-    def initialize(transport, &source)
+    def initialize(transport, begun: false, &source)
       @transport = transport
       @source = source
       @held = @latest = nil
       @scopes = Internal::Scope.new
       super() { |yielder| each_item { |item| yielder << item } }
+      begin_now if begun
     end
 
     # Returns the next item, and waits for it if need be.
@@ -58,6 +60,12 @@ module Rasputin
     def inspect = "#<#{self.class.name}>"
 
     private
+
+    def begin_now
+      @held = begin_pass.start
+    rescue ThreadError
+      nil # In a handler of a signal, or without a further thread, it begins with its first read.
+    end
 
     def held
       pass = (@held ||= begin_pass)

@@ -15,7 +15,11 @@ module Rasputin
       @lease = lease
       @guard = Guard.new(**place, version: token)
       watch = Internal::KeyWatch.new(transport, lease.scope, place, transport.timeout(nil))
-      @task = Internal::Task.new("lock") { follow(watch) until lost? }
+      @task = Internal::Task.new("lock") do
+        follow(watch) until lost?
+      ensure
+        lease.scope.cancel # A lock that nobody watches counts as lost [L-30].
+      end
     end
 
     # @return [Integer] the fencing token, which is higher for each later holder

@@ -83,7 +83,7 @@ module Rasputin
     # Reads one partition in order, and goes on at another node after a failure. It begins at the
     # oldest record, unless one of the four +from_+ arguments is given.
     # @param from_time [Time, nil] begins at the first record that is not older
-    # @param from_end [Boolean] begins behind the record that is the newest when the read begins
+    # @param from_end [Boolean] begins behind the newest record, for which it asks at once
     # @param from_group [String, nil] begins at the position of this group
     # @param follow [Boolean] waits for new records instead of ending
     # @param limit [Integer, nil] ends after so many offsets
@@ -101,7 +101,7 @@ module Rasputin
                  skip_trimmed: Internal::Arguments.flag(skip_trimmed), **part(stream, partition),
                  **Internal::Operations.reading(at, max_staleness, false, at_least_version) }
       timeout = @transport.timeout(timeout)
-      Internal::Pass.cursor(@transport, block) do |scope|
+      Internal::Pass.cursor(@transport, block, from_now: from_end) do |scope|
         Internal::LogReading.new(@transport, scope, fields, start, timeout)
       end
     end

@@ -16,7 +16,8 @@ module Rasputin
     end
 
     # Writes an object, which appears as a whole or not at all. An error of the source comes out
-    # unchanged, and leaves no object.
+    # unchanged, and leaves no object. Unless the put succeeds, an IO goes back to its position. One
+    # that cannot seek is refused from then on.
     # @example
     #   File.open("report.pdf", "rb") { |file| files.put("report", file) }
     # @param source [String, #read] the bytes, or an IO that is read to its end and left open;
@@ -32,7 +33,11 @@ module Rasputin
       options = Internal::ObjectMessages.options(content_type, metadata, expires_in,
                                                  expected_version:, expected_absent:)
       upload = Internal::Upload.new(@transport, place(name), options, @transport.timeout(timeout))
-      Internal::ObjectMessages.put(upload.run(Internal::ObjectSource.new(source)))
+      Internal::Bookmark.around(source) do |bookmark|
+        response = upload.run(Internal::ObjectSource.new(source, bookmark))
+        bookmark.drop if response.success
+        Internal::ObjectMessages.put(response)
+      end
     end
 
     # Reads an object, or a part of it, into memory. It takes what {#download} takes.
@@ -44,7 +49,8 @@ module Rasputin
     end
 
     # Reads an object of any size in parts, each of which is checked before it is handed on. All
-    # bytes are of one version.
+    # bytes are of one version. After an error, the sink has its former position and length. One
+    # that has taken bytes and cannot seek is refused from then on.
     # @example
     #   File.open("report.pdf", "wb") { |file| files.download("report", file) }
     # @param sink [#write, nil] an IO in binary mode, unless a block is given
@@ -66,8 +72,13 @@ module Rasputin
       return stat(name, at:, read_index:, timeout:) if length&.zero?
 
       fields = { **place(name), **reading(at, read_index) }
-      Internal::Download.new(@transport, fields, offset, length, @transport.timeout(timeout))
-                        .run(&block || sink.method(:write))
+      timeout = @transport.timeout(timeout)
+      steps = Internal::Download.new(@transport, fields, offset, length, timeout)
+      return steps.run(&block) if block
+
+      Internal::Bookmark.around(sink) do |bookmark|
+        steps.run { |part| bookmark.write(part) }.tap { bookmark.drop }
+      end
     end
 
     # Describes an object without reading its bytes.

@@ -9,6 +9,7 @@ module Rasputin
   # Each operation takes what the method of {Client} takes, and returns a {Future}. A wrong argument
   # raises at once. Starting an operation waits while 4,096 operations or 16 MiB have no result.
   # Operations that are under way together run in any order; to order two, wait for the first.
+  # If it is not closed, the end of the program waits up to five seconds for it.
   class Pipeline
     # @api private
     def initialize(transport, timeout = transport.delivery_timeout(nil))
@@ -18,6 +19,10 @@ module Rasputin
       @scope = transport.scope.child
       engine = Internal::PipelineEngine.new(transport, @intake, @scope)
       @task = Internal::Task.new("pipeline") { engine.run }
+      @last_futures = []
+      @reported = 0
+      transport.enlist_pipeline(self)
+      Internal::Ending.enlist(self)
     end
 
     # Starts a {Client#get}.
@@ -90,6 +95,32 @@ module Rasputin
     def inspect = "#<#{self.class.name}>"
 
     # @api private
+    def report_cut_off
+      count = @scope.cancelled? ? 0 : @intake.futures.count { |future| !future.done? }
+      @transport.journal.unconfirmed("pipeline", "#{count} operations") if count.positive?
+    end
+
+    # @api private
+    def finish_at_exit(deadline)
+      return if @intake.inherited? || @scope.cancelled?
+
+      @last_futures |= @intake.futures
+      @last_futures.each { |future| future.wait([deadline - Internal::Clock.now, 0].max) }
+    end
+
+    # @api private
+    # It counts errors too, since nobody is left to look at the futures.
+    def report_at_exit
+      return if @intake.inherited?
+
+      count = @last_futures.count { |future| !future.done? || future.error }
+      return if count.zero? || count == @reported
+
+      @reported = count
+      @transport.journal.unconfirmed("pipeline", "#{count} operations")
+    end
+
+    # @api private
     # Timeout may leave a block with +throw+, which looks like a +break+ but must not wait. The
     # caller cancels the pipeline afterwards.
     def use
@@ -109,6 +140,7 @@ module Rasputin
       future = Future.new(@intake)
       timeout = timeout.nil? ? @timeout : @transport.timeout(timeout)
       @intake.add(Internal::PipelineOperation.new(kind, fields, timeout, future))
+      Internal::Ending.arm
       future
     end
   end

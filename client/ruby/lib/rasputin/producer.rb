@@ -6,6 +6,7 @@ module Rasputin
   # Appends each record once. Records with one key share a partition, and keep their order. After a
   # failure it sends nothing more, and every call raises that error. It is made by
   # {LogCollection#producer}, is thread-safe, and has a thread only while records are unanswered.
+  # If it is not closed, the end of the program waits up to five seconds for it.
   class Producer
     # The first two limits are those of a ProduceRequest.
     CALL_RECORDS = 1024
@@ -28,11 +29,12 @@ module Rasputin
       @answered = ConditionVariable.new
       # A record stays here, with its size, until its call is answered.
       @queue = []
-      @bytes = @appended = 0
+      @bytes = @appended = @reported = 0
       @error = nil
       @closed = false
       @pid = Process.pid
       transport.enlist(self)
+      Internal::Ending.enlist(self)
     end
 
     # Hands the other accepted records back after a failure. If its outcome is unknown, up to 1,024
@@ -104,6 +106,20 @@ module Rasputin
     end
 
     # @api private
+    def finish_at_exit(deadline) = (finish_by(deadline) if @pid == Process.pid)
+
+    # @api private
+    def report_at_exit
+      return unless @pid == Process.pid
+
+      count = @lock.synchronize { @error ? 0 : @queue.size }
+      return if count.zero? || count == @reported
+
+      @reported = count
+      @transport.journal.unconfirmed("producer", "#{count} records")
+    end
+
+    # @api private
     def use
       failed = false
       yield self
@@ -127,6 +143,7 @@ module Rasputin
 
     def enter(record, size)
       Internal::Task.new("producer") { run } if @queue.empty?
+      Internal::Ending.arm
       @queue << [record, size]
       @bytes += size + RECORD_BYTES
     end
@@ -134,12 +151,12 @@ module Rasputin
     # The thread ends with the step that empties the queue, and the next record starts another.
     def run
       nil while produce
-    rescue StandardError => e
+    rescue Exception => e # rubocop:disable Lint/RescueException
       @lock.synchronize do
         @error = e
         @answered.broadcast
-        @transport.journal.log(:warn, "a Rasputin producer has given up; #unconfirmed has its " \
-                                      "records: #{e.message}")
+        @transport.journal.log(:warn, "a Rasputin producer has given up #{@queue.size} records; " \
+                                      "see #unconfirmed: #{e.message}")
       end
     end
 

@@ -15,7 +15,7 @@ module Rasputin
       #   end
       # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
       # @param after [Integer, nil] delivers the changes above this version; the default is all
-      #   from when the first batch is asked for
+      #   from now on, for which the cursor asks at once, without waiting
       # @param by_key [Boolean] orders only the changes of each key, and may then repeat some
       # @param keys_only [Boolean] leaves the values out
       # @yieldparam batch [ChangeBatch]
@@ -29,7 +29,7 @@ module Rasputin
                    by_key: Internal::Arguments.flag(by_key),
                    keys_only: Internal::Arguments.flag(keys_only) }
         timeout = @transport.timeout(timeout)
-        Internal::Pass.cursor(@transport, block) do |scope|
+        Internal::Pass.cursor(@transport, block, from_now: after.nil?) do |scope|
           Internal::Subscription.new(@transport, scope, fields, timeout)
         end
       end

@@ -30,8 +30,8 @@ module Rasputin
 
       # Loads the keys with a prefix into memory, and keeps them up to date. With a block, it closes
       # the cache afterwards.
-      # @param bytes_max [Integer] beyond about this size, the cache stops for good; while it loads
-      #   a new snapshot, it holds the old state too
+      # @param bytes_max [Integer] beyond about this size, the cache stops for good and its reads
+      #   raise; while it loads a new snapshot, it holds the old state too
       # @yieldparam cache [Cache]
       # @return [Object] the value of the block, or else the {Cache}, which you must close
       # @raise [CacheTooLargeError] if the keys do not fit

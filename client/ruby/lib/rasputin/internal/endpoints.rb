@@ -36,13 +36,19 @@ module Rasputin
         ipv6
       end
 
+      def self.parse_all(given)
+        listed = given.is_a?(String) ? Arguments.text(given, "endpoints").split(",", -1) : given
+        Array(listed).map { |typed| parse(typed) }.uniq.freeze
+      end
+
       def self.parse(typed)
         match = FORM.match(Arguments.text(typed, "an endpoint").strip)
         port = match && (match[:port] || DEFAULT_PORT).to_i
         return "#{match[:host]}:#{port}".freeze if port&.between?(1, 65_535)
 
         Arguments.refuse("the endpoint #{typed.inspect} is not of the form host:port; put an " \
-                         "IPv6 address in brackets, and several endpoints in an Array")
+                         "IPv6 address in brackets, and several endpoints in an Array or in " \
+                         "one String with commas")
       end
 
       # Returns them in a random order, or none if the lookup fails. gRPC's own resolver would

@@ -30,6 +30,8 @@ module Rasputin
           raise ForkError.new(ADVICE, code: :failed_precondition, reason: :failed_precondition)
         end
 
+        def started? = @started
+
         def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
 
         private

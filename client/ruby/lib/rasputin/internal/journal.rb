@@ -43,6 +43,12 @@ module Rasputin
         end
       end
 
+      # Says what an ending leaves behind [L-28].
+      def unconfirmed(buffer, amount)
+        log(:warn, "a Rasputin #{buffer} ends with #{amount} unconfirmed; close it first, which " \
+                   "waits for them")
+      end
+
       def failed(call, failure, repeated, now = Clock.now)
         return if failure.closed?
 

@@ -16,7 +16,7 @@ module Rasputin
       # A regular file had so many bytes left. It is 0 for other sources.
       attr_reader :size
 
-      def initialize(source)
+      def initialize(source, bookmark)
         @io = source.respond_to?(:to_str) ? StringIO.new(Arguments.bytes(source, "source")) : source
         unless ObjectSource.io?(@io, :read)
           Arguments.wrong_type("source", "a String or an open IO", source)
@@ -26,7 +26,11 @@ module Rasputin
         @first = file_state
         @crc = 0
         @size = @left = @first ? [@first.first - position, 0].max : 0
-        return unless fill(1).zero? && position.positive?
+        bookmark.move if @io.equal?(source)
+        return unless fill(1).zero?
+
+        bookmark.drop
+        return unless position.positive?
 
         Arguments.refuse("the source was already read or written to its end; rewind it")
       end

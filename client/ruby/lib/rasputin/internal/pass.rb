@@ -11,8 +11,9 @@ module Rasputin
       WHILE_WAITING = { ::Object => :on_blocking }.freeze
 
       # Returns a Cursor over the sources that the block makes, or runs it with the user's block.
-      def self.cursor(transport, user_block, &)
-        cursor = Cursor.new(transport, &)
+      # One that reads from now on begins at once [L-29].
+      def self.cursor(transport, user_block, from_now: false, &source)
+        cursor = Cursor.new(transport, begun: from_now && !user_block, &source)
         return cursor unless user_block
 
         cursor.each(&user_block)
@@ -28,9 +29,27 @@ module Rasputin
         @source = yield @scope
         @items = []
         @ended = false
+        @ahead = nil
         @pid = Process.pid
         cursor_scope.add(self)
       end
+
+      # Runs the first fetch in the background.
+      def start
+        @ahead = Task.new("beginning") { @source.fetch }
+        Ending.enlist(self) unless Forks.started?
+        Ending.arm
+        self
+      end
+
+      # Killing the thread that starts gRPC would abort the process.
+      def finish_at_exit(deadline)
+        return unless @pid == Process.pid
+
+        @ahead&.join(0.005) until Forks.started? || @ahead&.done? != false || Clock.now > deadline
+      end
+
+      def report_at_exit = nil
 
       def version = (@source.version if @source.is_a?(Scan))
 
@@ -47,10 +66,17 @@ module Rasputin
 
       private
 
+      def take_ahead
+        @ahead.join
+        task = @ahead
+        @ahead = nil
+        task.value
+      end
+
       def fetch
         Forks.refuse unless @pid == Process.pid
         Thread.handle_interrupt(WHILE_WAITING) do
-          items = @source.fetch
+          items = @ahead ? take_ahead : @source.fetch
           items ? @items = items : @ended = true
         end
         cancel if @ended

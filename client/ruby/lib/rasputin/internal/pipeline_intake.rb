@@ -100,6 +100,9 @@ module Rasputin
       # Returns those that the engine has taken and not removed.
       def open_operations = @lock.synchronize { @open.values }
 
+      # Returns the futures of all operations that were not removed.
+      def futures = @lock.synchronize { (@open.values + @fresh).map(&:future) }
+
       # Frees the room of operations whose futures are settled, and wakes those who wait.
       def remove(operations)
         @lock.synchronize do

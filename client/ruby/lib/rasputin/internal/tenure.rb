@@ -11,6 +11,11 @@ module Rasputin
       OUTAGE_CODES = [:unavailable, *Failure::UNCERTAIN_CODES].freeze
       OUTAGE_REASONS = %i[overloaded conflict].freeze
 
+      # Tells whether a call that has used up its time may succeed later as it is.
+      def self.outage?(error)
+        OUTAGE_CODES.include?(error.code) || OUTAGE_REASONS.include?(error.reason)
+      end
+
       attr_reader :lease
       # A patient call has met this error last.
       attr_reader :outage
@@ -30,7 +35,7 @@ module Rasputin
         call_with_lease(rpc, fields, timeout) if alive? || grant(timeout)
       rescue Error => e
         raise Failure.closed(sent: false).to_error if @scope.cancelled?
-        raise unless patient && (OUTAGE_CODES.include?(e.code) || OUTAGE_REASONS.include?(e.reason))
+        raise unless patient && Tenure.outage?(e)
 
         @outage = e
         @scope.pause(PAUSE)

@@ -15,7 +15,7 @@ module Rasputin
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
-                         :producers, :turn_lines, :leaders, :nearest)
+                         :producers, :pipelines, :turn_lines, :leaders, :nearest)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
@@ -44,6 +44,9 @@ module Rasputin
 
       # Lets closing wait for the producer. It is held weakly, and its thread keeps a busy one.
       def enlist(producer) = state.producers[producer] = producer
+
+      # Lets closing say what the pipeline loses.
+      def enlist_pipeline(pipeline) = state.pipelines[pipeline] = pipeline
 
       # An attempt that waits for news takes half of the timeout, so that a second node gets a turn.
       def waiting_attempt(timeout) = [@silence_timeout, timeout / 2].min
@@ -152,6 +155,8 @@ module Rasputin
         deadline = Clock.now + GRACE_SECONDS
         producers = state.producers.values
         producers.each { |producer| producer.finish_by(deadline) }
+        pipelines = state.pipelines.values
+        pipelines.each(&:report_cut_off)
       ensure
         @closed = true
         state.scope.cancel
@@ -214,8 +219,8 @@ module Rasputin
                                 forced: @routing)
         end
         State.new(Process.pid, RequestIds.new, endpoints, scope, workers, connections,
-                  Crowd.new(self), ObjectSpace::WeakMap.new, TurnLines.new, leaders,
-                  Nearest.new(endpoints, connections, @credentials, scope))
+                  Crowd.new(self), ObjectSpace::WeakMap.new, ObjectSpace::WeakMap.new,
+                  TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope))
       end
     end
   end
