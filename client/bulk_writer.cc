@@ -3,12 +3,14 @@
 #include "client/bulk_writer.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
 
 #include <algorithm>
 #include <functional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "client/internal/exit_flush.h"
+#include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/status.h"
 
@@ -47,9 +49,11 @@ BulkWriter::BulkWriter(Client* client, const BulkOptions& options)
   CHECK_GT(options_.operations_max, 0u);
   CHECK_GT(options_.under_way_max, 0u);
   for (size_t i = 0; i < options_.under_way_max; ++i) {
-    threads_.emplace_back([this] { Work(); });
-    pthread_setname_np(threads_.back().native_handle(), "bulk-writer");
+    threads_.push_back(StartQuietThread("bulk-writer", [this] { Work(); }));
   }
+  exit_flush_ = std::make_unique<ExitFlush>(
+      client_->options().logger, "operations of a bulk writer", [this] { return under_way_ != 0; },
+      [this] { return reported_ ? 0 : unconfirmed_.load(); });
 }
 
 BulkWriter::~BulkWriter() {
@@ -59,6 +63,10 @@ BulkWriter::~BulkWriter() {
   }
   changed_.notify_all();
   for (std::thread& thread : threads_) thread.join();
+  if (unconfirmed_ == 0 || reported_) return;
+  client_->options().logger.Write(ClientLogger::Severity::kWarning,
+                                  absl::StrCat("a bulk writer has given up ", unconfirmed_.load(),
+                                               " operations; call Finish to send them"));
 }
 
 absl::Status BulkWriter::Add(kv::v1::BatchOperation operation, uint64_t tag) {
@@ -81,6 +89,7 @@ absl::Status BulkWriter::Add(kv::v1::BatchOperation operation, uint64_t tag) {
   places_[KeyOfWrite(operation)] = filling_.operations.size();
   filling_.operations.push_back(std::move(operation));
   filling_.tags.push_back(tag);
+  ++unconfirmed_;
   filling_.bytes += bytes;
   return absl::OkStatus();
 }
@@ -95,7 +104,8 @@ bool BulkWriter::MayBegin(const Batch& batch) const {
 absl::Status BulkWriter::Send() {
   std::unique_lock<std::mutex> lock(mutex_);
   changed_.wait(lock, [this] { return !broken_.ok() || MayBegin(filling_); });
-  if (!broken_.ok()) return broken_;
+  reported_ = !broken_.ok();
+  if (reported_) return broken_;
   for (const auto& operation : filling_.operations) keys_under_way_.insert(HashOf(operation));
   ++under_way_;
   queue_.push_back(std::move(filling_));
@@ -112,6 +122,7 @@ absl::Status BulkWriter::Finish() {
   }
   std::unique_lock<std::mutex> lock(mutex_);
   changed_.wait(lock, [this] { return under_way_ == 0; });
+  reported_ = !broken_.ok();
   return broken_;
 }
 
@@ -189,6 +200,7 @@ absl::Status BulkWriter::TakeResults(const kv::v1::BatchResponse& response, bool
     rest.operations.push_back(std::move(batch->operations[i]));
     rest.tags.push_back(batch->tags[i]);
   }
+  unconfirmed_ -= batch->operations.size() - rest.operations.size();
   *batch = std::move(rest);
   return first;
 }
@@ -197,6 +209,7 @@ void BulkWriter::Divide(Batch batch, const absl::Status& status) {
   if (batch.operations.size() == 1) {
     const std::lock_guard<std::mutex> lock(mutex_);
     refusals_.push_back({batch.tags.front(), status});
+    --unconfirmed_;
     return;
   }
   const auto half = static_cast<ptrdiff_t>(batch.operations.size() / 2);

@@ -7,12 +7,14 @@
 #ifndef RASPUTIN_CLIENT_BULK_WRITER_H_
 #define RASPUTIN_CLIENT_BULK_WRITER_H_
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -23,6 +25,8 @@
 #include "client/client.h"
 
 namespace rasputin::client {
+
+class ExitFlush;
 
 struct BulkOptions {
   std::string collection;
@@ -48,7 +52,8 @@ class BulkWriter {
 
   // The client must outlive the writer.
   BulkWriter(Client* client, const BulkOptions& options);
-  // Waits for what is under way.
+  // Waits for what is under way, as the end of the program does for five seconds. Only Finish sends
+  // the last batch. Both log how many operations are left, unless a call has returned an error.
   ~BulkWriter();
   BulkWriter(const BulkWriter&) = delete;
   BulkWriter& operator=(const BulkWriter&) = delete;
@@ -95,14 +100,17 @@ class BulkWriter {
   std::condition_variable changed_;
   std::deque<Batch> queue_;
   std::unordered_set<size_t> keys_under_way_;  // Hashes: one too many costs a wait.
-  size_t under_way_ = 0;                       // Batches, those in the queue included.
+  std::atomic<size_t> under_way_{0};           // Batches, those in the queue included.
   bool ending_ = false;
   absl::Status broken_;
   std::vector<Refusal> refusals_;
   uint64_t done_ = 0;
   uint64_t removed_ = 0;
   std::chrono::steady_clock::time_point last_done_;
+  std::atomic<uint64_t> unconfirmed_{0};  // These operations are neither done nor refused.
+  std::atomic<bool> reported_{false};     // A call has returned `broken_`.
   std::vector<std::thread> threads_;
+  std::unique_ptr<ExitFlush> exit_flush_;
 };
 
 }  // namespace rasputin::client

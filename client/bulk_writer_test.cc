@@ -50,6 +50,20 @@ TEST_F(BulkWriterTest, WritesEveryKeyAndCountsThem) {
   }
 }
 
+TEST_F(BulkWriterTest, SaysWhatItGivesUpWithoutFinish) {
+  std::string lines;
+  ClientOptions options = Options(server_.address());
+  options.logger = ClientLogger([&](auto, const std::string& line) { lines += line; });
+  Client client(options);
+  for (const bool finishes : {true, false}) {
+    EXPECT_EQ(lines, "");
+    BulkWriter writer(&client, Small());
+    for (int i = 0; i < 7; ++i) ASSERT_TRUE(writer.Add(SetOf(std::to_string(i), ""), 0).ok());
+    EXPECT_TRUE(!finishes || writer.Finish().ok());
+  }
+  EXPECT_NE(lines.find("given up 3 operations"), std::string::npos) << lines;
+}
+
 TEST_F(BulkWriterTest, TheLastValueOfAKeyHolds) {
   BulkWriter writer(&client_, Small());
   for (int i = 0; i < 3000; ++i) {

@@ -20,6 +20,7 @@
 #include "client/internal/request_stamp.h"
 #include "client/internal/scan_pages.h"
 #include "client/internal/session.h"
+#include "client/internal/started_reader.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/lease/v1/lease.grpc.pb.h"
@@ -446,12 +447,17 @@ absl::Status Client::Subscribe(
     change::v1::SubscribeRequest request,
     const std::function<bool(const change::v1::SubscribeResponse&)>& take,
     const WaitOptions& wait) {
-  return OpenSubscription(std::move(request), wait)->ForEach(take);
+  return OpenChanges(impl_->caller(), std::move(request), wait)->ForEach(take);
 }
 
 std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
     change::v1::SubscribeRequest request, const WaitOptions& wait) {
-  return OpenChanges(impl_->caller(), std::move(request), wait);
+  const auto open = [&](const WaitOptions& own) {
+    return OpenChanges(impl_->caller(), std::move(request), own);
+  };
+  if (request.after() != 0) return open(wait);
+  return std::make_unique<StartedReader<change::v1::SubscribeResponse>>(impl_->caller(), wait,
+                                                                        open);
 }
 
 absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,

@@ -7,15 +7,18 @@
 
 #include <array>
 #include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <string>
 
 #include "client/admin.h"
+#include "client/bulk_writer.h"
 #include "client/client.h"
 #include "client/pipeline.h"
 #include "client/status.h"
 #include "client/testing/fake_server.h"
+#include "client/timeseries_recorder.h"
 
 namespace rasputin::client {
 namespace {
@@ -126,6 +129,28 @@ TEST_F(Fork, UsedClientsFailAtOnceInTheChildAndGoOnInTheParent) {
     EXPECT_EQ(page.rows(0).key(), "b");
     EXPECT_TRUE(SetThrough(pipeline.get(), "parent").ok());
     EXPECT_FALSE(Exists(client.get(), "child"));
+  });
+}
+
+TEST_F(Fork, TheEndOfAProgramCountsWhatOpenRecordersAndBulkWritersHold) {
+  InChild([&] {
+    static auto* const lines = new std::string();
+    // This hook is older than the library's, and so runs after it.
+    const auto check = [] {
+      _exit(lines->find(" 2 values ") == std::string::npos ||
+            lines->find(" 1 operations ") == std::string::npos);
+    };
+    ASSERT_EQ(std::atexit(check), 0);
+    options_.logger = ClientLogger([](auto, const std::string& line) { *lines += line; });
+    Timeseries timeseries(options_);  // The node refuses its calls.
+    TimeseriesRecorder recorder(&timeseries, {"metrics"});
+    for (const double value : {1, 2}) recorder.GetSeries("m").value()->Add(value);
+    Client client(options_);
+    BulkWriter writer(&client, {});
+    kv::v1::BatchOperation operation;
+    operation.mutable_set()->set_key("k");
+    ASSERT_TRUE(writer.Add(operation, 0).ok());
+    std::exit(1);
   });
 }
 

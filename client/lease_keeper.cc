@@ -2,7 +2,6 @@
 
 #include "client/lease_keeper.h"
 
-#include <pthread.h>
 #include <time.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/fork_guard.h"
+#include "client/internal/quiet_thread.h"
 
 namespace rasputin::client {
 namespace {
@@ -144,11 +144,8 @@ LeaseKeeper::Impl::Impl(Client* client, uint64_t id, std::chrono::milliseconds t
       renewed_(sent),
       client_cancelled_(client->cancellation(),
                         [this] { End(absl::CancelledError("the client was cancelled")); }),
-      renewer_([this] { Renew(); }),
-      alarm_([this] { WatchTime(); }) {
-  pthread_setname_np(renewer_.native_handle(), "lease-renewer");
-  pthread_setname_np(alarm_.native_handle(), "lease-alarm");
-}
+      renewer_(StartQuietThread("lease-renewer", [this] { Renew(); })),
+      alarm_(StartQuietThread("lease-alarm", [this] { WatchTime(); })) {}
 
 LeaseKeeper::Impl::~Impl() {
   GiveUp(absl::CancelledError("the client lease is no longer kept alive"));

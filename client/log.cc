@@ -21,6 +21,7 @@
 #include "client/internal/lasting_stream.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/session.h"
+#include "client/internal/started_reader.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
@@ -211,11 +212,15 @@ absl::Status Log::Deliver(log::v1::ProduceRequest* request) {
 }
 
 absl::Status Log::Read(ReadRequest request, const Take& take, const WaitOptions& wait) {
-  return OpenRead(std::move(request), wait)->ForEach(take);
+  return Reading(impl_->reading_caller(), std::move(request), wait).ForEach(take);
 }
 
 std::unique_ptr<Reader<ReadResponse>> Log::OpenRead(ReadRequest request, const WaitOptions& wait) {
-  return std::make_unique<Reading>(impl_->reading_caller(), std::move(request), wait);
+  const auto open = [&](const WaitOptions& own) {
+    return std::make_unique<Reading>(impl_->reading_caller(), std::move(request), own);
+  };
+  if (!request.from_end()) return open(wait);
+  return std::make_unique<StartedReader<ReadResponse>>(impl_->reading_caller(), wait, open);
 }
 
 absl::StatusOr<log::v1::TrimResponse> Log::Trim(const log::v1::TrimRequest& request) {

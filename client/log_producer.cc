@@ -2,13 +2,13 @@
 
 #include "client/log_producer.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/delivery_time.h"
+#include "client/internal/exit_flush.h"
+#include "client/internal/quiet_thread.h"
 #include "client/status.h"
 #include "google/protobuf/io/coded_stream.h"
 
@@ -46,7 +46,11 @@ LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partitio
       options_(std::move(options)),
       partitions_(partition_count) {
   while (senders_.size() < std::min(partition_count, kSendersMax))
-    senders_.emplace_back([this] { SendBatches(); });
+    senders_.push_back(StartQuietThread("log-producer", [this] { SendBatches(); }));
+  exit_flush_ = std::make_unique<ExitFlush>(
+      log_.options().logger, "records of a producer",
+      [this] { return unconfirmed_ != 0 && !halted_; },
+      [this] { return reported_ ? 0 : unconfirmed_.load(); });
 }
 
 LogProducer::~LogProducer() {
@@ -60,7 +64,7 @@ LogProducer::~LogProducer() {
   if (failure_.ok() || reported_) return;
   log_.options().logger.Write(
       ClientLogger::Severity::kWarning,
-      absl::StrCat("a producer has given up ", Unconfirmed().size(),
+      absl::StrCat("a producer has given up ", unconfirmed_.load(),
                    " records; flush it to handle that: ", failure_.message()));
 }
 
@@ -81,8 +85,11 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
   }
   std::unique_lock<std::mutex> lock(mutex_);
   answered_.wait(lock, [this] { return memory_bytes_ <= options_.memory_bytes || !failure_.ok(); });
-  reported_ = !failure_.ok();
-  if (reported_) return failure_;
+  if (!failure_.ok()) {
+    reported_ = true;
+    return failure_;
+  }
+  ++unconfirmed_;
   if (options_.spread && !partition.has_value() && record.key().empty()) {
     number = static_cast<uint32_t>(keyless_records_++ % count);
   }
@@ -102,7 +109,6 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
 }
 
 void LogProducer::SendBatches() {
-  pthread_setname_np(pthread_self(), "log-producer");
   std::unique_lock<std::mutex> lock(mutex_);
   while (true) {
     has_work_.wait(lock, [this] { return closing_ || (!ready_.empty() && failure_.ok()); });
@@ -120,11 +126,13 @@ void LogProducer::SendBatches() {
     memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
     if (status.ok()) {
       partition->answered += records;
+      unconfirmed_ -= records;
       if (!partition->waiting.empty()) ready_.push_back(partition);
     } else {
       partition->waiting.push_front(std::move(batch));
       if (failure_.ok() || OutcomeIsUnknown(status)) failure_ = status;
     }
+    halted_ = !failure_.ok() && under_way_ == 0;
     answered_.notify_all();
   }
 }

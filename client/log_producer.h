@@ -3,11 +3,13 @@
 // Each partition has one request under way. What gathers meanwhile forms the next one, so no record
 // waits for company. A request is repeated through outages and overload until its deadline. After a
 // failure nothing more is sent, so each partition has a beginning of its records, each of them
-// once, and Unconfirmed has the rest. It owns up to eight threads. Thread-safe.
+// once, and Unconfirmed has the rest. It owns up to eight threads. If it is still open at the end
+// of the program, it gets five seconds [L-28]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_LOG_PRODUCER_H_
 #define RASPUTIN_CLIENT_LOG_PRODUCER_H_
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -27,6 +29,8 @@
 #include "rasputin/type/v1/request.pb.h"
 
 namespace rasputin::client {
+
+class ExitFlush;
 
 struct LogProducerOptions {
   std::string collection;
@@ -95,9 +99,13 @@ class LogProducer {
   size_t memory_bytes_ = 0;
   int under_way_ = 0;
   absl::Status failure_;
-  bool reported_ = false;  // A call has returned the failure.
   bool closing_ = false;
+  // The end of the program reads these three without the lock.
+  std::atomic<uint64_t> unconfirmed_{0};
+  std::atomic<bool> halted_{false};    // After a failure, no request is under way any more.
+  std::atomic<bool> reported_{false};  // A call has returned the failure.
   std::vector<std::thread> senders_;
+  std::unique_ptr<ExitFlush> exit_flush_;
 };
 
 }  // namespace rasputin::client

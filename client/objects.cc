@@ -152,6 +152,10 @@ class Objects::Impl {
     return {caller_, collection, name};
   }
 
+  absl::StatusOr<PutResponse> Put(PutRequest request, const Source& source);
+  absl::StatusOr<PutResponse> PutFile(PutRequest request, SourceFile& file,
+                                      const std::function<void(uint64_t)>& on_progress);
+
   // Changes an object under a new request id.
   template <typename Response, typename Request>
   absl::StatusOr<Response> Write(const ObjectTransfer& transfer, const CallPlan& plan,
@@ -209,24 +213,22 @@ Objects Objects::With(const CallOptions& options) const {
   return Objects(std::make_unique<Impl>(*impl_, options));
 }
 
-absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source) {
-  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+absl::StatusOr<PutResponse> Objects::Impl::Put(PutRequest request, const Source& source) {
+  const ObjectTransfer transfer = To(request.collection(), request.name());
   Input input(std::exchange(*request.mutable_data(), {}), &source);
   const absl::StatusOr<bool> small = input.TakeIfSmall(request.mutable_data());
   if (!small.ok()) return AsNotExecuted(small.status());
   if (*small) {
     if (!request.has_crc32c()) request.set_crc32c(api::Crc32c(request.data()));
-    return impl_->Write<PutResponse>(transfer, transfer.PatientPlan(/*mutation=*/true), "Put",
-                                     &request);
+    return Write<PutResponse>(transfer, transfer.PatientPlan(/*mutation=*/true), "Put", &request);
   }
   if (auto failed = FailEarly(transfer, request.options()); failed.has_value()) return *failed;
-  return impl_->Upload(transfer, request, "", &input);
+  return Upload(transfer, request, "", &input);
 }
 
-absl::StatusOr<PutResponse> Objects::PutFile(PutRequest request, int fd,
-                                             const std::function<void(uint64_t)>& on_progress) {
+absl::StatusOr<PutResponse> Objects::Impl::PutFile(
+    PutRequest request, SourceFile& file, const std::function<void(uint64_t)>& on_progress) {
   request.clear_data();
-  SourceFile file(fd);
   const Source source = [&](char* buffer, size_t size) {
     absl::StatusOr<size_t> read = file.Read(buffer, size);
     if (on_progress != nullptr) on_progress(file.bytes_read());
@@ -243,18 +245,31 @@ absl::StatusOr<PutResponse> Objects::PutFile(PutRequest request, int fd,
   const absl::StatusOr<size_t> head_size = file.Read(head.data(), head.size());
   if (!head_size.ok()) return head_size.status();
   head.resize(*head_size);
-  const ObjectTransfer transfer = impl_->To(request.collection(), request.name());
+  const ObjectTransfer transfer = To(request.collection(), request.name());
   if (auto failed = FailEarly(transfer, request.options()); failed.has_value()) return *failed;
   const std::string resume_key = ResumeKeyOf(file, request.options());
   Input input(std::move(head), &source);
-  absl::StatusOr<PutResponse> response = impl_->Upload(transfer, request, resume_key, &input);
+  absl::StatusOr<PutResponse> response = Upload(transfer, request, resume_key, &input);
   // The upload may have held other bytes, or another caller has shared it and ended it.
   const bool spoilt = absl::IsAlreadyExists(response.status()) ||
                       ReasonOf(response.status()) == v1::ERROR_REASON_OBJECT_GONE;
   if (!spoilt || resume_key.empty()) return response;
   if (absl::Status status = file.Rewind(); !status.ok()) return status;
   Input again("", &source);
-  return impl_->Upload(transfer, request, "", &again);
+  return Upload(transfer, request, "", &again);
+}
+
+absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source) {
+  return impl_->Put(std::move(request), source);
+}
+
+absl::StatusOr<PutResponse> Objects::PutFile(PutRequest request, int fd,
+                                             const std::function<void(uint64_t)>& on_progress) {
+  SourceFile file(fd);
+  if (absl::Status usable = file.CheckNotSpent(); !usable.ok()) return usable;
+  absl::StatusOr<PutResponse> response = impl_->PutFile(std::move(request), file, on_progress);
+  if (!response.ok() || !response->success()) file.GiveBack();
+  return response;
 }
 
 absl::StatusOr<std::optional<object::v1::ObjectInfo>> Objects::Get(object::v1::GetRequest request,

@@ -51,7 +51,8 @@ class Objects {
   // above the limit is refused at once, and one that grows gives its initial length. Any other
   // change meanwhile gives FAILED_PRECONDITION. If an earlier call without a condition has left an
   // upload of the same file open, that one goes on. `on_progress` gets the number of bytes that
-  // have been read.
+  // have been read. Unless the object is stored, `fd` goes back to its position. If it cannot seek
+  // and was read, later puts refuse it with FAILED_PRECONDITION [L-27].
   absl::StatusOr<object::v1::PutResponse> PutFile(
       object::v1::PutRequest request, int fd,
       const std::function<void(uint64_t bytes)>& on_progress = nullptr);

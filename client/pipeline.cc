@@ -5,7 +5,6 @@
 #include <glog/logging.h>
 #include <grpcpp/alarm.h>
 #include <grpcpp/completion_queue.h>
-#include <pthread.h>
 
 #include <atomic>
 #include <chrono>
@@ -18,7 +17,9 @@
 
 #include "client/internal/delivery_time.h"
 #include "client/internal/endpoints.h"
+#include "client/internal/exit_flush.h"
 #include "client/internal/fork_guard.h"
+#include "client/internal/quiet_thread.h"
 #include "client/limits.h"
 #include "client/streams/dispatcher.h"
 #include "client/streams/pending_operation.h"
@@ -44,9 +45,11 @@ class PipelineThread {
       : limits_(options.limits),
         window_(window.operations_max, window.bytes_max, [this] { Wake(); }),
         dispatcher_(options, &queue_, &window_, window.cancellation),
-        thread_([this] { Run(); }) {
-    pthread_setname_np(thread_.native_handle(), "pipeline");
-  }
+        thread_(StartQuietThread("pipeline", [this] { Run(); })),
+        exit_flush_(
+            options.logger, "operations of a pipeline",
+            [this] { return !InCallback() && window_.Unfinished() != 0; },
+            [this] { return Unconfirmed(); }) {}
 
   ~PipelineThread() {
     window_.Close();
@@ -75,6 +78,12 @@ class PipelineThread {
 
  private:
   bool InCallback() const { return std::this_thread::get_id() == thread_.get_id(); }
+
+  // A callback that ends the program has its result.
+  uint64_t Unconfirmed() const {
+    const uint64_t count = window_.Unfinished();
+    return InCallback() && count != 0 ? count - 1 : count;
+  }
 
   void Wake() { alarm_.Set(&queue_, gpr_inf_past(GPR_CLOCK_MONOTONIC), &alarm_); }
 
@@ -113,6 +122,7 @@ class PipelineThread {
   Window window_;
   Dispatcher dispatcher_;
   std::thread thread_;
+  const ExitFlush exit_flush_;
 };
 
 }  // namespace
@@ -143,6 +153,7 @@ class Pipeline::Impl {
  private:
   void StartThread() {
     const std::lock_guard<std::mutex> lock(mutex_);
+    const BlockedSignals blocked;  // The completion queue may start the threads of gRPC.
     if (thread_ == nullptr) thread_.reset(new PipelineThread(options_, window_));
     started_ = true;
   }

@@ -7,6 +7,7 @@
 //
 // Thread-safe. The first operation starts a thread. In a process that was forked after that, each
 // operation fails at once with FAILED_PRECONDITION, and calls back on the caller's thread [L-4].
+// If it is still open at the end of the program, it gets five seconds, and still calls back [L-28].
 
 #ifndef RASPUTIN_CLIENT_PIPELINE_H_
 #define RASPUTIN_CLIENT_PIPELINE_H_

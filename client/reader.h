@@ -1,8 +1,9 @@
 // Gives the results of a long call one after the other, whenever its owner asks for the next.
 //
-// A reader starts no thread, sends nothing before the first Next, and goes on at another node when
-// its own fails. It may outlive the object that has opened it. Destroying it ends the call. It is
-// not thread-safe, but another thread can end it through a Cancellation.
+// A reader that begins "now" asks for its position on a short-lived thread when it is opened
+// [L-29]. Any other sends nothing before the first Next. A reader goes on at another node when its
+// own fails. It may outlive the object that has opened it. Destroying it ends the call. It is not
+// thread-safe, but another thread can end it through a Cancellation.
 
 #ifndef RASPUTIN_CLIENT_READER_H_
 #define RASPUTIN_CLIENT_READER_H_

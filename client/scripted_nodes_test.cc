@@ -653,6 +653,36 @@ TEST_F(Scripted, ACacheFreesWhatHasExpiredAndStopsAtItsLimit) {
   const auto cache = Cache::Open(&client_, {"", "", 200}).value();
   EXPECT_TRUE(Eventually([&] { return absl::IsResourceExhausted(cache->status()); }));
   EXPECT_EQ(cache->version(), 7u);
+  EXPECT_TRUE(cache->Rows().empty() && absl::IsResourceExhausted(cache->TryGet("b").status()));
+}
+
+TEST_F(Scripted, ACacheHasNoRowsWhileItsCollectionIsGone) {
+  const Reply gone = Fail(Refusal(grpc::NOT_FOUND, "NOT_FOUND"));
+  node_.On("Scan", {Say("rows {key: 'old'} read_version: 5"), gone});
+  node_.On("Subscribe", {gone, Fail(Silence())});
+  const auto cache = Cache::Open(&client_, {""}).value();
+  ASSERT_TRUE(Eventually([&] { return absl::IsNotFound(cache->TryRows().status()); }));
+  EXPECT_FALSE(cache->Get("old").has_value() || cache->Await(5, milliseconds(0)));
+  node_.On("Scan", {Say("rows {key: 'new'} read_version: 8")});
+  ASSERT_TRUE(cache->Await(8, kLong));
+  EXPECT_THAT(cache->Rows(), ElementsAre(Pair("new", "")));
+}
+
+TEST_F(Scripted, ACacheStopsWithItsClient) {
+  node_.On("Scan", {Say("rows {key: 'a'} read_version: 5")});
+  node_.On("Subscribe", {Fail(Silence())});
+  Cancellation stop;
+  Client view = client_.With({std::nullopt, &stop});
+  const auto cache = Cache::Open(&view, {""}).value();
+  stop.Cancel();
+  ASSERT_TRUE(Eventually([&] { return cache->stopped(); }));
+  EXPECT_TRUE(absl::IsCancelled(cache->TryGet("a").status()));
+}
+
+TEST_F(Scripted, AnUnreadSubscriptionBeginsAndCanBeDropped) {
+  node_.On("Subscribe", {Fail(Silence())});
+  const auto changes = client_.With({kLong}).OpenSubscription({});
+  EXPECT_TRUE(Eventually([&] { return !node_.Requests("Subscribe").empty(); }));
 }
 
 TEST_F(Scripted, AViewHasItsOwnDeadlineAndCancellationButSharesTheRequestIds) {

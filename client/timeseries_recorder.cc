@@ -2,8 +2,6 @@
 
 #include "client/timeseries_recorder.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -13,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -25,6 +24,8 @@
 #include "api/timeseries/series.h"
 #include "api/timeseries/value_counter.h"
 #include "client/cancellation.h"
+#include "client/internal/exit_flush.h"
+#include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
 #include "client/status.h"
@@ -51,6 +52,7 @@ class Backlog {
     }
     bytes_ += bytes.size();
     cells_.push_back(std::move(bytes));
+    waiting_ += cell.histogram().count();
   }
 
   size_t size() const {
@@ -70,12 +72,19 @@ class Backlog {
   void Lose(uint64_t values, const absl::Status& cause) {
     const std::lock_guard<std::mutex> lock(mutex_);
     lost_ += values;
+    unreported_ += values;
     cause_.Update(cause);
   }
 
+  // Notes that a cell from Pop is stored or lost.
+  void Settle(const Cell& cell) { waiting_ -= cell.histogram().count(); }
+
   uint64_t lost() const { return lost_; }
+  // Counts the values that wait, and the lost ones that TakeCause has not reported.
+  uint64_t unconfirmed() const { return waiting_ + unreported_; }
   absl::Status TakeCause() {
     const std::lock_guard<std::mutex> lock(mutex_);
+    unreported_ = 0;
     return std::exchange(cause_, absl::OkStatus());
   }
 
@@ -84,7 +93,9 @@ class Backlog {
   mutable std::mutex mutex_;
   std::deque<std::string> cells_;
   uint64_t bytes_ = 0;
+  std::atomic<uint64_t> waiting_{0};
   std::atomic<uint64_t> lost_{0};
+  std::atomic<uint64_t> unreported_{0};
   absl::Status cause_;
 };
 
@@ -103,7 +114,11 @@ class CountingSeries final : public TimeseriesRecorder::Series {
     const uint64_t now_ms = NowMs();
     if (HasEnded(now_ms)) Close(now_ms);
     values_.Add(value, now_ms);
+    held_.store(held() + 1, std::memory_order_relaxed);
   }
+
+  // Counts the values that the backlog does not have yet.
+  uint64_t held() const { return held_.load(std::memory_order_relaxed); }
 
   void HandOver(bool unfinished_too) {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -122,6 +137,7 @@ class CountingSeries final : public TimeseriesRecorder::Series {
     values_.MoveTo(cell.mutable_histogram());
     cell.set_time_ms(cell.histogram().last_time_ms());
     backlog_->Push(cell);
+    held_ = 0;
   }
 
   const Cell named_;
@@ -130,6 +146,7 @@ class CountingSeries final : public TimeseriesRecorder::Series {
   std::mutex mutex_;
   uint64_t start_ms_ = 0;
   api::ValueCounter values_;
+  std::atomic<uint64_t> held_{0};
 };
 
 }  // namespace
@@ -142,22 +159,34 @@ class TimeseriesRecorder::Impl {
         series_max_(options.series_max),
         backlog_(options.backlog_bytes_max) {
     request_.set_collection(options.collection);
-    sender_ = std::thread([this] {
-      pthread_setname_np(pthread_self(), "recorder");
+    sender_ = StartQuietThread("recorder", [this] {
       // The rounds are not aligned with the intervals, so that programs do not all send at once.
       while (!stopped_.Await(std::chrono::steady_clock::now() + interval_))
         Send(/*unfinished_too=*/false).IgnoreError();
+      if (exiting_) Send(/*unfinished_too=*/true).IgnoreError();
+      sender_ended_ = true;
     });
+    const auto is_sending = [this] {
+      exiting_ = true;
+      stopped_.Cancel();
+      return !sender_ended_;
+    };
+    exit_flush_.emplace(client_.options().logger, "values of a recorder", is_sending,
+                        [this] { return Unconfirmed(); });
   }
 
   ~Impl() {
+    exit_flush_.reset();
     stopped_.Cancel();
     sender_.join();
-    if (const absl::Status status = Flush(); !status.ok()) {
+    absl::Status status = Send(/*unfinished_too=*/true);
+    const uint64_t count = backlog_.unconfirmed();
+    status.Update(backlog_.TakeCause());
+    if (!status.ok()) {
       client_.options().logger.Write(
           ClientLogger::Severity::kWarning,
-          absl::StrCat("a recorder has given up values; flush it to handle that: ",
-                       status.message()));
+          absl::StrCat("a recorder has given up ", count,
+                       " values; flush it to handle that: ", status.message()));
     }
   }
 
@@ -198,6 +227,14 @@ class TimeseriesRecorder::Impl {
   Backlog& backlog() { return backlog_; }
 
  private:
+  uint64_t Unconfirmed() {
+    uint64_t count = backlog_.unconfirmed();
+    const std::unique_lock<std::mutex> lock(series_mutex_, std::try_to_lock);
+    if (!lock.owns_lock()) return count;
+    for (const auto& entry : series_) count += entry.second.held();
+    return count;
+  }
+
   std::vector<CountingSeries*> ListSeries() {
     const std::lock_guard<std::mutex> lock(series_mutex_);
     std::vector<CountingSeries*> all;
@@ -223,6 +260,7 @@ class TimeseriesRecorder::Impl {
       for (const Cell& cell : request_.cells())
         backlog_.Lose(cell.histogram().count(), response.status());
     }
+    for (const Cell& cell : request_.cells()) backlog_.Settle(cell);
     request_.clear_cells();
     return absl::OkStatus();
   }
@@ -237,7 +275,10 @@ class TimeseriesRecorder::Impl {
   timeseries::v1::RecordRequest request_;
   type::v1::RequestId id_;
   Cancellation stopped_;
+  std::atomic<bool> exiting_{false};
+  std::atomic<bool> sender_ended_{false};
   std::thread sender_;
+  std::optional<ExitFlush> exit_flush_;
 };
 
 TimeseriesRecorder::TimeseriesRecorder(Timeseries* client, const RecorderOptions& options)

@@ -1,7 +1,8 @@
 // Counts values in memory, and sends one cell for each series and interval [C-13].
 //
 // Adding a value never waits for the cluster. One thread sends the finished intervals. While the
-// cluster cannot be reached, they wait in bounded memory, and none counts twice. Thread-safe.
+// cluster cannot be reached, they wait in bounded memory, and none counts twice. If the recorder is
+// still open at the end of the program, it gets five seconds [L-28]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_TIMESERIES_RECORDER_H_
 #define RASPUTIN_CLIENT_TIMESERIES_RECORDER_H_

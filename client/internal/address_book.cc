@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/name_lookup.h"
+#include "client/internal/quiet_thread.h"
 #include "client/internal/request_stamp.h"
 #include "client/route/host_port.h"
 
@@ -96,6 +97,7 @@ bool AddressBook::Update(Clock::time_point now) {
 void AddressBook::BeginLookups() {
   for (Entry& entry : entries_) {
     if (entry.lookup.valid() || !HasHostName(entry.endpoint)) continue;
+    const BlockedSignals blocked;
     entry.lookup = std::async(std::launch::async, AddressesOfName, entry.endpoint);
     ++running_;
   }

@@ -17,6 +17,7 @@
 #include "absl/strings/str_join.h"
 #include "client/endpoint_text.h"
 #include "client/internal/error_table.h"
+#include "client/internal/quiet_thread.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {
@@ -34,8 +35,16 @@ constexpr auto kSlowConnection = std::chrono::seconds(1);
 // A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
 constexpr int64_t kWaitingCallsMax = 500;
 
+// Begins to connect an idle channel, which may start threads of gRPC.
+grpc_connectivity_state WakeChannel(const std::shared_ptr<grpc::Channel>& channel) {
+  const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/false);
+  if (state == GRPC_CHANNEL_READY) return state;
+  const BlockedSignals blocked;
+  return channel->GetState(/*try_to_connect=*/true);
+}
+
 bool IsReady(const std::shared_ptr<grpc::Channel>& channel) {
-  return channel->GetState(/*try_to_connect=*/true) == GRPC_CHANNEL_READY;
+  return WakeChannel(channel) == GRPC_CHANNEL_READY;
 }
 
 bool IsFailing(const std::shared_ptr<grpc::Channel>& channel) {
@@ -234,13 +243,17 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
     Clock::time_point poll_at = std::min(wait.until, now + kPollInterval);
     if (begun < channels.size()) poll_at = std::min(poll_at, next_begins);
     const auto& watched = channels[begun - 1];
-    watched->WaitForStateChange(watched->GetState(/*try_to_connect=*/true),
+    watched->WaitForStateChange(WakeChannel(watched),
                                 std::chrono::system_clock::now() + (poll_at - now));
     if (begun < channels.size() || std::any_of(channels.begin(), end, IsReady)) continue;
     if (FindsOtherAddresses(edition)) return std::nullopt;
     if (learned != nullptr && learned->IsSpent(now)) return std::nullopt;
     if (std::none_of(channels.begin(), end, IsFailing)) continue;
-    if (Diagnosis::Finding found = diagnosis_.Ask(credentials); !found.misfit.empty()) {
+    const auto diagnose = [&] {
+      const BlockedSignals blocked;
+      return diagnosis_.Ask(candidates.credentials);
+    };
+    if (Diagnosis::Finding found = diagnose(); !found.misfit.empty()) {
       if (source_.OnRefused(credentials, now)) return std::nullopt;
       finding = std::move(found);
     }
@@ -254,7 +267,7 @@ std::shared_ptr<grpc::Channel> Endpoints::Pick(const std::string& preferred) {
   const auto chosen = std::find_if_not(channels.begin(), channels.end(), IsFailing);
   const std::shared_ptr<grpc::Channel>& channel =
       chosen == channels.end() ? channels.front() : *chosen;
-  channel->GetState(/*try_to_connect=*/true);
+  WakeChannel(channel);
   return channel;
 }
 

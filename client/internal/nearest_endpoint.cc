@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "client/internal/quiet_thread.h"
 #include "client/internal/request_stamp.h"
 
 namespace rasputin::client {
@@ -65,6 +66,7 @@ void NearestEndpoint::OnStaleRead(const WaitOptions& wait) {
     due_ = Clock::now() + kNearSearchAfterRace;
     return Race(channels, wait);
   }
+  const BlockedSignals blocked;
   search_ = std::async(std::launch::async, &NearestEndpoint::Search, this, std::move(channels));
 }
 
@@ -73,6 +75,7 @@ void NearestEndpoint::Race(const Channels& channels, const WaitOptions& wait) {
   while (!wait.IsOver() && Clock::now() < began + kRaceTimeMax) {
     const size_t racing = Clock::now() < began + kRaceHeadStart ? 1 : channels.size();
     for (size_t i = 0; i < racing; ++i) {
+      const BlockedSignals blocked;
       if (channels[i]->WaitForConnected(std::chrono::system_clock::now() + kRacePoll)) {
         return endpoints_->PassOverTo(channels[i].get());
       }

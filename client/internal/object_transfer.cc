@@ -7,7 +7,6 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/impl/rpc_method.h>
 #include <grpcpp/support/sync_stream.h>
-#include <pthread.h>
 
 #include <algorithm>
 #include <chrono>
@@ -24,6 +23,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
+#include "client/internal/quiet_thread.h"
 
 namespace rasputin::client {
 namespace {
@@ -63,7 +63,8 @@ class PieceSenders {
  public:
   PieceSenders(const ObjectTransfer* transfer, const object::v1::BeginUploadResponse& upload)
       : transfer_(transfer), upload_(upload) {
-    for (int i = 0; i < kPiecesUnderWay; ++i) threads_.emplace_back([this] { Run(); });
+    for (int i = 0; i < kPiecesUnderWay; ++i)
+      threads_.push_back(StartQuietThread("object-put", [this] { Run(); }));
   }
 
   // Waits for a free thread, and exchanges `piece` for a used one, whose memory serves again.
@@ -89,7 +90,6 @@ class PieceSenders {
 
  private:
   void Run() {
-    pthread_setname_np(pthread_self(), "object-put");
     const std::chrono::milliseconds idle_max(upload_.prolong_every_ms());
     PutPieceRequest piece;
     std::unique_lock<std::mutex> lock(mutex_);

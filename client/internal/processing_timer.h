@@ -5,8 +5,6 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_PROCESSING_TIMER_H_
 #define RASPUTIN_CLIENT_INTERNAL_PROCESSING_TIMER_H_
 
-#include <pthread.h>
-
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -16,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/cancellation.h"
 #include "client/client_logger.h"
+#include "client/internal/quiet_thread.h"
 
 namespace rasputin::client {
 
@@ -25,8 +24,8 @@ class ProcessingTimer {
   ProcessingTimer(std::chrono::milliseconds timeout, const ClientLogger& logger, uint32_t partition,
                   std::function<void()> revoke_lease) {
     if (timeout.count() <= 0 || timeout > kNever) return;
-    thread_ = std::thread([this, timeout, logger, partition, revoke = std::move(revoke_lease)] {
-      pthread_setname_np(pthread_self(), "member-timer");
+    thread_ = StartQuietThread("member-timer", [this, timeout, logger, partition,
+                                                revoke = std::move(revoke_lease)] {
       if (processed_.Await(std::chrono::steady_clock::now() + timeout)) return;
       logger.Write(ClientLogger::Severity::kWarning,
                    absl::StrCat("a delivery of partition ", partition,

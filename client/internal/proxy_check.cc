@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/endpoint_text.h"
+#include "client/internal/quiet_thread.h"
 
 namespace rasputin::client {
 
@@ -51,6 +52,7 @@ void ProxyCheck::Compare(const std::string& address, Clock::time_point now) {
   }
   if (found_ || hosts.empty() || lookups_.count(address) != 0 || now < lookup_due_[address]) return;
   lookup_due_[address] = now + kCompareAgainAfter;
+  const BlockedSignals blocked;
   lookups_[address] = std::async(std::launch::async, SharedIps, node->host, std::move(hosts));
 }
 

@@ -2,10 +2,12 @@
 
 #include "client/internal/source_file.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
@@ -14,6 +16,11 @@
 
 namespace rasputin::client {
 namespace {
+
+// The mark of a spent file is its signal for O_ASYNC, set to the one that is the default anyway.
+// That belongs to the open file. So unlike an inode, it does not hit a named pipe that is opened
+// anew for another writer.
+constexpr int kSpentMark = SIGIO;
 
 absl::Status UnreadableFile() {
   return InvalidRequestError(
@@ -67,6 +74,18 @@ absl::Status SourceFile::Rewind() {
   bytes_read_ = 0;
   crc_ = 0;
   return lseek(fd_, start_, SEEK_SET) < 0 ? UnreadableFile() : absl::OkStatus();
+}
+
+void SourceFile::GiveBack() {
+  if (start_ >= 0 ? Rewind().ok() : bytes_read_ == 0) return;
+  // The shell keeps a terminal open, and its user can type again.
+  if (isatty(fd_) == 0 && fcntl(fd_, F_GETSIG) == 0) fcntl(fd_, F_SETSIG, kSpentMark);
+}
+
+absl::Status SourceFile::CheckNotSpent() const {
+  if (fcntl(fd_, F_GETSIG) != kSpentMark) return absl::OkStatus();
+  return UnmetConditionError(
+      "an earlier put has used a part of this source, which cannot seek: produce its bytes anew");
 }
 
 absl::Status SourceFile::CheckUnchanged(bool at_end) const {

@@ -33,6 +33,10 @@ class SourceFile {
   absl::StatusOr<size_t> Read(char* buffer, size_t size);
   // Goes back to the first byte, if the size is known.
   absl::Status Rewind();
+  // Undoes the reads after a put that has stored nothing, or else marks the file as spent [L-27].
+  void GiveBack();
+  // Returns FAILED_PRECONDITION if the open file has that mark, perhaps from another process.
+  absl::Status CheckNotSpent() const;
 
  private:
   absl::Status CheckUnchanged(bool at_end) const;
@@ -40,7 +44,7 @@ class SourceFile {
 
   const int fd_;
   struct stat first_ = {};
-  off_t start_ = 0;
+  off_t start_ = -1;  // It is negative if the file cannot seek.
   uint64_t size_ = 0;
   uint64_t bytes_read_ = 0;
   uint32_t crc_ = 0;

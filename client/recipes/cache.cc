@@ -2,10 +2,10 @@
 
 #include "client/recipes/cache.h"
 
-#include <pthread.h>
-
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/internal/quiet_thread.h"
+#include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
 #include "client/prefix.h"
 #include "client/status.h"
@@ -22,6 +22,12 @@ absl::Status TooLarge(const CacheOptions& options) {
   return absl::ResourceExhaustedError(
       absl::StrCat("the cache needs more than ", options.bytes_max,
                    " bytes; raise bytes_max, or choose a longer prefix"));
+}
+
+// Neither patience nor a new snapshot helps against such an error.
+bool IsRefusalOfCache(const absl::Status& status) {
+  if (status.ok() || HistoryIsGone(status) || absl::IsInternal(status)) return false;
+  return absl::IsNotFound(status) || !MayPass(status);
 }
 
 }  // namespace
@@ -43,8 +49,7 @@ void Cache::State::Erase(const std::string& key) {
 absl::StatusOr<std::unique_ptr<Cache>> Cache::Open(Client* client, const CacheOptions& options) {
   std::unique_ptr<Cache> cache(new Cache(client, options));
   if (const absl::Status loaded = cache->Load(); !loaded.ok()) return loaded;
-  cache->thread_ = std::thread(&Cache::Run, cache.get());
-  pthread_setname_np(cache->thread_.native_handle(), "cache");
+  cache->thread_ = StartQuietThread("cache", [self = cache.get()] { self->Run(); });
   return cache;
 }
 
@@ -54,16 +59,26 @@ Cache::~Cache() {
 }
 
 std::optional<std::string> Cache::Get(const std::string& key) const {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  const auto found = state_.entries.find(key);
-  if (found == state_.entries.end() || !found->second.LivesAt(VersionAtMs(NowMs()))) {
-    return std::nullopt;
-  }
-  return found->second.value;
+  return TryGet(key).value_or(std::nullopt);
 }
 
 std::map<std::string, std::string> Cache::Rows(const std::string& prefix) const {
+  return TryRows(prefix).value_or(std::map<std::string, std::string>());
+}
+
+absl::StatusOr<std::optional<std::string>> Cache::TryGet(const std::string& key) const {
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (!dropped_.ok()) return dropped_;
+  const auto found = state_.entries.find(key);
+  if (found == state_.entries.end() || !found->second.LivesAt(VersionAtMs(NowMs()))) {
+    return std::optional<std::string>();
+  }
+  return std::optional(found->second.value);
+}
+
+absl::StatusOr<std::map<std::string, std::string>> Cache::TryRows(const std::string& prefix) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!dropped_.ok()) return dropped_;
   const uint64_t now = VersionAtMs(NowMs());
   std::map<std::string, std::string> rows;
   for (auto row = state_.entries.lower_bound(prefix);
@@ -80,8 +95,9 @@ uint64_t Cache::version() const {
 
 bool Cache::Await(uint64_t version, std::chrono::milliseconds patience) const {
   std::unique_lock<std::mutex> lock(mutex_);
-  advanced_.wait_for(lock, patience, [&] { return state_.version >= version || stopped_; });
-  return state_.version >= version;
+  const auto has_it = [&] { return dropped_.ok() && state_.version >= version; };
+  advanced_.wait_for(lock, patience, [&] { return has_it() || stopped_; });
+  return has_it();
 }
 
 bool Cache::stopped() const {
@@ -112,7 +128,7 @@ absl::Status Cache::Load() {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::swap(state_, loaded);
   history_.clear();
-  status_ = absl::OkStatus();
+  status_ = dropped_ = absl::OkStatus();
   advanced_.notify_all();
   return status;
 }
@@ -148,24 +164,37 @@ void Cache::Apply(const change::v1::SubscribeResponse& response) {
     state_.Erase(state_.expiries.begin()->second);
   }
   too_large_ = state_.bytes > options_.bytes_max;
-  status_ = absl::OkStatus();
+  status_ = too_large_ ? TooLarge(options_) : absl::OkStatus();
+  if (too_large_) DropRows(status_);
   advanced_.notify_all();
 }
 
+void Cache::DropRows(const absl::Status& cause) {
+  dropped_ = cause;
+  state_ = {{}, {}, 0, state_.version};
+}
+
 void Cache::Run() {
+  const WaitOptions life_of_client{client_->cancellation(), client_->options().ends_at};
   bool must_load = false;
   do {
     absl::Status status = must_load ? Load() : absl::OkStatus();
     if (status.ok()) {
       status = Follow();
-      // A collection that was dropped may come back with other keys.
-      must_load = HistoryIsGone(status) || absl::IsNotFound(status) || absl::IsInternal(status);
+      must_load = HistoryIsGone(status) || absl::IsInternal(status);
     }
+    if (closing_.cancelled()) return;
+    const bool stops = too_large_ || life_of_client.IsOver();
+    if (stops) status.Update(absl::DeadlineExceededError("the client has ended; make a new one"));
+    // A right may be granted again, and a dropped collection may come back with other keys.
+    const bool drops = stops || IsRefusalOfCache(status);
+    must_load |= drops;
     const std::lock_guard<std::mutex> lock(mutex_);
+    if (drops) DropRows(status);
     status_ = status;
-    stopped_ = too_large_;
+    stopped_ = stops;
     advanced_.notify_all();
-  } while (!too_large_ && WaitOptions{&closing_}.Pause(kCachePause));
+  } while (!stopped() && WaitOptions{&closing_}.Pause(kCachePause));
 }
 
 }  // namespace rasputin::client

@@ -2,7 +2,8 @@
 //
 // It always shows whole transactions and never goes back, but it may lag. During an outage it keeps
 // its last state. If the history is gone by then, it loads a new snapshot. A value that expires is
-// hidden from then on by this machine's clock. It owns one thread, and is thread-safe.
+// hidden from then on by this machine's clock. When it is too large, refused by the cluster, or
+// cancelled through its client, it drops its rows [L-30]. It owns one thread, and is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_RECIPES_CACHE_H_
 #define RASPUTIN_CLIENT_RECIPES_CACHE_H_
@@ -47,15 +48,19 @@ class Cache {
   std::optional<std::string> Get(const std::string& key) const;
   // Returns the keys that begin with `prefix` and their values, all of one state.
   std::map<std::string, std::string> Rows(const std::string& prefix = "") const;
+  // While the cache has dropped its rows, Get and Rows find nothing, and these two give the cause.
+  absl::StatusOr<std::optional<std::string>> TryGet(const std::string& key) const;
+  absl::StatusOr<std::map<std::string, std::string>> TryRows(const std::string& prefix = "") const;
   // The cache has every change up to this version.
   uint64_t version() const;
   // Waits until the cache has a write to one of its keys, given the version of that write. Returns
   // false if `patience` ends first, or the cache stops.
   bool Await(uint64_t version, std::chrono::milliseconds patience) const;
   // Returns why the cache does not follow at present, or OK. By default an outage shows within
-  // about 30 s. The cache keeps trying unless it is too large.
+  // about 30 s. The cache keeps trying unless it has stopped.
   absl::Status status() const;
-  // Returns whether the cache has become too large, and so will never follow again.
+  // Returns whether the cache will never follow again, because it is too large, or because its
+  // client is cancelled or has passed `ends_at`.
   bool stopped() const;
 
  private:
@@ -80,6 +85,8 @@ class Cache {
   absl::Status Follow();
   void Apply(const change::v1::SubscribeResponse& response);
   void Run();
+  // The caller holds `mutex_`.
+  void DropRows(const absl::Status& cause);
 
   Client* const client_;
   const CacheOptions options_;
@@ -91,6 +98,7 @@ class Cache {
   mutable std::condition_variable advanced_;
   State state_;
   absl::Status status_;
+  absl::Status dropped_;  // It says why there are no rows, until a snapshot is loaded.
   bool stopped_ = false;
   std::thread thread_;
 };

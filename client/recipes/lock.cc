@@ -2,14 +2,13 @@
 
 #include "client/recipes/lock.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/either_cancellation.h"
+#include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/recipes/follow_key.h"
 #include "client/status.h"
@@ -185,8 +184,7 @@ Lock::Lock(Client* client, const LockOptions& options, std::unique_ptr<LeaseKeep
   guard_.set_collection(options.collection);
   guard_.set_key(options.key);
   guard_.set_version(token);
-  watcher_ = std::thread([this, client] { WatchKey(client); });
-  pthread_setname_np(watcher_.native_handle(), "lock-watcher");
+  watcher_ = StartQuietThread("lock-watcher", [this, client] { WatchKey(client); });
 }
 
 Lock::~Lock() {

@@ -20,6 +20,7 @@ void Window::Add(OperationPtr operation, bool in_callback) {
   operation->epoch = in_callback ? callback_epoch_ : epoch_;
   ++open_by_epoch_[operation->epoch];
   ++operations_;
+  ++added_ever_;
   bytes_ += operation->size_bytes;
   added_.push_back(std::move(operation));
   WakeIfAsleep();
@@ -37,6 +38,11 @@ void Window::Close() {
   CHECK_EQ(operations_, 0u) << "another thread uses a pipeline that is being destroyed";
   closed_ = true;
   WakeIfAsleep();
+}
+
+uint64_t Window::Unfinished() const {
+  const uint64_t finished = finished_ever_;  // In this order, the difference is never negative.
+  return added_ever_ - finished;
 }
 
 void Window::WakeIfAsleep() {
@@ -66,6 +72,7 @@ void Window::Finish(OperationPtr operation, const absl::StatusOr<kv::v1::Pipelin
   operation->CallBack(result);
   ++finished_by_epoch_[operation->epoch];
   finished_bytes_ += operation->size_bytes;
+  ++finished_ever_;
 }
 
 bool Window::BeginSleep() {

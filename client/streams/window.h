@@ -1,12 +1,13 @@
 // Hands operations from the callers of a pipeline to its thread, and bounds those without a result.
 //
 // Each Flush ends an epoch and waits for the operations up to that epoch, so other threads cannot
-// prolong it. An operation that a callback starts inherits the epoch. Add, Flush and Close are
-// thread-safe. The other methods belong to the pipeline's thread.
+// prolong it. An operation that a callback starts inherits the epoch. Add, Flush, Close and
+// Unfinished are thread-safe. The other methods belong to the pipeline's thread.
 
 #ifndef RASPUTIN_CLIENT_STREAMS_WINDOW_H_
 #define RASPUTIN_CLIENT_STREAMS_WINDOW_H_
 
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
@@ -32,6 +33,8 @@ class Window {
   void Flush();
   // Tells the pipeline's thread to end. The window must be empty (CHECK).
   void Close();
+  // Counts the operations whose callback has not returned. It takes no lock.
+  uint64_t Unfinished() const;
 
   // Frees the room of finished operations, and moves the new ones into `added`, which must be
   // empty. Returns false after Close.
@@ -61,11 +64,13 @@ class Window {
   bool asleep_ = false;
   bool waking_ = false;
   bool closed_ = false;
+  std::atomic<uint64_t> added_ever_{0};
 
-  // Only the pipeline's thread uses these, so that a result takes no lock.
+  // Only the pipeline's thread changes these, so that a result takes no lock.
   uint64_t callback_epoch_ = 0;
   std::map<uint64_t, size_t> finished_by_epoch_;
   size_t finished_bytes_ = 0;
+  std::atomic<uint64_t> finished_ever_{0};
 };
 
 }  // namespace rasputin::client

@@ -30,7 +30,7 @@ namespace {
 using CopiedRows = std::map<std::string, std::string>;
 using HeldRows = Held<rasputin_rows, CopiedRows>;
 
-// A wait notices after this time that the cache has stopped.
+// A wait notices after this time that the cache has dropped its rows.
 constexpr std::chrono::milliseconds kCacheCheckPeriod(100);
 
 // Returns why the cache must not be used.
@@ -74,8 +74,10 @@ rasputin_error* rasputin_cache_get(const rasputin_cache* cache, rasputin_bytes k
   arguments.Out(rows, "the place for the rows");
   const std::string wanted = arguments.Key(key);
   if (rasputin_error* error = CacheRefusal(cache, &arguments)) return error;
+  absl::StatusOr<std::optional<std::string>> value = cache->copy->TryGet(wanted);
+  if (!value.ok()) return cache->call.End(value.status());
   CopiedRows found;
-  if (auto value = cache->copy->Get(wanted)) found.emplace(wanted, *std::move(value));
+  if (value->has_value()) found.emplace(wanted, std::move(**value));
   *rows = HandOverRows(std::move(found));
   return nullptr;
 }
@@ -86,7 +88,9 @@ rasputin_error* rasputin_cache_rows(const rasputin_cache* cache, rasputin_bytes 
   arguments.Out(rows, "the place for the rows");
   const std::string wanted = arguments.Bytes(prefix, "the prefix");
   if (rasputin_error* error = CacheRefusal(cache, &arguments)) return error;
-  *rows = HandOverRows(cache->copy->Rows(wanted));
+  absl::StatusOr<CopiedRows> found = cache->copy->TryRows(wanted);
+  if (!found.ok()) return cache->call.End(found.status());
+  *rows = HandOverRows(*std::move(found));
   return nullptr;
 }
 
@@ -105,7 +109,7 @@ rasputin_error* rasputin_cache_await(const rasputin_cache* cache, uint64_t versi
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(wait.until - std::chrono::steady_clock::now());
     if (cache->copy->Await(version, std::min(left, kCacheCheckPeriod))) return nullptr;
-    if (cache->copy->stopped()) return NewError(cache->copy->status());
+    if (rasputin_error* error = cache->call.End(cache->copy->TryGet("").status())) return error;
   } while (!wait.IsOver());
   return NewError(absl::DeadlineExceededError(
       "the cache has not reached the version in time; check whether it follows"));

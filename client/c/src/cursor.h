@@ -1,6 +1,6 @@
 // Hands out the items of pages one by one. Every iterator of the C interface is such a cursor.
 //
-// It holds one page, and starts no thread. Not thread-safe.
+// It holds one page. Not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_C_SRC_CURSOR_H_
 #define RASPUTIN_CLIENT_C_SRC_CURSOR_H_

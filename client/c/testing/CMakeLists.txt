@@ -12,6 +12,7 @@ endfunction()
 
 rasputin_add_test(arguments_test arguments_test.c checks.c)
 rasputin_add_test(lifetime_test lifetime_test.c checks.c)
+rasputin_add_test(process_test process_test.c checks.c)
 rasputin_add_test(vectors_test vectors_test.c checks.c)
 rasputin_add_test(cpp_header_test cpp_header_test.cc checks.c)
 

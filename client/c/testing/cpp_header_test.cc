@@ -1,5 +1,8 @@
 // Tests what the C++ header adds to the C interface.
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <fstream>
 #include <optional>
@@ -80,12 +83,39 @@ void AFileThatIsNotOpenIsNoEmptyObject() {
   CHECK(NewClient().objects("files").PutFrom("name", missing).error().code == Code::kAborted);
 }
 
-void AStreamThatWasReadIsNoEmptyObject() {
+void AFailedPutLeavesItsStreamWhereItWas() {
   const Objects files = NewClient().objects("files");
   std::istringstream input("bytes");
   input.exceptions(std::ios::failbit | std::ios::badbit);
+  input.ignore(2);
   CHECK(files.PutFrom("name", input).error().code == Code::kUnavailable);
+  std::string rest;
+  CHECK(input >> rest && rest == "tes");
   CHECK(files.PutFrom("name", input).error().code == Code::kInvalidArgument);
+}
+
+void APipeThatWasReadIsRefusedUntilItIsOpenedAnew() {
+  const Objects files = NewClient().objects("files");
+  int ends[2];
+  CHECK(pipe(ends) == 0 && write(ends[1], "bytes", 5) == 5);
+  const int anew = open(("/proc/self/fd/" + std::to_string(ends[0])).c_str(), O_RDONLY);
+  close(ends[1]);
+  CHECK(files.PutFile("name", ends[0]).error().code == Code::kUnavailable);
+  CHECK(files.PutFile("name", dup(ends[0])).error().code == Code::kFailedPrecondition);
+  CHECK(files.PutFile("name", anew).error().code == Code::kUnavailable);
+}
+
+void AnOutputWithAPartIsRefusedUntilItIsMoved() {
+  std::ostringstream output;
+  {
+    detail::StreamUse failed(output, std::ios::out);
+    failed.NoteUse();
+    output << "part";
+  }
+  const Objects files = NewClient().objects("files");
+  CHECK(files.GetTo("name", output).error().code == Code::kFailedPrecondition);
+  output.str("");
+  CHECK(files.GetTo("name", output).error().code == Code::kUnavailable);
 }
 
 void CallbacksStayWithAPipelineThatIsReplaced() {
@@ -118,7 +148,9 @@ int main() {
   rasputin::EachOperationOfAPipelineGetsItsResult();
   rasputin::AFunctionsErrorComesOutAsItIs();
   rasputin::AFileThatIsNotOpenIsNoEmptyObject();
-  rasputin::AStreamThatWasReadIsNoEmptyObject();
+  rasputin::AFailedPutLeavesItsStreamWhereItWas();
+  rasputin::APipeThatWasReadIsRefusedUntilItIsOpenedAnew();
+  rasputin::AnOutputWithAPartIsRefusedUntilItIsMoved();
   rasputin::CallbacksStayWithAPipelineThatIsReplaced();
   rasputin::AnEmptyPathDoesNotSwitchSecurityOff();
   rasputin::ANameDoesNotEndAtAZeroByte();

@@ -155,6 +155,14 @@ T FieldAs(const Fields& in, const char* name) {
   return in.Has(name) ? in.Get(name).get<T>() : T();
 }
 
+template <typename Transfer>
+auto WithAttempts(const Fields& in, const Transfer& transfer) {
+  for (std::uint64_t made = 1;; ++made) {
+    auto result = transfer();
+    if (result || made >= in.Number("attempts")) return result;
+  }
+}
+
 Json RunPut(const Fields& in, const Objects& objects) {
   const std::string name = in.Bytes("name");
   const PutOptions options{in.call(), in.Text("content_type"), FieldAs<Labels>(in, "metadata"),
@@ -163,12 +171,16 @@ Json RunPut(const Fields& in, const Objects& objects) {
     return Answer(objects.Put(name, in.Bytes("data"), options), ShowObjectResult);
   if (!in.Has("fail_after") && std::filesystem::is_regular_file(in.Text("path"))) {
     const int fd = open(in.Text("path").c_str(), O_RDONLY | O_CLOEXEC);
-    const Result<ObjectResult> put = objects.PutFile(name, fd, options);
+    lseek(fd, static_cast<off_t>(in.Number("skip")), SEEK_SET);
+    const auto put = WithAttempts(in, [&] { return objects.PutFile(name, fd, options); });
     close(fd);
     return Answer(put, ShowObjectResult);
   }
   std::ifstream file(in.Text("path"), std::ios::binary);
-  if (!in.Has("fail_after")) return Answer(objects.PutFrom(name, file, options), ShowObjectResult);
+  if (!in.Has("fail_after")) {
+    return Answer(WithAttempts(in, [&] { return objects.PutFrom(name, file, options); }),
+                  ShowObjectResult);
+  }
   const std::string failure = "the driver's source fails";
   size_t left = in.Number("fail_after");
   const auto source = [&](char* buffer, size_t capacity) -> Result<size_t> {
@@ -344,7 +356,7 @@ Json RunObjectCommand(const Fields& in, Session* session) {
   if (in.op() == "object_put") return RunPut(in, objects);
   if (in.op() == "object_get") {
     std::ofstream file(in.Text("path"), std::ios::binary);
-    return Answer(objects.GetTo(name, file, options), ShowObject);
+    return Answer(WithAttempts(in, [&] { return objects.GetTo(name, file, options); }), ShowObject);
   }
   if (in.op() == "object_stat") return Answer(objects.Stat(name, options), ShowObject);
   if (in.op() == "object_delete") {

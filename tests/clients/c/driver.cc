@@ -135,7 +135,7 @@ int main() {
   using rasputin::tests::Json;
   std::ios::sync_with_stdio(false);
   rasputin::tests::Session session;
-  for (std::string line; std::getline(std::cin, line);) {
+  for (std::string line; !session.ends_unclosed && std::getline(std::cin, line);) {
     const Json answer = rasputin::tests::Run(Json::parse(line), &session);
     std::cout << answer.dump(-1, ' ', false, Json::error_handler_t::replace) << std::endl;
   }

@@ -51,6 +51,21 @@ Json RunProducer(const Fields& in, const Client& client) {
   return Ok({{"appended", producer->appended()}});
 }
 
+// Nothing destroys what it makes, which keeps the client open too.
+Json EndUnclosed(const Fields& in, Session* session) {
+  const Client& client = *session->client;
+  session->ends_unclosed = true;
+  if (in.Has("records")) {
+    static auto* const producer =
+        new Producer(client.OpenProducer(in.collection(), in.Bytes("stream")).value());
+    for (const Record& record : RecordsOf(in)) producer->Send(record).value();
+  } else {
+    static auto* const pipeline = new Pipeline(client.OpenPipeline().value());
+    for (const Fields& one : in.List("operations")) pipeline->Set(one.key(), one.Bytes("value"));
+  }
+  return Ok(nullptr);
+}
+
 Json CommitDelivery(const Fields& in, const Session& session) {
   const auto add = [&](Transaction& transaction) -> Status {
     const auto value = transaction.Get(in.key());
@@ -107,6 +122,7 @@ Json RunCacheCommand(const Fields& in, Session* session) {
 
 Json RunWorkerCommand(const Fields& in, Session* session) {
   if (in.op() == "produce") return RunProducer(in, *session->client);
+  if (in.op() == "end_unclosed") return EndUnclosed(in, session);
   if (in.op() == "member_commit") return CommitDelivery(in, *session);
   if (in.op() != "member") return nullptr;
   const MemberOptions options{in.call(), in.Milliseconds("ttl_ms"), in.Flag("skip_trimmed"),

@@ -13,7 +13,7 @@ caches="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-tools/clients"
 cache="${RASPUTIN_CLIENT_CACHE:-$caches/c}"
 warnings=(-Wall -Wextra -Wpedantic -Werror)
 # own_protos_test is not among these, since only the shared library hides its messages.
-unit_tests=({arguments,cpp_header,lifetime,vectors}_test)
+unit_tests=({arguments,cpp_header,lifetime,process,vectors}_test)
 long="${RASPUTIN_CLIENT_LONG:-false}"
 # shellcheck source=third_party/test_tools.sh
 source "$root/third_party/test_tools.sh"

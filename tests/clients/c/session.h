@@ -56,6 +56,7 @@ struct Session {
   // It gives the next item of the open iterator as an answer, or null at the end.
   std::function<Json()> next_item;
   Cancellation items_cancellation;
+  bool ends_unclosed = false;
 };
 
 // Each of these returns the answer, or null if the command belongs to another group.

@@ -156,7 +156,11 @@ Result PutObject(const Invocation& call) {
   Fill(call.command, request.mutable_options()->mutable_attributes());
   if (Has(call.command, "path") && !Has(call.command, "fail_after")) {
     const int fd = open(call.command["path"].get<std::string>().c_str(), O_RDONLY | O_CLOEXEC);
-    const auto put = call.clients->objects.PutFile(request, fd);
+    if (Has(call.command, "skip"))
+      lseek(fd, static_cast<off_t>(NumberIn(call.command, "skip")), SEEK_SET);
+    auto put = call.clients->objects.PutFile(request, fd);
+    for (uint64_t made = 1; !put.ok() && made < NumberIn(call.command, "attempts"); ++made)
+      put = call.clients->objects.PutFile(request, fd);
     close(fd);
     return Pick(put, {"success", "version", "size"});
   }
@@ -178,6 +182,7 @@ Result PutObject(const Invocation& call) {
 }
 
 Result GetObject(const Invocation& call) {
+  if (Has(call.command, "attempts")) return Json{{"not_applicable", true}};  // It takes a callback.
   std::ofstream file(call.command["path"].get<std::string>(), std::ios::binary);
   const auto info = call.clients->objects.Get(
       call.As<object::v1::GetRequest>(), [&](const auto& /*info*/, absl::string_view bytes) {

@@ -79,6 +79,7 @@ struct DriverState {
   std::unique_ptr<client::Lock> lock;
   std::unique_ptr<client::Cache> cache;
   std::unique_ptr<OpenIterator> iterator;
+  bool ends_unclosed = false;
   txn::v1::LogPosition position;  // It is that of the last delivery.
 };
 

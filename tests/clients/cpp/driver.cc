@@ -201,7 +201,7 @@ Json Answer(const Json& command, DriverState& state) {
 void Serve() {
   std::ios::sync_with_stdio(false);
   DriverState state;
-  for (std::string line; std::getline(std::cin, line);) {
+  for (std::string line; !state.ends_unclosed && std::getline(std::cin, line);) {
     std::cout << LineOf(Answer(Json::parse(line), state)) << std::flush;
   }
 }

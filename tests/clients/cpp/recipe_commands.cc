@@ -9,7 +9,9 @@
 
 #include "client/log_member.h"
 #include "client/log_producer.h"
+#include "client/pipeline.h"
 #include "client/recipes/election.h"
+#include "client/timeseries_recorder.h"
 #include "client/transaction.h"
 #include "tests/clients/cpp/commands.h"
 #include "tests/clients/cpp/messages.h"
@@ -116,6 +118,32 @@ Result Produce(const Invocation& call) {
               {"unconfirmed", PickEach((*producer)->Unconfirmed(), {"key", "value"})}};
 }
 
+// Nothing destroys what it makes. So those objects use no cancellation of the command.
+Result EndUnclosed(const Invocation& call) {
+  Clients& own = *call.state.clients;
+  const std::string collection = call.command.value("collection", "");
+  call.state.ends_unclosed = true;
+  if (Has(call.command, "records")) {
+    const auto request = call.As<log::v1::ProduceRequest>();
+    client::LogProducerOptions options{collection, request.stream()};
+    options.divide_at_node = true;
+    static auto* const producer = client::LogProducer::Open(&own.log, options).value().release();
+    for (const log::v1::Record& record : request.records()) producer->Send(record).IgnoreError();
+  } else if (Has(call.command, "operations")) {
+    static auto* const pipeline = new client::Pipeline(own.keys.options());
+    for (const Json& one : ListIn(call.command, "operations"))
+      pipeline->Set(MessageOf<kv::v1::SetRequest>(one), [](const auto& /*response*/) {});
+  } else {
+    static auto* const recorder = new client::TimeseriesRecorder(&own.timeseries, {collection});
+    const auto request = call.As<timeseries::v1::RecordRequest>();
+    for (const timeseries::v1::Cell& cell : request.cells()) {
+      for (const double value : cell.values())
+        recorder->GetSeries(cell.metric()).value()->Add(value);
+    }
+  }
+  return Json();
+}
+
 Result OpenMember(const Invocation& call) {
   const auto request = call.As<log::v1::PollRequest>();
   client::LogMemberOptions options{request.collection(), request.stream(), request.group()};
@@ -158,12 +186,19 @@ Result CommitDelivery(const Invocation& call) {
 DriverCommands RecipeCommands() {
   constexpr auto kReads = DriverCommand::kReads;
   constexpr auto kWrites = DriverCommand::kWrites;
-  return {{"lock", {kReads, TakeLock}},          {"lock_lost", {kReads, LockLost}},
-          {"lock_set", {kWrites, SetUnderLock}}, {"unlock", {kWrites, Unlock}},
-          {"leader", {kReads, FindLeader}},      {"observe", {kReads, Observe}},
-          {"cache_open", {kReads, OpenCache}},   {"cache_rows", {kReads, CacheRows}},
-          {"cache_get", {kReads, CacheGet}},     {"produce", {kWrites, Produce}},
-          {"member", {kReads, OpenMember}},      {"member_commit", {kWrites, CommitDelivery}}};
+  return {{"lock", {kReads, TakeLock}},
+          {"lock_lost", {kReads, LockLost}},
+          {"lock_set", {kWrites, SetUnderLock}},
+          {"unlock", {kWrites, Unlock}},
+          {"leader", {kReads, FindLeader}},
+          {"observe", {kReads, Observe}},
+          {"cache_open", {kReads, OpenCache}},
+          {"cache_rows", {kReads, CacheRows}},
+          {"cache_get", {kReads, CacheGet}},
+          {"produce", {kWrites, Produce}},
+          {"member", {kReads, OpenMember}},
+          {"member_commit", {kWrites, CommitDelivery}},
+          {"end_unclosed", {kWrites, EndUnclosed}}};
 }
 
 }  // namespace rasputin::tests

@@ -1,7 +1,8 @@
 // Declares caches, which keep a copy in memory of all keys with a prefix.
 //
 // A cache always shows whole transactions and never goes back, but it may lag. During an outage it
-// keeps its last state. It hides an expired value by this machine's clock. Thread-safe.
+// keeps its last state. It hides an expired value by this machine's clock. While it is too large
+// or the cluster refuses it, its reads fail with that cause. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_CACHES_H_
 #define RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_CACHES_H_
@@ -50,7 +51,7 @@ void rasputin_rows_free(rasputin_rows* rows) RASPUTIN_NOEXCEPT;
 // Returns the version up to which the cache has every change.
 uint64_t rasputin_cache_version(const rasputin_cache* cache) RASPUTIN_NOEXCEPT;
 // Waits until the cache has the write of this version to one of its keys. It fails with
-// DEADLINE_EXCEEDED after `wait_ms`, which may be RASPUTIN_FOREVER, and sooner if the cache stops.
+// DEADLINE_EXCEEDED after `wait_ms`, which may be RASPUTIN_FOREVER, and sooner if reads fail.
 RASPUTIN_NODISCARD rasputin_error* rasputin_cache_await(const rasputin_cache* cache,
                                                         uint64_t version,
                                                         int64_t wait_ms) RASPUTIN_NOEXCEPT;

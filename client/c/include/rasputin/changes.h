@@ -37,7 +37,7 @@ typedef struct rasputin_subscription rasputin_subscription;
 typedef struct rasputin_subscription_options {
   rasputin_call_options call;
   const char* collection;
-  // Delivers the changes above this version. The default is from the first batch on.
+  // Delivers the changes above this version. The default is from now on.
   uint64_t after;
   // Orders only the changes of each key. Those above `complete_to` may then come twice.
   bool by_key;
@@ -46,7 +46,8 @@ typedef struct rasputin_subscription_options {
   uint64_t reserved[4];
 } rasputin_subscription_options;
 
-// Begins a subscription.
+// Begins a subscription, and asks for its position without waiting. To know that it has begun, take
+// the first batch.
 RASPUTIN_NODISCARD rasputin_error* rasputin_subscription_open(
     rasputin_client* client, rasputin_interval keys, const rasputin_subscription_options* options,
     rasputin_subscription** subscription) RASPUTIN_NOEXCEPT;

@@ -74,7 +74,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_object_put_from(
     rasputin_object_result* result) RASPUTIN_NOEXCEPT;
 // Does the same with the rest of an open file. A file above the limit is refused at once, and one
 // that grows gives its initial length. Any other change meanwhile gives FAILED_PRECONDITION.
-// An upload that was broken off goes on.
+// An upload that was broken off goes on. Unless the object is stored, `fd` goes back to its
+// position. If it cannot seek and was read, later puts refuse it with FAILED_PRECONDITION.
 RASPUTIN_NODISCARD rasputin_error* rasputin_object_put_file(
     rasputin_client* client, const char* collection, rasputin_bytes name, int fd,
     const rasputin_put_options* options, rasputin_object_result* result) RASPUTIN_NOEXCEPT;

@@ -20,6 +20,7 @@
 
 #include "objects.h"
 #include "range.hpp"
+#include "stream_use.hpp"
 
 namespace rasputin {
 
@@ -150,25 +151,31 @@ class Objects {
   }
 
   // Does the same with the rest of a stream. One that cannot be read, or that an earlier read has
-  // run to its end, writes nothing.
+  // run to its end, writes nothing. Unless the object is stored, the stream goes back to its
+  // position. If it cannot seek and was read, later puts refuse it with kFailedPrecondition.
   Result<ObjectResult> PutFrom(std::string_view name, std::istream& input,
                                const PutOptions& options = {}) const {
+    detail::StreamUse use(input, std::ios::in);
+    if (const Status usable = use.CheckNotSpent(); !usable) return usable.error();
     if (input.eof()) {
       return Error{Code::kInvalidArgument,
                    "the stream has been read to its end; clear and rewind it",
                    Reason::kInvalidArgument};
     }
-    const auto read = [&input](char* buffer, std::size_t capacity) -> Result<std::size_t> {
+    const auto read = [&](char* buffer, std::size_t capacity) -> Result<std::size_t> {
       // A short read sets `failbit`, for which the stream may have been told to throw.
       const std::ios::iostate throws = input.exceptions();
       input.exceptions(std::ios::goodbit);
       input.read(buffer, static_cast<std::streamsize>(capacity));
+      if (input.gcount() != 0 || input.eof()) use.NoteUse();
       if (input.eof()) input.clear(input.rdstate() & ~std::ios::failbit);
       input.exceptions(throws);
       if (input.fail()) return Error{Code::kAborted, "the stream cannot be read"};
       return static_cast<std::size_t>(input.gcount());
     };
-    return PutFrom(name, read, options);
+    Result<ObjectResult> result = PutFrom(name, read, options);
+    if (result && result->success) use.NoteCompletion();
+    return result;
   }
 
   // Reads an object into `data` of its description, or returns nothing if there is none.
@@ -192,14 +199,20 @@ class Objects {
     return detail::Take(transfer.relay.Finish(error), &info);
   }
 
-  // Writes the bytes to a stream instead, and flushes it.
+  // Writes the bytes to a stream instead, and flushes it. If a failed call has written a part,
+  // later calls refuse the stream with kFailedPrecondition, until the program moves or reopens it.
   Result<std::optional<ObjectInfo>> GetTo(std::string_view name, std::ostream& output,
                                           const ObjectOptions& options = {}) const {
-    const auto write = [&output](std::string_view bytes) -> Status {
+    detail::StreamUse use(output, std::ios::out);
+    if (const Status usable = use.CheckNotSpent(); !usable) return usable.error();
+    const auto write = [&](std::string_view bytes) -> Status {
+      if (output.good()) use.NoteUse();
       if (output.write(bytes.data(), static_cast<std::streamsize>(bytes.size())).flush()) return {};
       return Error{Code::kAborted, "the stream cannot be written"};
     };
-    return GetTo(name, write, options);
+    Result<std::optional<ObjectInfo>> result = GetTo(name, write, options);
+    if (result) use.NoteCompletion();
+    return result;
   }
 
   // Describes an object, or returns nothing if there is none.
