@@ -21,6 +21,7 @@
 #include "client/bench/report.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
+#include "client/cli/context/named_descriptor.h"
 #include "client/cli/context/time_flags.h"
 #include "client/tls/credentials.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -247,7 +248,7 @@ int Bench(const Context& given) {
   std::ofstream result;
   const std::string path = to_output ? "" : context.line.Text("result");
   if (!path.empty()) {
-    result.open(path);
+    result.open(path, NamedDescriptor(path).has_value() ? std::ios::app : std::ios::out);
     if (!result) {
       return context.FailUsage(
           absl::InvalidArgumentError(absl::StrCat("cannot write --result ", path)));

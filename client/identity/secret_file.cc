@@ -18,6 +18,7 @@
 #include "absl/strings/strip.h"
 #include "api/base/files/durable_file.h"
 #include "client/identity/ascii_text.h"
+#include "client/identity/file_rights.h"
 #include "client/identity/token.h"
 
 namespace rasputin::client {
@@ -172,6 +173,11 @@ absl::Status ReplaceFile(const std::string& path, absl::string_view content, uin
   std::string temporary = path + ".XXXXXX";
   const int descriptor = mkostemp(temporary.data(), O_CLOEXEC);
   if (descriptor < 0) return WriteError(path, errno);
+  // A secret gets no rights for everybody, whatever the old file had.
+  const int old = open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  if (struct stat kept = {}; CopyOwnerAndRights(old, descriptor) && fstat(descriptor, &kept) == 0)
+    mode = kept.st_mode & (0770 | mode);
+  if (old >= 0) close(old);
   int error = FillAndClose(descriptor, content, mode);
   if (error == 0 && std::rename(temporary.c_str(), path.c_str()) != 0) error = errno;
   if (error != 0) unlink(temporary.c_str());

@@ -221,6 +221,18 @@ groups:
             or more cores.
           runbook: docs/operate/troubleshooting.md#compactions-behind
 
+      # The alerts for the counters name the node, so this one only stands in for them.
+      - alert: RasputinAsyncWritesLost
+        expr: |
+          max by (job) (rasputin_problem{id="async-writes-lost"}) > 0
+          unless on (job) ALERTS{alertname=~"RasputinEarlyWrites.*"}
+        for: 1m
+        labels: {id: async-writes-lost, severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} has lost writes that it had answered early.
+          description: Run `rasputin doctor` to see the node, and write the data again if you can.
+          runbook: docs/operate/troubleshooting.md#async-writes-lost
+
       - alert: RasputinMessagesDamaged
         expr: max by (job) (rasputin_problem{id="messages-damaged"}) > 0
         for: 5m

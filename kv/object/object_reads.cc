@@ -41,7 +41,7 @@ Outcome Gone() {
   return {OutcomeCode::kNotFound,
           {},
           "this version of the object was replaced, deleted or has expired: read the object anew, "
-          "or give slow readers more time with the collection's --keep"};
+          "or give slow readers more time with the collection's --keep or --history"};
 }
 
 // Stepping over a row costs in proportion to its size, unless its value lies in a bulk file.
@@ -128,7 +128,7 @@ class Reading {
     if (query_.version() != 0 && query_.version() != found->row.version) {
       const auto note = ReadObjectNote(scope_, query_.name(), query_.version(), engine_);
       if (!note.ok()) return note.status();
-      if (note->state() != ObjectNote::STATE_ENDING) return Gone();
+      if (note->state() != ObjectNote::STATE_ENDING) return OpenFromHistory();
       found->row = {query_.version(), note->expires()};
       found->head = note->head();
     }
@@ -145,9 +145,7 @@ class Reading {
     auto body = ReadRowAt(scope_, ObjectBodyKey(query_.name()), query_.at(), engine_);
     if (!body.ok()) return body.status();
     if (!body->row.has_value()) return DamagedObjectRow();
-    absl::Cord bytes(std::move(body->row->bytes));
-    bytes.RemovePrefix(body->row->payload_offset);
-    return ReadAnswer(AttachData("", Cut(std::move(info), bytes, 0, found->head.crc32c())));
+    return AnswerWithBody(std::move(info), *std::move(body->row), found->head);
   }
 
   absl::StatusOr<Outcome> Piece() const {
@@ -293,6 +291,26 @@ class Reading {
     absl::StatusOr<ObjectHead> head = DecodeObjectHead(read->row->payload());
     if (!head.ok()) return head.status();
     return Found{std::nullopt, *read->row, *std::move(head)};
+  }
+
+  // An object without pieces has no note. It stays readable while the history has both its rows.
+  absl::StatusOr<Outcome> OpenFromHistory() const {
+    const auto row =
+        ReadRowOfVersion(scope_, ObjectHeadKey(query_.name()), query_.version(), engine_);
+    auto body = ReadRowOfVersion(scope_, ObjectBodyKey(query_.name()), query_.version(), engine_);
+    if (!row.ok() || !body.ok()) return row.ok() ? body.status() : row.status();
+    if (!row->has_value() || !body->has_value()) return Gone();
+    const absl::StatusOr<ObjectHead> head = DecodeObjectHead((*row)->payload());
+    if (!head.ok()) return head.status();
+    std::string info;
+    AppendInfo(GetResponse::kInfoFieldNumber, query_.name(), {std::nullopt, **row, *head}, &info);
+    return AnswerWithBody(std::move(info), **std::move(body), *head);
+  }
+
+  Outcome AnswerWithBody(std::string info, OwnedRow body, const ObjectHead& head) const {
+    absl::Cord bytes(std::move(body.bytes));
+    bytes.RemovePrefix(body.payload_offset);
+    return ReadAnswer(AttachData("", Cut(std::move(info), bytes, 0, head.crc32c())));
   }
 
   static void AppendInfo(uint32_t field, absl::string_view name, const Found& found,

@@ -2,8 +2,10 @@
 
 #include "kv/types/survey.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "kv/changes/row_slice.h"
@@ -12,6 +14,7 @@
 #include "kv/history/row_reader.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
+#include "kv/object/object_rows.h"
 #include "kv/types/table.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -45,15 +48,37 @@ absl::StatusOr<uint64_t> CountLogRow(const RowSlice& row) {
   return own + head->end().size_bytes() - head->oldest().size_bytes();
 }
 
-absl::Status Count(bool is_log, KeySpan span, const Engine& engine,
+// The pieces of an object that has ended stay for its readers, and no user can delete them.
+absl::Status CountEndedObject(const RowSlice& row, uint64_t now,
+                              storage::v1::SurveyResult* result) {
+  const absl::string_view position =
+      ParseItemKey(UserKeyOf(row.key())).value_or(ItemKeyParts()).position;
+  if (position.empty() || ObjectRowAt(position) != ObjectRow::kNote) return absl::OkStatus();
+  const absl::StatusOr<storage::v1::ObjectNote> note = DecodeObjectNote(row.value());
+  if (note.ok() && note->state() == storage::v1::ObjectNote::STATE_ENDING && note->ends() <= now)
+    result->set_ended_bytes(result->ended_bytes() + note->head().size());
+  return note.status();
+}
+
+// Expired rows stay while history is held, but count as little as other history does.
+absl::Status Count(const RangeScope& scope, KeySpan span, const Engine& engine,
                    storage::v1::SurveyResult* result) {
+  const bool is_log = TypeOf(scope).Owns(Operation::kLogAppend);
+  const bool has_objects = TypeOf(scope).Owns(Operation::kObjectPut);
+  const uint64_t now = std::max(scope.floor, scope.clock);
   int64_t steps = kCountSteps;
   RowSlice rows(engine, &span, &steps);
   for (; rows.Valid(); rows.Next()) {
+    if (RowView row; DecodeRow(rows.value_head(), &row).ok() && row.expires != 0) {
+      if (row.ExpiredAt(now)) continue;
+      result->set_has_expiring(true);
+    }
     const absl::StatusOr<uint64_t> bytes =
         is_log ? CountLogRow(rows) : rows.key().size() + rows.value_size();
     if (!bytes.ok()) return bytes.status();
     result->set_bytes(result->bytes() + *bytes);
+    absl::Status status = has_objects ? CountEndedObject(rows, now, result) : absl::OkStatus();
+    if (!status.ok()) return status;
   }
   const absl::StatusOr<bool> done = rows.Finish();
   if (done.ok() && !*done) result->set_key(std::string(UserKeyOf(span.begin)));
@@ -98,10 +123,7 @@ absl::StatusOr<Outcome> Survey(const RangeScope& scope, const absl::Cord& reques
   } else if (const std::optional<uint64_t> bytes = *counted) {
     result.set_bytes(*bytes);
   } else if (read.count()) {
-    if (absl::Status status =
-            Count(TypeOf(scope).Owns(Operation::kLogAppend), span, *engine, &result);
-        !status.ok())
-      return status;
+    if (absl::Status status = Count(scope, span, *engine, &result); !status.ok()) return status;
   } else {
     result.set_bytes(engine->ApproximateBytes(span.begin, span.end));
   }

@@ -94,6 +94,10 @@ class Driver:
         self._reader.join()
         self.hosts.remove()
 
+    def await_end(self):
+        """Returns the exit code of a driver that ends by itself."""
+        return self._process.wait(PATIENCE_SECONDS)
+
     def signal(self, number):
         os.killpg(self._process.pid, number)
 

@@ -18,7 +18,7 @@ _HARMLESS = frozenset((
     "versions-differ", "upgrade-not-finished", "placement-paused", "store-quarantined",
     "messages-damaged", "range-badly-spread", "log-group-behind", "requirement-unmet",
     "collection-near-quota", "certificate-expires", "range-short-of-replicas", "restore-unfinished",
-    "preference-unmet", "backup-overdue", "backup-failing"))
+    "preference-unmet", "backup-overdue", "backup-failing", "async-writes-lost"))
 # The keys are exit codes. SIGTERM kills a process that has not set up its handlers yet.
 _CAUSES = {0: {"stopped", "removed"}, 1: {"misread", "removed"}, -signal.SIGTERM: {"stopped"},
            -signal.SIGKILL: {"killed"}}
@@ -107,9 +107,11 @@ def doctor(record: Record) -> Iterator[str]:
 def healing(problems: Iterable[Mapping[str, Any]], plan: Plan) -> Iterator[str]:
     """`doctor` is clean after healing.
 
-    By design, it tells of damaged messages for ten minutes, and of too few nodes for the replicas.
+    By design, it tells of damaged messages for ten minutes, of lost early writes for an hour, and
+    of too few nodes for the replicas.
     """
-    stays = {"messages-damaged": any(one.kind == "flip_messages" for one in plan.faults),
+    stays = {"async-writes-lost": True,
+             "messages-damaged": any(one.kind == "flip_messages" for one in plan.faults),
              "range-short-of-replicas": plan.shape.nodes < 3}
     for problem in problems:
         if not stays.get(problem["id"]):

@@ -15,6 +15,7 @@
 #include "client/cli/collections/object_paths.h"
 #include "client/cli/collections/object_trees.h"
 #include "client/cli/collections/transfer_pool.h"
+#include "client/cli/context/interrupt.h"
 #include "client/objects.h"
 #include "google/protobuf/util/message_differencer.h"
 
@@ -104,6 +105,25 @@ class TreeUpload {
     return alike ? std::optional(info) : std::nullopt;
   }
 
+  // Files whose pages end in their own CRC-32C all have the same one. A time proves nothing either,
+  // because a file or a folder above it may have been moved into place.
+  bool HasSameBytes(const LocalFile& file, const object::v1::ObjectInfo& info) {
+    object::v1::GetRequest request;
+    request.set_collection(request_.collection());
+    request.set_name(info.name());
+    request.set_version(info.version());
+    off_t offset = 0;
+    std::string own;
+    const auto compare = [&](const object::v1::ObjectInfo&, absl::string_view bytes) {
+      own.resize(bytes.size());
+      const bool is_same = pread(file.fd(), own.data(), own.size(), offset) == std::ssize(own) &&
+                           absl::string_view(own) == bytes && Interrupt::signal() == 0;
+      offset += std::ssize(own);
+      return is_same ? absl::OkStatus() : absl::CancelledError();
+    };
+    return objects_.Get(request, compare).ok() && static_cast<uint64_t>(offset) == info.size();
+  }
+
   TransferResult PutOne(const std::string& path, const std::string& name,
                         const TransferPool::OnProgress& on_progress) {
     const LocalFile file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
@@ -113,12 +133,8 @@ class TreeUpload {
     absl::Status outage;
     const auto there = FindAlike(name, static_cast<uint64_t>(facts.st_size), &outage);
     if (!outage.ok()) return TransferResult::FailedInCluster(outage, false);
-    // Files that carry their own CRC-32C all have the same one, so the time counts too.
-    const int64_t changed_ms = facts.st_mtim.tv_sec * 1000 + facts.st_mtim.tv_nsec / 1'000'000;
-    if (there.has_value() && changed_ms <= static_cast<int64_t>(there->version() >> 16) &&
-        file.Checksum() == there->crc32c()) {
+    if (there.has_value() && file.Checksum() == there->crc32c() && HasSameBytes(file, *there))
       return TransferResult::Unchanged();
-    }
     return ResultOf(objects_.PutFile(RequestFor(name), file.fd(), on_progress));
   }
 

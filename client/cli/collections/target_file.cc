@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include <array>
@@ -20,6 +21,8 @@
 #include "absl/strings/strip.h"
 #include "api/checksum/crc32c.h"
 #include "client/cli/collections/object_paths.h"
+#include "client/cli/context/named_descriptor.h"
+#include "client/identity/file_rights.h"
 #include "client/output/output.h"
 
 namespace rasputin::client {
@@ -52,6 +55,10 @@ TargetFile::~TargetFile() {
 
 absl::Status TargetFile::Find(const std::string& path) {
   path_ = path;
+  if (const std::optional<int> descriptor = NamedDescriptor(path)) {
+    file_ = LocalFile(fcntl(*descriptor, F_DUPFD_CLOEXEC, 0));
+    return Check(file_.is_open());
+  }
   if (struct stat there = {}; stat(path.c_str(), &there) == 0) old_ = there;
   if (old_.has_value() && !S_ISREG(old_->st_mode)) return absl::OkStatus();
   std::error_code error;
@@ -106,7 +113,8 @@ absl::Status TargetFile::Enter(const std::string& part, const std::string& shown
 // Files that carry their own CRC-32C all have the same one, so the time counts too.
 bool TargetFile::Equals(const object::v1::ObjectInfo& info) const {
   if (!old_.has_value() || static_cast<uint64_t>(old_->st_size) != info.size() ||
-      old_->st_mtim.tv_sec != FileTimeOf(info.version()).tv_sec) {
+      old_->st_mtim.tv_sec != FileTimeOf(info.version()).tv_sec ||
+      old_->st_mtim.tv_nsec != FileTimeOf(info.version()).tv_nsec) {
     return false;
   }
   const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
@@ -114,6 +122,7 @@ bool TargetFile::Equals(const object::v1::ObjectInfo& info) const {
 }
 
 absl::Status TargetFile::Open() {
+  if (file_.is_open()) return absl::OkStatus();
   if (old_.has_value() && !S_ISREG(old_->st_mode)) {
     file_ = LocalFile(open(path_.c_str(), O_WRONLY | O_CLOEXEC));
     return Check(file_.is_open());
@@ -198,11 +207,37 @@ void TargetFile::SetTime(uint64_t version) const {
 
 absl::Status TargetFile::Finish() {
   if (draft_.empty()) return absl::OkStatus();
-  if (fsync(file_.fd()) != 0) return Check(false);
   if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkName().c_str(), 0);
-  if (renameat(folder_.fd(), draft_.c_str(), folder_.fd(), name_.c_str()) != 0) return Check(false);
+  if (old_.has_value()) {
+    const LocalFile old(openat(folder_.fd(), name_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    if (old.is_open() && (old_->st_nlink > 1 || !CopyOwnerAndRights(old.fd(), file_.fd())))
+      return CopyInPlace();
+  }
+  if (fsync(file_.fd()) != 0) return Check(false);
+  if (renameat(folder_.fd(), draft_.c_str(), folder_.fd(), name_.c_str()) != 0) {
+    // The file may be mounted there, as in a container.
+    return errno == EBUSY ? CopyInPlace() : Check(false);
+  }
   draft_.clear();
   return absl::OkStatus();
+}
+
+// The room is taken first, so that a full disk leaves the old content.
+absl::Status TargetFile::CopyInPlace() {
+  const LocalFile target(openat(folder_.fd(), name_.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC));
+  struct stat draft = {};
+  if (!target.is_open() || fstat(file_.fd(), &draft) != 0) return Check(false);
+  if (fallocate(target.fd(), FALLOC_FL_KEEP_SIZE, 0, draft.st_size) != 0 &&
+      (errno == ENOSPC || errno == EDQUOT))
+    return Check(false);
+  for (off_t offset = 0; offset < draft.st_size;) {
+    if (sendfile(target.fd(), file_.fd(), &offset, draft.st_size - offset) <= 0)
+      return Check(false);
+  }
+  if (ftruncate(target.fd(), draft.st_size) != 0) return Check(false);
+  const std::array<timespec, 2> times = {timespec{0, UTIME_OMIT}, draft.st_mtim};
+  futimens(target.fd(), times.data());
+  return Check(fsync(target.fd()) == 0);
 }
 
 absl::Status TargetFile::Check(bool ok) {

@@ -28,7 +28,8 @@ class TargetFile {
   TargetFile(const TargetFile&) = delete;
   TargetFile& operator=(const TargetFile&) = delete;
 
-  // Takes a path that the user has named. It follows links, and writes a device or a pipe directly.
+  // Takes a path that the user has named. It follows links. A device, a pipe or an open descriptor
+  // is written directly.
   absl::Status Find(const std::string& path);
   // Takes a path that comes from a name in the store, and makes its folders. It never leaves `root`
   // and follows no link within it. If the path is empty or ends in a slash, that is all to do.
@@ -49,6 +50,8 @@ class TargetFile {
   absl::Status Write(absl::string_view bytes);
   // Gives the file the time at which this version was written.
   void SetTime(uint64_t version) const;
+  // An old file keeps its owner, its rights and its other names. Where a rename cannot do that, its
+  // content is overwritten.
   absl::Status Finish();
   // Leaves a marked draft for a later run, and returns whether there is one.
   bool Keep() { return keeps_ = marked_; }
@@ -58,6 +61,7 @@ class TargetFile {
  private:
   absl::Status Enter(const std::string& part, const std::string& shown);
   bool OpenLastingDraft();
+  absl::Status CopyInPlace();
   std::string MarkName() const;
   absl::Status Check(bool ok);
 

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/records.h"
@@ -21,6 +22,7 @@
 #include "client/status.h"
 #include "client/versions.h"
 #include "rasputin/change/v1/change.pb.h"
+#include "rasputin/object/v1/object.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -74,6 +76,23 @@ absl::StatusOr<change::v1::SubscribeRequest> SubscriptionOf(const Context& conte
   return request;
 }
 
+std::string VersionBytes(uint64_t version) {
+  object::v1::ObjectInfo info;
+  info.set_version(version);
+  return info.SerializeAsString();
+}
+
+// Only the change of an object describes its own name and version.
+std::string ChangedValueText(const Context& context, const change::v1::Change& change) {
+  object::v1::ObjectInfo info;
+  if (context.hex() || !absl::StrContains(change.value(), VersionBytes(change.version())) ||
+      !info.ParseFromString(change.value()) || info.name() != change.key() ||
+      info.version() != change.version())
+    return Show(change.value(), context.hex());
+  const std::string& type = info.attributes().content_type();
+  return absl::StrCat(info.size(), " bytes", type.empty() ? "" : " of ", Show(type, /*hex=*/false));
+}
+
 std::string ChangeLine(const Context& context, const change::v1::Change& change) {
   const char* const event = change.deleted() ? "del" : "set";
   const bool has_value = !change.deleted() && !context.line.Has("keys-only");
@@ -81,7 +100,7 @@ std::string ChangeLine(const Context& context, const change::v1::Change& change)
   if (!context.json) {
     return absl::StrCat(event, "\t", change.version(), "\t", Show(change.key(), context.hex()),
                         position.empty() ? "" : "\t" + position,
-                        has_value ? "\t" + Show(change.value(), context.hex()) : "");
+                        has_value ? "\t" + ChangedValueText(context, change) : "");
   }
   Json json;
   json["event"] = event;

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <sstream>
@@ -123,8 +124,19 @@ std::set<pid_t> ChildProcess::Family() const {
   return family;
 }
 
-void ChildProcess::Signal(int signal) const {
-  for (const pid_t pid : Family()) kill(pid, signal);
+// A process that forks and ends during the look leaves a child, which the next look finds.
+bool ChildProcess::IsRunning(bool with_daemons) {
+  if (!Poll().has_value()) return true;
+  const auto counts = [with_daemons](pid_t pid) {
+    return with_daemons || getsid(pid) == getsid(0);
+  };
+  return std::ranges::any_of(Family(), counts) || std::ranges::any_of(Family(), counts);
+}
+
+void ChildProcess::Signal(int signal, bool spares_group) const {
+  for (const pid_t pid : Family()) {
+    if (!spares_group || getpgid(pid) != getpgrp()) kill(pid, signal);
+  }
 }
 
 void ChildProcess::Stop(std::chrono::milliseconds grace) {

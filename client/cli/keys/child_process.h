@@ -24,8 +24,11 @@ class ChildProcess {
   int Start(std::vector<std::string> words, const std::map<std::string, std::string>& variables);
   // Returns the exit code once the program has ended, or 128 plus the signal that ended it.
   std::optional<int> Poll();
-  // Sends a signal to the program and all that it has started.
-  void Signal(int signal) const;
+  // Returns whether the program, or anything that it has started, still runs. A daemon, which has
+  // left this session, counts only `with_daemons`.
+  bool IsRunning(bool with_daemons);
+  // Sends a signal to the program and all that it has started. It may spare this process group.
+  void Signal(int signal, bool spares_group = false) const;
   // Sends SIGTERM to them, and SIGKILL to those that are left after `grace`.
   void Stop(std::chrono::milliseconds grace);
 

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -22,6 +23,7 @@
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/time_flags.h"
 #include "client/cli/keys/child_process.h"
+#include "client/cli/keys/signal_tally.h"
 #include "client/recipes/election.h"
 #include "client/recipes/lock.h"
 
@@ -102,6 +104,7 @@ int HoldUntilSignal(const Context& context, const LockOptions& options, Lock* lo
 int RunUnderLock(const Context& context, const LockOptions& options,
                  const std::vector<std::string>& command, Lock* lock) {
   const std::string token = absl::StrCat(lock->token());
+  const SignalTally signals;
   ChildProcess child;
   const int error = child.Start(command, {{"RASPUTIN_LOCK_KEY", options.key},
                                           {"RASPUTIN_LOCK_TOKEN", token},
@@ -112,15 +115,20 @@ int RunUnderLock(const Context& context, const LockOptions& options,
                               "': ", std::strerror(error), "; check its name and PATH"));
     return error == ENOENT ? 127 : 126;  // Shells use these codes.
   }
-  bool interrupted = false;
-  while (!child.Poll().has_value() && lock->status().ok()) {
-    lock->lost().Await(NextLook());
-    if (interrupted || Interrupt::signal() == 0) continue;
-    interrupted = true;
-    // The terminal has sent Ctrl-C to the program too.
-    const bool typed = Interrupt::signal() == SIGINT && context.streams.in_terminal &&
-                       !context.streams.in_background();
-    if (!typed) child.Signal(Interrupt::signal());
+  // The command may have been told to end before the tally began.
+  if (Interrupt::signal() != 0) child.Signal(Interrupt::signal());
+  bool is_signalled = false;
+  bool has_noted = false;
+  while (child.IsRunning(/*with_daemons=*/is_signalled) && lock->status().ok()) {
+    const bool has_ended = child.Poll().has_value();
+    if (has_ended && !is_signalled && !std::exchange(has_noted, true))
+      context.Note("the command has ended, and the lock is kept until its children have");
+    // Looking for children reads all of /proc.
+    lock->lost().Await(NextLook() + std::chrono::milliseconds(has_ended ? 40 : 0));
+    for (const auto [signal, is_typed] : signals.Take()) {
+      is_signalled |= signal != SIGWINCH;
+      child.Signal(signal, /*spares_group=*/is_typed);
+    }
   }
   // A lease is reported as lost a tenth of its time before it can end [T-25].
   const std::chrono::milliseconds grace = options.ttl / 20;
@@ -130,7 +138,8 @@ int RunUnderLock(const Context& context, const LockOptions& options,
                               "; the command has ended or was stopped, so check what it has done"));
     return kOutcomeUnknown;
   }
-  if (Interrupt::signal() != 0) child.Stop(grace);
+  if (child.IsRunning(/*with_daemons=*/true))
+    context.Note("the command has started a daemon, which runs on without the lock");
   if (const absl::Status released = lock->Release(); !released.ok()) {
     context.Note(absl::StrCat("the lock may stay taken for ", MillisecondsText(options.ttl.count()),
                               ": ", released.message()));

@@ -367,7 +367,8 @@ std::vector<CommandRow> LockCommands() {
       {"lock",
        "KEY [COMMAND...]",
        "Waits for a lock, and holds it while COMMAND runs. Write '--' before COMMAND, which finds "
-       "the fencing token in RASPUTIN_LOCK_TOKEN, and whose exit code is passed on. If the lock is "
+       "the fencing token in RASPUTIN_LOCK_TOKEN, and whose exit code is passed on. COMMAND and "
+       "its children get all signals, and the lock is kept until they have ended. If the lock is "
        "lost, COMMAND and its children get SIGTERM, and SIGKILL after a twentieth of --ttl; the "
        "exit code is then 5. Without COMMAND it shows the token and the holder, and holds the lock "
        "until Ctrl-C. Exit code 1 if that lock is lost, or if --timeout ends the wait.",

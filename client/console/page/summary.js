@@ -19,6 +19,7 @@ const TITLES = {
   'replica-replaced': (who) => `${who} had to halt a replica`,
   'store-sick': (who) => `${who} fares much worse than the others`,
   'compactions-behind': (who) => `compactions are behind on ${who}`,
+  'async-writes-lost': (who) => `${who} has lost early writes`,
   'messages-damaged': (who) => `messages to ${who} arrive damaged`,
   'store-quarantined': (who) => `${who} was set aside as damaged`,
   'disk-nearly-full': (who) => `disk space is running out on ${who}`,

@@ -117,7 +117,7 @@ Task<std::optional<QuotaWatch::Tally>> QuotaWatch::FindSize(Collection collectio
   std::optional<Tally> count = co_await Survey(id, kCountsMax);
   if (!count.has_value()) co_return std::nullopt;
   Watched& watched = watched_[id];
-  watched.counted_for = state;
+  watched.counted_for = count->has_expiring ? decltype(state)() : state;
   watched.counted_bytes = count->bytes;
   watched.recount_at = now().boot + options_->quota_period * kPeriodsPerWarningCount;
   count->bytes = std::min(estimate->bytes, count->bytes);
@@ -127,6 +127,7 @@ Task<std::optional<QuotaWatch::Tally>> QuotaWatch::FindSize(Collection collectio
 Task<std::optional<QuotaWatch::Tally>> QuotaWatch::Survey(uint64_t collection,
                                                           uint64_t counts_max) {
   Tally tally;
+  uint64_t ended_bytes = 0;
   for (std::optional<std::string> from = ""; from.has_value();) {
     storage::v1::SurveyRead read;
     read.set_key(*from);
@@ -140,9 +141,12 @@ Task<std::optional<QuotaWatch::Tally>> QuotaWatch::Survey(uint64_t collection,
     const auto result = co_await dispatcher_->Ask<storage::v1::SurveyResult>(std::move(call));
     if (!result.ok()) co_return std::nullopt;
     tally.bytes += result->bytes();
+    ended_bytes += result->ended_bytes();
+    tally.has_expiring |= result->has_expiring();
     tally.floors += result->floor();
     from = NextItemKey(result, result->key(), /*end=*/"");
   }
+  tally.bytes -= std::min(tally.bytes, ended_bytes);
   co_return tally;
 }
 

@@ -32,10 +32,12 @@ class QuotaWatch : public MetaLeaderPart {
     uint64_t bytes = 0;
     uint64_t floors = 0;
     uint64_t reads = 0;
+    bool has_expiring = false;
   };
   struct Watched {
     Instant due = Instant::min();  // This is max() during a measurement.
-    // A count holds as long as the quota, the estimate and the floors stay the same.
+    // A count holds as long as the quota, the estimate and the floors stay the same, and nothing
+    // expires.
     std::tuple<uint64_t, uint64_t, uint64_t> counted_for;
     uint64_t counted_bytes = 0;
     Instant recount_at = Instant::min();  // A mere warning is worth no new count before this.

@@ -407,6 +407,9 @@ void EventLoop::OnInstalled(RangeId range, consensus::LogPosition position) {
 }
 
 void EventLoop::OnEarlyLoss(const range::EarlyLoss& loss) {
+  if (Now().boot >= early_losses_.shown_until) early_losses_ = {};
+  (loss.certain ? early_losses_.lost : early_losses_.unknown) += loss.writes;
+  early_losses_.shown_until = Now().boot + kEarlyLossShown;
   const std::string fields = absl::StrCat(
       " range=", loss.range.value(), VLOG_IS_ON(1) ? absl::StrCat(" term=", loss.term.value()) : "",
       " writes=", loss.writes, " after_version=", loss.after_version,

@@ -116,6 +116,14 @@ class EventLoop final : public range::Transport,
   std::vector<PeerContact> Contacts() const;
   range::Store* store() { return store_.get(); }
   FrontEnd* front() { return front_.get(); }
+  // Each loss comes less than kEarlyLossShown after the one before.
+  struct EarlyLosses {
+    uint64_t lost = 0;
+    uint64_t unknown = 0;
+    Instant shown_until = Instant::min();
+  };
+  static constexpr std::chrono::hours kEarlyLossShown{1};
+  const EarlyLosses& early_losses() const { return early_losses_; }
   PermitExchange* permits() { return &permits_; }
   // The front end starts it in the next turn, after the messages of peers. A write may wait for
   // a later turn; see write_gate.h.
@@ -175,6 +183,7 @@ class EventLoop final : public range::Transport,
   Counter* const snapshots_;
   Counter* const comparisons_;
   Counter* const halts_;
+  EarlyLosses early_losses_;
   HealthWatch health_watch_;
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;

@@ -62,6 +62,17 @@ void FindTracesOfDamage(const SurveyedStore& store, Problems* problems) {
                     "The node's log says why. Check the memory and the disk of that machine, and "
                     "then move or delete the files."));
   }
+  const uint64_t lost = health.store().lost_early_writes();
+  const uint64_t unknown = health.store().unknown_early_writes();
+  if (lost + unknown > 0) {
+    problems->push_back(MakeProblem(
+        "async-writes-lost", store.id(),
+        absl::StrCat("Store ", store.id(),
+                     " has acknowledged writes with `async` that did not reach a majority. Lost: ",
+                     lost, ". Perhaps lost: ", unknown, "."),
+        "Search the node's log for `event=async-` to see the ranges and the versions, and write "
+        "the data again if you can. This report goes an hour after the last loss."));
+  }
   if (health.damaged_messages() > 0) {
     problems->push_back(MakeProblem(
         "messages-damaged", store.id(),

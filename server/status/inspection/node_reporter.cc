@@ -321,6 +321,10 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_damaged_values(census.damaged_values);
   health.set_lacks_values(store->LacksValues());
   health.set_lost_values(census.lost_values);
+  if (const EventLoop::EarlyLosses& losses = loop->early_losses(); now.boot < losses.shown_until) {
+    health.set_lost_early_writes(losses.lost);
+    health.set_unknown_early_writes(losses.unknown);
+  }
   ReportIntegrity(census, &health);
   ReportSickness(store->health(), runtime_->engine()->Debt(), &health);
   health.mutable_ahead_range_ids()->Add(census.ahead_range_ids.begin(),

@@ -54,6 +54,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"log-group-stuck", false},
     {"log-group-behind", false},
     {"metrics-refused", false},
+    {"async-writes-lost", false},
     {"store-quarantined", false},
     {"replica-replaced", false},
     {"messages-damaged", false},

@@ -195,6 +195,22 @@ class ObjectTest(ObjectCase):
         self.ok("Delete")
         until(lambda: self.call("Put", name=b"p").code == "OK", "room")
 
+    def test_what_only_the_history_keeps_is_read_by_its_version_and_fills_no_quota(self):
+        self.cluster.rasputin("collection", "update", self.collection, "--history=1h")
+        versions = {size: self.ok("Put", data=DATA[:size]).version for size in (0, MIB, MIB + 1)}
+        self.ok("Put", name=b"expired", data=DATA[:MIB], options={"expires": 1})
+        self.ok("Put", data=DATA)
+        self.cluster.rasputin("collection", "update", self.collection, "--quota-bytes", MIB // 2)
+        until(lambda: self.call("Put", name=b"p").code == "RESOURCE_EXHAUSTED", "the quota")
+        self.ok("Delete")
+        until(lambda: self.call("Put", name=b"p").code == "OK", "room")
+        for size, version in versions.items():
+            self.assertTrue(self.cli("get", "o", "--of-version", version) == DATA[:size], size)
+        self.assertEqual(self.call("Get", version=versions[MIB] + 1).code, "NOT_FOUND")
+        shown = self.cluster.rasputin("subscribe", "--collection", self.collection, "--limit=1",
+                                      "--after", versions[0])
+        self.assertIn(b"%d\to\t1048576 bytes\n" % versions[MIB], shown)
+
     def test_lists_go_through_pages_and_ranges(self):
         names = sorted([b"a", b"a\0", b"a\0\1", b"a/\n", b"b", b"\xff", b"x" * 1024])
         for name in names:

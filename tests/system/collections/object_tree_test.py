@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Copies files and folders to objects and back, with the command line."""
 
+import contextlib
 import json
 import os
 import pathlib
 import random
 import signal
+import subprocess
 import tempfile
 
 from tests.harness import network
@@ -14,6 +16,15 @@ from tests.system.collections.cluster import ClusterCase
 
 MIB = 1 << 20
 LARGE = random.Random(1).randbytes(40 * MIB)
+
+
+def crc32c(data):
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return crc ^ 0xffffffff
 
 
 class TreeCase(ClusterCase):
@@ -191,6 +202,37 @@ class FolderTest(TreeCase):
                          ["new", "d/b", "d/c"])
         for flag in ("--meta=a=b", "--ttl=1d", "--ttl=1d", "--parallel=1"):
             self.assertEqual(self.counts(*put, flag)["sent"], 3, flag)
+
+    def test_an_older_folder_with_equal_checksums_is_sent(self):
+        pages = [data + crc32c(data).to_bytes(4, "little") for data in (b"older", b"newer")]
+        for name, page in zip(("older", "site"), pages):
+            (self.folder / name).mkdir()
+            (self.folder / name / "table").write_bytes(page)
+        self.cli("put", "t", "@site", "-r")
+        os.rename(self.folder / "site", self.folder / "gone")
+        os.rename(self.folder / "older", self.folder / "site")
+        self.assertEqual(self.counts("put", "t", "@site", "-r")["unchanged"], 0)
+        self.assertEqual(self.call("Get", name=b"t/table").data, pages[0])
+
+    def test_a_download_changes_only_the_content_of_a_file(self):
+        self.store(b"new")
+        self.write("private", "linked", "log")
+        with contextlib.suppress(OSError):  # Only root can give a file away.
+            os.chown(self.folder / "private", 1234, 1234)
+        owner = (self.folder / "private").stat()[4:6]
+        os.chmod(self.folder / "private", 0o640)
+        os.link(self.folder / "linked", self.folder / "twin")
+        for name in ("private", "linked"):
+            self.cli("get", "new", f"@{name}")
+        private = (self.folder / "private").stat()
+        self.assertEqual((private.st_uid, private.st_gid, private.st_mode & 0o777), (*owner, 0o640))
+        before = (self.folder / "log").read_bytes()
+        with open(self.folder / "log", "ab") as log:
+            subprocess.run(self.cluster.command_line(*self.words(["get", "new", "/dev/stderr"])),
+                           stdout=subprocess.DEVNULL, stderr=log, check=True)
+        self.assertEqual([(self.folder / name).read_bytes() for name in ("private", "twin", "log")],
+                         [b"new", b"new", before + b"new"])
+        self.assertEqual(len(list(self.folder.iterdir())), 4)
 
     def test_a_failure_that_would_hit_every_file_ends_the_command(self):
         self.write(*(f"d/{number}" for number in range(100)))

@@ -6,6 +6,7 @@ import os
 import pathlib
 import shlex
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -96,6 +97,32 @@ class HabitsTest(unittest.TestCase):
         self.cli("del lost")
         self.assertEqual(holder.wait(), 5)
         until(lambda: not os.path.exists(f"/proc/{orphan}"))
+
+    def test_a_service_behind_a_script_gets_every_signal_and_ends_under_its_lock(self):
+        service = ("trap 'echo reload' HUP; trap 'echo rotate' USR1; "
+                   "trap 'echo saving; read word < $0; exit' TERM; "
+                   "echo ready; while :; do sleep 0.05; done")
+        folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
+        os.mkfifo(pipe := f"{folder}/pipe")
+        holder = self.start(shlex.join(["lock", "service", "--", "sh", "-c", '"$@"; true', "sh",
+                                        "sh", "-c", service, pipe]))
+        self.assertEqual(holder.stdout.readline(), "ready\n")
+        for number, word in ((signal.SIGHUP, "reload"), (signal.SIGHUP, "reload"),
+                             (signal.SIGUSR1, "rotate"), (signal.SIGTERM, "saving")):
+            holder.send_signal(number)
+            self.assertEqual(holder.stdout.readline(), word + "\n")
+        self.cli("lock service --timeout 2s -- true", 1)
+        pathlib.Path(pipe).write_text("done\n")
+        self.assertEqual(holder.wait(), 128 + signal.SIGHUP)
+        self.cli("lock service -- true")
+
+    def test_a_lock_awaits_a_job_in_the_background_but_no_daemon(self):
+        holder = self.start("lock job -- sh -c 'sleep 600 & echo $!; setsid sleep 600 & echo $!'")
+        job, daemon = int(holder.stdout.readline()), int(holder.stdout.readline())
+        self.addCleanup(os.kill, daemon, signal.SIGKILL)
+        self.cli("lock job --timeout 2s -- true", 1)
+        os.kill(job, signal.SIGKILL)
+        self.assertEqual(holder.wait(), 0)
 
     def test_a_listener_sees_the_next_leader(self):
         first = self.start("elect leader one")

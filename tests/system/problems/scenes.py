@@ -234,6 +234,30 @@ def _store_quarantined(stage: Stage, watch: Watch) -> None:
     watch.see_end("store-quarantined")
 
 
+@scene("async-writes-lost")
+def _async_writes_lost(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create hasty --durability async")
+    _lead(stage, "hasty", 1)
+    with contextlib.closing(Caller(stage.endpoint(0))) as caller:
+        def is_early() -> bool:
+            answer = caller.call("KvService/Set", collection="hasty", key=b"k")
+            return answer.code == "OK" and bool(answer.responses[0].early)
+        until(is_early)
+        stage.do("kv get k --collection hasty")
+        for node in (1, 2):
+            stage.process(node).send_signal(signal.SIGSTOP)
+        assert is_early()
+    for node in range(3):
+        stage.kill(node)
+    for node in (1, 2):
+        stage.restart(node)
+    stage.do("kv set other value --collection hasty", node=1)
+    stage.restart(0)
+    watch.see("async-writes-lost", "Store 1 .* Lost: [1-9]", store=1)
+    stage.restart(0)
+    watch.see_end("async-writes-lost")
+
+
 @scene("messages-damaged")
 def _messages_damaged(stage: Stage, watch: Watch) -> None:
     _lead(stage, "default", 1)
@@ -762,8 +786,8 @@ PLAYS = {
                     "backup-failing"]),
     "clocks": Play(26900, _plain(), ["clock-unconfirmed", "range-in-the-future"], node_count=1),
     "integrity": Play(27500, _plain("--placement=false"),
-                      ["messages-damaged", "replicas-differ", "replica-replaced",
-                       "replica-halted"]),
+                      ["messages-damaged", "async-writes-lost", "replicas-differ",
+                       "replica-replaced", "replica-halted"]),
     # The long leases do not lapse on a busy machine. The fourth store makes replicas move.
     "healthy": Play(26500, _plain("--lease-duration-ms=6000"), [], node_count=4),
 }
