@@ -221,11 +221,8 @@ groups:
             or more cores.
           runbook: docs/operate/troubleshooting.md#compactions-behind
 
-      # The alerts for the counters name the node, so this one only stands in for them.
       - alert: RasputinAsyncWritesLost
-        expr: |
-          max by (job) (rasputin_problem{id="async-writes-lost"}) > 0
-          unless on (job) ALERTS{alertname=~"RasputinEarlyWrites.*"}
+        expr: max by (job) (rasputin_problem{id="async-writes-lost"}) > 0
         for: 1m
         labels: {id: async-writes-lost, severity: warning}
         annotations:
