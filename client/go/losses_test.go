@@ -42,6 +42,8 @@ func TestASourceIsWholeOrRefusedAfterAPutThatStoredNothing(t *testing.T) {
 	buffered := bufio.NewReader(strings.NewReader("data"))
 	check(t, errorOf(objects.Put(background, "taken", buffered)))
 	checkIs(t, errorOf(objects.Put(background, "free", buffered)), ErrFailedPrecondition)
+	_, _ = buffered.Peek(1)
+	checkIs(t, errorOf(objects.Put(background, "free", buffered)), ErrFailedPrecondition)
 	buffered.Reset(strings.NewReader("data"))
 	checkWhole(buffered)
 }

@@ -3,6 +3,7 @@
 package rasputin
 
 import (
+	"bufio"
 	"bytes"
 	"io"
 	"reflect"
@@ -30,12 +31,36 @@ type spentSource struct {
 // resettableState copies the fields of a source that has the method Reset, and is otherwise nil.
 // Programs give such a source new content, as they do with a bufio.Reader from a pool.
 func resettableState(source io.Reader) any {
+	if buffered, is := source.(*bufio.Reader); is {
+		return placeOfBuffered(buffered)
+	}
 	_, simple := source.(interface{ Reset(io.Reader) })
 	_, failing := source.(interface{ Reset(io.Reader) error })
 	if value := reflect.ValueOf(source); (simple || failing) && value.Kind() == reflect.Pointer {
 		return value.Elem().Interface()
 	}
 	return nil
+}
+
+// bufferedPlace is what a Peek leaves as it is, unlike the fields of a bufio.Reader.
+type bufferedPlace struct {
+	inner    uintptr
+	position int64
+}
+
+func placeOfBuffered(buffered *bufio.Reader) (place bufferedPlace) {
+	field := reflect.ValueOf(buffered).Elem().FieldByName("rd")
+	if !field.IsValid() || field.IsNil() || field.Elem().Kind() != reflect.Pointer {
+		return place
+	}
+	place.inner = field.Elem().Pointer()
+	inner := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface()
+	if seeker, seeks := inner.(io.Seeker); seeks {
+		if position, err := seeker.Seek(0, io.SeekCurrent); err == nil {
+			place.position = position - int64(buffered.Buffered())
+		}
+	}
+	return place
 }
 
 func spend(source io.Reader) {

@@ -33,7 +33,7 @@ inline bool CopyOwnerAndRights(int from, int to) {
     if (bytes < 0 || fsetxattr(to, name, value.data(), static_cast<size_t>(bytes), 0) != 0)
       return false;
   }
-  return fchown(to, old.st_uid, old.st_gid) == 0 && fchmod(to, old.st_mode & 07777) == 0;
+  return fchown(to, old.st_uid, old.st_gid) == 0 && fchmod(to, old.st_mode & 0777) == 0;
 }
 
 }  // namespace rasputin::client

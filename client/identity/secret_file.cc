@@ -173,10 +173,12 @@ absl::Status ReplaceFile(const std::string& path, absl::string_view content, uin
   std::string temporary = path + ".XXXXXX";
   const int descriptor = mkostemp(temporary.data(), O_CLOEXEC);
   if (descriptor < 0) return WriteError(path, errno);
-  // A secret gets no rights for everybody, whatever the old file had.
+  // A secret takes no mode from a file that everybody could use.
   const int old = open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
-  if (struct stat kept = {}; CopyOwnerAndRights(old, descriptor) && fstat(descriptor, &kept) == 0)
-    mode = kept.st_mode & (0770 | mode);
+  struct stat kept = {};
+  if (CopyOwnerAndRights(old, descriptor) && fstat(descriptor, &kept) == 0 &&
+      (kept.st_mode & S_IRWXO & ~mode) == 0)
+    mode = kept.st_mode & 0777;
   if (old >= 0) close(old);
   int error = FillAndClose(descriptor, content, mode);
   if (error == 0 && std::rename(temporary.c_str(), path.c_str()) != 0) error = errno;

@@ -361,6 +361,8 @@ class Reading {
     const uint64_t due_at = NoteDueAt(scope_, *note, query_.keep_ms(), now);
     if (due_at > now) {
       due->set_next_due(std::min(due->next_due(), due_at));
+      if (note->state() == ObjectNote::STATE_ENDING && note->ends() <= now)
+        due->set_kept_bytes(due->kept_bytes() + note->head().size());
     } else {
       storage::v1::ObjectNotesDue::Note* added = due->add_notes();
       added->set_name(key.name);

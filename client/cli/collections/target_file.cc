@@ -55,11 +55,13 @@ TargetFile::~TargetFile() {
 
 absl::Status TargetFile::Find(const std::string& path) {
   path_ = path;
-  if (const std::optional<int> descriptor = NamedDescriptor(path)) {
+  if (struct stat there = {}; stat(path.c_str(), &there) == 0) old_ = there;
+  // A pipe is opened anew, because its descriptor may not wait.
+  const bool is_pipe = old_.has_value() && S_ISFIFO(old_->st_mode);
+  if (const std::optional<int> descriptor = NamedDescriptor(path); descriptor && !is_pipe) {
     file_ = LocalFile(fcntl(*descriptor, F_DUPFD_CLOEXEC, 0));
     return Check(file_.is_open());
   }
-  if (struct stat there = {}; stat(path.c_str(), &there) == 0) old_ = there;
   if (old_.has_value() && !S_ISREG(old_->st_mode)) return absl::OkStatus();
   std::error_code error;
   std::filesystem::path behind_links = std::filesystem::canonical(path, error);
@@ -210,8 +212,7 @@ absl::Status TargetFile::Finish() {
   if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkName().c_str(), 0);
   if (old_.has_value()) {
     const LocalFile old(openat(folder_.fd(), name_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    if (old.is_open() && (old_->st_nlink > 1 || !CopyOwnerAndRights(old.fd(), file_.fd())))
-      return CopyInPlace();
+    if (old.is_open() && !CopyOwnerAndRights(old.fd(), file_.fd())) return CopyInPlace();
   }
   if (fsync(file_.fd()) != 0) return Check(false);
   if (renameat(folder_.fd(), draft_.c_str(), folder_.fd(), name_.c_str()) != 0) {
@@ -230,14 +231,15 @@ absl::Status TargetFile::CopyInPlace() {
   if (fallocate(target.fd(), FALLOC_FL_KEEP_SIZE, 0, draft.st_size) != 0 &&
       (errno == ENOSPC || errno == EDQUOT))
     return Check(false);
-  for (off_t offset = 0; offset < draft.st_size;) {
-    if (sendfile(target.fd(), file_.fd(), &offset, draft.st_size - offset) <= 0)
-      return Check(false);
-  }
-  if (ftruncate(target.fd(), draft.st_size) != 0) return Check(false);
+  bool ok = true;
+  for (off_t offset = 0; ok && offset < draft.st_size;)
+    ok = sendfile(target.fd(), file_.fd(), &offset, draft.st_size - offset) > 0;
+  ok = ok && ftruncate(target.fd(), draft.st_size) == 0;
   const std::array<timespec, 2> times = {timespec{0, UTIME_OMIT}, draft.st_mtim};
-  futimens(target.fd(), times.data());
-  return Check(fsync(target.fd()) == 0);
+  if (ok) futimens(target.fd(), times.data());
+  if (ok && fsync(target.fd()) == 0) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      Check(false).message(), "; it may hold only a part of the object, so get that again"));
 }
 
 absl::Status TargetFile::Check(bool ok) {

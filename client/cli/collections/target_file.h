@@ -50,8 +50,8 @@ class TargetFile {
   absl::Status Write(absl::string_view bytes);
   // Gives the file the time at which this version was written.
   void SetTime(uint64_t version) const;
-  // An old file keeps its owner, its rights and its other names. Where a rename cannot do that, its
-  // content is overwritten.
+  // An old file keeps its owner and its rights. Where a rename cannot do that, its content is
+  // overwritten. Otherwise its hard links, such as those of a snapshot, keep the old content.
   absl::Status Finish();
   // Leaves a marked draft for a later run, and returns whether there is one.
   bool Keep() { return keeps_ = marked_; }

@@ -12,9 +12,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdint>
+#include <fstream>
 #include <sstream>
 #include <thread>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
@@ -36,6 +39,17 @@ pid_t ParentOfProcess(pid_t pid) {
   pid_t parent = 0;
   fields >> state >> parent;
   return parent;
+}
+
+// `mask` names a line of the process's status, such as "SigCgt:".
+bool HasSignalIn(pid_t pid, absl::string_view mask, int signal) {
+  std::ifstream status(absl::StrCat("/proc/", pid, "/status"));
+  for (std::string line; std::getline(status, line);) {
+    uint64_t bits = 0;
+    if (absl::StartsWith(line, mask) && absl::SimpleHexAtoi(line.substr(mask.size()), &bits))
+      return (bits >> (signal - 1) & 1) != 0;
+  }
+  return false;
 }
 
 std::multimap<pid_t, pid_t> ProcessesByParent() {
@@ -136,6 +150,24 @@ bool ChildProcess::IsRunning(bool with_daemons) {
 void ChildProcess::Signal(int signal, bool spares_group) const {
   for (const pid_t pid : Family()) {
     if (!spares_group || getpgid(pid) != getpgrp()) kill(pid, signal);
+  }
+}
+
+// A process that reads its signals from a descriptor blocks them instead.
+void ChildProcess::Notify(int signal, bool spares_group) const {
+  std::set<pid_t> catchers = Family();
+  std::erase_if(catchers, [signal](pid_t pid) {
+    return !HasSignalIn(pid, "SigCgt:", signal) && !HasSignalIn(pid, "SigBlk:", signal);
+  });
+  if (catchers.empty()) return Signal(signal, spares_group);
+  for (const pid_t pid : catchers) {
+    if (!spares_group || getpgid(pid) != getpgrp()) kill(pid, signal);
+  }
+}
+
+void ChildProcess::EndDeaf(int signal) const {
+  for (const pid_t pid : Family()) {
+    if (HasSignalIn(pid, "SigIgn:", signal)) kill(pid, SIGTERM);
   }
 }
 

@@ -29,12 +29,16 @@ class ChildProcess {
   bool IsRunning(bool with_daemons);
   // Sends a signal to the program and all that it has started. It may spare this process group.
   void Signal(int signal, bool spares_group = false) const;
-  // Sends SIGTERM to them, and SIGKILL to those that are left after `grace`.
+  // Sends a signal such as SIGHUP only to those that catch it, if there are any. So a reload ends
+  // neither the workers of a service nor the script around it.
+  void Notify(int signal, bool spares_group) const;
+  // Sends SIGTERM to those that ignore the signal, as the background jobs of a shell do SIGINT.
+  void EndDeaf(int signal) const;
+  std::set<pid_t> Family() const;
+  // Sends SIGTERM to all, and SIGKILL to those that are left after `grace`.
   void Stop(std::chrono::milliseconds grace);
 
  private:
-  std::set<pid_t> Family() const;
-
   pid_t pid_ = 0;
   std::optional<int> exit_code_;
   std::set<pid_t> strangers_;  // This process had these children before, as after a shell's exec.

@@ -18,6 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/cancellation.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
@@ -101,6 +102,39 @@ int HoldUntilSignal(const Context& context, const LockOptions& options, Lock* lo
   return released.ok() ? kDone : context.Fail(released, true);
 }
 
+// Returns when the command and its children have ended, or the lock is lost.
+void PassSignalsOn(const Context& context, const SignalTally& signals, ChildProcess* child,
+                   Lock* lock) {
+  // The command may have been told to end before the tally began.
+  int ending = Interrupt::signal();
+  if (ending != 0) child->Signal(ending);
+  bool is_ending = ending != 0;
+  auto note_at = std::chrono::steady_clock::time_point::min();
+  while (child->IsRunning(/*with_daemons=*/is_ending) && lock->status().ok()) {
+    const auto now = std::chrono::steady_clock::now();
+    const bool has_ended = child->Poll().has_value();
+    if (has_ended && (ending == SIGINT || ending == SIGQUIT))
+      child->EndDeaf(std::exchange(ending, 0));
+    if (has_ended && note_at == decltype(note_at)::min()) note_at = now + std::chrono::seconds(1);
+    if (has_ended && now >= note_at) {
+      note_at = decltype(note_at)::max();
+      context.Note(absl::StrCat("the command has ended, and the lock is kept for its children: ",
+                                absl::StrJoin(child->Family(), " ")));
+    }
+    // Looking for children reads all of /proc.
+    lock->lost().Await(NextLook() + std::chrono::milliseconds(has_ended ? 40 : 0));
+    for (const auto [signal, is_typed] : signals.Take()) {
+      if (signal != SIGTERM && signal != SIGINT && signal != SIGQUIT) {
+        child->Notify(signal, /*spares_group=*/is_typed);
+        continue;
+      }
+      ending = signal;
+      is_ending = true;
+      child->Signal(signal, /*spares_group=*/is_typed);
+    }
+  }
+}
+
 int RunUnderLock(const Context& context, const LockOptions& options,
                  const std::vector<std::string>& command, Lock* lock) {
   const std::string token = absl::StrCat(lock->token());
@@ -115,21 +149,7 @@ int RunUnderLock(const Context& context, const LockOptions& options,
                               "': ", std::strerror(error), "; check its name and PATH"));
     return error == ENOENT ? 127 : 126;  // Shells use these codes.
   }
-  // The command may have been told to end before the tally began.
-  if (Interrupt::signal() != 0) child.Signal(Interrupt::signal());
-  bool is_signalled = false;
-  bool has_noted = false;
-  while (child.IsRunning(/*with_daemons=*/is_signalled) && lock->status().ok()) {
-    const bool has_ended = child.Poll().has_value();
-    if (has_ended && !is_signalled && !std::exchange(has_noted, true))
-      context.Note("the command has ended, and the lock is kept until its children have");
-    // Looking for children reads all of /proc.
-    lock->lost().Await(NextLook() + std::chrono::milliseconds(has_ended ? 40 : 0));
-    for (const auto [signal, is_typed] : signals.Take()) {
-      is_signalled |= signal != SIGWINCH;
-      child.Signal(signal, /*spares_group=*/is_typed);
-    }
-  }
+  PassSignalsOn(context, signals, &child, lock);
   // A lease is reported as lost a tenth of its time before it can end [T-25].
   const std::chrono::milliseconds grace = options.ttl / 20;
   if (const absl::Status lost = lock->status(); !lost.ok()) {

@@ -4,7 +4,7 @@
 const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
-const { consuming } = require('./spent');
+const { consuming, noting, spend } = require('./spent');
 const { collect } = require('./streams');
 const { namesOf, service, toBigInt, toNumber, toTexts } = require('./wire');
 
@@ -183,7 +183,12 @@ class Timeseries {
 
   /** @type {api.Timeseries['deleteSeries']} */
   deleteSeries(metric, conditions, options = {}) {
-    return consuming(() => this.#deleteSeries(metric, conditions, options));
+    // Without conditions it deletes all series, so even a dry run spends an iterator.
+    /** @type {object[]} */
+    const sources = [];
+    const deleted = noting(sources, () => this.#deleteSeries(metric, conditions, options));
+    spend(sources);
+    return deleted;
   }
 
   /**

@@ -34,6 +34,13 @@ test('an iterator is refused after a failed call has read it, but an array is no
   }
 });
 
+test('a dry run leaves no empty iterator with which all series would be deleted', async (t) => {
+  const series = (await connect(t, { 'timeseries/DeleteSeries': answer() })).timeseries('t');
+  const conditions = only({ label: 'l', values: ['v'] });
+  await series.deleteSeries('m', conditions, { dryRun: true });
+  await assert.rejects(series.deleteSeries('m', conditions), FailedPreconditionError);
+});
+
 test('a stream is refused after a put whose condition did not hold', async (t) => {
   const objects = (await connect(t, { 'object/Put': answer() })).objects('o');
   const source = Readable.toWeb(Readable.from([Buffer.from('data')]));

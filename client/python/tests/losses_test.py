@@ -1,6 +1,7 @@
 """Tests that no argument, buffer or worker loses data silently [L-27] [L-28] [L-29] [L-30]."""
 
 import asyncio
+import concurrent.futures
 import gzip
 import io
 import os
@@ -121,6 +122,12 @@ def test_a_failed_download_leaves_the_position_and_the_length(client, tmp_path, 
             client.objects("o").download("name", Failing(file), length=2 * MIB)
         assert file.tell() == 2
     assert (tmp_path / "sink").stat().st_size == size
+
+
+def test_downloads_into_one_file_do_not_overwrite_each_other(client, tmp_path):
+    with open(tmp_path / "sink", "wb") as file, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda _: client.objects("o").download("name", file, length=MIB), range(32)))
+    assert (tmp_path / "sink").stat().st_size == 32 * MIB
 
 
 def test_a_used_sink_that_cannot_seek_is_refused(client):

@@ -195,6 +195,11 @@ class ObjectTest(ObjectCase):
         self.ok("Delete")
         until(lambda: self.call("Put", name=b"p").code == "OK", "room")
 
+    def test_replaced_objects_go_early_when_they_exceed_the_quota(self):
+        self.cluster.rasputin("collection", "update", self.collection, "--quota-bytes", 6 * MIB)
+        versions = [self.ok("Put", data=DATA).version for _ in range(5)]
+        until(lambda: self.call("Get", version=versions[0]).code == "NOT_FOUND", "the removal")
+
     def test_what_only_the_history_keeps_is_read_by_its_version_and_fills_no_quota(self):
         self.cluster.rasputin("collection", "update", self.collection, "--history=1h")
         versions = {size: self.ok("Put", data=DATA[:size]).version for size in (0, MIB, MIB + 1)}

@@ -231,7 +231,7 @@ class FolderTest(TreeCase):
             subprocess.run(self.cluster.command_line(*self.words(["get", "new", "/dev/stderr"])),
                            stdout=subprocess.DEVNULL, stderr=log, check=True)
         self.assertEqual([(self.folder / name).read_bytes() for name in ("private", "twin", "log")],
-                         [b"new", b"new", before + b"new"])
+                         [b"new", b"linked", before + b"new"])
         self.assertEqual(len(list(self.folder.iterdir())), 4)
 
     def test_a_failure_that_would_hit_every_file_ends_the_command(self):

@@ -113,7 +113,7 @@ class HabitsTest(unittest.TestCase):
             self.assertEqual(holder.stdout.readline(), word + "\n")
         self.cli("lock service --timeout 2s -- true", 1)
         pathlib.Path(pipe).write_text("done\n")
-        self.assertEqual(holder.wait(), 128 + signal.SIGHUP)
+        self.assertEqual(holder.wait(), 128 + signal.SIGTERM)
         self.cli("lock service -- true")
 
     def test_a_lock_awaits_a_job_in_the_background_but_no_daemon(self):
@@ -123,6 +123,18 @@ class HabitsTest(unittest.TestCase):
         self.cli("lock job --timeout 2s -- true", 1)
         os.kill(job, signal.SIGKILL)
         self.assertEqual(holder.wait(), 0)
+
+    def test_an_interrupt_also_ends_the_jobs_that_ignore_it(self):
+        script = "sleep 600 & while [ $(cat /proc/$!/comm) != sleep ]; do :; done; echo $!; wait"
+        command = self.server.command_line("lock", "deaf", "--", "sh", "-c", script)
+        holder = self.enterContext(subprocess.Popen(
+            command, stdout=subprocess.PIPE,
+            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)))
+        self.addCleanup(holder.kill)
+        job = int(holder.stdout.readline())
+        holder.send_signal(signal.SIGINT)
+        self.assertEqual(holder.wait(), 128 + signal.SIGINT)
+        self.assertFalse(os.path.exists(f"/proc/{job}"))
 
     def test_a_listener_sees_the_next_leader(self):
         first = self.start("elect leader one")

@@ -39,12 +39,20 @@ ObjectTarget Step(const ClockReading& now, ObjectTarget target) {
 
 }  // namespace
 
-// Deleting objects must cure a full disk or quota, even if that cuts off their readers.
-uint64_t PieceCollector::KeepMs(const type::v1::Collection& collection) const {
+// Deleting objects must cure a full disk or quota, even if that cuts off their readers. Ended
+// objects do not count against the quota, but a range keeps no more of them than that.
+uint64_t PieceCollector::KeepMs(const UpkeepRange& range) const {
   const DiskSpace disk = options_->disk_space ? options_->disk_space() : DiskSpace();
   const uint64_t wanted = std::min(options_->objects.keep_free_bytes_min, disk.capacity_bytes / 5);
-  return collection.over_quota() || disk.available_bytes < wanted ? 0
-                                                                  : collection.options().keep_ms();
+  const uint64_t quota = range.collection.options().quota_bytes();
+  const auto pass = passes_.find(range.descriptor.range_id());
+  // A pass that has begun for this reason goes on for it.
+  const bool keeps_too_much = quota != 0 && pass != passes_.end() &&
+                              (pass->second.kept_bytes > quota ||
+                               (pass->second.resume_key.has_value() && pass->second.basis[2] == 0));
+  return range.collection.over_quota() || keeps_too_much || disk.available_bytes < wanted
+             ? 0
+             : range.collection.options().keep_ms();
 }
 
 const PieceCollector::Pass& PieceCollector::PassOf(const UpkeepRange& range, uint64_t keep_ms) {
@@ -65,7 +73,7 @@ const PieceCollector::Pass& PieceCollector::PassOf(const UpkeepRange& range, uin
 }
 
 Task<Duration> PieceCollector::Visit(UpkeepRange range) {
-  const uint64_t keep_ms = KeepMs(range.collection);
+  const uint64_t keep_ms = KeepMs(range);
   const Pass before = PassOf(range, keep_ms);
   if (!before.resume_key.has_value()) {
     const bool has_notes = before.next_due != ~uint64_t{0};
@@ -85,6 +93,7 @@ Task<Duration> PieceCollector::Visit(UpkeepRange range) {
 
   Pass& pass = passes_[range.descriptor.range_id()];
   pass.resume_key.reset();
+  pass.kept_bytes += due->kept_bytes();
   if (!due->resume_key().empty()) pass.resume_key = due->resume_key();
   if (due->notes().empty()) {
     const Duration cost = options_->upkeep_period * due->steps() /

@@ -34,9 +34,10 @@ class PieceCollector : public FrontContext {
     std::array<uint64_t, 3> basis{};
     uint64_t next_due = ~uint64_t{0};  // No note that it has seen is due before this version.
     Instant next_read_at{};
+    uint64_t kept_bytes = 0;  // It has seen ended objects of this size.
   };
 
-  uint64_t KeepMs(const type::v1::Collection& collection) const;
+  uint64_t KeepMs(const UpkeepRange& range) const;
   // Returns the pass that is under way, or the last one if no other is needed yet.
   const Pass& PassOf(const UpkeepRange& range, uint64_t keep_ms);
   // Ends the upload of a note if it is still due, removes its pieces, and then the note.

@@ -1,12 +1,21 @@
 """Takes a source or a sink back to where a failed transfer has found it [L-27]."""
 
 import contextlib
+import io
 import os
 from collections.abc import AsyncIterator, Iterator
 from typing import Any, Self
 
 from rasputin import _spent
 from rasputin.aio import _runtime as runtime
+
+
+def _size_of(sink: Any) -> int:
+    if isinstance(sink, io.BytesIO):
+        with sink.getbuffer() as view:
+            return view.nbytes
+    sink.flush()
+    return os.fstat(sink.fileno()).st_size
 
 
 class Bookmark:
@@ -43,12 +52,11 @@ class Bookmark:
         """Precedes each write to a sink."""
         is_first, self.moved = not self.moved, True
         self._offered += size
+        # Others may write to the same file, so nothing here moves it.
         if self.seeks and is_first:
-            self.seeks = False
             with contextlib.suppress(Exception):
-                self._size = await self._seek_end()
-                await runtime.use_file(self._stream.seek, self._start, patient=True)
-                self.seeks = True
+                self._start = await runtime.use_file(self._stream.tell, patient=True)
+                self._size = await runtime.use_file(_size_of, self._stream, patient=True)
 
     async def __aexit__(self, *_: object) -> None:
         stream, is_back = self._stream, False
@@ -64,17 +72,15 @@ class Bookmark:
                 _spent.mark(stream)
 
     async def _go_back(self) -> bool:
-        if self._size is not None and isinstance(self._start, int):
+        if self._offered:
+            if self._size is None or not isinstance(self._start, int):
+                return False
             kept = max(self._size, self._start)
             position = await runtime.use_file(self._stream.tell)
+            if position > kept + self._offered:
+                return False  # Another writer has written in between.
             # Bytes beyond the position are those of another writer.
-            if await self._seek_end() == position > kept:
-                if position > kept + self._offered:
-                    return False  # Another writer has appended in between.
+            if await runtime.use_file(_size_of, self._stream) == position > kept:
                 await runtime.use_file(self._stream.truncate, kept)
         await runtime.use_file(self._stream.seek, self._start)
         return True
-
-    async def _seek_end(self) -> int:
-        await runtime.use_file(self._stream.seek, 0, os.SEEK_END, patient=True)
-        return int(await runtime.use_file(self._stream.tell))

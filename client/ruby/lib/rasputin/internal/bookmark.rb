@@ -61,15 +61,14 @@ module Rasputin
         nil
       end
 
+      # Others may write to the same file, so nothing here moves it.
       def measure
-        @size = @start && possibly { seek_end.tap { @io.seek(@start) } }
+        @start &&= possibly { @io.pos }
+        @size = @start && possibly { size }
         move
       end
 
-      def seek_end
-        @io.seek(0, IO::SEEK_END)
-        @io.pos
-      end
+      def size = @io.respond_to?(:size) ? @io.size : @io.flush.stat.size
 
       # Removes what the transfer has added to the end of a sink, and tells whether it could.
       def cut_off
@@ -77,11 +76,10 @@ module Rasputin
 
         kept = [@size, @start].max
         position = @io.pos
-        # Bytes beyond the position are those of another writer.
-        return true unless position > kept && position == seek_end
-        return false if position > kept + @offered # Another writer has appended in between.
+        return false if position > kept + @offered # Another writer has written in between.
 
-        @io.truncate(kept)
+        # Bytes beyond the position are those of another writer.
+        @io.truncate(kept) if position > kept && position == size
         true
       end
     end
