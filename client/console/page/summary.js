@@ -17,7 +17,7 @@ const TITLES = {
   'split-brain': () => 'keys are served twice',
   'replicas-differ': () => 'the replicas of a range differ',
   'replica-replaced': (who) => `${who} had to halt a replica`,
-  'store-sick': (who) => `${who} fares much worse than the others`,
+  'store-sick': (who) => `${who} fares worse than the others`,
   'compactions-behind': (who) => `compactions are behind on ${who}`,
   'async-writes-lost': (who) => `${who} has lost early writes`,
   'messages-damaged': (who) => `messages to ${who} arrive damaged`,
@@ -62,13 +62,13 @@ function title(id, storeIds) {
   return TITLES[id]?.(ids.length > 0 ? named('store', ids) : 'a node', ids.length > 1) ?? id;
 }
 
-// The cluster itself uses the directory, and reads the client leases to find those that have ended.
+// The cluster itself uses the directory and polls the client leases.
 function usersRequests(cluster) {
   return sum(cluster.overview.collections.map((one) => one.collection_id === META_COLLECTION ? 0 :
       cluster.holdsLeases(one.collection_id) ? one.writes_per_second : requestsOf(one)));
 }
 
-// Says how much of the cluster works, whatever else is wrong.
+// Says how much of the cluster still works.
 function service(cluster) {
   const {overview, stores} = cluster;
   const answering = stores.filter((one) => one.reachable);
@@ -95,8 +95,7 @@ function trouble(cluster, problems) {
   return [mood, capital(headline), cluster.overview && service(cluster)];
 }
 
-// Returns the mood, the headline and the line below it. Only fresh answers can say that all is
-// well.
+// Returns the mood, the headline and its subline. Only fresh answers can say that all is well.
 function verdict(cluster, {overview, problems}) {
   if (overview.silent && (problems.silent || !problems.data)) {
     return ['gone', 'This node does not answer',
