@@ -276,7 +276,7 @@ absl::Status Store::Impl::Recover(const Recovered& recovered) {
 
 absl::Status Store::Impl::RunEarlyLedger(const ClockReading& now) {
   if (early.counters().window_bytes > 0) {
-    for (Replica* replica : replicas.awake()) replica->TendEarly(now, outbox.answers());
+    for (Replica* replica : replicas.awake()) replica->proposer().TendEarly(now, outbox.answers());
   }
   return early.Run(now.boot);
 }
@@ -437,7 +437,8 @@ StoreCounters Store::counters() const {
   counters.early = impl_->early.counters();
   if (counters.early.window_bytes > 0) {
     for (const auto& [range, replica] : impl_->replicas.all()) {
-      counters.early.window_since = std::min(counters.early.window_since, replica->EarlySince());
+      counters.early.window_since =
+          std::min(counters.early.window_since, replica->proposer().EarlySince());
     }
   }
   return counters;
@@ -476,7 +477,7 @@ void Store::OnDirectReads(const ClockReading& now, const DirectReadLoad& load) {
   work.bytes = load.answer_bytes;
   work.cpu = load.time;
   work.latency = load.time / static_cast<int64_t>(load.reads);
-  impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load);
+  impl_->loads.OnDirectReads(now.boot, load.range, work, &replica->load());
 }
 
 uint64_t Store::ShownDirectly(uint64_t keyspace) const {

@@ -82,7 +82,7 @@ void SessionSweeper::Look() {
   const auto& all = replicas_->all();
   auto next = all.lower_bound(*looks_from_);
   for (int i = 0; i < kReplicasPerLook && next != all.end(); ++i, ++next) {
-    next->second->AgeSessionCache();
+    next->second->state().data.sessions().Age();
     if (sweeps && replicas_->Leads(next->first)) led.push_back(next->first);
   }
   looks_from_ = next == all.end() ? std::nullopt : std::optional(next->first);

@@ -101,7 +101,7 @@ std::optional<Response> Comparer::Serve(const ClockReading& now, const Caller& c
     return replicas_->Mismatch(request);
   }
   if (!Leads(request.range, request.generation) || !replica->group().core().MayServeRead(now))
-    return replica->NotLeader();
+    return replica->state().NotLeader();
   const ReplicaContext& context = replicas_->context();
   Response response;
   if (const auto& last = context.integrity->VerdictOn(request.range); last.run_id() == run_id) {

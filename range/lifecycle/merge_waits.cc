@@ -9,7 +9,7 @@ MergeWaits::MergeWaits(ReplicaTable* replicas) : replicas_(replicas) {}
 // The merge command proves the commit, and nobody else may be left to announce it. A crash makes
 // the engine forget what was applied, and the other members may have absorbed the range already.
 void MergeWaits::Await(const ClockReading& now, const Replica& left) {
-  const AwaitedRange& awaited = *left.awaited();
+  const AwaitedRange& awaited = *left.applier().awaited();
   left_by_right_[awaited.right] = left.range();
   Replica* right = replicas_->Find(awaited.right);
   if (right == nullptr || !right->started()) return;  // Its creation is not replayed yet.

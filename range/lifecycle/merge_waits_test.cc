@@ -33,7 +33,7 @@ class MergeWaitsTest : public ReplicaBench {
     left->Submit(now, request, outbox.answers());
     Replicate(left);
     Apply(left);
-    ASSERT_TRUE(left->awaited().has_value());
+    ASSERT_TRUE(left->applier().awaited() != nullptr);
   }
 
   MergeWaits merge_waits{&replicas};

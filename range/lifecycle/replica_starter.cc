@@ -44,7 +44,7 @@ absl::Status ReplicaStarter::Restart(const ClockReading& now, Replica* replica,
   const bool any = std::any_of(orphans_.begin(), orphans_.end(),
                                [&](const auto& entry) { return is_child(entry.first); });
   if (any) {
-    committed = replica->LastSplitInto(
+    committed = replica->applier().LastSplitInto(
         [&](RangeId child) { return orphans_.count(child) != 0 && is_child(child); });
   }
   if (!committed.ok()) return committed.status();
@@ -65,7 +65,7 @@ absl::StatusOr<bool> ReplicaStarter::CreateChild(const ClockReading& now, SplitE
   applied.version_floor = split.version_floor;
   Replica* child = replicas_->Add(std::move(split.right), applied);
   if (!child->scope().window->empty()) {
-    replicas_->context().changes->OnSplit(RangeId(split.left.range_id()), child);
+    replicas_->context().changes->OnSplit(RangeId(split.left.range_id()), &child->state());
   }
   Pending pending;
   pending.hard_state.term = Term(kFirstTerm);

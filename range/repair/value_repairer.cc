@@ -162,7 +162,8 @@ absl::Status ValueRepairer::OnAnswer(const ClockReading& now, StoreId from, cons
     damaged_->values().erase(found);
     return CountRepair(now);
   }
-  if (answer.ahead() && replica->blocked && answer.applied_index() == replica->applied().value() &&
+  if (answer.ahead() && replica->applier().Is(ApplyState::kBlocked) &&
+      answer.applied_index() == replica->applied().value() &&
       damaged_->blocked().at(replica->range()).key == answer.key()) {
     return AskForSnapshots(now, from, replica, damage);
   }
@@ -217,7 +218,7 @@ absl::StatusOr<bool> ValueRepairer::Ask(const ClockReading& now, const std::stri
     Report(EventType::kValueDamaged, *replica, damage->name.size);
   }
   damage->asked_at = now.boot;
-  damage->wanted = replica->blocked;
+  damage->wanted = replica->applier().Is(ApplyState::kBlocked);
   damage->overdue = now.boot >= *damage->first_asked_at + kOverdueLeases * options_->lease_duration;
   // The page cache may hold what the disk has lost, or the file may be back.
   kv::ValueWatch watch;
@@ -289,12 +290,12 @@ void ValueRepairer::ReleaseReplicas() {
   for (auto it = blocked.begin(); it != blocked.end();) {
     Replica* replica = replicas_->Find(it->first);
     // A replica reloads its state when its last batch is written, and must be blocked until then.
-    if (!replica->IsWritten()) due_ = Instant::min();
-    if (!replica->IsWritten() || damaged_->values().count(it->second.key) != 0) {
+    if (!replica->state().IsWritten()) due_ = Instant::min();
+    if (!replica->state().IsWritten() || damaged_->values().count(it->second.key) != 0) {
       ++it;
       continue;
     }
-    replica->blocked = false;
+    replica->applier().Unblock();
     replicas_->Wake(replica);
     it = blocked.erase(it);
   }

@@ -1,4 +1,4 @@
-// A request that a replica has admitted and not yet executed, and an answer that it has made.
+// The requests that a replica has admitted and not yet executed, and an answer that it has made.
 //
 // They are plain values.
 
@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "consensus/core/types.h"
+#include "kv/format/command.h"
 #include "range/types/request.h"
 
 namespace rasputin::range {
@@ -47,6 +48,20 @@ struct PendingRequest {
   bool any_replica = false;  // It names a version or allows staleness, so it needs no lease.
   // This is set while the read waits for a job, because it needs the disk.
   std::shared_ptr<ColdRead> cold;
+};
+
+// A command that was proposed here, and whose caller waits for it to be applied.
+struct Proposal {
+  consensus::Term term;
+  consensus::Index index;
+  uint64_t origin_sequence = 0;
+  kv::Operation operation = kv::Operation::kNone;
+  Completion* completion = nullptr;
+  // Once it is applied, the caller may wait for locks or for a freeze until then.
+  consensus::Instant until = consensus::Instant::max();
+  consensus::Instant arrived;
+  uint64_t request_bytes = 0;
+  uint64_t version = 0;
 };
 
 }  // namespace rasputin::range

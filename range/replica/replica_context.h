@@ -32,6 +32,7 @@ class ChangeServer;
 class DamagedValues;
 class EarlyLedger;
 class IntegrityBook;
+struct ReplicaState;
 class StaleLocks;
 
 struct ReplicaContext {
@@ -45,8 +46,8 @@ struct ReplicaContext {
   LoadBook* loads = nullptr;
   consensus::Instant turn_began;  // The current turn began at this instant.
   consensus::Duration lease_duration{};
-  uint64_t next_origin_sequence = 1;            // Names proposals of this process.
-  std::function<class Replica*(RangeId)> find;  // Finds a local replica, or returns null.
+  uint64_t next_origin_sequence = 1;           // Names proposals of this process.
+  std::function<ReplicaState*(RangeId)> find;  // Finds a local replica, or returns null.
   size_t apply_entries_max = 512;
   kv::EmptySpans* empty_spans = nullptr;  // Lets scans skip spans of deleted rows.
   uint64_t scan_passes_max = 0;           // See kv::ScanPage.

@@ -143,14 +143,14 @@ std::vector<RangeReview> LoadReviewer::ReviewRanges(const ClockReading& now,
     RangeReview review = Review(now, splits >= options.splits_max, replica);
     if (review.split.split) {
       ++splits;
-      loads_->MeterOf(now.boot, replica->range(), &replica->load)->split_proposed = now.boot;
+      loads_->MeterOf(now.boot, replica->range(), &replica->load())->split_proposed = now.boot;
     }
     if (options.refuse_growth) RefuseGrowth(now, replica);
-    if (replica->load.meter != nullptr) replica->load.meter->active = false;
+    if (replica->load().meter != nullptr) replica->load().meter->active = false;
     return review;
   };
   for (Replica* replica : NextWithLoad(now, options.ranges_max)) {
-    const bool was_active = replica->load.meter->active;
+    const bool was_active = replica->load().meter->active;
     RangeReview review = review_replica(replica);
     if (was_active || !review.split.reason.empty()) reviews.push_back(std::move(review));
   }
@@ -171,14 +171,14 @@ std::optional<RangeReview> LoadReviewer::DescribeLoad(const ClockReading& now, R
                                                       bool briefly) {
   Replica* replica = replicas_->Find(range);
   if (replica == nullptr || !FollowLeadership(now, replica)) return std::nullopt;
-  if (!briefly || replica->load.size_bytes == 0) RefreshSize(now, replica);
+  if (!briefly || replica->load().size_bytes == 0) RefreshSize(now, replica);
   RangeReview review;
   review.descriptor = replica->descriptor();
   review.thresholds = ThresholdsOf(*replica);
   review.load = LoadOf(now, replica);
   review.load.set_store_share(HighestShareOf(now.boot, review.load, &loads_->total()));
   review.split = DecideSplit(SplitInputOf(now, replica), review.thresholds, options_->split);
-  const RangeMeter* meter = replica->load.meter.get();
+  const RangeMeter* meter = replica->load().meter.get();
   if (!briefly && meter != nullptr)
     review.operations = meter->histograms.Export(replica->scope().item_type != nullptr);
   return review;
@@ -190,7 +190,7 @@ void LoadReviewer::CarryLoad(const ClockReading& now, const RangeDescriptor& mer
   Replica* replica = replicas_->Find(RangeId(merged.range_id()));
   if (replica == nullptr || replica->descriptor().generation() != merged.generation()) return;
   if (!FollowLeadership(now, replica)) return;
-  RangeLoadState& load = replica->load;
+  RangeLoadState& load = replica->load();
   const auto ago = [&now](uint64_t seconds) {
     return now.boot - std::chrono::seconds(static_cast<int64_t>(std::min(seconds, kAgeMaxSeconds)));
   };
@@ -221,7 +221,7 @@ std::vector<RangeLoad> LoadReviewer::ListLoads(const ClockReading& now, size_t m
     Replica* replica = replicas_->Find(range);
     if (!HasLoad(now, replica)) continue;  // The next review removes it.
     LoadPeaks peaks;
-    busy.push_back({RatesOf(now.boot, replica->load.meter.get(), &peaks).requests(), replica});
+    busy.push_back({RatesOf(now.boot, replica->load().meter.get(), &peaks).requests(), replica});
   }
   if (busy.size() > max) {
     std::nth_element(busy.begin(), busy.begin() + static_cast<ptrdiff_t>(max), busy.end());
@@ -249,12 +249,12 @@ RangeLoad LoadReviewer::TotalLoad(const ClockReading& now) {
 void LoadReviewer::OnTurnCpu(const ClockReading& now, Duration cpu) {
   loads_->OnTurnCpu(now.boot, cpu, [this](RangeId range) {
     Replica* replica = replicas_->Find(range);
-    return replica == nullptr ? nullptr : &replica->load;
+    return replica == nullptr ? nullptr : &replica->load();
   });
 }
 
 bool LoadReviewer::FollowLeadership(const ClockReading& now, Replica* replica) {
-  RangeLoadState& load = replica->load;
+  RangeLoadState& load = replica->load();
   const uint64_t bounds = IdentityOf(replica->descriptor());
   if (std::exchange(load.bounds, bounds) != bounds) load.bounds_since = now.boot;
   if (!replicas_->Leads(replica->range())) {
@@ -292,7 +292,7 @@ SplitThresholds LoadReviewer::ThresholdsOf(const Replica& replica) const {
 
 void LoadReviewer::RefreshSizeIfStale(const ClockReading& now, const SplitThresholds& thresholds,
                                       Replica* replica) {
-  RangeMeter* meter = replica->load.meter.get();
+  RangeMeter* meter = replica->load().meter.get();
   const bool known = meter != nullptr && meter->size_asked != Instant::min();
   if (known && meter->bytes_since < thresholds.size_bytes() / kSizeParts &&
       now.boot < meter->size_asked + kSizeAge) {
@@ -306,17 +306,17 @@ void LoadReviewer::RefreshSize(const ClockReading& now, Replica* replica) {
   const std::vector<kv::KeySpan> spans =
       kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()});
   const kv::KeySpan sessions = kv::SessionSpan(descriptor.range_id());
-  replica->load.data_bytes = engine_->ApproximateBytes(spans[0].begin, spans[0].end);
-  replica->load.size_bytes =
-      replica->load.data_bytes + engine_->ApproximateBytes(sessions.begin, sessions.end);
-  RangeMeter* meter = replica->load.meter.get();
+  replica->load().data_bytes = engine_->ApproximateBytes(spans[0].begin, spans[0].end);
+  replica->load().size_bytes =
+      replica->load().data_bytes + engine_->ApproximateBytes(sessions.begin, sessions.end);
+  RangeMeter* meter = replica->load().meter.get();
   if (meter == nullptr) return;
   meter->bytes_since = 0;
   meter->size_asked = now.boot;
 }
 
 RangeLoad LoadReviewer::LoadOf(const ClockReading& now, Replica* replica) {
-  RangeLoadState& state = replica->load;
+  RangeLoadState& state = replica->load();
   RangeLoad load;
   load.set_range_id(replica->range().value());
   load.set_size_bytes(state.size_bytes);
@@ -342,7 +342,7 @@ RangeReview LoadReviewer::Review(const ClockReading& now, bool must_wait, Replic
   // A search that finds nothing is an attempt, too: it is not repeated each second.
   input.middle = [this, &now, replica] {
     std::optional<std::string> key = FindMiddle(now, replica);
-    RangeMeter* meter = replica->load.meter.get();
+    RangeMeter* meter = replica->load().meter.get();
     if (!key.has_value() && meter != nullptr) meter->split_proposed = now.boot;
     return key;
   };
@@ -351,10 +351,10 @@ RangeReview LoadReviewer::Review(const ClockReading& now, bool must_wait, Replic
 }
 
 SplitInput LoadReviewer::SplitInputOf(const ClockReading& now, Replica* replica) const {
-  RangeMeter* meter = replica->load.meter.get();
+  RangeMeter* meter = replica->load().meter.get();
   SplitInput input;
   input.descriptor = &replica->descriptor();
-  input.size_bytes = replica->load.data_bytes;
+  input.size_bytes = replica->load().data_bytes;
   input.series = SeriesOf(*replica, *engine_);
   if (meter == nullptr) return input;
   if (replica->scope().item_type != nullptr) {
@@ -381,7 +381,7 @@ std::optional<std::string> LoadReviewer::FindMiddle(const ClockReading& now, Rep
   };
   if (is_legal()) key = replica->RoundSplitKey(*key);
   if (!is_legal()) key.reset();
-  if (RangeMeter* meter = replica->load.meter.get(); meter != nullptr) {
+  if (RangeMeter* meter = replica->load().meter.get(); meter != nullptr) {
     meter->searched = now.boot;
     meter->indivisible = !key.has_value();
   }
@@ -391,10 +391,10 @@ std::optional<std::string> LoadReviewer::FindMiddle(const ClockReading& now, Rep
 // The refusal expires unless a review renews it, because a range that nobody splits must be able to
 // grow. So must a range that cannot be split because it holds one row.
 void LoadReviewer::RefuseGrowth(const ClockReading& now, Replica* replica) {
-  RangeMeter* meter = replica->load.meter.get();
+  RangeMeter* meter = replica->load().meter.get();
   if (meter == nullptr || replica->range().value() == kMetaRangeId) return;
   if (kv::IsNeverSplit(replica->descriptor().collection_type())) return;  // [E-17]
-  const uint64_t size_bytes = replica->load.data_bytes;
+  const uint64_t size_bytes = replica->load().data_bytes;
   meter->cap.Follow(size_bytes, CollectionThresholds(*replica).size_bytes());
   meter->full_until = Instant::min();
   if (size_bytes <= meter->cap.bytes()) return;
@@ -408,7 +408,7 @@ void LoadReviewer::RefuseGrowth(const ClockReading& now, Replica* replica) {
 
 bool LoadReviewer::HasLoad(const ClockReading& now, Replica* replica) {
   if (replica == nullptr || !FollowLeadership(now, replica)) return false;
-  std::unique_ptr<RangeMeter>& meter = replica->load.meter;
+  std::unique_ptr<RangeMeter>& meter = replica->load().meter;
   if (meter != nullptr && now.boot >= meter->last_request + LoadBook::kIdleAfter) meter.reset();
   return meter != nullptr;
 }

@@ -28,8 +28,8 @@ TEST_F(LoadReviewerTest, DescribesOnlyRangesThatItLeads) {
 }
 
 TEST_F(LoadReviewerTest, ContinuesAReviewWhereItStopped) {
-  AddLoneLeader()->RecordLoad(now, GetRequest("b"), "", 10);
-  AddLeader(Range(6, "m", "z", {1}))->RecordLoad(now, GetRequest("p"), "", 10);
+  AddLoneLeader()->state().RecordLoad(now, GetRequest("b"), "", 10);
+  AddLeader(Range(6, "m", "z", {1}))->state().RecordLoad(now, GetRequest("p"), "", 10);
   ReviewOptions one;
   one.ranges_max = 1;
   one.quiet_max = 0;

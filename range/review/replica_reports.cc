@@ -23,8 +23,8 @@ ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
   status.applied = replica.applied();
   status.halted = replica.halt() != nullptr;
   status.stuck = replica.halt() != nullptr && !replica.halt()->outvoted;
-  status.leader_store = replica.LeaderStore();
-  status.approximate_bytes = replica.load.size_bytes;
+  status.leader_store = replica.state().LeaderStore();
+  status.approximate_bytes = replica.load().size_bytes;
   status.versions = replica.SummarizeVersions();
   if (!replica.started()) return status;
   const consensus::Core& core = replica.group().core();
@@ -48,7 +48,7 @@ std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockRea
     if (core.role() != consensus::Role::kLeader || !core.MayServeRead(now)) continue;
     LedRange one;
     one.range = range;
-    one.approximate_bytes = replica->load.size_bytes;
+    one.approximate_bytes = replica->load().size_bytes;
     for (const consensus::MemberProgress& member : core.ListProgress(now)) {
       if (!member.needs_snapshot) continue;
       const auto* lagging = FindReplica(replica->descriptor(), member.id);
@@ -81,7 +81,7 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
     if (!descriptor.vacant()) {
       Census::Collection& collection = census.collections[descriptor.collection_id()];
       ++collection.ranges;
-      collection.size_bytes += replica->load.size_bytes;
+      collection.size_bytes += replica->load().size_bytes;
     }
     for (const consensus::MemberProgress& member : replica->group().core().ListProgress(now)) {
       const auto* found = FindReplica(descriptor, member.id);
@@ -94,7 +94,7 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
         census.lagging.push_back({range.value(), found->store_id()});
       }
     }
-    if (const uint64_t waiting = replica->RequestsAwaitingLocks(); waiting > 0) {
+    if (const uint64_t waiting = replica->lock_waits().size(); waiting > 0) {
       census.lock_queues.push_back({range.value(), descriptor.collection_id(), waiting});
     }
   }

@@ -127,7 +127,7 @@ void OutgoingSnapshots::BeginTransfer(const ClockReading& now, const Transfer& t
   CHECK(batch_->Empty());
   SnapshotSenderOptions options;
   options.snapshot_id = next_snapshot_id_++;
-  options.position = replica->applied_position();
+  options.position = replica->state().applied_position();
   options.retry_interval = options_->lease_duration / 4;
   options.timeout = kSnapshotTimeoutLeases * options_->lease_duration;
   storage::v1::SnapshotHeader header;

@@ -18,7 +18,10 @@ bool IsLeader(const Replica& replica) {
 }  // namespace
 
 ReplicaTable::ReplicaTable(ReplicaContext context) : context_(std::move(context)) {
-  context_.find = [this](RangeId range) { return Find(range); };
+  context_.find = [this](RangeId range) {
+    Replica* replica = Find(range);
+    return replica == nullptr ? nullptr : &replica->state();
+  };
   context_.damaged = &damaged_;
   context_.integrity = &integrity_;
 }
@@ -32,10 +35,11 @@ Replica* ReplicaTable::FindByKey(const std::string& key) const {
 
 std::vector<Replica*> ReplicaTable::HeldUpBy(Replica* replica) const {
   std::vector<Replica*> chain = {replica};
-  const bool stands = replica->blocked || replica->halt() != nullptr;
+  const bool stands = replica->applier().Is(ApplyState::kBlocked) || replica->halt() != nullptr;
   for (size_t i = 0; stands && i < chain.size(); ++i) {
     for (const auto& [range, left] : replicas_) {
-      if (left->awaited().has_value() && left->awaited()->right == chain[i]->range()) {
+      const AwaitedRange* awaited = left->applier().awaited();
+      if (awaited != nullptr && awaited->right == chain[i]->range()) {
         chain.push_back(left.get());
       }
     }

@@ -156,7 +156,7 @@ void ReplicaBench::Replicate(Replica* replica) {
 
 void ReplicaBench::Apply(Replica* replica) {
   ApplyResults results;
-  if (!replica->ApplyCommitted(&batch, &results, /*bytes_max=*/1 << 20).value()) return;
+  if (!replica->applier().ApplyCommitted(&batch, &results, /*bytes_max=*/1 << 20).value()) return;
   CHECK(batch.Commit().ok());
   replica->OnCommitted();
 }

@@ -43,7 +43,7 @@ Applier::Applier(const kv::Engine* engine, kv::IndexedBatch* batch, Observer* ob
 void Applier::Enqueue(Replica* replica) {
   if (stalled()) {
     awaiting_engine_.insert(replica->range());
-  } else if (replica->LoadAhead()) {
+  } else if (replica->applier().LoadAhead()) {
     applying_.push_back(replica);
   }
 }
@@ -87,7 +87,8 @@ absl::Status Applier::FillBatch(const ClockReading& now, const std::vector<Repli
       applying_.push_back(replica);
       continue;
     }
-    const absl::StatusOr<bool> applied = replica->ApplyCommitted(batch_, &results_, bytes_max);
+    const absl::StatusOr<bool> applied =
+        replica->applier().ApplyCommitted(batch_, &results_, bytes_max);
     if (!applied.ok()) return applied.status();
     OnApplied(now, replica, *applied);
   }
@@ -98,9 +99,9 @@ void Applier::OnApplied(const ClockReading& now, Replica* replica, bool applied_
   RevokeReadPermitIfChanged(replica);
   UpdateReadPermit(*replica);
   if (applied_any) in_batch_.push_back(replica);
-  if (replica->awaited().has_value()) {
+  if (replica->applier().awaited() != nullptr) {
     merge_waits_->Await(now, *replica);
-  } else if (!applied_any && engine_->bulk() != nullptr && replica->HasApplicable()) {
+  } else if (!applied_any && engine_->bulk() != nullptr && replica->applier().HasApplicable()) {
     awaiting_sync_.insert(replica->range());
     wake_at_ = std::min(wake_at_, now.boot + kSyncPollInterval);
   }

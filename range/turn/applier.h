@@ -54,7 +54,7 @@ class Applier {
 
  private:
   absl::Status FillBatch(const ClockReading& now, const std::vector<Replica*>& applying);
-  // Follows each Replica::ApplyCommitted, before the batch is written.
+  // Follows each ReplicaApplier::ApplyCommitted, before the batch is written.
   void OnApplied(const ClockReading& now, Replica* replica, bool applied_any);
   absl::Status OnBatchWritten(const ClockReading& now, bool had_stalled);
 

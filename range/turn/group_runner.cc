@@ -56,21 +56,21 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
                        " could not be read: the store stops: it does not guess what stood there"));
     }
     replica->TendLocks(now, outbox_->answers());
-    if (!replica->log_failure().ok()) return replica->log_failure();
+    if (!replica->state().log_failure.ok()) return replica->state().log_failure;
     group.core().LimitUnapplied(read_ahead_bytes);
     if (group.Collect(&effects)) appended_.push_back(replica);
     RevokeReadPermitIfUncovered(replica);
-    for (const consensus::ReadIndexResult& read : effects.reads) replica->OnReadIndex(read);
+    for (const consensus::ReadIndexResult& read : effects.reads) {
+      replica->reader().OnReadIndex(read);
+    }
     effects.reads.clear();
     for (const ReplicaId member : effects.snapshots_wanted) {
       outgoing_->Enqueue(replica->range(), member);
     }
     effects.snapshots_wanted.clear();
-    replica->TendEarly(now, outbox_->answers());
-    replica->ExpireWaiters(now, 2 * lease_duration_, outbox_->answers());
-    replica->CheckFreezes(now, outbox_->answers());
-    if (replica->HasApplicable()) applier_->Enqueue(replica);
-    if (replica->HasReads()) reads_->Enqueue(replica);
+    replica->TendProposals(now, 2 * lease_duration_, outbox_->answers());
+    if (replica->applier().HasApplicable()) applier_->Enqueue(replica);
+    if (replica->reader().HasReads()) reads_->Enqueue(replica);
     // The slowest member has advanced, so the entries kept for it may be truncated.
     if (!replica->dirty && group.core().held_by_all() > log_->Start(replica->range()).index) {
       truncator_->MarkDirty(replica);
@@ -104,7 +104,7 @@ void GroupRunner::OnLogDurable(const ClockReading& now, Lsn durable) {
 }
 
 void GroupRunner::ReportLeader(Replica* replica) {
-  const StoreId leader = replica->LeaderStore();
+  const StoreId leader = replica->state().LeaderStore();
   if (leader == replica->reported_leader) return;
   replica->reported_leader = leader;
   observer_->OnLeader(replica->range(), leader);

@@ -38,8 +38,7 @@ bool HeldReads::Hold(const ClockReading& now, ReadAnswer* read) {
   if (!held.body.ParseFromString(std::string(request.body))) return false;
   const storage::v1::KeyspaceChangesRead& changes = held.body.changes();
   if (changes.wait_us() == 0 || !LacksRevision(response, changes.from())) return false;
-  ChangeSource* const source = read->replica;
-  if (std::optional<Response> refusal = source->RefuseChanges(now, request, false)) {
+  if (std::optional<Response> refusal = read->replica->state().RefuseChanges(now, request, false)) {
     response = *std::move(refusal);
     return false;
   }

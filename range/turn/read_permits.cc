@@ -36,7 +36,7 @@ std::optional<std::string> CollectionNameIn(const Request& read, uint64_t collec
 
 void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContext& context,
                      Replica* replica) {
-  if (const auto held = replica->permit.lock(); held != nullptr && held->Holds(now)) return;
+  if (const auto held = replica->state().permit.lock(); held != nullptr && held->Holds(now)) return;
   RevokeReadPermit(replica);
   const consensus::Core& core = replica->group().core();
   const RangeDescriptor& descriptor = replica->descriptor();
@@ -63,13 +63,13 @@ void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContex
   permit->granted_at = now;
   permit->clock_version = context.versions->Now();
   permit->until = core.LeaseEnd();
-  replica->permit = permit;
+  replica->state().permit = permit;
   UpdateReadPermit(*replica);
   context.ports->observer->OnReadPermit(permit);
 }
 
 void RevokeReadPermitIfUncovered(Replica* replica) {
-  const std::shared_ptr<ReadPermit> permit = replica->permit.lock();
+  const std::shared_ptr<ReadPermit> permit = replica->state().permit.lock();
   if (permit == nullptr) return;
   // The lease of a replica that does not lead lies in the past.
   const consensus::DualInstant end = replica->group().core().LeaseEnd();
@@ -77,24 +77,24 @@ void RevokeReadPermitIfUncovered(Replica* replica) {
 }
 
 void RevokeReadPermitIfChanged(Replica* replica) {
-  const std::shared_ptr<ReadPermit> permit = replica->permit.lock();
+  const std::shared_ptr<ReadPermit> permit = replica->state().permit.lock();
   if (permit == nullptr) return;
   if (permit->generation != replica->descriptor().generation()) RevokeReadPermit(replica);
 }
 
 void RevokeReadPermit(Replica* replica) {
-  if (const auto permit = replica->permit.lock()) permit->revoked.store(true);
-  replica->permit.reset();
+  if (const auto permit = replica->state().permit.lock()) permit->revoked.store(true);
+  replica->state().permit.reset();
 }
 
 void UpdateReadPermit(const Replica& replica) {
-  const std::shared_ptr<ReadPermit> permit = replica.permit.lock();
+  const std::shared_ptr<ReadPermit> permit = replica.state().permit.lock();
   if (permit == nullptr) return;
   const kv::RangeScope& scope = replica.scope();
   permit->ceiling.store(scope.floor);
   if (scope.locks != nullptr && scope.locks->BlocksScan({}, {}, /*at=*/0, scope.floor) != nullptr) {
     permit->floor.store(ReadPermit::kSuspended);
-  } else if (replica.IsWritten()) {
+  } else if (replica.state().IsWritten()) {
     permit->floor.store(scope.floor);
   }
 }

@@ -39,12 +39,13 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
   std::vector<ReadAnswer> done;
   for (Replica* replica : reading_) {
     const uint64_t closes = replicas_->context().closes_on_demand;
-    if (absl::Status status = replica->ExecuteReads(now, &done, outbox_->answers()); !status.ok()) {
-      return status;
-    }
+    const size_t first = done.size();
+    absl::Status status = replica->reader().ExecuteReads(now, &done, outbox_->answers());
+    if (!status.ok()) return status;
+    for (size_t i = first; i < done.size(); ++i) done[i].replica = replica;
     // A close must be logged, and a read that now waits for a lock needs a timer.
     if (replicas_->context().closes_on_demand != closes ||
-        replica->LocksDue() < replica->scheduled) {
+        replica->lock_waits().due() < replica->scheduled) {
       replicas_->Wake(replica);
     }
   }
@@ -54,7 +55,7 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
     const Request& request = read.pending.request;
     const bool same_range = read.generation.value() == replica.descriptor().generation();
     if (same_range && (!read.by_lease || replica.group().core().MayServeRead(after))) {
-      replica.RecordRead(now, after, read);
+      replica.reader().RecordRead(now, after, read);
       if (read.by_lease && kv::HasTrait(request.operation, kv::Trait::kEarnsPermit)) {
         GrantReadPermit(now, request, replicas_->context(), &replica);
       }
@@ -62,14 +63,15 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
         continue;
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
-      replica.RequeueRead(std::move(read));
+      replica.reader().Requeue(std::move(read));
     } else {
       outbox_->answers()->push_back({request.completion, replicas_->Mismatch(request)});
     }
   }
-  reading_.erase(std::remove_if(reading_.begin(), reading_.end(),
-                                [](const Replica* replica) { return !replica->HasReads(); }),
-                 reading_.end());
+  reading_.erase(
+      std::remove_if(reading_.begin(), reading_.end(),
+                     [](const Replica* replica) { return !replica->reader().HasReads(); }),
+      reading_.end());
   return absl::OkStatus();
 }
 

@@ -37,7 +37,7 @@ TEST_F(ReadServerTest, WithholdsTheAnswerIfTheLeaseEndedDuringTheRead) {
   Advance(kLease);
   ASSERT_TRUE(reads.Serve(turn_began).ok());
   EXPECT_TRUE(TakeOutcomes().empty());
-  EXPECT_TRUE(leader->HasReads());
+  EXPECT_TRUE(leader->reader().HasReads());
 }
 
 TEST_F(ReadServerTest, RefusesAReadThatWasAdmittedUnderAnotherGeneration) {

@@ -66,7 +66,8 @@ absl::Status RequestIntake::ChangeReplicas(const ClockReading& now, RangeId rang
                                            ", not ", generation.value(),
                                            ": look at its members again"));
   }
-  absl::Status status = replica->Change(now, change, completion, outbox_->answers());
+  absl::Status status =
+      replica->proposer().ChangeMembers(now, change, completion, outbox_->answers());
   replicas_->Wake(replica);
   return status;
 }

@@ -36,7 +36,7 @@ TEST_F(RequestIntakeTest, AStallRefusesWritesButNotReads) {
   intake.Submit(now, SetRequest("b"));
   intake.Submit(now, GetRequest("b"));
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOverloaded}));
-  EXPECT_TRUE(leader->HasReads());
+  EXPECT_TRUE(leader->reader().HasReads());
 }
 
 }  // namespace

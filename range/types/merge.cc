@@ -2,6 +2,8 @@
 
 #include "range/types/merge.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <set>
 #include <string>
@@ -253,6 +255,12 @@ absl::StatusOr<RangeDescriptor> AfterMergeStep(const RangeDescriptor& before,
     default:
       return absl::InvalidArgumentError("not a step of a merge");
   }
+}
+
+storage::v1::FreezeResult FreezeOf(const absl::Cord& body) {
+  storage::v1::MergeRanges merge;
+  CHECK(merge.ParseFromString(std::string(body))) << "was parsed before";
+  return merge.frozen();
 }
 
 storage::v1::AbsorbedRange AbsorbedBy(const MergeRanges& merge, const RangeDescriptor& after) {

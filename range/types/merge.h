@@ -10,6 +10,7 @@
 #include <set>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -38,6 +39,9 @@ bool IsFrozenBy(const RangeDescriptor& descriptor, uint64_t left_range_id);
 // cannot be taken, and INVALID_ARGUMENT if the command is not a step.
 absl::StatusOr<RangeDescriptor> AfterMergeStep(const RangeDescriptor& before,
                                                kv::Operation operation, absl::string_view body);
+
+// Returns the freeze that a kMerge names. AfterMergeStep must have accepted its `body`.
+storage::v1::FreezeResult FreezeOf(const absl::Cord& body);
 
 // Returns the permanent record of the range that `merge` absorbs. `after` is the left range's
 // descriptor after the merge.
