@@ -9,8 +9,8 @@ import re
 from references import RULE_DEFINITION
 from source_file import Finding, SourceFile
 
-_INDEX_PAGE = "ARCHITECTURE.md"
-_INDEX = re.compile(r"^## Index of rules$(.*?)(?=^## |\Z)", re.DOTALL | re.MULTILINE)
+# The index links into the server's insides, so it cannot be a part of the manual.
+_INDEX_PAGE = "tests/RULES.md"
 _INDEXED_RULE = re.compile(r"\b[A-Z]-\d+\b")
 _LINK = re.compile(r"(?:\]\(|^\[[^\]]+\]: +)([^)\s#]+)")
 # A link to a folder shows its README too.
@@ -31,8 +31,7 @@ def _check_index(documents: list[SourceFile]) -> list[Finding]:
     """Each rule must stand in a row of the index that links to the page which defines it."""
     indexed = set()
     for document in documents:
-        index = _INDEX.search(document.text) if document.path == _INDEX_PAGE else None
-        for row in index[1].splitlines() if index else []:
+        for row in document.lines if document.path == _INDEX_PAGE else []:
             indexed |= {(rule, _link_target(document, link))
                         for rule in _INDEXED_RULE.findall(row) for link in _LINK.findall(row)}
     return [document.finding(number, "index", f"list {rule} with this page in {_INDEX_PAGE}")

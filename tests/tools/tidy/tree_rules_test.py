@@ -64,12 +64,12 @@ class DocumentsTest(unittest.TestCase):
         self.assertEqual(self.rules({"docs/guide/a.md": text}), [])
 
     def test_wants_each_rule_in_the_index_beside_its_page(self):
-        def rules(index):
-            return self.rules({"kv/README.md": "**[T-1] A rule.** See [T-2].",
-                               "ARCHITECTURE.md": "## Index of rules\n" + index})
-        self.assertEqual(rules("| [kv](kv/README.md#rules) | T-1 a rule |"), [])
-        for index in ("| [kv](kv/README.md) | T-10 |", "| [range](range/README.md) | T-1 |",
-                      "## Next\n| [kv](kv/README.md) | T-1 |"):
+        def rules(index, page="tests/RULES.md"):
+            return self.rules({"kv/README.md": "**[T-1] A rule.** See [T-2].", page: index})
+        row = "| [kv](../kv/README.md#rules) | T-1 a rule |"
+        self.assertEqual(rules(row), [])
+        self.assertEqual(rules(row, "tests/README.md"), ["index"])
+        for index in ("| [kv](../kv/README.md) | T-10 |", "| [range](../range/README.md) | T-1 |"):
             self.assertEqual(rules(index), ["index"], index)
 
 
