@@ -37,6 +37,16 @@ nav:
       - docs/operate/disasters.md
       - docs/operate/*.md
   - Reference:
+      - docs/reference/grpc.md
+      - docs/reference/errors.md
+      - docs/reference/limits.md
+      - docs/reference/command-line.md
+      - docs/reference/flags.md
+      - docs/reference/metrics.md
+      - docs/reference/collections.md
+      - docs/reference/time-series.md
+      - docs/reference/etcd.md
+      - docs/reference/operations.md
       - docs/reference/*.md
       - Calls by service: docs/reference/calls
   - docs/*.md

@@ -39,10 +39,14 @@ print(client.get("handled").value)
 PAGES = [pathlib.Path("README.md"), *sorted(pathlib.Path("docs/guide").glob("*.md"))]
 # Its examples start nodes of their own; see tests/system/process/dev_node_test.py.
 PAGES.remove(pathlib.Path("docs/guide/testing.md"))
+LOGS = pathlib.Path("docs/guide/logs.md")
+# Its examples continue those of LOGS.
+DETAILS = pathlib.Path("docs/reference/collections.md")
 
 
 def blocks(page, language):
-    return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", page.read_text("utf-8"))
+    text = page.read_text("utf-8") + (DETAILS.read_text("utf-8") if page == LOGS else "")
+    return re.findall(rf"(?ms)^```{language}\n(.*?)^```$", text)
 
 
 def words(text):
@@ -98,8 +102,7 @@ class GuideTest(unittest.TestCase):
                     check(page)
 
     def test_the_worker_joins_again_after_its_processing_timeout(self):
-        page = pathlib.Path("docs/guide/logs.md")
-        (worker,) = [block for block in blocks(page, "python") if "def serve(" in block]
+        (worker,) = [block for block in blocks(LOGS, "python") if "def serve(" in block]
         printed = self.python(worker + LATE_HANDLER)
         self.assertIn("joining again", printed)
         self.assertEqual(printed.splitlines()[-1], "b'1'")

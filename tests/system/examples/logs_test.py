@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the C++ program that docs/guide/logs.md quotes against a real node."""
+"""Runs the C++ program that docs/reference/collections.md quotes against a real node."""
 
 import json
 import pathlib
@@ -12,7 +12,7 @@ from tests.harness.waiting import until
 
 
 def blocks(language):
-    manual = pathlib.Path("docs/guide/logs.md").read_text("utf-8")
+    manual = pathlib.Path("docs/reference/collections.md").read_text("utf-8")
     found = re.findall(rf"^```{language}\n(.*?)^```$", manual, re.MULTILINE | re.DOTALL)
     assert found, language
     return found
