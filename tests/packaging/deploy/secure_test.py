@@ -144,7 +144,8 @@ class ManifestsTest(unittest.TestCase):
                          set(OBJECTS) - {INIT} | {"Job/own", "Namespace/shop"})
 
     def test_the_manuals_patch_leaves_the_job_out(self):
-        patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*delete[^`]*)```", MANUAL)[1])
+        upgrades = pathlib.Path("docs/operate/upgrades.md").read_text()
+        patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*delete[^`]*)```", upgrades)[1])
         objects = manifests.render_secure(**patches, transformers=["same_image"])
         self.assertEqual(set(map(manifests.name_of, objects)), set(OBJECTS) - {INIT})
 

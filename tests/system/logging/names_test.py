@@ -45,7 +45,7 @@ def names_in_sources():
 
 
 def names_in_document():
-    tables = (ROOT / "docs/operate/monitoring.md").read_text("utf-8").split("\n## Events\n")[1]
+    tables = (ROOT / "docs/reference/operations.md").read_text("utf-8").split("\n## Events\n")[1]
     return {name for cell in re.findall(r"(?m)^\| (`[^|]*) \|", tables)
             for name in re.findall("`([^`]*)`", cell)}
 
@@ -67,7 +67,7 @@ class NamesTest(unittest.TestCase):
 
     def test_the_document_lists_every_name(self):
         self.assertEqual(sorted(names_in_sources() - names_in_document()), [],
-                         "Add these to docs/operate/monitoring.md.")
+                         "Add these to docs/reference/operations.md.")
 
     def test_every_listed_or_limited_name_is_logged(self):
         topics = (ROOT / "server/telemetry/logging/repeat_limit.cc").read_text("utf-8")

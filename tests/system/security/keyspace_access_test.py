@@ -33,8 +33,8 @@ FORGED_TOKEN = "rsk_" + "A" * 80
 
 def read_table():
     """Returns the cells of each row by the names of their columns."""
-    text = pathlib.Path("docs/operate/security.md").read_text("utf-8")
-    section = text.split("\n### Who may do what\n")[1].split("\n## ")[0]
+    text = pathlib.Path("docs/reference/operations.md").read_text("utf-8")
+    section = text.split("\n### Access at the port of a keyspace\n")[1].split("\n## ")[0]
     head, *rows = (line.split(" | ") for line in re.findall(r"(?m)^\| (.*) \|$", section))
     return {tuple(row[:3]): dict(zip(head[3:], row[3:])) for row in rows}
 
