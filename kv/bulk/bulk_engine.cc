@@ -469,17 +469,18 @@ void SeparatingEngine::TendReserve() {
 }
 
 absl::Status SeparatingEngine::SeekMissing() {
-  const uint64_t before = damaged_total();
   std::string place = sought_to_.value_or("");
-  const absl::StatusOr<bool> more = reader_.SeekMissing(ledger_.short_files(), &place);
-  missing_total_ += damaged_total() - before;
+  const absl::StatusOr<bool> more =
+      reader_.SeekMissing(ledger_.short_files(), &place, &missing_total_);
   if (!more.ok()) return more.status();
   stalled_slices_ = *more && place == sought_to_ ? stalled_slices_ + 1 : 0;
   sought_to_ = place;
   // Values that nobody has must not hide those that others could send.
   constexpr int kStalledSlicesMax = 50;
   if (stalled_slices_ == kStalledSlicesMax) {
-    for (const DamagedValue& value : reader_.ListDamaged()) reader_.ForgetDamage(value.key);
+    // One stays listed, or the store would look whole if the search found no further ones.
+    const std::vector<DamagedValue> listed = reader_.ListDamaged();
+    for (size_t i = 1; i < listed.size(); ++i) reader_.ForgetDamage(listed[i].key);
     has_passed_over_ = true;
   }
   if (*more) return absl::OkStatus();

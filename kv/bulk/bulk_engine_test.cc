@@ -273,6 +273,29 @@ TEST_F(BulkEngineTest, NoticesDamageAgainThatASnapshotBringsBackAfterItsRepair) 
   EXPECT_EQ(engine->bulk()->damaged_total(), 2u);
 }
 
+// A store that counts no missing value looks whole, and may take the place of the files' owner.
+TEST_F(BulkEngineTest, CountsAMissingValueThatAReaderMeetsBeforeTheSearch) {
+  const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
+  ASSERT_TRUE(staged->PutLost(Key(1), NameOf(Value(1))).ok());
+  ASSERT_TRUE(engine->Ingest(staged.get()).ok());
+  EXPECT_FALSE(engine->Get(Key(1)).ok());
+  Sweep();
+  EXPECT_FALSE(engine->bulk()->SeeksMissing());
+  EXPECT_EQ(engine->bulk()->missing_total(), 1u);
+}
+
+TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
+  constexpr int kListed = 512;
+  const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
+  for (int i = 0; i < kListed; ++i) {
+    ASSERT_TRUE(staged->PutLost(Key(10'000 + i), NameOf(Value(i))).ok());
+  }
+  ASSERT_TRUE(engine->Ingest(staged.get()).ok());
+  Settle(200);
+  EXPECT_FALSE(engine->bulk()->SeeksMissing());
+  EXPECT_FALSE(engine->bulk()->ListDamaged().empty());
+}
+
 TEST_F(BulkEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
   constexpr int kListed = 1024;
   Fill(kListed + 1);

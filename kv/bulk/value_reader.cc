@@ -207,8 +207,8 @@ absl::StatusOr<uint64_t> ValueReader::Verify(const LedgerRow& row) {
   return row.location.size;
 }
 
-absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BulkFileId>& files,
-                                              std::string* last) {
+absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BulkFileId>& files, std::string* last,
+                                              uint64_t* missing) {
   if (ListDamaged().size() >= kDamagedMax / 2) return true;
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(LedgerBound(""), kLedgerEnd);
   uint64_t steps = 0;
@@ -221,6 +221,7 @@ absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BulkFileId>& files,
       if (absl::IsUnavailable(read.status())) return true;
       if (!read.ok()) return read.status();
       if (*read != 0) steps += kSeekStepsMax / 16;
+      if (*read != 0 && IsDamaged(row->key, row->location)) ++*missing;
     }
     *last = std::string(at->key());
   }

@@ -44,8 +44,10 @@ class ValueReader {
 
   absl::StatusOr<uint64_t> VerifyNext(std::string* last);
   // Checks the next values of `files` after the ledger's key `*last`, as far as the list of damage
-  // has room. Returns false at the end.
-  absl::StatusOr<bool> SeekMissing(const std::set<BulkFileId>& files, std::string* last);
+  // has room. Adds the damaged ones to `*missing`, whoever met them first. Returns false at the
+  // end.
+  absl::StatusOr<bool> SeekMissing(const std::set<BulkFileId>& files, std::string* last,
+                                   uint64_t* missing);
   bool IsDamaged(const std::string& key, const Location& location) const;
   std::vector<DamagedValue> ListDamaged();
   void ForgetDamage(const std::string& key);
