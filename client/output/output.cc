@@ -13,6 +13,18 @@
 #include "api/text/hex.h"
 
 namespace rasputin::client {
+namespace {
+
+std::string PlainCellOf(const Json& value) {
+  if (value.is_boolean()) return value.get<bool>() ? "yes" : "no";
+  if (value.is_string()) return OrDash(value.get<std::string>());
+  if (value.is_number()) return value.dump();
+  std::string list;
+  for (const Json& one : value) absl::StrAppend(&list, list.empty() ? "" : ",", PlainCellOf(one));
+  return OrDash(list);
+}
+
+}  // namespace
 
 void SetBytes(Json* object, const std::string& name, const std::string& bytes) {
   if (IsUtf8(bytes)) {
@@ -63,6 +75,62 @@ std::string AlignedTable(const std::vector<std::vector<std::string>>& rows) {
     absl::StrAppend(&text, line, "\n");
   }
   return text;
+}
+
+Columns& Columns::Add(const std::string& heading, const std::string& name, Json value,
+                      const std::optional<std::string>& text) {
+  if (!heading.empty()) Cell(heading, text.has_value() ? *text : PlainCellOf(value));
+  if (!name.empty()) json_[name] = std::move(value);
+  return *this;
+}
+
+Columns& Columns::Cell(const std::string& heading, std::string text, std::string beside) {
+  cells_.push_back({heading, std::move(text), std::move(beside)});
+  return *this;
+}
+
+Columns& Columns::Nest(const std::string& name, const Columns& part) {
+  cells_.insert(cells_.end(), part.cells_.begin(), part.cells_.end());
+  return part.json_.is_null() ? *this : Field(name, part.json_);
+}
+
+Columns& Columns::Keep(const std::vector<std::string>& headings) {
+  const auto all = std::exchange(cells_, {});
+  for (const std::string& heading : headings) {
+    for (const auto& cell : all) {
+      if (cell[0] == heading) cells_.push_back(cell);
+    }
+  }
+  return *this;
+}
+
+std::vector<std::string> Columns::Headings() const {
+  std::vector<std::string> headings;
+  for (const auto& cell : cells_) headings.push_back(cell[0]);
+  return headings;
+}
+
+std::vector<std::string> Columns::Cells() const {
+  std::vector<std::string> texts;
+  for (const auto& cell : cells_) texts.push_back(cell[1]);
+  return texts;
+}
+
+Printout Columns::Description() const {
+  auto lines = cells_;
+  for (auto& line : lines) absl::AsciiStrToLower(&line[0]);
+  return {json_, AlignedTable(lines)};
+}
+
+Printout TableOf(std::vector<Columns> rows, const Columns& blank) {
+  Json list = Json::array();
+  std::vector<std::vector<std::string>> lines = {blank.Headings()};
+  for (Columns& row : rows) {
+    list.push_back(std::move(row.json()));
+    if (lines[0].empty()) lines[0] = row.Headings();
+    if (auto cells = row.Cells(); !cells.empty()) lines.push_back(std::move(cells));
+  }
+  return {std::move(list), lines[0].empty() ? "" : AlignedTable(lines)};
 }
 
 }  // namespace rasputin::client

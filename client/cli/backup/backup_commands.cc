@@ -121,12 +121,22 @@ absl::StatusOr<backup::service::Backup> ReadReport(const CommandLine& line,
   return report;
 }
 
+Columns SavedColumns(const backup::SavedCollection& saved, const backup::Amount& amount) {
+  return Columns()
+      .Add("COLLECTION", "name", saved.collection().name())
+      .Add("ROWS", "rows", amount.rows)
+      .Add("CHANGES", "changes", amount.changes)
+      .Add("BYTES", "bytes", amount.bytes)
+      .Field("dropped", saved.dropped())
+      .Field("interrupted", saved.interrupted());
+}
+
 int Describe(const Context& context, backup::Archive* archive, const Manifest& manifest,
              backup::Amounts amounts) {
   Json json = {{"encrypted", archive->codec().encrypts()}, {"bases", manifest.bases_size()}};
   SetMark(&json, "first_", manifest.first_mark());
   SetMark(&json, "last_", manifest.last_mark());
-  std::vector<std::vector<std::string>> table = {{"COLLECTION", "ROWS", "CHANGES", "BYTES"}};
+  std::vector<Columns> rows;
   std::string marks = absl::StrCat("first restore point ", MarkText(manifest.first_mark()),
                                    "\nlast restore point  ", MarkText(manifest.last_mark()), "\n");
   const uint64_t latest = std::max(manifest.last_mark(), manifest.partial_mark());
@@ -138,18 +148,9 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     const uint64_t last = std::min(saved.complete_to(), latest);
     if (last < first) continue;
     const std::string& name = saved.collection().name();
-    const backup::Amount& amount = amounts[saved.number()];
-    Json one = {{"name", name},
-                {"rows", amount.rows},
-                {"changes", amount.changes},
-                {"bytes", amount.bytes},
-                {"dropped", saved.dropped()},
-                {"interrupted", saved.interrupted()}};
-    SetMark(&one, "first_", first);
-    SetMark(&one, "last_", last);
-    json["collections"].push_back(one);
-    table.push_back({name, absl::StrCat(amount.rows), absl::StrCat(amount.changes),
-                     absl::StrCat(amount.bytes)});
+    rows.push_back(SavedColumns(saved, amounts[saved.number()]));
+    SetMark(&rows.back().json(), "first_", first);
+    SetMark(&rows.back().json(), "last_", last);
     if (first > manifest.first_mark())
       absl::StrAppend(&marks, name, " is saved from ", MarkText(first), "\n");
     if (saved.dropped()) absl::StrAppend(&marks, name, " was dropped after ", MarkText(last), "\n");
@@ -161,14 +162,15 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
         std::none_of(manifest.collections().begin(), manifest.collections().end(), follows_on))
       absl::StrAppend(&marks, name, " has a gap after ", MarkText(last), "\n");
   }
+  const Printout table = TableOf(std::move(rows), SavedColumns({}, {}));
+  if (!table.json.empty()) json["collections"] = table.json;
   for (const std::string& name : backup::ClosedAt(manifest, manifest.last_mark())) {
     json["closed"].push_back(name);
     absl::StrAppend(&marks, name, " was closed, and is not saved\n");
   }
   const absl::StatusOr<std::string> rights = DescribeSavedRights(archive, manifest, &json);
   if (!rights.ok()) return FailOnBackup(context, rights.status());
-  context.Write(json, AlignedTable(table) + marks + *rights);
-  return kDone;
+  return context.Print({json, table.text + marks + *rights});
 }
 
 // One run of `rasputin backup`.

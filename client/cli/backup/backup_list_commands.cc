@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32.h"
@@ -20,10 +19,6 @@ namespace {
 
 using ListedBackup = backup::service::Backup;
 
-bool IsListedOverdue(const ListedBackup& one) {
-  return one.overdue_after_ms() != 0 && one.age_ms() >= one.overdue_after_ms();
-}
-
 const char* CommandStateOf(const ListedBackup& one) {
   constexpr uint64_t kSilenceMsMax = 60'000;
   if (!one.running()) return "ended";
@@ -34,26 +29,27 @@ const char* CommandStateOf(const ListedBackup& one) {
   return one.follows() ? "following" : "running";
 }
 
-Json ListedBackupJson(const ListedBackup& one) {
-  Json json;
-  json["name"] = one.name();
-  json["name_crc32"] = api::Crc32(one.name());
-  json["collections"] =
-      std::vector<std::string>(one.collections().begin(), one.collections().end());
-  json["command"] = CommandStateOf(one);
-  const auto set_mark = [&json](const std::string& which, uint64_t mark) {
-    json[which + "_mark"] = mark == 0 ? Json() : Json(absl::StrCat(mark));
-    json[which + "_time"] = mark == 0 ? Json() : Json(backup::DateOf(mark));
-  };
-  set_mark("first", one.first_mark());
-  set_mark("last", one.last_mark());
-  json["age_ms"] = one.age_ms();
-  json["overdue_after_ms"] = one.overdue_after_ms();
-  json["overdue"] = IsListedOverdue(one);
-  json["problem"] = one.problem();
-  json["user"] = one.user();
-  json["last_report_ms"] = one.last_report_ms();
-  return json;
+Columns ListedBackupColumns(const ListedBackup& one) {
+  const auto mark = [](uint64_t at) { return at == 0 ? Json() : Json(absl::StrCat(at)); };
+  const auto time = [](uint64_t at) { return at == 0 ? Json() : Json(backup::DateOf(at)); };
+  const uint64_t limit_ms = one.overdue_after_ms();
+  const bool overdue = limit_ms != 0 && one.age_ms() >= limit_ms;
+  const std::string limit = limit_ms == 0 ? "never" : "after " + MillisecondsText(limit_ms);
+  return Columns()
+      .Add("NAME", "name", one.name(), Show(one.name(), /*hex=*/false))
+      .Field("name_crc32", api::Crc32(one.name()))
+      .Field("collections", one.collections())
+      .Add("COMMAND", "command", CommandStateOf(one))
+      .Field("first_mark", mark(one.first_mark()))
+      .Field("first_time", time(one.first_mark()))
+      .Field("last_mark", mark(one.last_mark()))
+      .Add("LAST MARK", "last_time", time(one.last_mark()))
+      .Add("AGE", "age_ms", one.age_ms(), TimeText(one.age_ms() / 1000))
+      .Field("overdue_after_ms", limit_ms)
+      .Add("OVERDUE", "overdue", overdue, overdue ? "YES" : limit)
+      .Add("PROBLEM", "problem", one.problem(), OrDash(Show(one.problem(), /*hex=*/false)))
+      .Field("user", one.user())
+      .Field("last_report_ms", one.last_report_ms());
 }
 
 int FailForBackupList(const Context& context, const absl::Status& error, bool mutation) {
@@ -69,20 +65,7 @@ int FailForBackupList(const Context& context, const absl::Status& error, bool mu
 int BackupsLs(const Context& context) {
   const auto backups = backup::BackupClient(context.options).List();
   if (!backups.ok()) return FailForBackupList(context, backups.status(), false);
-  Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {
-      {"NAME", "COMMAND", "LAST MARK", "AGE", "OVERDUE", "PROBLEM"}};
-  for (const ListedBackup& one : *backups) {
-    json.push_back(ListedBackupJson(one));
-    const std::string limit =
-        one.overdue_after_ms() == 0 ? "never" : "after " + MillisecondsText(one.overdue_after_ms());
-    rows.push_back({Show(one.name(), /*hex=*/false), CommandStateOf(one),
-                    one.last_mark() == 0 ? "-" : backup::DateOf(one.last_mark()),
-                    TimeText(one.age_ms() / 1000), IsListedOverdue(one) ? "YES" : limit,
-                    one.problem().empty() ? "-" : Show(one.problem(), /*hex=*/false)});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+  return context.Print(ListOf(*backups, ListedBackupColumns));
 }
 
 int BackupsForget(const Context& context) {

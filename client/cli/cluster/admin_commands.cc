@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <map>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
@@ -23,11 +21,8 @@ namespace rasputin::client {
 namespace {
 
 using type::v1::RangeDescriptor;
-using Rows = std::vector<std::vector<std::string>>;
 
 constexpr uint32_t kLoadsShown = 1000;
-
-std::string OrDash(uint64_t id) { return id == 0 ? "-" : absl::StrCat(id); }
 
 // Of the ranges that the store leads, as far as it knows them.
 void AddSizes(const type::v1::StoreLoad& store, std::map<uint64_t, uint64_t>* sizes) {
@@ -58,33 +53,25 @@ int RangeLs(const Context& context) {
     for (const auto& store : response->stores()) AddSizes(store.load(), &sizes);
   }
 
-  Json json = Json::array();
-  Rows rows = {{"RANGE", "COLLECTION", "START", "END", "GENERATION", "LEADER", "STORES", "SIZE",
-                "REQUESTS/S", "AGE"}};
-  for (const admin::v1::RangeRoute& route : *routes) {
+  return context.Print(ListOf(*routes, [&](const admin::v1::RangeRoute& route) {
     const RangeDescriptor& range = route.range();
+    const std::string name = range.vacant() ? "(vacant)" : names[range.collection_id()];
+    const auto size = sizes.find(range.range_id());
+    const bool sized = size != sizes.end();
     const auto load = loads.find(range.range_id());
     const bool busy = load != loads.end();
-    Json one = RangeJson(range);
-    const std::string name = range.vacant() ? "(vacant)" : names[range.collection_id()];
-    one["collection"] = name;
-    one["leader_store_id"] = route.leader_store_id();
-    const auto size = sizes.find(range.range_id());
-    one["size_bytes"] = size != sizes.end() ? Json(size->second) : Json();
-    one["load"] = busy ? LoadJson(load->second) : Json();
-    json.push_back(std::move(one));
-    const std::string start = UserKeyIn(range.start_key(), range.collection_id());
-    const std::string end = UserKeyIn(range.end_key(), range.collection_id());
-    rows.push_back(
-        {absl::StrCat(range.range_id()), name, start.empty() ? "-" : Show(start, context.hex()),
-         end.empty() ? "-" : Show(end, context.hex()), absl::StrCat(range.generation()),
-         OrDash(route.leader_store_id()), StoresOf(range),
-         size != sizes.end() ? api::SizeText(size->second) : "-",
-         busy ? RateText(load->second.reads_per_second() + load->second.writes_per_second()) : "-",
-         busy ? TimeText(load->second.age_seconds()) : "-"});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+    return RangeColumns(range, context.hex())
+        .Add("COLLECTION", "collection", name, name)
+        .Add("LEADER", "leader_store_id", route.leader_store_id(), OrDash(route.leader_store_id()))
+        .Add("SIZE", "size_bytes", sized ? Json(size->second) : Json(),
+             sized ? api::SizeText(size->second) : "-")
+        .Add("REQUESTS/S", "load", busy ? LoadColumns(load->second).json() : Json(),
+             busy ? RateText(load->second.reads_per_second() + load->second.writes_per_second())
+                  : "-")
+        .Cell("AGE", busy ? TimeText(load->second.age_seconds()) : "-")
+        .Keep({"RANGE", "COLLECTION", "START", "END", "GENERATION", "LEADER", "STORES", "SIZE",
+               "REQUESTS/S", "AGE"});
+  }));
 }
 
 int RangeDescribe(const Context& context) {
@@ -92,39 +79,7 @@ int RangeDescribe(const Context& context) {
   if (!range_id.ok()) return context.FailUsage(range_id.status());
   const auto response = Admin(context.options).DescribeRange(*range_id);
   if (!response.ok()) return context.Fail(response.status(), false);
-  const RangeDescriptor& range = response->range();
-  const int64_t lease_left_ms =
-      response->lease_left().seconds() * 1000 + response->lease_left().nanos() / 1000000;
-  const std::string start = UserKeyIn(range.start_key(), range.collection_id());
-  const std::string end = UserKeyIn(range.end_key(), range.collection_id());
-  Rows rows = {
-      {"range", absl::StrCat(range.range_id(), ", generation ", range.generation())},
-      {"collection", absl::StrCat(range.collection_id())},
-      {"start", start.empty() ? "-" : Show(start, context.hex())},
-      {"end", end.empty() ? "-" : Show(end, context.hex())},
-      {"stores", StoresOf(range)},
-      {"answered by store", absl::StrCat(response->store_id())},
-      {"leader's store", OrDash(response->leader_store_id())},
-      {"serving",
-       response->serving() ? absl::StrCat("yes, lease for ", lease_left_ms, " ms") : "no"},
-      {"term", absl::StrCat(response->term())},
-      {"log", absl::StrCat("applied ", response->applied_index(), ", committed ",
-                           response->committed_index(), ", last ", response->last_index())},
-      {"size", absl::StrCat("about ", response->approximate_bytes(), " bytes")},
-  };
-  if (response->locks() > 0) rows.push_back({"locks", LocksText(*response, Context::NowMs())});
-  if (response->keeps_history()) rows.push_back({"history", HistoryText(*response)});
-  if (response->has_load()) {
-    rows.push_back(
-        {"load", absl::StrCat(RateText(response->load().reads_per_second()), " reads/s, ",
-                              RateText(response->load().writes_per_second()), " writes/s")});
-    rows.push_back({"age", TimeText(response->load().age_seconds())});
-  }
-  for (const auto& decision : response->decisions()) {
-    rows.push_back({"decided", DecisionText(decision, Context::NowMs())});
-  }
-  context.Write(ReportJson(*response), AlignedTable(rows));
-  return kDone;
+  return context.Print(ReportColumns(*response, context.hex(), Context::NowMs()).Description());
 }
 
 int RangeSplit(const Context& context) {
@@ -138,8 +93,8 @@ int RangeSplit(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json;
   json["split"] = response->has_left();
-  if (response->has_left()) json["left"] = RangeJson(response->left());
-  json["right"] = RangeJson(response->right());
+  if (response->has_left()) json["left"] = RangeColumns(response->left()).json();
+  json["right"] = RangeColumns(response->right()).json();
   const uint64_t right = response->right().range_id();
   context.Write(json, response->has_left()
                           ? absl::StrCat("range ", response->left().range_id(),
@@ -167,7 +122,7 @@ int RangeMerge(const Context& context) {
     }
     return code;
   }
-  context.Write(RangeJson(response->range()),
+  context.Write(RangeColumns(response->range()).json(),
                 absl::StrCat("range ", *range_id,
                              " now holds its right neighbour's keys too, at "
                              "generation ",

@@ -8,7 +8,6 @@
 #include <chrono>
 #include <future>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -94,21 +93,17 @@ int ShowUpgrade(const Context& context) {
   Json json = UpgradeJson(*response);
   json["cluster_version"] = version;
   json["finished"] = finished;
-  json["stores"] = Json::array();
-  const std::vector<std::string> programs = ProgramTexts(response->stores());
-  std::vector<std::vector<std::string>> rows = {{"STORE", "CLIENTS", "KNOWS", "VERSION"}};
-  for (const admin::v1::StoreStatus& one : response->stores()) {
+  const Printout stores = ListOf(response->stores(), [&](const admin::v1::StoreStatus& one) {
     const uint32_t known = std::max(one.version().known(), 1U);
-    Json store = StoreJson(one.store());
-    store["known_version"] = one.reachable() ? Json(known) : Json();
-    store["held_at"] = one.reachable() ? Json(one.version().held_at()) : Json();
-    json["stores"].push_back(std::move(store));
-    rows.push_back({absl::StrCat(one.store().store_id()), one.store().client_address(),
-                    one.reachable() ? absl::StrCat(known) : "-", programs[rows.size() - 1]});
-  }
-  std::string text =
-      absl::StrCat("cluster version ", version, finished ? "; no upgrade is under way\n" : "\n",
-                   AlignedTable(rows));
+    return StoreColumns(one.store())
+        .Keep({"STORE", "CLIENTS"})
+        .Add("KNOWS", "known_version", one.reachable() ? Json(known) : Json())
+        .Field("held_at", one.reachable() ? Json(one.version().held_at()) : Json())
+        .Cell("VERSION", ProgramText(one, response->stores()));
+  });
+  json["stores"] = stores.json;
+  std::string text = absl::StrCat("cluster version ", version,
+                                  finished ? "; no upgrade is under way\n" : "\n", stores.text);
   for (const std::string& sentence : sentences) absl::StrAppend(&text, sentence, "\n");
   context.Write(json, text);
   return kDone;
@@ -136,7 +131,7 @@ void WriteStatus(const Context& context, const admin::v1::GetStatusResponse& sta
   // Without the meta range nobody knows.
   json["ranges"] = status.meta_available() ? Json(status.ranges()) : Json();
   json["collections"] = status.meta_available() ? Json(status.collections()) : Json();
-  json["stores"] = StoreListJson(status.stores(), status.meta_available());
+  json["stores"] = StoreListOf(status.stores(), status.meta_available()).json;
   for (int i = 0; i < status.stores_size(); ++i) {
     json["stores"][static_cast<size_t>(i)]["security"] = SecurityJson(status.stores(i));
   }

@@ -8,7 +8,6 @@
 #include <map>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -79,9 +78,7 @@ int ShowReplicas(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), false);
   std::map<uint64_t, admin::v1::MemberStatus> progress;
   for (const auto& member : response->members()) progress[member.replica_id()] = member;
-  Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"REPLICA", "STORE", "ROLE", "LOG UP TO", "STATE"}};
-  for (const auto& replica : response->range().replicas()) {
+  return context.Print(ListOf(response->range().replicas(), [&](const auto& replica) {
     const bool leads = response->serving() && replica.store_id() == response->store_id();
     const auto member = progress.find(replica.replica_id());
     std::string state = leads ? "leader" : "-";
@@ -92,18 +89,10 @@ int ShowReplicas(const Context& context) {
               : member->second.bound()        ? "ok"
                                               : "silent";
     }
-    Json one;
-    one["replica_id"] = replica.replica_id();
-    one["store_id"] = replica.store_id();
-    one["role"] = RoleName(replica.role());
-    one["match_index"] = match;
-    one["state"] = state;
-    json.push_back(std::move(one));
-    rows.push_back({absl::StrCat(replica.replica_id()), absl::StrCat(replica.store_id()),
-                    RoleName(replica.role()), match == 0 ? "-" : absl::StrCat(match), state});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+    return ReplicaColumns(replica)
+        .Add("LOG UP TO", "match_index", match, OrDash(match))
+        .Add("STATE", "state", state);
+  }));
 }
 
 const type::v1::ReplicaDescriptor* ReplicaOn(const RangeDescriptor& range, uint64_t store) {
@@ -132,12 +121,6 @@ struct Replaced {
   std::set<uint64_t> done;
   std::set<uint64_t> kept;  // Their replica stays: the new store held one already.
 };
-
-Json IdsOf(const std::set<uint64_t>& ranges) {
-  Json ids = Json::array();
-  for (const uint64_t range : ranges) ids.push_back(range);
-  return ids;
-}
 
 // "range 7", "ranges 7, 9 and 12 more".
 std::string NameRanges(const std::set<uint64_t>& ranges) {
@@ -174,7 +157,7 @@ int RangeReplicas(const Context& context) {
   Admin admin(context.options);
   const auto response = ChangeShown(context, &admin, *request);
   if (!response.ok()) return context.Fail(response.status(), true);
-  context.Write(RangeJson(response->range()),
+  context.Write(RangeColumns(response->range()).json(),
                 absl::StrCat("range ", response->range().range_id(), " is on the stores ",
                              StoresOf(response->range()), "\n"));
   const auto& replicas = response->range().replicas();
@@ -195,9 +178,7 @@ int RangeReplicas(const Context& context) {
 int StoreLs(const Context& context) {
   const auto response = Admin(context.options).ListStores();
   if (!response.ok()) return context.Fail(response.status(), false);
-  context.Write(StoreListJson(response->statuses(), /*has_directory=*/true),
-                StoreListTable(response->statuses()));
-  return kDone;
+  return context.Print(StoreListOf(response->statuses(), /*has_directory=*/true));
 }
 
 namespace {
@@ -294,8 +275,8 @@ int StoreReplace(const Context& context) {
   Json json;
   json["removed_store_id"] = *from;
   json["added_store_id"] = *to;
-  json["ranges"] = IdsOf(replaced.done);
-  json["kept_ranges"] = IdsOf(replaced.kept);
+  json["ranges"] = replaced.done;
+  json["kept_ranges"] = replaced.kept;
   if (replaced.kept.empty()) {
     context.Write(
         json, replaced.done.empty()

@@ -251,17 +251,12 @@ std::string PlacementOutcomeName(type::v1::DecisionOutcome outcome) {
   }
 }
 
-void AddDecision(const Decision& decision, Json* json,
-                 std::vector<std::vector<std::string>>* rows) {
-  Json one;
-  one["outcome"] = PlacementOutcomeName(decision.outcome());
-  one["range_id"] = decision.range_id();
-  one["at_ms"] = decision.at_ms();
-  one["reason"] = decision.reason();
-  json->push_back(std::move(one));
-  rows->push_back({PlacementOutcomeName(decision.outcome()),
-                   decision.range_id() == 0 ? "-" : absl::StrCat(decision.range_id()),
-                   decision.reason()});
+Columns PlanColumns(const Decision& decision) {
+  return Columns()
+      .Add("STATE", "outcome", PlacementOutcomeName(decision.outcome()))
+      .Add("RANGE", "range_id", decision.range_id(), OrDash(decision.range_id()))
+      .Field("at_ms", decision.at_ms())
+      .Add("WHAT AND WHY", "reason", decision.reason(), decision.reason());
 }
 
 int SetPaused(const Context& context, bool paused) {
@@ -305,11 +300,12 @@ int ShowPlan(const Context& context) {
   json["paused"] = plan->paused();
   json["ranges_short"] = plan->ranges_short();
   json["obstacles"] = plan->obstacles();
-  json["decisions"] = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"STATE", "RANGE", "WHAT AND WHY"}};
-  for (const Decision& one : plan->under_way()) AddDecision(one, &json["decisions"], &rows);
-  for (const Decision& one : plan->planned()) AddDecision(one, &json["decisions"], &rows);
-  for (const Decision& one : plan->done()) AddDecision(one, &json["decisions"], &rows);
+  std::vector<Columns> rows;
+  for (const auto* list : {&plan->under_way(), &plan->planned(), &plan->done()}) {
+    for (const Decision& one : *list) rows.push_back(PlanColumns(one));
+  }
+  const Printout decisions = TableOf(std::move(rows));
+  json["decisions"] = decisions.json;
   std::string text =
       absl::StrCat("store ", plan->controller_store_id(), " decides",
                    plan->paused() ? "; paused, nothing is moved until `rasputin plan resume`" : "",
@@ -317,9 +313,7 @@ int ShowPlan(const Context& context) {
   for (const std::string& obstacle : plan->obstacles()) {
     absl::StrAppend(&text, "obstacle: ", obstacle, "\n");
   }
-  if (rows.size() > 1) absl::StrAppend(&text, AlignedTable(rows));
-  context.Write(json, text);
-  return kDone;
+  return context.Print({json, text + decisions.text});
 }
 
 }  // namespace rasputin::client

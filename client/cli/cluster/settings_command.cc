@@ -6,22 +6,18 @@
 #include <vector>
 
 #include "client/admin.h"
-#include "client/cli/context/exit_code.h"
 #include "client/output/output.h"
 
 namespace rasputin::client {
 namespace {
 
 int WriteSettings(const Context& context, const std::vector<type::v1::Setting>& settings) {
-  Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"SETTING", "VALUE", "CHANGED BY"}};
-  for (const type::v1::Setting& one : settings) {
-    json.push_back({{"name", one.name()}, {"value", one.value()}, {"pinned", one.pinned()}});
-    rows.push_back({one.name(), one.value().empty() ? "-" : one.value(),
-                    one.pinned() ? "command" : "flags or command"});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+  return context.Print(ListOf(settings, [](const type::v1::Setting& one) {
+    return Columns()
+        .Add("SETTING", "name", one.name())
+        .Add("VALUE", "value", one.value())
+        .Add("CHANGED BY", "pinned", one.pinned(), one.pinned() ? "command" : "flags or command");
+  }));
 }
 
 }  // namespace

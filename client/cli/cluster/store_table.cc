@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -19,7 +19,6 @@ namespace rasputin::client {
 namespace {
 
 using admin::v1::StoreStatus;
-using StoreCells = std::map<std::string, std::string>;  // The key is the title of the column.
 
 std::string WantedName(type::v1::StoreState state) {
   switch (state) {
@@ -38,12 +37,6 @@ std::string ProgramOf(const StoreStatus& status) {
   return status.has_version() ? ">0.1.0" : "0.1.0";
 }
 
-bool KnowsLoad(const StoreStatus& status) { return status.reachable() && status.has_load(); }
-
-bool KnowsDisk(const StoreStatus& status) {
-  return KnowsLoad(status) && status.load().capacity_bytes() != 0;
-}
-
 // Returns a text such as "1 of 2 down".
 std::string ShareText(size_t count, const NodeStores& node, const std::string& state) {
   return absl::StrCat(count, " of ", node.size(), " ", state);
@@ -59,129 +52,93 @@ std::string WantedOf(const NodeStores& node) {
   return WantedName(type::v1::STORE_STATE_ACTIVE);
 }
 
-void AddLoadCells(const NodeStores& node, StoreCells* cells) {
+void AddLoadColumns(const NodeStores& node, Columns* columns) {
+  bool has_load = false;
   double requests = 0;
+  double cores = 0;
   uint64_t used_bytes = 0;
   uint64_t free_bytes = UINT64_MAX;
+  uint64_t capacity_bytes = 0;
   for (const StoreStatus* status : node) {
-    if (!KnowsLoad(*status)) continue;
+    if (!status->reachable() || !status->has_load()) continue;
+    has_load = true;
     requests += status->load().requests_per_second();
+    cores += status->load().cpu_cores();
     used_bytes += status->load().used_bytes();
-    (*cells)["REQUESTS/S"] = RateText(requests);
-    (*cells)["USED"] = api::SizeText(used_bytes);
-    if (!KnowsDisk(*status)) continue;
+    if (status->load().capacity_bytes() == 0) continue;
     free_bytes = std::min<uint64_t>(free_bytes, status->load().available_bytes());
-    (*cells)["FREE"] = api::SizeText(free_bytes);
+    capacity_bytes = status->load().capacity_bytes();
   }
+  const auto add = [&](bool known, const char* heading, const char* name, const Json& value,
+                       const std::string& text = "") {
+    columns->Add(heading, name, known ? value : Json(), known ? text : "-");
+  };
+  add(has_load, "REQUESTS/S", "requests_per_second", requests, RateText(requests));
+  add(has_load, "", "cpu_cores", cores);
+  add(has_load, "USED", "used_bytes", used_bytes, api::SizeText(used_bytes));
+  add(capacity_bytes != 0, "FREE", "available_bytes", free_bytes, api::SizeText(free_bytes));
+  add(capacity_bytes != 0, "", "capacity_bytes", capacity_bytes);
 }
 
-// Adds the stores up, and leaves out what is not known.
-StoreCells CellsOf(const NodeStores& node) {
-  size_t down = 0;
+// Adds up some of `stores`: those of a node, or a single one. Only the latter is shown as JSON.
+Columns SumColumns(const NodeStores& node, const StoreStatusList& stores, bool has_directory) {
+  NodeStores up;
   uint64_t ranges = 0;
   uint64_t replicas = 0;
   uint64_t leaders = 0;
   for (const StoreStatus* status : node) {
-    down += status->reachable() ? 0 : 1;
+    if (status->reachable()) up.push_back(status);
     ranges += status->ranges();
     // The directory knows what a silent store should hold.
     replicas += status->reachable() ? status->replicas() : status->ranges();
     leaders += status->leaders();
   }
-  const bool answers = down < node.size();
-  const type::v1::StoreDescriptor& first = node[0]->store();
-  StoreCells cells = {{"STORE", absl::StrJoin(StoreIdsOf(node), ",")},
-                      {"STATE", answers ? "alive" : "dead"},
-                      {"REACHABLE", answers ? "yes" : "no"},
-                      {"WANTED", WantedOf(node)},
-                      {"RANGES", absl::StrCat(ranges)},
-                      {"CLIENTS", first.client_address()},
-                      {"PEERS", first.peer_address()},
-                      {"LOCALITY", LabelsOf(first)},
-                      {"NODE", api::NodeOf(first)},
-                      {"NUMBER", absl::StrCat(api::StoreNumberOf(first))}};
-  if (answers && down > 0) cells["REACHABLE"] = ShareText(down, node, "down");
-  if (answers) cells["LEADERS"] = absl::StrCat(leaders);
-  if (answers || replicas != 0) cells["REPLICAS"] = absl::StrCat(replicas);
-  AddLoadCells(node, &cells);
-  return cells;
-}
-
-// Each of `groups` gets a row.
-std::string TableOfStores(const StoreStatusList& stores, const std::vector<NodeStores>& groups,
-                          const std::vector<std::string>& titles) {
-  const std::vector<std::string> texts = ProgramTexts(stores);
-  std::map<const StoreStatus*, std::string> programs;
-  for (int i = 0; i < stores.size(); ++i) programs[&stores[i]] = texts[i];
-  std::vector<std::vector<std::string>> rows = {titles};
-  for (const NodeStores& group : groups) {
-    StoreCells cells = CellsOf(group);
-    for (const StoreStatus* status : group) {
-      if (status->reachable()) cells.emplace("VERSION", programs[status]);
-    }
-    std::vector<std::string>& row = rows.emplace_back();
-    for (const std::string& title : titles)
-      row.push_back(cells[title].empty() ? "-" : cells[title]);
-  }
-  return AlignedTable(rows);
-}
-
-std::set<uint64_t> ListStoresWithSiblings(const StoreStatusList& stores) {
-  std::set<uint64_t> ids;
-  for (const NodeStores& node : ListNodes(stores)) {
-    if (node.size() == 1) continue;
-    for (const uint64_t id : StoreIdsOf(node)) ids.insert(id);
-  }
-  return ids;
+  const bool answers = !up.empty();
+  const size_t down = node.size() - up.size();
+  Columns columns = StoreColumns(node[0]->store(), absl::StrJoin(StoreIdsOf(node), ","));
+  columns
+      .Add("REACHABLE", "reachable", answers,
+           !answers    ? "no"
+           : down == 0 ? "yes"
+                       : ShareText(down, node, "down"))
+      .Add("STATE", "state", answers ? "alive" : "dead")
+      .Add("WANTED", "wanted", WantedOf(node))
+      .Add("VERSION", "program", answers ? Json(ProgramOf(*up[0])) : Json(),
+           answers ? ProgramText(*up[0], stores) : "-")
+      .Add("RANGES", "ranges", has_directory ? Json(ranges) : Json())
+      .Add("REPLICAS", "replicas", answers ? Json(replicas) : Json(),
+           answers ? absl::StrCat(replicas) : OrDash(replicas))
+      .Add("LEADERS", "leaders", answers ? Json(leaders) : Json());
+  AddLoadColumns(node, &columns);
+  return columns;
 }
 
 }  // namespace
 
-std::vector<std::string> ProgramTexts(const StoreStatusList& stores) {
+std::string ProgramText(const StoreStatus& status, const StoreStatusList& stores) {
   const auto release_of = [](const std::string& text) { return text.substr(0, text.find(' ')); };
-  std::vector<std::string> texts;
-  std::map<std::string, std::set<std::string>> builds;
-  for (const StoreStatus& status : stores) {
-    texts.push_back(ProgramOf(status));
-    builds[release_of(texts.back())].insert(texts.back());
-  }
-  for (std::string& text : texts) {
-    if (builds[release_of(text)].size() == 1) text = release_of(text);
-  }
-  return texts;
+  const std::string own = ProgramOf(status);
+  const auto is_other_build = [&](const StoreStatus& other) {
+    return other.program() != status.program() && release_of(ProgramOf(other)) == release_of(own);
+  };
+  return std::any_of(stores.begin(), stores.end(), is_other_build) ? own : release_of(own);
 }
 
-Json StoreStatusJson(const StoreStatus& status, bool has_directory) {
-  const auto if_known = [](bool known, const auto& value) { return known ? Json(value) : Json(); };
-  const type::v1::StoreLoad& load = status.load();
-  Json json = StoreJson(status.store());
-  json["reachable"] = status.reachable();
-  json["state"] = status.reachable() ? "alive" : "dead";
-  json["wanted"] = WantedName(status.store().state());
-  json["program"] = if_known(status.reachable(), ProgramOf(status));
-  json["ranges"] = if_known(has_directory, status.ranges());
-  json["replicas"] = if_known(status.reachable(), status.replicas());
-  json["leaders"] = if_known(status.reachable(), status.leaders());
-  json["requests_per_second"] = if_known(KnowsLoad(status), load.requests_per_second());
-  json["cpu_cores"] = if_known(KnowsLoad(status), load.cpu_cores());
-  json["used_bytes"] = if_known(KnowsLoad(status), load.used_bytes());
-  json["available_bytes"] = if_known(KnowsDisk(status), load.available_bytes());
-  json["capacity_bytes"] = if_known(KnowsDisk(status), load.capacity_bytes());
-  return json;
-}
-
-Json StoreListJson(const StoreStatusList& stores, bool has_directory) {
-  const std::set<uint64_t> with_siblings = ListStoresWithSiblings(stores);
-  Json list = Json::array();
-  for (const StoreStatus& status : stores) {
-    Json json = StoreStatusJson(status, has_directory);
-    if (with_siblings.count(status.store().store_id()) != 0) {
-      json["node"] = api::NodeOf(status.store());
-      json["store_number"] = api::StoreNumberOf(status.store());
-    }
-    list.push_back(std::move(json));
+Printout StoreListOf(const StoreStatusList& stores, bool has_directory) {
+  std::set<const StoreStatus*> with_siblings;
+  for (const NodeStores& node : ListNodes(stores)) {
+    if (node.size() > 1) with_siblings.insert(node.begin(), node.end());
   }
-  return list;
+  return ListOf(stores, [&](const StoreStatus& status) {
+    Columns columns = SumColumns({&status}, stores, has_directory);
+    columns.Keep({"STORE", "STATE", "WANTED", "RANGES", "LEADERS", "CLIENTS", "PEERS", "LOCALITY",
+                  "VERSION", "REQUESTS/S", "USED", "FREE"});
+    if (with_siblings.empty()) return columns;
+    const bool has_siblings = with_siblings.count(&status) != 0;
+    columns.Add("NODE", has_siblings ? "node" : "", api::NodeOf(status.store()))
+        .Add("NUMBER", has_siblings ? "store_number" : "", api::StoreNumberOf(status.store()));
+    return columns;
+  });
 }
 
 std::string ClusterStatusTable(const StoreStatusList& stores) {
@@ -191,20 +148,12 @@ std::string ClusterStatusTable(const StoreStatusList& stores) {
                                      "REQUESTS/S", "USED",    "FREE"};
   const auto has_labels = [](const StoreStatus& one) { return !LabelsOf(one.store()).empty(); };
   if (std::any_of(stores.begin(), stores.end(), has_labels)) titles.emplace_back("LOCALITY");
-  return TableOfStores(stores, ListNodes(stores), titles);
-}
-
-std::string StoreListTable(const StoreStatusList& stores) {
-  std::vector<std::string> titles = {"STORE",   "STATE",      "WANTED", "RANGES",
-                                     "LEADERS", "CLIENTS",    "PEERS",  "LOCALITY",
-                                     "VERSION", "REQUESTS/S", "USED",   "FREE"};
-  if (!ListStoresWithSiblings(stores).empty()) {
-    titles.emplace_back("NODE");
-    titles.emplace_back("NUMBER");
-  }
-  std::vector<NodeStores> singly;
-  for (const StoreStatus& status : stores) singly.push_back({&status});
-  return TableOfStores(stores, singly, titles);
+  const auto describe = [&](const NodeStores& node) -> Columns {
+    return SumColumns(node, stores, /*has_directory=*/false).Keep(titles);
+  };
+  std::vector<Columns> rows;
+  for (const NodeStores& node : ListNodes(stores)) rows.push_back(describe(node));
+  return TableOf(std::move(rows), describe({&StoreStatus::default_instance()})).text;
 }
 
 }  // namespace rasputin::client

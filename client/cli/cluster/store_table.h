@@ -7,7 +7,6 @@
 #define RASPUTIN_CLIENT_CLI_CLUSTER_STORE_TABLE_H_
 
 #include <string>
-#include <vector>
 
 #include "client/cli/cluster/node_list.h"
 #include "client/output/output.h"
@@ -15,19 +14,15 @@
 
 namespace rasputin::client {
 
-// Returns the version of each store's program. It names commits only where stores differ in nothing
-// else. A program that does not tell its version is "0.1.0", or ">0.1.0" if it has later features.
-std::vector<std::string> ProgramTexts(const StoreStatusList& stores);
+// Returns the version of a store's program. It names the commit only where `stores` differ in
+// nothing else. A program that does not tell is "0.1.0", or ">0.1.0" if it has later features.
+std::string ProgramText(const admin::v1::StoreStatus& status, const StoreStatusList& stores);
 
+// The table begins with the columns and words of version 0.1.0, on which scripts rely.
 // `has_directory` says that the meta range has answered, so that StoreStatus.ranges is known.
-Json StoreStatusJson(const admin::v1::StoreStatus& status, bool has_directory);
-// Returns an array of the above. Stores with siblings also have `node` and `store_number`.
-Json StoreListJson(const StoreStatusList& stores, bool has_directory);
-
+Printout StoreListOf(const StoreStatusList& stores, bool has_directory);
 // Siblings may share a disk, so FREE is that of the node's fullest store, and no sum.
 std::string ClusterStatusTable(const StoreStatusList& stores);
-// This table begins with the columns and words of version 0.1.0, on which scripts rely.
-std::string StoreListTable(const StoreStatusList& stores);
 
 }  // namespace rasputin::client
 

@@ -25,6 +25,12 @@ StoreStatusList Stores(const std::vector<std::string>& programs) {
   return stores;
 }
 
+std::vector<std::string> ProgramTexts(const StoreStatusList& stores) {
+  std::vector<std::string> texts;
+  for (const auto& one : stores) texts.push_back(ProgramText(one, stores));
+  return texts;
+}
+
 TEST(ProgramTexts, NameCommitsOnlyWhereNothingElseDiffers) {
   EXPECT_THAT(ProgramTexts(Stores({"0.2.0 (a)", "0.2.0 (a)", "0.3.0 (b)", "0.3.0 (c)"})),
               ElementsAre("0.2.0", "0.2.0", "0.3.0 (b)", "0.3.0 (c)"));
@@ -58,16 +64,16 @@ TEST(StoreTables, ShowTheSameFactsAndNoZeroForWhatIsNotKnown) {
             "2.0 KiB  1.0 KiB  zone=a\n"
             "2      c:1      p:2    no         6         -        draining  -        -           "
             "-        -        -\n");
-  EXPECT_EQ(StoreListTable(stores),
+  EXPECT_EQ(StoreListOf(stores, true).text,
             "STORE  STATE  WANTED    RANGES  LEADERS  CLIENTS  PEERS  LOCALITY  VERSION  "
             "REQUESTS/S  USED     FREE\n"
             "1      alive  active    7       4        c:1      p:2    zone=a    0.2.0    "
             "1,200       2.0 KiB  1.0 KiB\n"
             "2      dead   draining  6       -        c:1      p:2    -         -        "
             "-           -        -\n");
-  EXPECT_EQ(StoreStatusJson(stores[0], true)["available_bytes"], 1024);
-  EXPECT_TRUE(StoreStatusJson(stores[0], false)["ranges"].is_null());
-  EXPECT_TRUE(StoreStatusJson(stores[1], true)["used_bytes"].is_null());
+  EXPECT_EQ(StoreListOf(stores, true).json[0]["available_bytes"], 1024);
+  EXPECT_TRUE(StoreListOf(stores, false).json[0]["ranges"].is_null());
+  EXPECT_TRUE(StoreListOf(stores, true).json[1]["used_bytes"].is_null());
 }
 
 // The stores 1 and 3 are those of one node.
@@ -106,12 +112,12 @@ TEST(StoreTables, TheStatusHasOneRowForANodeWithItsSumsAndItsWorstState) {
 
 TEST(StoreTables, TheListAndItsJsonNameTheNodeOfEachStore) {
   const StoreStatusList stores = StoresOfTwoNodes();
-  EXPECT_THAT(StoreListTable(stores), testing::ContainsRegex("\n3 [^=]* h:7771 +2\n"));
-  const Json json = StoreListJson(stores, true);
+  EXPECT_THAT(StoreListOf(stores, true).text, testing::ContainsRegex("\n3 [^=]* h:7771 +2\n"));
+  const Json json = StoreListOf(stores, true).json;
   EXPECT_EQ(json[0]["node"], "h:7771");
   EXPECT_EQ(json[2]["node"], "h:7771");
   EXPECT_EQ(json[2]["store_number"], 2);
-  EXPECT_EQ(json[1], StoreStatusJson(stores[1], true));
+  EXPECT_FALSE(json[1].contains("node") || json[1].contains("store_number"));
 }
 
 TEST(FindNode, TakesAnyAddressOfANodeAndAHostThatHasNoOtherNode) {

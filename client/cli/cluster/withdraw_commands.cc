@@ -11,7 +11,6 @@
 #include <array>
 #include <cstdlib>
 #include <string>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
@@ -68,20 +67,15 @@ int StoreWithdraw(const Context& context) {
   request.set_asked_by(OperatorName());
   const auto response = Admin(context.options).WithdrawPromises(request);
   if (!response.ok()) return context.Fail(response.status(), true);
-  Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"STORE", "PROMISES", "WHY"}};
-  bool refused = false;
-  for (const admin::v1::StoreWithdrawal& one : response->stores()) {
-    refused = refused || one.outcome() == admin::v1::WITHDRAWAL_OUTCOME_REFUSED;
-    Json row;
-    row["store_id"] = one.store_id();
-    row["outcome"] = OutcomeText(one.outcome());
-    row["message"] = one.message();
-    json.push_back(std::move(row));
-    rows.push_back({absl::StrCat(one.store_id()), OutcomeText(one.outcome()),
-                    one.message().empty() ? "-" : one.message()});
-  }
-  context.Write(json, AlignedTable(rows));
+  context.Print(ListOf(response->stores(), [](const admin::v1::StoreWithdrawal& one) {
+    return Columns()
+        .Add("STORE", "store_id", one.store_id())
+        .Add("PROMISES", "outcome", OutcomeText(one.outcome()))
+        .Add("WHY", "message", one.message());
+  }));
+  const bool refused = std::any_of(
+      response->stores().begin(), response->stores().end(),
+      [](const auto& one) { return one.outcome() == admin::v1::WITHDRAWAL_OUTCOME_REFUSED; });
   context.Note(absl::StrCat(
       refused ? "the stores that refused changed nothing; on the others, store " : "store ", *store,
       " was treated as dead because you said so: ", kWarning));

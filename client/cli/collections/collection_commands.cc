@@ -10,7 +10,7 @@
 #include <map>
 #include <set>
 #include <string>
-#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -37,7 +37,6 @@ namespace {
 using type::v1::Collection;
 using type::v1::CollectionOptions;
 using type::v1::SplitThresholds;
-using Rows = std::vector<std::vector<std::string>>;
 
 // A threshold, the flag that sets it, and its name in JSON.
 struct Threshold {
@@ -68,59 +67,45 @@ std::string StateOf(const Collection& collection) {
   return collection.ready() ? "ready" : "being created";
 }
 
-Json OptionsJson(const CollectionOptions& options) {
-  Json json;
-  json["replication_factor"] = options.replication_factor();
-  Json split;
-  for (const Threshold& one : kThresholds) split[one.json] = (options.split().*one.get)();
-  json["split"] = split;
-  json["required_labels"] = SortedLabels(options.placement().required_labels());
-  const auto& preferred = options.placement().leader_labels();
-  if (!preferred.empty()) json["leader_labels"] = SortedLabels(preferred);
-  if (options.history_retention_ms() != 0) {
-    json["history_retention_ms"] = options.history_retention_ms();
-  }
-  if (options.real_time_order()) json["real_time_order"] = true;
-  for (const ShownOption& one : ShowTypeOptions(options)) json[one.json_name] = one.json;
-  if (!options.restore_note().empty()) json["restore_note"] = options.restore_note();
-  return json;
-}
-
-Json CollectionJson(const Collection& collection) {
-  Json json;
-  json["id"] = collection.id();
-  json["name"] = collection.name();
-  json["type"] = CollectionTypeName(collection.type());
-  json["ready"] = collection.ready();
-  json["dropping"] = collection.dropping();
-  if (collection.options().quota_bytes() != 0) json["over_quota"] = collection.over_quota();
-  json["options"] = OptionsJson(collection.options());
-  return json;
-}
-
 std::string OrDefault(uint64_t value) { return value == 0 ? "default" : absl::StrCat(value); }
 
-Rows DescriptionRows(const Collection& collection) {
-  Rows rows = {{"collection", collection.name()},
-               {"id", absl::StrCat(collection.id())},
-               {"type", CollectionTypeName(collection.type())},
-               {"state", StateOf(collection)},
-               {"replicas", OrDefault(collection.options().replication_factor())}};
+Columns OptionColumns(const CollectionOptions& options) {
+  Columns split;
   for (const Threshold& one : kThresholds) {
-    rows.push_back({one.flag, OrDefault((collection.options().split().*one.get)())});
+    const uint64_t value = (options.split().*one.get)();
+    split.Add(one.flag, one.json, value, OrDefault(value));
   }
-  const std::string labels = LabelsAsFlag(collection.options().placement().required_labels());
-  rows.push_back({"require", labels.empty() ? "-" : labels});
-  const std::string preferred = LabelsAsFlag(collection.options().placement().leader_labels());
-  if (!preferred.empty()) rows.push_back({"prefer-leaders", preferred});
-  const uint64_t history_ms = collection.options().history_retention_ms();
-  if (history_ms != 0) rows.push_back({"history", MillisecondsText(history_ms)});
-  if (collection.options().real_time_order()) rows.push_back({"real-time-order", "on"});
-  for (const ShownOption& one : ShowTypeOptions(collection.options()))
-    rows.push_back({one.flag, one.text});
-  const std::string& note = collection.options().restore_note();
-  if (!note.empty()) rows.push_back({"restore", absl::CEscape(note)});
-  return rows;
+  const auto& required = options.placement().required_labels();
+  const auto& preferred = options.placement().leader_labels();
+  const uint32_t replicas = options.replication_factor();
+  Columns columns;
+  columns.Add("replicas", "replication_factor", replicas, OrDefault(replicas))
+      .Nest("split", split)
+      .Add("require", "required_labels", SortedLabels(required), OrDash(LabelsAsFlag(required)));
+  if (!preferred.empty())
+    columns.Add("prefer-leaders", "leader_labels", SortedLabels(preferred),
+                LabelsAsFlag(preferred));
+  if (const uint64_t ms = options.history_retention_ms(); ms != 0)
+    columns.Add("history", "history_retention_ms", ms, MillisecondsText(ms));
+  if (options.real_time_order()) columns.Add("real-time-order", "real_time_order", true, "on");
+  AddTypeOptions(options, &columns);
+  const std::string& note = options.restore_note();
+  if (!note.empty()) columns.Add("restore", "restore_note", note, absl::CEscape(note));
+  return columns;
+}
+
+// A description begins with the name, and a list has it behind the id.
+Columns CollectionColumns(const Collection& collection, bool is_listed = false) {
+  Columns columns;
+  columns.Cell("collection", collection.name())
+      .Add("ID", "id", collection.id())
+      .Add(is_listed ? "NAME" : "", "name", collection.name())
+      .Add("TYPE", "type", CollectionTypeName(collection.type()))
+      .Add("STATE", "ready", collection.ready(), StateOf(collection))
+      .Field("dropping", collection.dropping());
+  if (collection.options().quota_bytes() != 0) columns.Field("over_quota", collection.over_quota());
+  columns.Nest("options", OptionColumns(collection.options()));
+  return is_listed ? columns.Keep({"ID", "NAME", "TYPE", "STATE"}) : columns;
 }
 
 absl::Status ReadHistoryOptions(const CommandLine& line, CollectionOptions* options) {
@@ -155,14 +140,8 @@ absl::Status ReadOptions(const CommandLine& line, CollectionOptions* options) {
   return ReadPlacementFlags(line, options);
 }
 
-int ShowCollection(const Context& context, const Collection& collection) {
-  context.Write(CollectionJson(collection), AlignedTable(DescriptionRows(collection)));
-  return kDone;
-}
-
 // Nodes may have different ranges of ports. A user without the right `inspect` learns none.
-void AddKeyspacePorts(const Context& context, const Collection& collection, Json* json,
-                      Rows* rows) {
+void AddKeyspacePorts(const Context& context, const Collection& collection, Columns* columns) {
   const auto listed = Admin(context.options).ListStores();
   if (!listed.ok())
     return context.Note(absl::StrCat("the port is not known: ", listed.status().message()));
@@ -171,35 +150,29 @@ void AddKeyspacePorts(const Context& context, const Collection& collection, Json
     const uint32_t port = store.etcd_port() + collection.options().keyspace().slot_number() - 1;
     if (store.etcd_port() != 0) ports.insert(port);
   }
-  (*json)["keyspace"]["ports"] = ports;
-  rows->push_back({"port", ports.empty() ? "none: start the nodes with --etcd-ports"
-                                         : absl::StrJoin(ports, ",")});
+  columns->Add(
+      "port", "ports", ports,
+      ports.empty() ? "none: start the nodes with --etcd-ports" : absl::StrJoin(ports, ","));
 }
 
 // The options are shown even if the keyspace's range does not answer.
-void AddKeyspaceState(const Context& context, const Collection& collection, Json* json,
-                      Rows* rows) {
+void AddKeyspaceState(const Context& context, const Collection& collection, Columns* columns) {
   const auto state =
       backup::KeyspaceClient(context.options, api::ServedName(collection)).Describe();
   if (!state.ok())
     return context.Note(absl::StrCat("the state is not known: ", state.status().message()));
-  for (const auto& [label, name, value] : {
-           std::tuple("revision", "revision", state->revision()),
-           {"compacted", "compacted_revision", state->compacted_revision()},
-           {"keys", "keys", state->keys()},
-           {"live-bytes", "live_bytes", state->live_bytes()},
-           {"old-bytes", "old_bytes", state->old_bytes()},
-           {"leases", "leases", state->leases()},
-           {"watches-at-this-node", "watches", state->watches()},
-           {"slowest-watch-behind", "watch_lag", state->watch_lag()},
-       }) {
-    (*json)["keyspace"][name] = value;
-    rows->push_back({label, absl::StrCat(value)});
-  }
-  (*json)["keyspace"]["authenticates"] = state->authenticates();
-  rows->push_back({"own-authentication", state->authenticates() ? "enabled" : "disabled"});
-  (*json)["keyspace"]["loading"] = state->loading();
-  if (state->loading()) rows->push_back({"loading", "a restore or an import has not ended"});
+  columns->Add("revision", "revision", state->revision())
+      .Add("compacted", "compacted_revision", state->compacted_revision())
+      .Add("keys", "keys", state->keys())
+      .Add("live-bytes", "live_bytes", state->live_bytes())
+      .Add("old-bytes", "old_bytes", state->old_bytes())
+      .Add("leases", "leases", state->leases())
+      .Add("watches-at-this-node", "watches", state->watches())
+      .Add("slowest-watch-behind", "watch_lag", state->watch_lag())
+      .Add("own-authentication", "authenticates", state->authenticates(),
+           state->authenticates() ? "enabled" : "disabled")
+      .Add(state->loading() ? "loading" : "", "loading", state->loading(),
+           "a restore or an import has not ended");
 }
 
 // Grants name collections, so they will hold for a new one of the same name.
@@ -228,6 +201,20 @@ std::string ReadersText(const admin::v1::HistoryHold& hold) {
   if (hold.scans() > 0) readers.push_back(Counted(hold.scans(), "scan"));
   if (hold.backup()) readers.emplace_back("backup");
   return readers.empty() ? "snapshot" : absl::StrJoin(readers, ", ");
+}
+
+Columns HoldColumns(const std::string& collection, const admin::v1::HistoryHold& hold) {
+  return Columns()
+      .Add("COLLECTION", "collection", collection)
+      .Add("STORE", "store_id", hold.store_id(), OrDash(hold.store_id()))
+      .Cell("READERS", ReadersText(hold))
+      .Field("from_version", absl::StrCat(hold.from_version()))
+      .Add("AGE", "age_ms", hold.age_ms(), TimeText(hold.age_ms() / 1000))
+      .Add("ENDS IN", "remaining_ms", hold.remaining_ms(), TimeText(hold.remaining_ms() / 1000))
+      .Field("released", hold.released())
+      .Field("subscriptions", hold.subscriptions())
+      .Field("scans", hold.scans())
+      .Field("backup", hold.backup());
 }
 
 int FailForHolds(const Context& context, const absl::Status& status, bool writes) {
@@ -263,7 +250,7 @@ int CollectionCreate(const Context& context) {
   if (context.line.Has("replicas"))
     asked.set_replication_factor(request.options().replication_factor());
   ReadPlacementFlags(context.line, &asked).IgnoreError();
-  if (OptionsJson(asked) != OptionsJson(collection.options()) ||
+  if (OptionColumns(asked).json() != OptionColumns(collection.options()).json() ||
       collection.options().history_retention_ms() < request.options().history_retention_ms() ||
       (request.options().real_time_order() && !collection.options().real_time_order())) {
     context.Note(
@@ -271,7 +258,7 @@ int CollectionCreate(const Context& context) {
         "--help`");
   }
   NoteIfNoStoreIsPreferred(context, collection);
-  context.Write(CollectionJson(collection),
+  context.Write(CollectionColumns(collection).json(),
                 absl::StrCat("collection ", collection.name(), " has id ", collection.id(), "\n"));
   return kDone;
 }
@@ -279,14 +266,9 @@ int CollectionCreate(const Context& context) {
 int CollectionLs(const Context& context) {
   const auto response = Admin(context.options).ListCollections();
   if (!response.ok()) return context.Fail(response.status(), false);
-  Json json = Json::array();
-  Rows rows = {{"ID", "NAME", "TYPE", "STATE"}};
-  for (const Collection& one : response->collections()) {
-    json.push_back(CollectionJson(one));
-    rows.push_back(
-        {absl::StrCat(one.id()), one.name(), CollectionTypeName(one.type()), StateOf(one)});
-  }
-  context.Write(json, AlignedTable(rows));
+  context.Print(ListOf(response->collections(), [](const Collection& one) {
+    return CollectionColumns(one, /*is_listed=*/true);
+  }));
   if (response->more()) context.Note("there are more collections; upgrade all nodes to list them");
   return kDone;
 }
@@ -295,15 +277,13 @@ int CollectionDescribe(const Context& context) {
   const auto response = Admin(context.options).GetCollection(context.line.Operand(0));
   if (!response.ok()) return context.Fail(response.status(), false);
   const Collection& collection = response->collection();
-  Json json = CollectionJson(collection);
-  Rows rows = DescriptionRows(collection);
+  Columns keyspace;
   if (collection.type() == type::v1::COLLECTION_TYPE_ETCD && collection.ready() &&
       !collection.dropping()) {
-    AddKeyspacePorts(context, collection, &json, &rows);
-    AddKeyspaceState(context, collection, &json, &rows);
+    AddKeyspacePorts(context, collection, &keyspace);
+    AddKeyspaceState(context, collection, &keyspace);
   }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+  return context.Print(CollectionColumns(collection).Nest("keyspace", keyspace).Description());
 }
 
 int CollectionUpdate(const Context& context) {
@@ -320,7 +300,7 @@ int CollectionUpdate(const Context& context) {
   const auto response = admin.UpdateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   NoteIfNoStoreIsPreferred(context, response->collection());
-  return ShowCollection(context, response->collection());
+  return context.Print(CollectionColumns(response->collection()).Description());
 }
 
 int CollectionDrop(const Context& context) {
@@ -353,9 +333,7 @@ int CollectionHolds(const Context& context) {
     if (!all.ok()) return context.Fail(all.status(), false);
     for (const Collection& one : all->collections()) names.push_back(one.name());
   }
-  Json json = Json::array();
-  std::vector<std::vector<std::string>> rows = {
-      {"COLLECTION", "STORE", "READERS", "AGE", "ENDS IN"}};
+  std::vector<Columns> rows;
   // Each call waits for a sync, which those that run together share.
   constexpr size_t kCallsMax = 32;
   std::deque<std::future<absl::StatusOr<admin::v1::ListHoldsResponse>>> calls;
@@ -367,23 +345,10 @@ int CollectionHolds(const Context& context) {
     calls.pop_front();
     if (absl::IsNotFound(listed.status()) && context.line.operands().empty()) continue;
     if (!listed.ok()) return FailForHolds(context, listed.status(), false);
-    for (const admin::v1::HistoryHold& hold : listed->holds()) {
-      json.push_back({{"collection", name},
-                      {"store_id", hold.store_id()},
-                      {"from_version", absl::StrCat(hold.from_version())},
-                      {"age_ms", hold.age_ms()},
-                      {"remaining_ms", hold.remaining_ms()},
-                      {"released", hold.released()},
-                      {"subscriptions", hold.subscriptions()},
-                      {"scans", hold.scans()},
-                      {"backup", hold.backup()}});
-      rows.push_back({name, hold.store_id() == 0 ? "-" : absl::StrCat(hold.store_id()),
-                      ReadersText(hold), TimeText(hold.age_ms() / 1000),
-                      TimeText(hold.remaining_ms() / 1000)});
-    }
+    for (const auto& hold : listed->holds()) rows.push_back(HoldColumns(name, hold));
   }
-  context.Write(json, json.empty() ? "no reader holds old values\n" : AlignedTable(rows));
-  return kDone;
+  if (rows.empty()) return context.Print({Json::array(), "no reader holds old values\n"});
+  return context.Print(TableOf(std::move(rows)));
 }
 
 int CollectionEndHolds(const Context& context) {

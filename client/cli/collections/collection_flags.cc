@@ -122,20 +122,6 @@ absl::Status ReadKeyspaceFlags(const CommandLine& line, CollectionOptions* optio
   return absl::OkStatus();
 }
 
-void ShowKeyspaceOptions(const type::v1::KeyspaceOptions& keyspace,
-                         std::vector<ShownOption>* shown) {
-  if (keyspace.slot_number() == 0) return;
-  const uint32_t slot = keyspace.slot_number() - 1;
-  shown->push_back({"slot", absl::StrCat(slot), "slot", slot});
-  const std::vector<std::string> urls(keyspace.client_urls().begin(), keyspace.client_urls().end());
-  if (!urls.empty())
-    shown->push_back({"client-url", absl::StrJoin(urls, ","), "client_urls", urls});
-  shown->push_back({"request-bytes-max", absl::StrCat(keyspace.request_bytes_max()),
-                    "request_bytes_max", keyspace.request_bytes_max()});
-  shown->push_back({"operations-max", absl::StrCat(keyspace.operations_max()), "operations_max",
-                    keyspace.operations_max()});
-}
-
 }  // namespace
 
 std::string CollectionTypeName(type::v1::CollectionType type) {
@@ -204,38 +190,35 @@ absl::Status ReadTypeOptions(const CommandLine& line, CollectionOptions* options
   return ReadKeyspaceFlags(line, options);
 }
 
-std::vector<ShownOption> ShowTypeOptions(const CollectionOptions& options) {
-  std::vector<ShownOption> shown;
+void AddTypeOptions(const CollectionOptions& options, Columns* columns) {
   if (options.durability() == type::v1::DURABILITY_ASYNC)
-    shown.push_back({"durability", "async", "durability", "async"});
+    columns->Add("durability", "durability", "async");
   for (const NumberOption& one : kNumbers) {
     const uint64_t value = (options.*one.get)();
     if (value == 0) continue;
-    const std::string text =
-        one.kind == NumberOption::kBytes ? absl::StrCat(value) : MillisecondsText(value);
-    shown.push_back({one.flag, text, one.json, value});
+    columns->Add(one.flag, one.json, value,
+                 one.kind == NumberOption::kBytes ? absl::StrCat(value) : MillisecondsText(value));
   }
-  if (const uint32_t count = options.partitions(); count != 0) {
-    shown.push_back({"partitions", absl::StrCat(count), "partitions", count});
-  }
-  ShownOption levels{"levels", "", "levels", Json::array()};
+  if (options.partitions() != 0) columns->Add("partitions", "partitions", options.partitions());
+  Json levels;
+  std::string text;
   for (const type::v1::Level& level : options.levels()) {
-    absl::StrAppend(&levels.text, levels.text.empty() ? "" : ",",
-                    MillisecondsText(level.interval_ms()), ":", MillisecondsText(level.keep_ms()),
-                    ":", level.buckets_joined());
-    levels.json.push_back({{"interval_ms", level.interval_ms()},
-                           {"keep_ms", level.keep_ms()},
-                           {"buckets_joined", level.buckets_joined()}});
+    absl::StrAppend(&text, text.empty() ? "" : ",", MillisecondsText(level.interval_ms()), ":",
+                    MillisecondsText(level.keep_ms()), ":", level.buckets_joined());
+    levels.push_back({{"interval_ms", level.interval_ms()},
+                      {"keep_ms", level.keep_ms()},
+                      {"buckets_joined", level.buckets_joined()}});
   }
-  if (!levels.text.empty()) shown.push_back(levels);
-  const std::vector<std::string> attributes(options.resource_attributes().begin(),
-                                            options.resource_attributes().end());
-  if (!attributes.empty()) {
-    shown.push_back(
-        {"resource-attributes", absl::StrJoin(attributes, ","), "resource_attributes", attributes});
-  }
-  ShowKeyspaceOptions(options.keyspace(), &shown);
-  return shown;
+  if (!text.empty()) columns->Add("levels", "levels", levels, text);
+  if (!options.resource_attributes().empty())
+    columns->Add("resource-attributes", "resource_attributes", options.resource_attributes());
+  const type::v1::KeyspaceOptions& keyspace = options.keyspace();
+  if (keyspace.slot_number() == 0) return;
+  columns->Add("slot", "slot", keyspace.slot_number() - 1);
+  if (!keyspace.client_urls().empty())
+    columns->Add("client-url", "client_urls", keyspace.client_urls());
+  columns->Add("request-bytes-max", "request_bytes_max", keyspace.request_bytes_max())
+      .Add("operations-max", "operations_max", keyspace.operations_max());
 }
 
 }  // namespace rasputin::client

@@ -7,7 +7,6 @@
 #define RASPUTIN_CLIENT_CLI_COLLECTIONS_COLLECTION_FLAGS_H_
 
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -25,14 +24,8 @@ absl::Status CheckFlagsFitType(const CommandLine& line, type::v1::CollectionType
 // Changes what the flags say, and nothing else.
 absl::Status ReadTypeOptions(const CommandLine& line, type::v1::CollectionOptions* options);
 
-struct ShownOption {
-  std::string flag;
-  std::string text;  // The flag accepts it.
-  std::string json_name;
-  Json json;
-};
-// Lists the options that are set.
-std::vector<ShownOption> ShowTypeOptions(const type::v1::CollectionOptions& options);
+// Adds the options that are set. Each heading is a flag, which accepts the text of the cell.
+void AddTypeOptions(const type::v1::CollectionOptions& options, Columns* columns);
 
 }  // namespace rasputin::client
 

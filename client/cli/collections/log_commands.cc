@@ -498,21 +498,19 @@ int LogDescribe(const Context& context) {
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   const auto stream = Log(context.options).Describe(request);
   if (!stream.ok()) return context.Fail(stream.status(), false);
-  Json json = {{"partition_count", stream->partition_count()},
-               {"partitions", Json::array()},
-               {"groups", Json::array()}};
-  std::vector<std::vector<std::string>> rows = {{"PARTITION", "OLDEST", "END", "BYTES"}};
-  for (const log::v1::Partition& one : stream->partitions()) {
-    json["partitions"].push_back({{"partition", one.partition()},
-                                  {"oldest_offset", one.oldest_offset()},
-                                  {"end_offset", one.end_offset()},
-                                  {"size_bytes", one.size_bytes()}});
-    rows.push_back({absl::StrCat(one.partition()), absl::StrCat(one.oldest_offset()),
-                    absl::StrCat(one.end_offset()), absl::StrCat(one.size_bytes())});
-  }
+  const Printout partitions = ListOf(stream->partitions(), [](const log::v1::Partition& one) {
+    return Columns()
+        .Add("PARTITION", "partition", one.partition())
+        .Add("OLDEST", "oldest_offset", one.oldest_offset())
+        .Add("END", "end_offset", one.end_offset())
+        .Add("BYTES", "size_bytes", one.size_bytes());
+  });
   const std::vector<GroupStanding> standings = StandingsOf(*stream);
-  json["groups"] = StandingsJson(standings);
-  context.Write(json, AlignedTable(rows) + StandingsTable(standings));
+  const Printout groups = StandingsList(standings);
+  context.Write({{"partition_count", stream->partition_count()},
+                 {"partitions", partitions.json},
+                 {"groups", groups.json}},
+                partitions.text + groups.text);
   for (const std::string& note : StandingsNotes(standings)) context.Note(note);
   return kDone;
 }

@@ -38,32 +38,22 @@ std::vector<GroupStanding> StandingsOf(const log::v1::DescribeResponse& stream) 
   return standings;
 }
 
-Json StandingsJson(const std::vector<GroupStanding>& standings) {
-  Json json = Json::array();
-  for (const GroupStanding& one : standings) {
-    if (!one.has_row()) continue;
-    json.push_back({{"group", one.group},
-                    {"partition", one.partition},
-                    {"position", one.position},
-                    {"unread", one.unread},
-                    {"lease_id", one.lease_id},
-                    {"lost", one.lost},
-                    {"expiring", one.expiring},
-                    {"beyond_end", one.beyond_end}});
-  }
-  return json;
-}
-
-std::string StandingsTable(const std::vector<GroupStanding>& standings) {
-  std::vector<std::vector<std::string>> rows = {
-      {"GROUP", "PARTITION", "POSITION", "UNREAD", "MEMBER", "EXPIRING", "LOST"}};
-  for (const GroupStanding& one : standings) {
-    if (!one.has_row()) continue;
-    rows.push_back({Show(one.group, false), absl::StrCat(one.partition), absl::StrCat(one.position),
-                    absl::StrCat(one.unread), one.lease_id == 0 ? "-" : absl::StrCat(one.lease_id),
-                    absl::StrCat(one.expiring), absl::StrCat(one.lost)});
-  }
-  return standings.empty() ? "" : AlignedTable(rows);
+Printout StandingsList(const std::vector<GroupStanding>& standings) {
+  if (standings.empty()) return TableOf({});
+  std::vector<GroupStanding> shown = standings;
+  std::erase_if(shown, [](const GroupStanding& one) { return !one.has_row(); });
+  return ListOf(shown, [](const GroupStanding& one) {
+    return Columns()
+        .Add("GROUP", "group", one.group, Show(one.group, false))
+        .Add("PARTITION", "partition", one.partition)
+        .Add("POSITION", "position", one.position)
+        .Add("UNREAD", "unread", one.unread)
+        .Add("MEMBER", "lease_id", one.lease_id, OrDash(one.lease_id))
+        .Add("LOST", "lost", one.lost)
+        .Add("EXPIRING", "expiring", one.expiring)
+        .Field("beyond_end", one.beyond_end)
+        .Keep({"GROUP", "PARTITION", "POSITION", "UNREAD", "MEMBER", "EXPIRING", "LOST"});
+  });
 }
 
 std::vector<std::string> StandingsNotes(const std::vector<GroupStanding>& standings) {

@@ -31,9 +31,8 @@ struct GroupStanding {
 // Lists each group in every partition that is in use, or in which it has a position or a claim.
 std::vector<GroupStanding> StandingsOf(const log::v1::DescribeResponse& stream);
 
-Json StandingsJson(const std::vector<GroupStanding>& standings);
-// It is empty without a group.
-std::string StandingsTable(const std::vector<GroupStanding>& standings);
+// The text is empty without a group.
+Printout StandingsList(const std::vector<GroupStanding>& standings);
 // Returns a sentence for each trouble of a group, with the way out.
 std::vector<std::string> StandingsNotes(const std::vector<GroupStanding>& standings);
 

@@ -47,7 +47,7 @@ TEST(LogGroupText, NotesPartitionsThatAGroupHasNeverRead) {
   other->set_partition(3);
   other->set_oldest_offset(4);
   other->set_end_offset(6);
-  EXPECT_EQ(StandingsTable(StandingsOf(stream)),
+  EXPECT_EQ(StandingsList(StandingsOf(stream)).text,
             "GROUP  PARTITION  POSITION  UNREAD  MEMBER  EXPIRING  LOST\n"
             "g      0          10        0       -       0         0\n");
   EXPECT_THAT(StandingsNotes(StandingsOf(stream)), ElementsAre(HasSubstr("also has 2 unread")));

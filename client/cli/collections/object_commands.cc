@@ -139,32 +139,27 @@ std::string TimeOfVersion(uint64_t version) {
                           absl::UTCTimeZone());
 }
 
-std::map<std::string, std::string> MetadataOf(const ObjectInfo& info) {
-  return {info.attributes().metadata().begin(), info.attributes().metadata().end()};
-}
-
 Json NameJson(const std::string& name) {
   Json json;
   SetBytes(&json, "name", name);
   return json;
 }
 
-Json InfoJson(const ObjectInfo& info) {
-  Json json = NameJson(info.name());
-  json["version"] = absl::StrCat(info.version());
-  json["size"] = info.size();
-  json["crc32c"] = ChecksumText(info.crc32c());
-  json["content_type"] = info.attributes().content_type();
-  json["metadata"] = MetadataOf(info);
-  if (info.expires() != 0) json["expires"] = absl::StrCat(info.expires());
-  return json;
-}
-
-int Found(const Context& context, const ObjectInfo& info, const std::string& table) {
-  Json json = InfoJson(info);
-  json["found"] = true;
-  context.Write(json, table);
-  return kDone;
+Columns InfoColumns(const ObjectInfo& info) {
+  const std::string& type = info.attributes().content_type();
+  const std::map<std::string, std::string> metadata(info.attributes().metadata().begin(),
+                                                    info.attributes().metadata().end());
+  Columns columns(NameJson(info.name()));
+  columns.Add("version", "version", absl::StrCat(info.version()))
+      .Cell("written", TimeOfVersion(info.version()))
+      .Add("size", "size", info.size())
+      .Add("crc32c", "crc32c", ChecksumText(info.crc32c()))
+      .Add(type.empty() ? "" : "type", "content_type", type, Show(type, /*hex=*/false))
+      .Field("metadata", metadata);
+  for (const auto& [key, value] : metadata) columns.Cell("meta", Show(key + "=" + value, false));
+  if (info.expires() != 0)
+    columns.Add("expires", "expires", absl::StrCat(info.expires()), TimeOfVersion(info.expires()));
+  return columns;
 }
 
 int NotFound(const Context& context, const std::string& name,
@@ -262,8 +257,8 @@ int GetToFile(const Context& context, const object::v1::GetRequest& request,
   if (!got.read.ok()) return context.Fail(got.read, false);
   if (!got.info.has_value())
     return NotFound(context, request.name(), NoSuchObject(context, request.name(), &objects));
-  return Found(context, *got.info,
-               absl::StrCat(got.bytes, " bytes of version ", got.info->version(), "\n"));
+  return context.Print({InfoColumns(*got.info).Field("found", true).json(),
+                        absl::StrCat(got.bytes, " bytes of version ", got.info->version(), "\n")});
 }
 
 // Finds the mistakes that can be seen before any byte is sent.
@@ -398,18 +393,9 @@ int ObjectStat(const Context& context) {
   const auto response = Objects(context.options).Stat(request);
   if (!response.ok()) return context.Fail(response.status(), false);
   if (!response->has_info()) return NotFound(context, request.name());
-  const ObjectInfo& info = response->info();
-  std::vector<std::vector<std::string>> rows = {{"size", absl::StrCat(info.size())},
-                                                {"crc32c", ChecksumText(info.crc32c())},
-                                                {"version", absl::StrCat(info.version())},
-                                                {"written", TimeOfVersion(info.version())}};
-  if (info.expires() != 0) rows.push_back({"expires", TimeOfVersion(info.expires())});
-  const std::string& type = info.attributes().content_type();
-  if (!type.empty()) rows.push_back({"type", Show(type, /*hex=*/false)});
-  for (const auto& [key, value] : MetadataOf(info)) {
-    rows.push_back({"meta", Show(absl::StrCat(key, "=", value), /*hex=*/false)});
-  }
-  return Found(context, info, AlignedTable(rows));
+  Columns columns = InfoColumns(response->info()).Field("found", true);
+  columns.Keep({"size", "crc32c", "version", "written", "expires", "type", "meta"});
+  return context.Print(columns.Description());
 }
 
 int ObjectRm(const Context& context) {
@@ -462,7 +448,7 @@ int ObjectLs(const Context& context) {
     return ++count != limit && out.good();
   };
   const auto take = [&](const ObjectInfo& info) {
-    if (context.json) return show(InfoJson(info), "");
+    if (context.json) return show(InfoColumns(info).json(), "");
     return show({}, absl::StrCat(Show(info.name(), context.hex()), "\t", info.size(), "\t",
                                  TimeOfVersion(info.version())));
   };

@@ -181,12 +181,10 @@ int MetricsQuery(const Context& context) {
   if (!query.ok()) return context.FailUsage(query.status());
   const auto response = Timeseries(context.options).Query(*query);
   if (!response.ok()) return context.Fail(response.status(), false);
-  if (context.json) {
-    context.Write(PointsJson(*query, *response), "");
-  } else if (context.line.Text("output") == "openmetrics") {
+  if (context.line.Text("output") == "openmetrics") {
     context.Write(Json(), PointsOpenMetrics(*query, *response));
-  } else if (!response->points().empty()) {
-    context.Write(Json(), PointsTable(*query, *response));
+  } else {
+    context.Print(PointsOf(*query, *response));
   }
   if (response->step_ms() != query->step_ms()) {
     context.Note(absl::StrCat("the step is ", MillisecondsText(response->step_ms()),
@@ -213,26 +211,22 @@ int MetricsSeries(const Context& context) {
   request.set_prefix(context.line.Operand(0));
   const auto response = Timeseries(context.options).ListMetrics(request);
   if (!response.ok()) return context.Fail(response.status(), false);
-  Json json;
-  json["series"] = response->series();
-  json["incomplete"] = response->incomplete();
-  json["metrics"] = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"METRIC", "SERIES", "LABELS (VALUES)"}};
-  for (const timeseries::v1::MetricSummary& metric : response->metrics()) {
-    Json one;
-    one["metric"] = metric.metric();
-    one["series"] = metric.series();
-    one["labels"] = Json::object();
-    std::vector<std::string> labels;
-    for (const timeseries::v1::LabelSummary& label : metric.labels()) {
-      one["labels"][label.label()] = label.values();
-      labels.push_back(absl::StrCat(Show(label.label(), /*hex=*/false), " (", label.values(), ")"));
+  const Printout list = ListOf(response->metrics(), [](const timeseries::v1::MetricSummary& one) {
+    Json labels = Json::object();
+    std::vector<std::string> texts;
+    for (const timeseries::v1::LabelSummary& label : one.labels()) {
+      labels[label.label()] = label.values();
+      texts.push_back(absl::StrCat(Show(label.label(), /*hex=*/false), " (", label.values(), ")"));
     }
-    json["metrics"].push_back(std::move(one));
-    rows.push_back({Show(metric.metric(), /*hex=*/false), absl::StrCat(metric.series()),
-                    absl::StrJoin(labels, ", ")});
-  }
-  context.Write(json, AlignedTable(rows));
+    return Columns()
+        .Add("METRIC", "metric", one.metric(), Show(one.metric(), /*hex=*/false))
+        .Add("SERIES", "series", one.series())
+        .Add("LABELS (VALUES)", "labels", labels, absl::StrJoin(texts, ", "));
+  });
+  context.Write({{"series", response->series()},
+                 {"incomplete", response->incomplete()},
+                 {"metrics", list.json}},
+                list.text);
   if (response->incomplete())
     context.Note("there are more series than are shown; give a longer PREFIX");
   return kDone;

@@ -53,12 +53,11 @@ std::string ErrorText(double error) {
   return std::isinf(error) ? "-" : absl::StrFormat("%.*f%%", error > 1 ? 0 : 1, error * 100);
 }
 
-std::array<std::string, kFigures.size()> FiguresOf(const Point& point,
-                                                   std::string (*text)(double)) {
+// These are the figures behind the count.
+std::array<double, kFigures.size() - 1> FiguresOf(const Point& point) {
   const timeseries::v1::Histogram& values = point.histogram();
-  return {absl::StrCat(values.count()), text(values.sum()),
-          text(KnownExtreme(values.min(), values)), text(KnownExtreme(values.max(), values)),
-          text(values.last())};
+  return {values.sum(), KnownExtreme(values.min(), values), KnownExtreme(values.max(), values),
+          values.last()};
 }
 
 bool HasTotal(const QueryResponse& response, uint64_t series_min) {
@@ -105,70 +104,52 @@ std::vector<std::string> PlainLabels(const QueryRequest& query, const QueryRespo
   return texts;
 }
 
-}  // namespace
-
-std::string PointsTable(const QueryRequest& query, const QueryResponse& response) {
-  std::vector<std::vector<std::string>> rows(1);
-  for (const std::string& label : query.group_by()) rows[0].push_back(Show(label, /*hex=*/false));
-  if (query.step_ms() != 0) rows[0].push_back("TIME");
-  for (const char* figure : kFigures) rows[0].push_back(absl::AsciiStrToUpper(figure));
-  for (const double quantile : query.quantiles())
-    rows[0].push_back(absl::StrCat("P", quantile * 100));
-  if (!query.quantiles().empty()) rows[0].push_back("ERROR");
-  // The total of one series is its last value. The column comes last, so that no other moves.
-  const bool shows_total = HasTotal(response, 2);
-  if (shows_total) rows[0].push_back("TOTAL");
-  for (const Point& point : response.points()) {
-    std::vector<std::string>& row = rows.emplace_back();
-    for (const std::string& label : query.group_by()) {
-      const std::string value = LabelValueOf(point, label);
-      row.push_back(value.empty() ? "-" : Show(value, /*hex=*/false));
-    }
-    if (query.step_ms() != 0) {
-      row.push_back(absl::FormatTime("%Y-%m-%dT%H:%M:%E*SZ",
-                                     absl::FromUnixMillis(static_cast<int64_t>(point.time_ms())),
-                                     absl::UTCTimeZone()));
-    }
-    for (std::string& figure : FiguresOf(point, FigureText)) row.push_back(std::move(figure));
-    for (const double value : point.quantiles()) {
-      row.push_back(std::fabs(value) < 1000 ? DigitsText(value, 4)
-                                            : absl::StrFormat("%.0f", value));
-    }
-    if (!query.quantiles().empty()) row.push_back(ErrorText(point.error()));
-    if (shows_total) row.push_back(point.total_series() == 0 ? "-" : FigureText(point.total()));
+Columns PointColumns(const QueryRequest& query, const Point& point, bool shows_total) {
+  Columns columns;
+  Json labels = Json::object();
+  for (const std::string& label : query.group_by()) {
+    const std::string value = LabelValueOf(point, label);
+    labels[label] = value;
+    columns.Cell(Show(label, /*hex=*/false), OrDash(Show(value, /*hex=*/false)));
   }
-  return AlignedTable(rows);
+  const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(point.time_ms()));
+  columns.Field("labels", labels)
+      .Add(query.step_ms() != 0 ? "TIME" : "", "time_ms", point.time_ms(),
+           absl::FormatTime("%Y-%m-%dT%H:%M:%E*SZ", time, absl::UTCTimeZone()))
+      .Add("COUNT", "count", point.histogram().count());
+  for (size_t i = 1; i < kFigures.size(); ++i) {
+    const double value = FiguresOf(point)[i - 1];
+    columns.Add(absl::AsciiStrToUpper(kFigures[i]), kFigures[i], value, FigureText(value));
+  }
+  for (int i = 0; i < std::min(query.quantiles_size(), point.quantiles_size()); ++i) {
+    const double value = point.quantiles(i);
+    columns.Cell(absl::StrCat("P", query.quantiles(i) * 100),
+                 std::fabs(value) < 1000 ? DigitsText(value, 4) : absl::StrFormat("%.0f", value));
+  }
+  const double total = point.total_series() == 0 ? std::nan("") : point.total();
+  columns.Field("total", total)
+      .Field("total_series", point.total_series())
+      .Field("quantiles", QuantilesJson(query, point.quantiles()))
+      .Field("quantile_lows", QuantilesJson(query, point.quantile_lows()))
+      .Field("quantile_highs", QuantilesJson(query, point.quantile_highs()))
+      .Add(query.quantiles().empty() ? "" : "ERROR", "error", point.error(),
+           ErrorText(point.error()));
+  // This column comes last, so that no other moves.
+  return shows_total ? columns.Cell("TOTAL", FigureText(total)) : columns;
 }
 
-Json PointsJson(const QueryRequest& query, const QueryResponse& response) {
-  Json json;
-  json["metric"] = query.metric();
-  json["from_ms"] = response.from_ms();
-  json["step_ms"] = response.step_ms();
-  json["series"] = response.series();
-  json["cells"] = response.cells();
-  json["notes"] = std::vector<std::string>(response.notes().begin(), response.notes().end());
-  json["points"] = Json::array();
-  for (const Point& point : response.points()) {
-    Json one;
-    one["labels"] = Json::object();
-    for (const std::string& label : query.group_by())
-      one["labels"][label] = LabelValueOf(point, label);
-    one["time_ms"] = point.time_ms();
-    one["count"] = point.histogram().count();
-    one["sum"] = point.histogram().sum();
-    one["min"] = KnownExtreme(point.histogram().min(), point.histogram());
-    one["max"] = KnownExtreme(point.histogram().max(), point.histogram());
-    one["last"] = point.histogram().last();
-    one["total"] = point.total_series() == 0 ? Json() : Json(point.total());
-    one["total_series"] = point.total_series();
-    one["quantiles"] = QuantilesJson(query, point.quantiles());
-    one["quantile_lows"] = QuantilesJson(query, point.quantile_lows());
-    one["quantile_highs"] = QuantilesJson(query, point.quantile_highs());
-    one["error"] = point.error();
-    json["points"].push_back(std::move(one));
-  }
-  return json;
+}  // namespace
+
+Printout PointsOf(const QueryRequest& query, const QueryResponse& response) {
+  const bool shows_total = HasTotal(response, 2);  // The total of one series is its last value.
+  std::vector<Columns> rows;
+  for (const Point& one : response.points()) rows.push_back(PointColumns(query, one, shows_total));
+  Printout points = TableOf(std::move(rows));
+  Json json = {{"metric", query.metric()},        {"from_ms", response.from_ms()},
+               {"step_ms", response.step_ms()},   {"series", response.series()},
+               {"cells", response.cells()},       {"notes", response.notes()},
+               {"points", std::move(points.json)}};
+  return {std::move(json), std::move(points.text)};
 }
 
 std::string PointsOpenMetrics(const QueryRequest& query, const QueryResponse& response) {
@@ -196,7 +177,9 @@ std::string PointsOpenMetrics(const QueryRequest& query, const QueryResponse& re
   for (size_t figure = 0; figure < kFigures.size(); ++figure) {
     begin(kFigures[figure]);
     for (int i = 0; i < response.points_size(); ++i)
-      add(i, labels[i], FiguresOf(response.points(i), NumberText)[figure]);
+      add(i, labels[i],
+          figure == 0 ? absl::StrCat(response.points(i).histogram().count())
+                      : NumberText(FiguresOf(response.points(i))[figure - 1]));
   }
   if (!query.quantiles().empty()) begin("quantile");
   for (int q = 0; q < query.quantiles_size(); ++q) {

@@ -12,10 +12,9 @@
 
 namespace rasputin::client {
 
-std::string PointsTable(const timeseries::v1::QueryRequest& query,
-                        const timeseries::v1::QueryResponse& response);
-Json PointsJson(const timeseries::v1::QueryRequest& query,
-                const timeseries::v1::QueryResponse& response);
+// The text is empty without a point.
+Printout PointsOf(const timeseries::v1::QueryRequest& query,
+                  const timeseries::v1::QueryResponse& response);
 // All families are gauges, because a point describes its own step and is not cumulative.
 std::string PointsOpenMetrics(const timeseries::v1::QueryRequest& query,
                               const timeseries::v1::QueryResponse& response);

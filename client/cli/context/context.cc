@@ -18,6 +18,11 @@ void Context::Write(const Json& json_result, const std::string& table_result) co
   streams.out->flush();
 }
 
+int Context::Print(const Printout& result) const {
+  Write(result.json, result.text);
+  return kDone;
+}
+
 uint64_t Context::NowMs() {
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                    std::chrono::system_clock::now().time_since_epoch())

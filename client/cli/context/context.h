@@ -27,6 +27,8 @@ struct Context {
 
   // Writes the result in the form that was asked for.
   void Write(const Json& json_result, const std::string& table_result) const;
+  // Works like Write, and returns the exit code of success.
+  int Print(const Printout& result) const;
   // One line on the error stream.
   void Note(const std::string& sentence) const;
   // Explains an error of the cluster and returns its exit code.

@@ -18,7 +18,6 @@ using admin::v1::DescribeRangeResponse;
 using admin::v1::ListLoadsResponse;
 using type::v1::Decision;
 using type::v1::RangeLoad;
-using Rows = std::vector<std::vector<std::string>>;
 
 std::string KindName(type::v1::DecisionKind kind) {
   switch (kind) {
@@ -48,10 +47,6 @@ std::string OutcomeName(type::v1::DecisionOutcome outcome) {
     default:
       return absl::StrCat("outcome ", int{outcome});
   }
-}
-
-double RequestsOf(const RangeLoad& load) {
-  return load.reads_per_second() + load.writes_per_second();
 }
 
 std::string ThresholdsText(const type::v1::SplitThresholds& thresholds) {
@@ -90,6 +85,59 @@ std::string KeyText(const std::string& full_key, uint64_t collection, bool hex,
   return key.empty() ? none : absl::StrCat("'", Show(key, hex), "'");
 }
 
+Columns DecisionFields(const Decision& decision) {
+  return Columns({{"at_ms", decision.at_ms()},
+                  {"kind", KindName(decision.kind())},
+                  {"outcome", OutcomeName(decision.outcome())},
+                  {"range_id", decision.range_id()},
+                  {"reason", decision.reason()},
+                  {"store_id", decision.store_id()}});
+}
+
+std::string LocksText(const DescribeRangeResponse& report, uint64_t now_ms) {
+  const uint64_t age_ms = now_ms - std::min(now_ms, report.oldest_lock_version() >> 16);
+  return absl::StrCat(report.locks(), ", the oldest for ", age_ms,
+                      " ms; waiting requests: ", report.waiting_requests());
+}
+
+std::string HistoryText(const DescribeRangeResponse& report) {
+  return absl::StrCat("from version ", report.oldest_version(),
+                      " on; retention: ", report.history_retention_ms(),
+                      " ms; holds of nodes: ", report.history_holds());
+}
+
+int64_t LeaseLeftMs(const DescribeRangeResponse& report) {
+  return report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
+}
+
+Columns TopStoreColumns(const admin::v1::StoreStatus& one) {
+  const type::v1::StoreLoad& load = one.load();
+  Columns columns = StoreColumns(one.store()).Keep({"STORE"});
+  const auto add = [&](const char* heading, const char* name, const Json& value,
+                       const std::string& text) {
+    one.reachable() ? columns.Add(heading, name, value, text) : columns.Cell(heading, "-");
+  };
+  columns.Add("REACHABLE", "reachable", one.reachable());
+  add("LEADERS", "leaders", load.leaders(), absl::StrCat(load.leaders()));
+  add("REPLICAS", "replicas", load.replicas(), absl::StrCat(load.replicas()));
+  add("REQUESTS/S", "requests_per_second", load.requests_per_second(),
+      RateText(load.requests_per_second()));
+  add("CORES", "cpu_cores", load.cpu_cores(), absl::StrFormat("%.2f", load.cpu_cores()));
+  add("DISK", "used_bytes", load.used_bytes(), api::SizeText(load.used_bytes()));
+  return columns;
+}
+
+Columns TopRangeColumns(const admin::v1::RangeActivity& one) {
+  const Decision& last = one.last_decision();
+  return LoadColumns(one.load())
+      .Add("RANGE", "range_id", one.load().range_id())
+      .Field("requests_per_second", one.load().reads_per_second() + one.load().writes_per_second())
+      .Add("LEADER", "leader_store_id", one.route().leader_store_id())
+      .Add("LAST", "last_decision", one.has_last_decision() ? DecisionFields(last).json() : Json(),
+           last.at_ms() == 0 ? "-" : KindName(last.kind()) + ", " + OutcomeName(last.outcome()))
+      .Keep({"RANGE", "LEADER", "READS/S", "WRITES/S", "CORES", "SIZE", "AGE", "LAST"});
+}
+
 }  // namespace
 
 std::string RateText(double per_second) {
@@ -105,32 +153,22 @@ std::string TimeText(uint64_t seconds) {
   return absl::StrCat(seconds / 86400, " d");
 }
 
-Json LoadJson(const RangeLoad& load) {
-  Json json;
-  json["size_bytes"] = load.size_bytes();
-  json["reads_per_second"] = load.reads_per_second();
-  json["writes_per_second"] = load.writes_per_second();
-  json["read_bytes_per_second"] = load.read_bytes_per_second();
-  json["written_bytes_per_second"] = load.written_bytes_per_second();
-  json["cpu_cores"] = load.cpu_cores();
-  json["peak_requests_per_second"] = load.peak_requests_per_second();
-  json["peak_read_bytes_per_second"] = load.peak_read_bytes_per_second();
-  json["peak_written_bytes_per_second"] = load.peak_written_bytes_per_second();
-  json["peak_cpu_cores"] = load.peak_cpu_cores();
-  json["observed_seconds"] = load.observed_seconds();
-  json["age_seconds"] = load.age_seconds();
-  return json;
-}
-
-Json DecisionJson(const Decision& decision) {
-  Json json;
-  json["at_ms"] = decision.at_ms();
-  json["kind"] = KindName(decision.kind());
-  json["outcome"] = OutcomeName(decision.outcome());
-  json["range_id"] = decision.range_id();
-  json["reason"] = decision.reason();
-  json["store_id"] = decision.store_id();
-  return json;
+Columns LoadColumns(const RangeLoad& load) {
+  return Columns()
+      .Add("SIZE", "size_bytes", load.size_bytes(), api::SizeText(load.size_bytes()))
+      .Add("READS/S", "reads_per_second", load.reads_per_second(),
+           RateText(load.reads_per_second()))
+      .Add("WRITES/S", "writes_per_second", load.writes_per_second(),
+           RateText(load.writes_per_second()))
+      .Field("read_bytes_per_second", load.read_bytes_per_second())
+      .Field("written_bytes_per_second", load.written_bytes_per_second())
+      .Add("CORES", "cpu_cores", load.cpu_cores(), absl::StrFormat("%.3f", load.cpu_cores()))
+      .Field("peak_requests_per_second", load.peak_requests_per_second())
+      .Field("peak_read_bytes_per_second", load.peak_read_bytes_per_second())
+      .Field("peak_written_bytes_per_second", load.peak_written_bytes_per_second())
+      .Field("peak_cpu_cores", load.peak_cpu_cores())
+      .Field("observed_seconds", load.observed_seconds())
+      .Add("AGE", "age_seconds", load.age_seconds(), TimeText(load.age_seconds()));
 }
 
 std::string DecisionText(const Decision& decision, uint64_t now_ms) {
@@ -139,28 +177,45 @@ std::string DecisionText(const Decision& decision, uint64_t now_ms) {
                       OutcomeName(decision.outcome()), ": ", decision.reason());
 }
 
-Json ReportJson(const DescribeRangeResponse& report) {
-  Json json = RangeJson(report.range());
-  json["store_id"] = report.store_id();
-  json["leader_store_id"] = report.leader_store_id();
-  json["serving"] = report.serving();
-  json["term"] = report.term();
-  json["committed_index"] = report.committed_index();
-  json["applied_index"] = report.applied_index();
-  json["last_index"] = report.last_index();
-  json["lease_left_ms"] =
-      report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
-  json["approximate_bytes"] = report.approximate_bytes();
-  json["floor_version"] = absl::StrCat(report.floor_version());
-  json["locks"] = report.locks();
-  json["oldest_lock_version"] = absl::StrCat(report.oldest_lock_version());
-  json["waiting_requests"] = report.waiting_requests();
-  json["keeps_history"] = report.keeps_history();
-  json["oldest_version"] = absl::StrCat(report.oldest_version());
-  json["history_retention_ms"] = report.history_retention_ms();
-  json["history_holds"] = report.history_holds();
-  json["load"] = report.has_load() ? LoadJson(report.load()) : Json();
-  Json thresholds;
+Columns ReportColumns(const DescribeRangeResponse& report, bool hex, uint64_t now_ms) {
+  const type::v1::RangeDescriptor& range = report.range();
+  const RangeLoad& load = report.load();
+  Columns columns = RangeColumns(range, hex);
+  columns.Cell("range", absl::StrCat(range.range_id(), ", generation ", range.generation()))
+      .Cell("collection", absl::StrCat(range.collection_id()))
+      .Keep({"range", "collection", "START", "END", "STORES"})
+      .Add("answered by store", "store_id", report.store_id())
+      .Add("leader's store", "leader_store_id", report.leader_store_id(),
+           OrDash(report.leader_store_id()))
+      .Add("serving", "serving", report.serving(),
+           report.serving() ? absl::StrCat("yes, lease for ", LeaseLeftMs(report), " ms") : "no")
+      .Add("term", "term", report.term())
+      .Cell("log", absl::StrCat("applied ", report.applied_index(), ", committed ",
+                                report.committed_index(), ", last ", report.last_index()))
+      .Field("committed_index", report.committed_index())
+      .Field("applied_index", report.applied_index())
+      .Field("last_index", report.last_index())
+      .Field("lease_left_ms", LeaseLeftMs(report))
+      .Add("size", "approximate_bytes", report.approximate_bytes(),
+           absl::StrCat("about ", report.approximate_bytes(), " bytes"))
+      .Field("floor_version", absl::StrCat(report.floor_version()))
+      .Add(report.locks() > 0 ? "locks" : "", "locks", report.locks(), LocksText(report, now_ms))
+      .Field("oldest_lock_version", absl::StrCat(report.oldest_lock_version()))
+      .Field("waiting_requests", report.waiting_requests())
+      .Add(report.keeps_history() ? "history" : "", "keeps_history", report.keeps_history(),
+           HistoryText(report))
+      .Field("oldest_version", absl::StrCat(report.oldest_version()))
+      .Field("history_retention_ms", report.history_retention_ms())
+      .Field("history_holds", report.history_holds());
+  if (report.has_load()) {
+    columns
+        .Cell("load", absl::StrCat(RateText(load.reads_per_second()), " reads/s, ",
+                                   RateText(load.writes_per_second()), " writes/s"))
+        .Nest("load", LoadColumns(load).Keep({"AGE"}));
+  } else {
+    columns.Field("load", Json());
+  }
+  Json& thresholds = columns.json()["split_thresholds"];
   if (report.has_thresholds()) {
     thresholds["size_bytes"] = report.thresholds().size_bytes();
     thresholds["requests_per_second"] = report.thresholds().requests_per_second();
@@ -168,24 +223,8 @@ Json ReportJson(const DescribeRangeResponse& report) {
     thresholds["read_bytes_per_second"] = report.thresholds().read_bytes_per_second();
     thresholds["written_bytes_per_second"] = report.thresholds().written_bytes_per_second();
   }
-  json["split_thresholds"] = std::move(thresholds);
-  json["decisions"] = Json::array();
-  for (const Decision& decision : report.decisions()) {
-    json["decisions"].push_back(DecisionJson(decision));
-  }
-  return json;
-}
-
-std::string LocksText(const DescribeRangeResponse& report, uint64_t now_ms) {
-  const uint64_t age_ms = now_ms - std::min(now_ms, report.oldest_lock_version() >> 16);
-  return absl::StrCat(report.locks(), ", the oldest for ", age_ms,
-                      " ms; waiting requests: ", report.waiting_requests());
-}
-
-std::string HistoryText(const DescribeRangeResponse& report) {
-  return absl::StrCat("from version ", report.oldest_version(),
-                      " on; retention: ", report.history_retention_ms(),
-                      " ms; holds of nodes: ", report.history_holds());
+  for (const Decision& one : report.decisions()) columns.Cell("decided", DecisionText(one, now_ms));
+  return columns.Field("decisions", ListOf(report.decisions(), DecisionFields).json);
 }
 
 std::string ExplainText(const std::string& shown_key, const std::string& collection,
@@ -198,10 +237,8 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
       KeyText(range.end_key(), range.collection_id(), hex, "the collection's last"), ".\n");
   absl::StrAppend(&text, "Its replicas are on the stores ", StoresOf(range), ". ");
   if (report.serving()) {
-    const int64_t left =
-        report.lease_left().seconds() * 1000 + report.lease_left().nanos() / 1000000;
-    absl::StrAppend(&text, "Store ", report.store_id(), " leads, with a lease for ", left,
-                    " ms more, in term ", report.term(), ".\n");
+    absl::StrAppend(&text, "Store ", report.store_id(), " leads, with a lease for ",
+                    LeaseLeftMs(report), " ms more, in term ", report.term(), ".\n");
   } else if (report.leader_store_id() != 0) {
     absl::StrAppend(&text, "Store ", report.leader_store_id(), " is believed to lead; store ",
                     report.store_id(), " answered, but is not the leader.\n");
@@ -241,35 +278,17 @@ std::string ExplainText(const std::string& shown_key, const std::string& collect
   return text;
 }
 
-std::string TopText(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms) {
+Printout TopOf(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms) {
   double requests = 0;
-  Rows stores = {{"STORE", "REACHABLE", "LEADERS", "REPLICAS", "REQUESTS/S", "CORES", "DISK"}};
-  for (const admin::v1::StoreStatus& one : loads.stores()) {
-    requests += one.load().requests_per_second();
-    const bool known = one.reachable();
-    stores.push_back({absl::StrCat(one.store().store_id()), known ? "yes" : "no",
-                      known ? absl::StrCat(one.load().leaders()) : "-",
-                      known ? absl::StrCat(one.load().replicas()) : "-",
-                      known ? RateText(one.load().requests_per_second()) : "-",
-                      known ? absl::StrFormat("%.2f", one.load().cpu_cores()) : "-",
-                      known ? api::SizeText(one.load().used_bytes()) : "-"});
-  }
-  Rows ranges = {{"RANGE", "LEADER", "READS/S", "WRITES/S", "CORES", "SIZE", "AGE", "LAST"}};
-  for (const admin::v1::RangeActivity& one : loads.ranges()) {
-    if (ranges.size() > rows) break;
-    const Decision& last = one.last_decision();
-    ranges.push_back(
-        {absl::StrCat(one.load().range_id()), absl::StrCat(one.route().leader_store_id()),
-         RateText(one.load().reads_per_second()), RateText(one.load().writes_per_second()),
-         absl::StrFormat("%.3f", one.load().cpu_cores()), api::SizeText(one.load().size_bytes()),
-         TimeText(one.load().age_seconds()),
-         last.at_ms() == 0
-             ? "-"
-             : absl::StrCat(KindName(last.kind()), ", ", OutcomeName(last.outcome()))});
-  }
+  for (const auto& one : loads.stores()) requests += one.load().requests_per_second();
+  std::vector<Columns> busiest;
+  for (const auto& one : loads.ranges()) busiest.push_back(TopRangeColumns(one));
+  for (size_t i = rows; i < busiest.size(); ++i) busiest[i].Keep({});
+  const Printout stores = ListOf(loads.stores(), TopStoreColumns);
+  const Printout ranges = TableOf(std::move(busiest), TopRangeColumns({}));
   std::string text =
       absl::StrCat("rasputin: ", Counted(loads.stores_size(), "store"), ", ", RateText(requests),
-                   " requests/s\n\n", AlignedTable(stores), "\n", AlignedTable(ranges));
+                   " requests/s\n\n", stores.text, "\n", ranges.text);
   if (loads.ranges().empty()) absl::StrAppend(&text, "all ranges are idle\n");
   absl::StrAppend(&text, "\nDECISIONS\n");
   size_t shown = 0;
@@ -279,38 +298,8 @@ std::string TopText(const ListLoadsResponse& loads, size_t rows, uint64_t now_ms
                     "\n");
   }
   if (shown == 0) absl::StrAppend(&text, "none lately\n");
-  return text;
-}
-
-Json TopJson(const ListLoadsResponse& loads) {
-  Json json;
-  json["stores"] = Json::array();
-  for (const admin::v1::StoreStatus& one : loads.stores()) {
-    Json store = StoreJson(one.store());
-    store["reachable"] = one.reachable();
-    if (one.reachable()) {
-      store["leaders"] = one.load().leaders();
-      store["replicas"] = one.load().replicas();
-      store["requests_per_second"] = one.load().requests_per_second();
-      store["cpu_cores"] = one.load().cpu_cores();
-      store["used_bytes"] = one.load().used_bytes();
-    }
-    json["stores"].push_back(std::move(store));
-  }
-  json["ranges"] = Json::array();
-  for (const admin::v1::RangeActivity& one : loads.ranges()) {
-    Json range = LoadJson(one.load());
-    range["range_id"] = one.load().range_id();
-    range["requests_per_second"] = RequestsOf(one.load());
-    range["leader_store_id"] = one.route().leader_store_id();
-    range["last_decision"] = one.has_last_decision() ? DecisionJson(one.last_decision()) : Json();
-    json["ranges"].push_back(std::move(range));
-  }
-  json["decisions"] = Json::array();
-  for (const Decision& decision : loads.decisions()) {
-    json["decisions"].push_back(DecisionJson(decision));
-  }
-  return json;
+  const Json decisions = ListOf(loads.decisions(), DecisionFields).json;
+  return {{{"stores", stores.json}, {"ranges", ranges.json}, {"decisions", decisions}}, text};
 }
 
 }  // namespace rasputin::client

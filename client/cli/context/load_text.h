@@ -21,24 +21,19 @@ std::string RateText(double per_second);
 // "42 s", "17 min", "3 h", "5 d".
 std::string TimeText(uint64_t seconds);
 
-Json LoadJson(const type::v1::RangeLoad& load);
-Json DecisionJson(const type::v1::Decision& decision);
+Columns LoadColumns(const type::v1::RangeLoad& load);
 // "12 s ago: split, done: ..."
 std::string DecisionText(const type::v1::Decision& decision, uint64_t now_ms);
 
 // What a key's range is and does, and why it is as it is. `shown_key` as the user typed it.
 std::string ExplainText(const std::string& shown_key, const std::string& collection,
                         const admin::v1::DescribeRangeResponse& report, bool hex, uint64_t now_ms);
-// The fields that `range describe` and `explain` have in common.
-Json ReportJson(const admin::v1::DescribeRangeResponse& report);
+// The lines of `range describe`, and the fields that it has in common with `explain`.
+Columns ReportColumns(const admin::v1::DescribeRangeResponse& report, bool hex, uint64_t now_ms);
 
-// The busiest ranges, the stores, the newest decisions; at most so many of each.
-std::string TopText(const admin::v1::ListLoadsResponse& loads, size_t rows, uint64_t now_ms);
-Json TopJson(const admin::v1::ListLoadsResponse& loads);
-
-// These two describe a range that has locks, or that keeps history.
-std::string LocksText(const admin::v1::DescribeRangeResponse& report, uint64_t now_ms);
-std::string HistoryText(const admin::v1::DescribeRangeResponse& report);
+// The stores, the busiest ranges and the newest decisions. The text has at most `rows` of the last
+// two.
+Printout TopOf(const admin::v1::ListLoadsResponse& loads, size_t rows, uint64_t now_ms);
 
 }  // namespace rasputin::client
 

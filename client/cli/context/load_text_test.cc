@@ -115,7 +115,8 @@ TEST(LoadText, ShowsStoresRangesAndDecisionsAtATime) {
   }
   *loads.mutable_ranges(0)->mutable_last_decision() = Split(type::v1::DECISION_OUTCOME_BEGUN, "r");
   *loads.add_decisions() = Split(type::v1::DECISION_OUTCOME_BEGUN, "r");
-  EXPECT_EQ(TopText(loads, 2, 101'000),
+  const Printout top = TopOf(loads, 2, 101'000);
+  EXPECT_EQ(top.text,
             "rasputin: 2 stores, 1,500 requests/s\n\n"
             "STORE  REACHABLE  LEADERS  REPLICAS  REQUESTS/S  CORES  DISK\n"
             "1      yes        0        0         1,500       0.00   0 B\n"
@@ -125,8 +126,8 @@ TEST(LoadText, ShowsStoresRangesAndDecisionsAtATime) {
             "8      1       0        0         0.000  0 B   0 s  -\n\n"
             "DECISIONS\n"
             "range 7, 1 s ago: split, begun: r\n");
-  EXPECT_EQ(TopJson(loads)["ranges"].size(), 3u);
-  EXPECT_EQ(TopJson(loads)["decisions"][0]["outcome"], "begun");
+  EXPECT_EQ(top.json["ranges"].size(), 3u);
+  EXPECT_EQ(top.json["decisions"][0]["outcome"], "begun");
 }
 
 }  // namespace

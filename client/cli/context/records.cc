@@ -3,7 +3,6 @@
 #include "client/cli/context/records.h"
 
 #include <map>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -17,7 +16,7 @@ using type::v1::ReplicaDescriptor;
 using type::v1::StoreDescriptor;
 
 std::string UserKeyIn(const std::string& full_key, uint64_t collection_id) {
-  if (CollectionOf(full_key) != collection_id) return "";
+  if (full_key.size() < kKeyPrefixBytes || CollectionOf(full_key) != collection_id) return "";
   const absl::string_view key = UserKeyOf(full_key);
   return std::string(key.data(), key.size());
 }
@@ -52,35 +51,35 @@ std::string LabelsOf(const StoreDescriptor& store) {
   return absl::StrJoin(sorted, ",", absl::PairFormatter("="));
 }
 
-Json StoreJson(const StoreDescriptor& store) {
-  Json json;
-  json["store_id"] = store.store_id();
-  json["client_address"] = store.client_address();
-  json["peer_address"] = store.peer_address();
-  json["locality"] = Json::object();
-  for (const auto& [label, value] :
-       std::map<std::string, std::string>(store.locality().begin(), store.locality().end())) {
-    json["locality"][label] = value;
-  }
-  return json;
+Columns StoreColumns(const StoreDescriptor& store, const std::optional<std::string>& ids) {
+  const std::map<std::string, std::string> labels(store.locality().begin(), store.locality().end());
+  return Columns()
+      .Add("STORE", "store_id", store.store_id(), ids)
+      .Add("CLIENTS", "client_address", store.client_address())
+      .Add("PEERS", "peer_address", store.peer_address())
+      .Add("LOCALITY", "locality", labels, OrDash(LabelsOf(store)));
 }
 
-Json RangeJson(const RangeDescriptor& range) {
-  Json json;
-  json["range_id"] = range.range_id();
-  json["generation"] = range.generation();
-  json["collection_id"] = range.collection_id();
-  SetBytes(&json, "start_key", UserKeyIn(range.start_key(), range.collection_id()));
-  SetBytes(&json, "end_key", UserKeyIn(range.end_key(), range.collection_id()));
-  json["replicas"] = Json::array();
-  for (const ReplicaDescriptor& replica : range.replicas()) {
-    Json one;
-    one["replica_id"] = replica.replica_id();
-    one["store_id"] = replica.store_id();
-    one["role"] = RoleName(replica.role());
-    json["replicas"].push_back(std::move(one));
-  }
-  return json;
+Columns ReplicaColumns(const ReplicaDescriptor& replica) {
+  return Columns()
+      .Add("REPLICA", "replica_id", replica.replica_id())
+      .Add("STORE", "store_id", replica.store_id())
+      .Add("ROLE", "role", RoleName(replica.role()));
+}
+
+Columns RangeColumns(const RangeDescriptor& range, bool hex) {
+  Columns columns;
+  const auto add_bound = [&](const char* heading, const char* name, const std::string& full_key) {
+    const std::string key = UserKeyIn(full_key, range.collection_id());
+    SetBytes(&columns.Cell(heading, OrDash(Show(key, hex))).json(), name, key);
+  };
+  columns.Add("RANGE", "range_id", range.range_id())
+      .Add("GENERATION", "generation", range.generation())
+      .Field("collection_id", range.collection_id());
+  add_bound("START", "start_key", range.start_key());
+  add_bound("END", "end_key", range.end_key());
+  return columns.Add("STORES", "replicas", ListOf(range.replicas(), ReplicaColumns).json,
+                     StoresOf(range));
 }
 
 void SetLife(Json* key, uint64_t expires, uint64_t lease_id) {

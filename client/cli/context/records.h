@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_CLI_CONTEXT_RECORDS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "client/output/output.h"
@@ -23,8 +24,11 @@ std::string StoresOf(const type::v1::RangeDescriptor& range);
 // The labels that an operator has given: "rack=b,zone=a".
 std::string LabelsOf(const type::v1::StoreDescriptor& store);
 
-Json StoreJson(const type::v1::StoreDescriptor& store);
-Json RangeJson(const type::v1::RangeDescriptor& range);
+// `ids` is shown in place of the store's id.
+Columns StoreColumns(const type::v1::StoreDescriptor& store,
+                     const std::optional<std::string>& ids = std::nullopt);
+Columns ReplicaColumns(const type::v1::ReplicaDescriptor& replica);
+Columns RangeColumns(const type::v1::RangeDescriptor& range, bool hex = false);
 // Adds `expires` and `lease_id` to the JSON of a key, unless they are 0.
 void SetLife(Json* key, uint64_t expires, uint64_t lease_id);
 

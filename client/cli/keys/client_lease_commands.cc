@@ -6,11 +6,10 @@
 #include <cstdint>
 #include <ostream>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/time_flags.h"
 #include "client/client.h"
@@ -25,6 +24,13 @@ Json LeaseJson(uint64_t id) {
   Json json;
   json["lease_id"] = absl::StrCat(id);
   return json;
+}
+
+Columns ListedLeaseColumns(const lease::v1::ListedLease& one) {
+  return Columns()
+      .Add("ID", "lease_id", absl::StrCat(one.lease_id()))
+      .Add("TTL", "ttl_ms", one.ttl_ms(), MillisecondsText(one.ttl_ms()))
+      .Add("USER", "user", one.user(), Show(one.user(), /*hex=*/false));
 }
 
 // That a lease has ended is an answer, like a missing key.
@@ -96,25 +102,22 @@ int ClientLeaseGet(const Context& context) {
     response->set_more_keys(page->more_keys());
     token = page->next_page_token();
   }
-  Json json = LeaseJson(*id);
-  json["found"] = true;
-  json["ttl_ms"] = response->ttl_ms();
-  json["remaining_ms"] = response->remaining_ms();
-  json["user"] = response->user();
-  json["more_keys"] = response->more_keys();
-  json["keys"] = Json::array();
-  std::vector<std::vector<std::string>> rows = {
-      {"ttl", MillisecondsText(response->ttl_ms())},
-      {"remaining", MillisecondsText(response->remaining_ms())}};
-  if (!response->user().empty()) rows.push_back({"user", Show(response->user(), /*hex=*/false)});
+  const std::string& user = response->user();
+  Columns columns(LeaseJson(*id));
+  columns.Field("found", true)
+      .Add("ttl", "ttl_ms", response->ttl_ms(), MillisecondsText(response->ttl_ms()))
+      .Add("remaining", "remaining_ms", response->remaining_ms(),
+           MillisecondsText(response->remaining_ms()))
+      .Add(user.empty() ? "" : "user", "user", user, Show(user, /*hex=*/false))
+      .Field("more_keys", response->more_keys())
+      .Field("keys", Json::array());
   for (const lease::v1::LeasedKey& key : response->keys()) {
-    Json one;
+    Json& one = columns.json()["keys"].emplace_back();
     one["collection"] = key.collection();
     SetBytes(&one, "key", key.key());
-    json["keys"].push_back(std::move(one));
-    rows.push_back({"key", key.collection(), Show(key.key(), context.hex())});
+    columns.Cell("key", key.collection(), Show(key.key(), context.hex()));
   }
-  context.Write(json, AlignedTable(rows));
+  context.Print(columns.Description());
   if (response->more_keys())
     context.Note("the lease has more keys; upgrade all nodes to list them");
   return kDone;
@@ -130,15 +133,11 @@ int ClientLeaseLs(const Context& context) {
       if (request.after() != 0) context.Note("the list is not complete");
       return context.Fail(page.status(), false);
     }
-    if (request.after() == 0 && !context.json) out << "ID\tTTL\tUSER\n";
+    if (request.after() == 0 && !context.json)
+      out << absl::StrJoin(ListedLeaseColumns({}).Headings(), "\t") << "\n";
     for (const lease::v1::ListedLease& one : page->leases()) {
-      Json json = LeaseJson(one.lease_id());
-      json["ttl_ms"] = one.ttl_ms();
-      json["user"] = one.user();
-      out << (context.json ? json.dump()
-                           : absl::StrCat(one.lease_id(), "\t", MillisecondsText(one.ttl_ms()),
-                                          "\t", Show(one.user(), /*hex=*/false)))
-          << "\n";
+      Columns row = ListedLeaseColumns(one);
+      out << (context.json ? row.json().dump() : absl::StrJoin(row.Cells(), "\t")) << "\n";
     }
     request.set_after(page->next_after());
   } while (request.after() != 0 && out.good());

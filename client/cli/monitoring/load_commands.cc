@@ -32,7 +32,7 @@ int Explain(const Context& context) {
   if (!route.ok()) return context.Fail(route.status(), false);
   const auto report = admin.DescribeRange(route->route().range().range_id());
   if (!report.ok()) return context.Fail(report.status(), false);
-  Json json = ReportJson(*report);
+  Json json = ReportColumns(*report, context.hex(), Context::NowMs()).json();
   SetBytes(&json, "key", *key);
   json["collection"] = context.line.Text("collection");
   const std::string preference =
@@ -58,8 +58,8 @@ int Top(const Context& context) {
   while (true) {
     const auto loads = admin.ListLoads(static_cast<uint32_t>(*rows));
     if (!loads.ok()) return context.Fail(loads.status(), false);
-    const std::string text = TopText(*loads, *rows, Context::NowMs());
-    context.Write(TopJson(*loads), live ? kClearScreen + text : text);
+    const Printout top = TopOf(*loads, *rows, Context::NowMs());
+    context.Write(top.json, live ? kClearScreen + top.text : top.text);
     if (!live || !context.streams.out->good()) return kDone;
     context.status_line->ExpectSilence();
     std::this_thread::sleep_for(kRefresh);

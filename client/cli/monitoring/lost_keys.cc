@@ -73,23 +73,19 @@ std::string DescribeLostKeys(const Context& context, const std::string& endpoint
   const auto is_silent = [&silent](const auto& member) {
     return silent.count(member.store_id()) > 0;
   };
-  std::vector<std::vector<std::string>> table = {{"RANGE", "COLLECTION", "START", "END"}};
+  std::vector<Columns> rows;
   for (const admin::v1::RangeRoute& route : *routes) {
     const type::v1::RangeDescriptor& range = route.range();
     if (!std::all_of(range.replicas().begin(), range.replicas().end(), is_silent)) continue;
-    Json one = RangeJson(range);
-    const std::string& name = names[range.collection_id()];
-    one["collection"] = name;
-    (*json)["ranges_without_replicas"].push_back(std::move(one));
-    table.push_back({absl::StrCat(range.range_id()), name.empty() ? "-" : name});
-    for (const std::string& bound : {range.start_key(), range.end_key()}) {
-      const std::string key = UserKeyIn(bound, range.collection_id());
-      table.back().push_back(key.empty() ? "-" : Show(key, /*hex=*/false));
-    }
+    rows.push_back(RangeColumns(range)
+                       .Add("COLLECTION", "collection", names[range.collection_id()])
+                       .Keep({"RANGE", "COLLECTION", "START", "END"}));
   }
-  if (table.size() == 1) return "";
+  if (rows.empty()) return "";
+  const Printout lost = TableOf(std::move(rows));
+  (*json)["ranges_without_replicas"] = lost.json;
   return absl::StrCat("These keys are only on silent stores, and are gone if those are lost:\n",
-                      AlignedTable(table), "\n");
+                      lost.text, "\n");
 }
 
 }  // namespace rasputin::client

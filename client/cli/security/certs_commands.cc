@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -59,25 +60,23 @@ int Fail(const Context& context, const absl::Status& error) {
 // Writes the reports with the advice below them, and notes each problem.
 int WriteReports(const Context& context, const std::vector<CertificateReport>& reports,
                  bool with_key_ids, const std::string& advice) {
-  Json list = Json::array();
-  std::vector<std::vector<std::string>> rows = {{"PATH", "HOLDER", "EXPIRES", "HOSTS"}};
-  if (with_key_ids) rows[0].push_back("KEY ID");
+  std::vector<Columns> rows;
   for (const CertificateReport& report : reports) {
-    list.push_back({{"path", report.path},
-                    {"holder", report.holder},
-                    {"hosts", report.hosts},
-                    {"key_id", report.key_id},
-                    {"expires_at_seconds", report.expires_at_seconds}});
-    if (!report.problem.empty()) list.back()["problem"] = report.problem;
-    if (!report.warning.empty()) list.back()["warning"] = report.warning;
-    if (report.key_id.empty()) continue;
     const std::string date = DateText(report.expires_at_seconds);
-    rows.push_back({Show(report.path, /*hex=*/false), report.holder, date.substr(0, date.find(' ')),
-                    report.hosts.empty() ? "-" : absl::StrJoin(report.hosts, "+")});
-    if (with_key_ids) rows.back().push_back(report.key_id);
+    Columns& row = rows.emplace_back();
+    row.Add("PATH", "path", report.path, Show(report.path, /*hex=*/false))
+        .Add("HOLDER", "holder", report.holder, report.holder)
+        .Add("HOSTS", "hosts", report.hosts, OrDash(absl::StrJoin(report.hosts, "+")))
+        .Add(with_key_ids ? "KEY ID" : "", "key_id", report.key_id)
+        .Add("EXPIRES", "expires_at_seconds", report.expires_at_seconds,
+             date.substr(0, date.find(' ')))
+        .Keep({"PATH", "HOLDER", "EXPIRES", "HOSTS", "KEY ID"});
+    if (!report.problem.empty()) row.Field("problem", report.problem);
+    if (!report.warning.empty()) row.Field("warning", report.warning);
+    if (report.key_id.empty()) row.Keep({});
   }
-  context.Write({{"certificates", list}}, absl::StrCat(rows.size() > 1 ? AlignedTable(rows) : "",
-                                                       advice.empty() ? "" : "\n", advice));
+  const Printout list = TableOf(std::move(rows));
+  context.Write({{"certificates", list.json}}, list.text + (advice.empty() ? "" : "\n") + advice);
   int code = kDone;
   for (const CertificateReport& report : reports) {
     if (!report.warning.empty()) context.Note(report.warning);

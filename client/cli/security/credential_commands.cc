@@ -15,7 +15,6 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "client/auth.h"
@@ -34,18 +33,20 @@
 namespace rasputin::client {
 namespace {
 
-using Rows = std::vector<std::vector<std::string>>;
-
 constexpr uint64_t kDaySeconds = uint64_t{24} * 3600;
 constexpr uint64_t kDaysMax = 36500;
 
 std::string DateOfSeconds(uint64_t seconds) { return DateText(static_cast<int64_t>(seconds)); }
 
-Json TokenJson(const type::v1::Token& token) {
-  return {{"id", token.id()},
-          {"user", token.user()},
-          {"created_at_seconds", token.created_at_seconds()},
-          {"expires_at_seconds", token.expires_at_seconds()}};
+Columns TokenColumns(const type::v1::Token& token) {
+  const uint64_t start = token.created_at_seconds();
+  const uint64_t end = token.expires_at_seconds();
+  return Columns()
+      .Add("ID", "id", token.id())
+      .Add("USER", "user", token.user())
+      .Add("CREATED", "created_at_seconds", start, DateOfSeconds(start))
+      .Add("EXPIRES", "expires_at_seconds", end,
+           DateOfSeconds(end) + (end <= Context::NowMs() / 1000 ? " (expired)" : ""));
 }
 
 absl::Status CheckOptionalUser(const CommandLine& line) {
@@ -115,14 +116,11 @@ int ListRefused(const Context& context) {
   }
   const auto refused = Auth(context.options).ListRefusedCertificates();
   if (!refused.ok()) return context.Fail(refused.status(), false);
-  Json json = Json::array();
-  Rows rows = {{"KEY ID", "NOTE"}};
-  for (const type::v1::RefusedCertificate& one : *refused) {
-    json.push_back({{"key_id", one.key_id()}, {"note", one.note()}});
-    rows.push_back({one.key_id(), Show(one.note(), /*hex=*/false)});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+  return context.Print(ListOf(*refused, [](const type::v1::RefusedCertificate& one) {
+    return Columns()
+        .Add("KEY ID", "key_id", one.key_id())
+        .Add("NOTE", "note", one.note(), Show(one.note(), /*hex=*/false));
+  }));
 }
 
 std::string CredentialName(auth::v1::Credential credential) {
@@ -153,7 +151,7 @@ int TokenCreate(const Context& context) {
   const std::string sentence =
       absl::StrCat("token ", token.id(), " of user ", token.user(), " lasts until ",
                    DateOfSeconds(token.expires_at_seconds()));
-  Json json = TokenJson(token);
+  Json json = TokenColumns(token).json();
   if (!to_file) {
     json["token"] = response->text();
     const int code = ReportChange(context, response->change(), response->text(), json);
@@ -193,16 +191,7 @@ int TokenLs(const Context& context) {
   if (!named.ok()) return context.FailUsage(named);
   const auto tokens = Auth(context.options).ListTokens(context.line.Operand(0));
   if (!tokens.ok()) return context.Fail(tokens.status(), false);
-  Json json = Json::array();
-  Rows rows = {{"ID", "USER", "CREATED", "EXPIRES"}};
-  for (const type::v1::Token& token : *tokens) {
-    json.push_back(TokenJson(token));
-    const bool expired = token.expires_at_seconds() <= Context::NowMs() / 1000;
-    rows.push_back({token.id(), token.user(), DateOfSeconds(token.created_at_seconds()),
-                    DateOfSeconds(token.expires_at_seconds()) + (expired ? " (expired)" : "")});
-  }
-  context.Write(json, AlignedTable(rows));
-  return kDone;
+  return context.Print(ListOf(*tokens, TokenColumns));
 }
 
 int CertsRefuse(const Context& context) {
@@ -225,25 +214,19 @@ int CertsRefuse(const Context& context) {
 int WhoAmI(const Context& context) {
   const auto me = Auth(context.options).WhoAmI();
   if (!me.ok()) return context.Fail(me.status(), false);
-  const std::vector<std::string> roles(me->roles().begin(), me->roles().end());
   const std::vector<std::string> grants = GrantTexts(me->grants());
   const std::string credential = CredentialName(me->credential());
   const char* nobody = me->credential() == auth::v1::CREDENTIAL_NODE ? "(a node)" : "(anonymous)";
-  Rows rows = {{"user", me->user().empty() ? nobody : me->user()},
-               {"credential", absl::StrCat(credential, " ", me->credential_id())}};
-  if (me->expires_at_seconds() != 0)
-    rows.push_back({"expires", DateOfSeconds(me->expires_at_seconds())});
-  rows.push_back({"roles", roles.empty() ? "-" : absl::StrJoin(roles, ",")});
-  rows.push_back({"grants", grants.empty() ? "-" : grants.front()});
-  for (size_t i = 1; i < grants.size(); ++i) rows.push_back({"", grants[i]});
-  context.Write({{"user", me->user()},
-                 {"credential", credential},
-                 {"credential_id", me->credential_id()},
-                 {"expires_at_seconds", me->expires_at_seconds()},
-                 {"roles", roles},
-                 {"grants", grants}},
-                AlignedTable(rows));
-  return kDone;
+  const uint64_t end = me->expires_at_seconds();
+  Columns columns;
+  columns.Add("user", "user", me->user(), me->user().empty() ? nobody : me->user())
+      .Add("credential", "credential", credential, credential + " " + me->credential_id())
+      .Field("credential_id", me->credential_id())
+      .Add(end != 0 ? "expires" : "", "expires_at_seconds", end, DateOfSeconds(end))
+      .Add("roles", "roles", me->roles())
+      .Add("grants", "grants", grants, grants.empty() ? "-" : grants.front());
+  for (size_t i = 1; i < grants.size(); ++i) columns.Cell("", grants[i]);
+  return context.Print(columns.Description());
 }
 
 }  // namespace rasputin::client

@@ -13,7 +13,6 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "client/auth.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/security/grant_text.h"
@@ -31,7 +30,6 @@ namespace {
 using type::v1::Grant;
 using type::v1::Role;
 using type::v1::User;
-using Rows = std::vector<std::vector<std::string>>;
 
 // A role is a list of grants, and a user a list of roles. These two say where they differ.
 struct Roles {
@@ -219,7 +217,7 @@ int List(const Context& context, Auth* auth, std::vector<Record>* records) {
 }
 
 std::string GrantTable(const std::vector<Role>& roles) {
-  Rows rows = {{"ROLE", "GRANT"}};
+  std::vector<std::vector<std::string>> rows = {{"ROLE", "GRANT"}};
   for (const Role& role : roles) {
     if (role.grants().empty()) rows.push_back({role.name(), "-"});
     for (const Grant& grant : role.grants()) rows.push_back({role.name(), GrantText(grant)});
@@ -254,17 +252,15 @@ int UserLs(const Context& context) {
   Auth auth(context.options);
   std::vector<User> users;
   if (const int code = List<Users>(context, &auth, &users); code != kDone) return code;
-  Json json = Json::array();
-  Rows rows = {{"USER", "ROLES"}};
-  for (const User& user : users) {
-    const std::vector<std::string> roles(user.roles().begin(), user.roles().end());
-    json.push_back({{"name", user.name()}, {"roles", roles}, {"revision", user.revision()}});
-    rows.push_back({user.name(), roles.empty() ? "-" : absl::StrJoin(roles, ",")});
-  }
-  std::string table = AlignedTable(rows);
+  Printout list = ListOf(users, [](const User& user) {
+    return Columns()
+        .Add("USER", "name", user.name())
+        .Add("ROLES", "roles", user.roles())
+        .Field("revision", user.revision());
+  });
   if (!context.line.operands().empty()) {
     std::vector<Role> roles;
-    Json& grants = json[0]["grants"] = Json::array();
+    Json& grants = list.json[0]["grants"] = Json::array();
     for (const std::string& name : users.front().roles()) {
       const auto found = auth.ListRoles(name);
       if (!found.ok()) return context.Fail(found.status(), false);
@@ -272,10 +268,9 @@ int UserLs(const Context& context) {
       roles.push_back(found->front());
       for (const Grant& grant : roles.back().grants()) grants.push_back(GrantText(grant));
     }
-    absl::StrAppend(&table, "\n", GrantTable(roles));
+    absl::StrAppend(&list.text, "\n", GrantTable(roles));
   }
-  context.Write(json, table);
-  return kDone;
+  return context.Print(list);
 }
 
 }  // namespace rasputin::client

@@ -22,7 +22,7 @@ using HelpRows = std::vector<std::pair<std::string, std::string>>;
 constexpr size_t kListColumnsMax = 100;
 
 // The second column goes on in further lines where it would pass `columns_max`.
-std::string Columns(const HelpRows& rows, size_t columns_max = std::string::npos) {
+std::string TermsText(const HelpRows& rows, size_t columns_max = std::string::npos) {
   size_t width = 0;
   for (const auto& row : rows) width = std::max(width, row.first.size());
   std::string text;
@@ -52,7 +52,7 @@ std::string FlagsText(const std::vector<FlagRow>& flags) {
                       absl::StrCat(flag.sentence, flag.default_value.empty() ? "" : " Default: ",
                                    flag.default_value, flag.default_value.empty() ? "" : "."));
   }
-  return Columns(rows);
+  return TermsText(rows);
 }
 
 std::string ExamplesText(const CommandTable& table, const std::vector<std::string>& examples,
@@ -108,7 +108,7 @@ std::string OverviewText(const CommandTable& table) {
       if (HeadingOf(table, command) != group.title) continue;
       rows.emplace_back(UsageOf(command), SummaryOf(command));
     }
-    text += Section(group.title, Columns(rows, kListColumnsMax));
+    text += Section(group.title, TermsText(rows, kListColumnsMax));
   }
   return text;
 }
@@ -125,8 +125,8 @@ std::string TopicText(const CommandTable& table, const std::string& topic) {
   }
   return absl::StrCat(
       "Usage: ", table.program, " ", topic, " COMMAND [operands] [flags]\n",
-      Section("Commands (each has a --help of its own)", Columns(commands, kListColumnsMax)),
-      Section("Other names", Columns(aliases)), ExamplesText(table, table.examples, topic));
+      Section("Commands (each has a --help of its own)", TermsText(commands, kListColumnsMax)),
+      Section("Other names", TermsText(aliases)), ExamplesText(table, table.examples, topic));
 }
 
 }  // namespace
