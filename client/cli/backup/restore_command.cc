@@ -77,7 +77,7 @@ Json NoteLeftOut(const Context& context, const std::map<std::string, uint64_t>& 
   }
   for (const auto& [mark, name] : latest) context.Note(text_of(name, mark));
   if (marks.size() > latest.size()) {
-    context.Note(absl::StrCat("the same holds for ", marks.size() - latest.size(),
+    context.Note(absl::StrCat("the same is true of ", marks.size() - latest.size(),
                               " more collections; `rasputin verify-backup` lists them"));
   }
   return names;

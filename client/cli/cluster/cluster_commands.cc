@@ -52,7 +52,7 @@ int HoldUpgrade(const Context& context, bool release) {
   if (absl::IsUnimplemented(response.status())) {
     return context.Fail(
         absl::FailedPreconditionError(
-            "no node of --endpoints can hold an upgrade; name the client port of a node that runs "
+            "no node of --endpoints can pause an upgrade; name the client port of a node that runs "
             "the newer program. No upgrade finishes while a node runs version 0.1.0"),
         false);
   }
@@ -66,9 +66,9 @@ int HoldUpgrade(const Context& context, bool release) {
   json["failures"] = std::vector<std::string>(failures.begin(), failures.end());
   context.Write(json, saved.empty() ? "" : HoldResultText(*response, release));
   for (const std::string& failure : failures) context.Note("warning: " + Printable(failure));
-  // One store is enough for a hold, so one that has missed the release may keep it.
+  // One store is enough for a pause, so one that has missed the release may keep it.
   if (!saved.empty()) return release && !failures.empty() ? kNo : kDone;
-  context.Note(absl::StrCat("no store has saved the ", release ? "release" : "hold",
+  context.Note(absl::StrCat("no store has saved the ", release ? "release" : "pause",
                             "; see to the stores, and repeat the command"));
   return kRefused;
 }

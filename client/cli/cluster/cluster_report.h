@@ -18,11 +18,11 @@ namespace rasputin::client {
 Json UpgradeJson(const admin::v1::GetStatusResponse& status);
 Json SecurityJson(const admin::v1::StoreStatus& store);
 
-// Returns the stores that keep a hold of `cluster upgrade --hold`.
+// Returns the stores that `cluster upgrade --hold` has paused.
 std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status);
-// Returns a sentence on a hold at these stores, of which there must be one.
+// Returns a sentence on a pause at these stores, of which there must be one.
 std::string HoldText(const std::vector<uint64_t>& stores);
-// Returns a line on a hold or release that some store has saved.
+// Returns a line on a pause or release that some store has saved.
 std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool release);
 
 // Returns sentences on an unfinished upgrade, or none if there is no such upgrade.

@@ -106,7 +106,7 @@ absl::StatusOr<Grant> ParseGrant(absl::string_view name, absl::string_view scope
   const bool has_keys = action == type::v1::ACTION_READ || action == type::v1::ACTION_WRITE;
   if (!has_keys && action != type::v1::ACTION_MANAGE) {
     if (scope.empty()) return grant;
-    return WrongGrant(absl::StrCat(name, " holds for the whole cluster and takes no collection"));
+    return WrongGrant(absl::StrCat(name, " applies to the whole cluster and takes no collection"));
   }
   absl::ConsumePrefix(&scope, ":");
   const size_t form = scope.find_first_of("/=@");
@@ -117,7 +117,7 @@ absl::StatusOr<Grant> ParseGrant(absl::string_view name, absl::string_view scope
                                    name, ":*'; give each grant a flag of its own"));
   }
   if (form == scope.npos) return grant;
-  if (!has_keys) return WrongGrant("manage holds for a whole collection and takes no keys");
+  if (!has_keys) return WrongGrant("manage applies to a whole collection and takes no keys");
   const absl::Status status = ParseInterval(scope[form], scope.substr(form + 1), &grant);
   if (!status.ok()) return status;
   return grant;

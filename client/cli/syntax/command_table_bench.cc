@@ -47,12 +47,12 @@ CommandRow BenchCommand() {
        {"rounds", "COUNT", "1", "How often each loop is repeated; 3 with --compare."},
        {"collection", "NAME", "",
         "Writes --keys keys `bench-...` into this collection instead; they stay."},
-       {"any-node", "", "", "Goes to the endpoints in turn instead of to the leaders."},
+       {"any-node", "", "", "Goes to the endpoints round robin instead of to the leaders."},
        {"etcd", "HOST:PORT,...", "", "Drives this etcd cluster instead, with the same load."},
        {"etcd-certs-dir", "PATH", "",
         "Calls etcd with TLS. The folder holds ca.crt, and tls.crt and tls.key if etcd wants "
         "them."},
-       {"compare", "", "", "Drives both clusters in turn and shows them in one table."},
+       {"compare", "", "", "Alternates between both clusters and shows them in one table."},
        {"pids", "NAME=PID,...", "",
         "Processes whose CPU is counted, instead of those found by their ports; names of etcd's "
         "begin with etcd. A node's main process stands for all its stores."},

@@ -75,15 +75,16 @@ std::vector<CommandRow> AdminCommands() {
        "",
        "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
        {{"hold", "", "",
-         "Keeps a rollback possible: no upgrade finishes by itself. Exit code 4 if no store saves "
-         "that."},
-        {"release", "", "", "Ends the hold. Exit code 1 if some store may still keep it."},
+         "Pauses upgrades, so that none finishes by itself and a rollback stays possible. Exit "
+         "code "
+         "4 if no store saves that."},
+        {"release", "", "", "Ends the pause. Exit code 1 if some store may still keep it."},
         {"finish", "", "",
-         "Finishes the upgrade now, even if it is held. The older program cannot run "
+         "Finishes the upgrade now, even if it is paused. The older program cannot run "
          "afterwards."}}},
       {"cluster settings",
        "[NAME] [VALUE]",
-       "Lists the settings that hold for the whole cluster, or changes one. Flags then no longer "
+       "Lists the settings that apply to the whole cluster, or changes one. Flags then no longer "
        "change it.",
        {{"reset", "", "", "Lets the flag change the setting again, once all nodes agree."}}},
       {"doctor",

@@ -262,7 +262,7 @@ std::vector<CommandRow> EtcdCommands() {
       {"etcd delete",
        "NAME PREFIX",
        "Deletes all keys of a keyspace that begin with a prefix. It takes many small revisions, so "
-       "it holds up no writer. An empty prefix needs --yes.",
+       "it delays no writer. An empty prefix needs --yes.",
        {kHex, kYes}},
   };
 }
@@ -279,7 +279,7 @@ std::vector<CommandRow> TxnCommands() {
        "  del KEY\n"
        "  get KEY          shows the key as it was before the transaction\n"
        "  else             what follows runs instead if a condition fails\n"
-       "  collection NAME  holds the keys or streams of the lines that follow\n"
+       "  collection NAME  contains the keys or streams of the lines that follow\n"
        "  # a comment\n\n"
        "Put a word with blanks in 'single quotes', or in \"double quotes\" with the escapes of C.\n"
        "Exit code 1 if a condition fails.",
