@@ -28,16 +28,12 @@ std::string DescribeBackupDelay(const backup::v1::Backup& one) {
                       text(one.overdue_after_ms()), ".");
 }
 
-void ReportBackupTroubles(const char* id, const char* state, const char* advice,
-                          const BackupTroubles& troubles, Problems* problems) {
+void ReportBackupTroubles(const char* id, const char* state, const BackupTroubles& troubles,
+                          Problems* problems) {
   if (troubles.empty()) return;
   const char* const subject = troubles.size() == 1 ? " backup is " : " backups are ";
   admin::v1::Problem problem =
-      MakeProblem(id, 0, absl::StrCat(troubles.size(), subject, state, "."),
-                  absl::StrCat(advice,
-                               " If a backup has ended for good, run `rasputin backups forget "
-                               "NAME`. This command shows all backups:"),
-                  "rasputin backups ls");
+      MakeProblem(id, 0, absl::StrCat(troubles.size(), subject, state, "."));
   for (const auto& [name, trouble] : troubles) {
     if (problem.details_size() == kBackupsNamedMax) break;
     problem.add_details(
@@ -58,13 +54,8 @@ void FindBackupProblems(const Survey& survey, Problems* problems) {
       if (IsBackupOverdue(one)) overdue[one.name()] = DescribeBackupDelay(one);
     }
   }
-  ReportBackupTroubles("backup-failing", "failing",
-                       "Remove the cause, and start `rasputin backup` again if it has ended.",
-                       failing, problems);
-  ReportBackupTroubles("backup-overdue", "overdue",
-                       "Newer writes are not saved. Read the log of `rasputin backup`, and start "
-                       "it again if it has ended.",
-                       overdue, problems);
+  ReportBackupTroubles("backup-failing", "failing", failing, problems);
+  ReportBackupTroubles("backup-overdue", "overdue", overdue, problems);
 }
 
 }  // namespace rasputin::server

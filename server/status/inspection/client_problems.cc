@@ -35,14 +35,6 @@ const char* PhraseOfReason(absl::string_view reason) {
   return "get errors";
 }
 
-std::string AdviceForTroubles(const std::set<absl::string_view>& flags) {
-  return absl::StrCat(
-      "Mend the other problems first, if there are any. Then do what each line says",
-      flags.empty() ? "" : "; they name ", absl::StrJoin(flags, ", "),
-      ". If calls wait or run out of time, check the disk, the processor and the network of the "
-      "store that leads, and look for a busy range:");
-}
-
 // The seconds of all stores count together, because a client may try one node after the other.
 void FindLastingTroubles(const Survey& survey, Problems* problems) {
   uint64_t troubled_seconds = 0;
@@ -73,7 +65,7 @@ void FindLastingTroubles(const Survey& survey, Problems* problems) {
       absl::StrCat(
           "Clients", collections.empty() ? "" : " of " + NameIds("collection", collections), " at ",
           NameIds("store", stores), " ", absl::StrJoin(phrases, " or "), " again and again."),
-      AdviceForTroubles(flags), "rasputin top"));
+      {{"flags", absl::StrJoin(flags, ", ")}}));
   ListRangeIds(ranges, &problems->back());
   AddClientDetails(lines, &problems->back());
 }
@@ -87,13 +79,10 @@ void FindExpiringTokens(const Survey& survey, Problems* problems) {
   }
   if (tokens.empty()) return;
   const auto now_seconds = static_cast<int64_t>(survey.now_ms / 1000);
-  problems->push_back(MakeProblem(
-      "token-expires", 0,
-      absl::StrCat("Clients use a token that ",
-                   ExpiryText(tokens.begin()->first.first - now_seconds), "."),
-      "Give them a new one from `rasputin token create USER`. Then end this warning with "
-      "`rasputin token revoke ID`.",
-      "rasputin token ls"));
+  problems->push_back(
+      MakeProblem("token-expires", 0,
+                  absl::StrCat("Clients use a token that ",
+                               ExpiryText(tokens.begin()->first.first - now_seconds), ".")));
   std::vector<std::string> lines;
   lines.reserve(tokens.size());
   for (const auto& [order, token] : tokens) lines.push_back(DescribeExpiry(*token, now_seconds));

@@ -45,21 +45,15 @@ void CompareFlags(const Survey& survey, Problems* problems) {
   for (const auto& [flag, stores] : flags) {
     if (stores.size() == 1 && !all_answer && waiting.contains(flag)) {
       problems->push_back(MakeProblem(
-          "flags-differ", 0,
+          "flags-differ/waiting", 0,
           absl::StrCat("The flag --", flag,
-                       " has no effect yet, because not all listed stores have agreed to it."),
-          "Start the others with it, or change the setting by its command.",
-          "rasputin cluster settings"));
+                       " has no effect yet, because not all listed stores have agreed to it.")));
     }
     if (stores.size() < 2) continue;
     const bool of_leases = flag == "lease-duration-ms" || flag == "clock-rate-error-max";
-    problems->push_back(MakeProblem(
-        "flags-differ", 0, absl::StrCat("The flag --", flag, " differs: ", WhoHasWhat(stores), "."),
-        of_leases
-            ? "Nodes with different values refuse each other's leases. Restart those that "
-              "differ with the value of the others."
-            : "Such a flag changes the cluster's setting only when all nodes agree. Restart those "
-              "that differ, one at a time, or set the value with `rasputin cluster settings`."));
+    problems->push_back(
+        MakeProblem(of_leases ? "flags-differ/leases" : "flags-differ/setting", 0,
+                    absl::StrCat("The flag --", flag, " differs: ", WhoHasWhat(stores), ".")));
   }
 }
 
@@ -78,14 +72,11 @@ void CompareClocks(const Survey& survey, Problems* problems) {
     const int64_t offset = store.clock_offset_ms - offsets[offsets.size() / 2];
     if (std::abs(offset) <= kClockDistanceMaxMs) continue;
     const char* others = offsets.size() > 2 ? "the others" : "the other one. Either may be wrong";
-    problems->push_back(MakeProblem(
-        "clock-differs", store.id(),
-        absl::StrFormat("The clock of store %d is %.1f s %s %s.", store.id(),
-                        static_cast<double>(std::abs(offset)) / 1000,
-                        offset > 0 ? "ahead of" : "behind", others),
-        "Transactions and snapshots need the clocks within a second. Run NTP on all machines. "
-        "This command shows whether a machine does:",
-        "timedatectl"));
+    problems->push_back(
+        MakeProblem("clock-differs", store.id(),
+                    absl::StrFormat("The clock of store %d is %.1f s %s %s.", store.id(),
+                                    static_cast<double>(std::abs(offset)) / 1000,
+                                    offset > 0 ? "ahead of" : "behind", others)));
   }
 }
 
@@ -99,12 +90,9 @@ bool ComparePrograms(const Survey& survey, Problems* problems) {
     }
   }
   if (programs.size() < 2) return false;
-  problems->push_back(MakeProblem(
-      "versions-differ", 0,
-      absl::StrCat("The nodes run different programs: ", WhoHasWhat(programs), "."),
-      "That is safe during an upgrade. Upgrade the remaining nodes one at a time, or take the "
-      "upgraded ones back.",
-      "rasputin cluster status"));
+  problems->push_back(
+      MakeProblem("versions-differ", 0,
+                  absl::StrCat("The nodes run different programs: ", WhoHasWhat(programs), ".")));
   return true;
 }
 
@@ -122,7 +110,7 @@ void CheckUpgrade(const Survey& survey, Problems* problems) {
   if (in_force == 0) return;
   const admin::v1::UpgradeStatus upgrade = PlanUpgrade(in_force, statuses).status;
   if (upgrade.newest_version() <= in_force) return;
-  std::string state = "It is on hold, and does not finish by itself.";
+  std::string state = "The upgrade is paused, and does not finish by itself.";
   if (!upgrade.obstacles().empty()) {
     state = AsSentence(upgrade.obstacles(0));
   } else if (upgrade.has_finishes_in_seconds()) {
@@ -132,10 +120,7 @@ void CheckUpgrade(const Survey& survey, Problems* problems) {
   problems->push_back(MakeProblem(
       "upgrade-not-finished", 0,
       absl::StrCat("The cluster still uses version ", in_force,
-                   ", although its nodes know version ", upgrade.newest_version(), ". ", state),
-      "New features wait until you run `rasputin cluster upgrade --finish`. After that, nodes "
-      "cannot go back to the old program.",
-      "rasputin cluster upgrade"));
+                   ", although its nodes know version ", upgrade.newest_version(), ". ", state)));
 }
 
 void CheckPlacement(const Survey& survey, Problems* problems) {
@@ -146,8 +131,7 @@ void CheckPlacement(const Survey& survey, Problems* problems) {
   problems->push_back(MakeProblem(
       "placement-paused", 0,
       "An operator has paused the placement. The cluster neither balances load nor replaces lost "
-      "replicas.",
-      "Resume it when the work that needed the pause is done.", "rasputin plan resume"));
+      "replicas."));
 }
 
 }  // namespace

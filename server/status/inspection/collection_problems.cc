@@ -13,35 +13,24 @@ namespace {
 
 void CheckQuotas(const Survey& survey, Problems* problems) {
   if (survey.collections_over_quota.empty()) return;
-  problems->push_back(MakeProblem(
-      "collection-over-quota", 0,
-      absl::StrCat("A quota refuses writes that add data to ",
-                   NameIds("collection", survey.collections_over_quota), "."),
-      "Delete data there, or raise the quota with `rasputin collection update NAME --quota-bytes`. "
-      "This command shows the names:",
-      "rasputin collection ls"));
+  problems->push_back(
+      MakeProblem("collection-over-quota", 0,
+                  absl::StrCat("A quota refuses writes that add data to ",
+                               NameIds("collection", survey.collections_over_quota), ".")));
 }
 
 void WarnOfQuotas(const std::set<uint64_t>& ids, Problems* problems) {
   if (ids.empty()) return;
   problems->push_back(MakeProblem(
       "collection-near-quota", 0,
-      absl::StrCat("More than 80% of the quota is in use in ", NameIds("collection", ids), "."),
-      "Delete or compact data there before writes are refused, or raise the quota with `rasputin "
-      "collection update NAME --quota-bytes`. This command shows the names:",
-      "rasputin collection ls"));
+      absl::StrCat("More than 80% of the quota is in use in ", NameIds("collection", ids), ".")));
 }
 
 void WarnOfOldValues(const std::set<uint64_t>& ids, Problems* problems) {
   if (ids.empty()) return;
-  problems->push_back(MakeProblem(
-      "etcd-not-compacted", 0,
-      absl::StrCat("Old values take more than half of the quota in ", NameIds("collection", ids),
-                   "."),
-      "Run `etcdctl compact`, or let the cluster compact by age with `rasputin collection update "
-      "NAME --retention 10m`. Old values also stay for --history, and for some minutes for a "
-      "backup, unless you run `rasputin collection end-holds NAME`. This command shows the names:",
-      "rasputin collection ls"));
+  problems->push_back(MakeProblem("etcd-not-compacted", 0,
+                                  absl::StrCat("Old values take more than half of the quota in ",
+                                               NameIds("collection", ids), ".")));
 }
 
 void CheckKeyspacePorts(const SurveyedStore& store, Problems* problems) {
@@ -53,14 +42,10 @@ void CheckKeyspacePorts(const SurveyedStore& store, Problems* problems) {
   ids.erase(0);
   const std::string whose =
       ids.empty() ? "a keyspace that its flags name" : NameIds("collection", ids);
-  problems->push_back(MakeProblem(
-      "etcd-port-closed", store.id(),
-      absl::StrCat("Store ", store.id(), " does not listen for clients of etcd for ", whose, ". ",
-                   AsSentence(reason)),
-      "Clients must use other nodes meanwhile. Free the port, widen the node's --etcd-ports, or "
-      "move the keyspace with `rasputin collection update NAME --slot`. This command shows the "
-      "names:",
-      "rasputin collection ls"));
+  problems->push_back(
+      MakeProblem("etcd-port-closed", store.id(),
+                  absl::StrCat("Store ", store.id(), " does not listen for clients of etcd for ",
+                               whose, ". ", AsSentence(reason))));
 }
 
 }  // namespace

@@ -32,21 +32,13 @@ bool HasHaltedEverywhere(const Survey& survey, const HaltGroup& group) {
 
 admin::v1::Problem DescribeHalt(const Survey& survey, const HaltGroup& group) {
   const inspection::v1::HaltedReplica& halt = group.halt;
-  std::string advice =
-      "It is replaced by itself as soon as another replica has passed that entry. Start any "
-      "stores of the range that are down.";
-  if (!halt.outvoted() && HasHaltedEverywhere(survey, group)) {
-    advice = absl::StrCat(
-        "No replica can pass that entry, so reads and writes of the range fail. "
-        "Restart one of these nodes with more memory or a newer "
-        "program, or give the entry up with --skip-entries=",
-        halt.range_id(), ":", halt.index(), ". See docs/operate/integrity.md.");
-  }
+  const bool is_stuck = !halt.outvoted() && HasHaltedEverywhere(survey, group);
   admin::v1::Problem problem = MakeProblem(
-      "replica-halted", group.stores.size() == 1 ? *group.stores.begin() : 0,
+      is_stuck ? "replica-halted/everywhere" : "replica-halted",
+      group.stores.size() == 1 ? *group.stores.begin() : 0,
       absl::StrCat("Range ", halt.range_id(), " has halted before entry ", halt.index(), " on ",
                    NameIds("store", group.stores), ", because ", halt.reason(), "."),
-      std::move(advice));
+      {{"range", halt.range_id()}, {"index", halt.index()}});
   problem.add_range_ids(halt.range_id());
   return problem;
 }
@@ -58,9 +50,7 @@ void FindTracesOfDamage(const SurveyedStore& store, Problems* problems) {
         MakeProblem("replica-replaced", store.id(),
                     absl::StrCat("Store ", store.id(),
                                  " had to halt a replica. It keeps the rows of that time in ",
-                                 absl::StrJoin(health.evidence_files(), " and "), "."),
-                    "The node's log says why. Check the memory and the disk of that machine, and "
-                    "then move or delete the files."));
+                                 absl::StrJoin(health.evidence_files(), " and "), ".")));
   }
   const uint64_t lost = health.store().lost_early_writes();
   const uint64_t unknown = health.store().unknown_early_writes();
@@ -69,9 +59,7 @@ void FindTracesOfDamage(const SurveyedStore& store, Problems* problems) {
         "async-writes-lost", store.id(),
         absl::StrCat("Store ", store.id(),
                      " has acknowledged writes with `async` that did not reach a majority. Lost: ",
-                     lost, ". Perhaps lost: ", unknown, "."),
-        "Search the node's log for `event=async-` to see the ranges and the versions, and write "
-        "the data again if you can. This report goes an hour after the last loss."));
+                     lost, ". Perhaps lost: ", unknown, ".")));
   }
   if (health.damaged_messages() > 0) {
     problems->push_back(MakeProblem(
@@ -79,8 +67,7 @@ void FindTracesOfDamage(const SurveyedStore& store, Problems* problems) {
         absl::StrCat(
             "Store ", store.id(),
             " has dropped messages that did not match their checksums: ", health.damaged_messages(),
-            " since its start, the last from ", health.damaged_messages_sender(), "."),
-        "No data was harmed. Check the network between the two machines, and their memory."));
+            " since its start, the last from ", health.damaged_messages_sender(), ".")));
   }
 }
 
@@ -121,9 +108,7 @@ void FindIntegrityProblems(const Survey& survey, Problems* problems) {
       MakeProblem("replicas-differ", 0,
                   absl::StrCat("The replicas of ", NameIds("range", disputed),
                                " differ, and no majority agrees. Reads may be wrong."),
-                  "Start any stores that are down, and compare again. If there is still no "
-                  "majority, choose the right replica with --trust-store.",
-                  absl::StrCat("rasputin range verify ", *disputed.begin())));
+                  {{"range", *disputed.begin()}}));
   problems->back().mutable_range_ids()->Add(disputed.begin(), disputed.end());
 }
 

@@ -20,10 +20,7 @@ void WarnOfOtherPorts(const KeyspaceIds& guarded, const std::set<uint64_t>& open
       "etcd-open-elsewhere", 0,
       absl::StrCat("Clients of etcd need a password or a certificate for ",
                    NameIds("collection", guarded), ". But anybody who reaches the --cli-port of ",
-                   NameIds("store", open_stores), " can read, replace or drop that data."),
-      "Secure the cluster: start all nodes with --certs-dir and without --tls=optional. Clients of "
-      "etcd keep their own credentials. Until then, let a firewall close that port.",
-      "rasputin certs create --help"));
+                   NameIds("store", open_stores), " can read, replace or drop that data.")));
 }
 
 // Returns the keyspaces of `ids` for which the store listens, and which are missing in `own`.
@@ -50,11 +47,7 @@ void CompareKeyspaceTls(const SurveyedStore& store, const KeyspaceIds& with_tls,
   problems->push_back(
       MakeProblem("etcd-tls-differs", store.id(),
                   absl::StrCat("Store ", store.id(), " serves ", NameIds("collection", lacking),
-                               " without the keyspace's own ", what, ", unlike other stores."),
-                  "Give all nodes the same --etcd-tls. Until then, this node may let in whom the "
-                  "others refuse, "
-                  "and clients with TLS may fail there. This command shows the names:",
-                  "rasputin collection ls"));
+                               " without the keyspace's own ", what, ", unlike other stores.")));
 }
 
 }  // namespace

@@ -34,11 +34,10 @@ class TroubledGroups {
                            " in collection ", quoted(group.collection()), " ", trouble, "."));
   }
 
-  void Report(const char* id, const char* trouble, const char* advice, Problems* problems) const {
+  void Report(const char* key, const char* trouble, Problems* problems) const {
     if (ids_.empty()) return;
     admin::v1::Problem problem = MakeProblem(
-        id, 0, absl::StrCat("Groups of readers in ", NameIds("collection", ids_), " ", trouble),
-        advice);
+        key, 0, absl::StrCat("Groups of readers in ", NameIds("collection", ids_), " ", trouble));
     size_t named = 0;
     for (const auto& [rank, line] : lines_) {
       if (++named <= kGroupsNamedMax) problem.add_details(line);
@@ -65,18 +64,10 @@ void FindGroupStalls(const Survey& survey, Problems* problems) {
     for (const inspection::v1::LogGroupStall& stall : store.answer.health().store().log_stalls())
       (stall.lease_id() == 0 ? failing : hung).Add(stall.names(), DescribeStall(stall));
   }
-  failing.Report("log-group-stuck", "have records at which their members keep ending.",
-                 "`rasputin log read STREAM --collection NAME --partition N --from OFFSET --limit "
-                 "1` shows the record. Mend the handler, or let it move deliveries with `failures` "
-                 "to a dead-letter stream. To skip the record, stop the members and give the next "
-                 "offset to `rasputin log set-position`.",
+  failing.Report("log-group-stuck/failing", "have records at which their members keep ending.",
                  problems);
-  hung.Report(
-      "log-group-stuck", "have members that hold unread records and do not move on.",
-      "Restart the member, or free its partitions with `rasputin client-lease revoke LEASE`. A "
-      "member with a processing timeout does that by itself. If one delivery rightly takes so "
-      "long, lower the member's limit of records, or raise --group-stall-seconds.",
-      problems);
+  hung.Report("log-group-stuck/hung", "have members that have unread records and do not move on.",
+              problems);
 }
 
 }  // namespace
@@ -112,16 +103,10 @@ void FindLogProblems(const Survey& survey, Problems* problems) {
     if (group.lost() == 0 && group.expiring() != 0)
       behind.Add(group, "will soon lose " + UnreadRecords(group.expiring()));
   }
-  stuck.Report("log-group-stuck", "have positions outside of the records, so their members fail.",
-               "`rasputin log describe STREAM --collection NAME` shows the partitions and how to "
-               "go on. `rasputin log set-position STREAM --collection NAME --group GROUP "
-               "--skip-trimmed` accepts a loss, and lets the group go on at the oldest record.",
-               problems);
+  stuck.Report("log-group-stuck/outside",
+               "have positions outside of the records, so their members fail.", problems);
   FindGroupStalls(survey, problems);
   behind.Report("log-group-behind", "have unread records that have used 80% of their retention.",
-                "Start more members, or raise the retention with `rasputin collection update "
-                "NAME` and --retention or --retention-bytes. For a group that nobody needs, remove "
-                "the positions with `rasputin log set-position STREAM 0`.",
                 problems);
 }
 

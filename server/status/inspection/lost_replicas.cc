@@ -22,9 +22,7 @@ void AddLostReplicas(const Survey& survey, const std::set<uint64_t>& unled,
   if (lost.empty()) return;
   absl::StrAppend(problem->mutable_text(), " No working store has a replica of ",
                   NameIds("range", lost), ".");
-  absl::StrAppend(problem->mutable_advice(),
-                  " If all replicas of a range are lost for good, so are its keys: `rasputind "
-                  "recover lost-majority` makes it anew, and `rasputin restore --lost` fills it.");
+  AddAdvice("range-without-leader/all-lost", problem);
 }
 
 }  // namespace rasputin::server

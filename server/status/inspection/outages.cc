@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -97,12 +98,12 @@ struct Evidence {
   std::set<std::pair<uint64_t, uint64_t>> lagging;  // Each pair is a range and a store.
 };
 
-const char* AdviceIfLost(const SurveyedStore& store, const Outages& outages) {
-  if (outages.unled_ranges.count(range::kMetaRangeId) > 0) return "";  // No command would work.
-  if (store.descriptor.state() == type::v1::STORE_STATE_DECOMMISSIONING) {
-    return " It is being decommissioned, so this also ends when `rasputin plan` has no work left.";
-  }
-  return " If its disk is lost for good, add a node and use `rasputin store decommission`.";
+admin::v1::Problem WithAdviceIfLost(const SurveyedStore& store, const Outages& outages,
+                                    admin::v1::Problem problem) {
+  if (outages.unled_ranges.contains(range::kMetaRangeId)) return problem;  // No command would work.
+  const bool is_leaving = store.descriptor.state() == type::v1::STORE_STATE_DECOMMISSIONING;
+  AddAdvice(is_leaving ? "store-silent/leaving" : "store-silent/disk-lost", &problem);
+  return problem;
 }
 
 // Leaders stay until their leases run out, so for some seconds only the silence shows this loss.
@@ -136,68 +137,46 @@ admin::v1::Problem DescribeSilence(const Survey& survey, const SurveyedStore& st
           ? absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address())
           : absl::StrCat("Node ", api::NodeOf(store.descriptor), " with ", NameIds("store", ids));
   if (store.declared_lost) {
-    return MakeProblem("store-silent", store.id(),
+    return MakeProblem("store-silent/declared-lost", store.id(),
                        absl::StrCat(name, " was declared lost in a recovery, but is still listed."),
-                       "Never start it again, because it would serve another history. Take it off "
-                       "the list:",
-                       absl::StrCat("rasputin store forget ", store.id()));
+                       {{"store", store.id()}});
   }
-  const char* if_lost = AdviceIfLost(store, outages);
   if (store.contact == Contact::kAbsent) {
     const std::string& why = store.answer.not_ready();
-    return MakeProblem(
-        "store-silent", store.id(),
+    const std::string text =
         absl::StrCat(name, " is not open, although a node answers there. ",
                      why.empty() ? "That node has another store." : AsSentence(why),
-                     DescribeLostMajorities(survey, outages, ids)),
-        absl::StrCat("Restart no other node. Wait if this one is starting, or replaces the store "
-                     "by itself, as a pod of Kubernetes does. Otherwise give it its own disk back.",
-                     if_lost),
-        "rasputin cluster status");
+                     DescribeLostMajorities(survey, outages, ids));
+    return WithAdviceIfLost(store, outages, MakeProblem("store-silent/not-open", store.id(), text));
   }
   // Connections from before a change of certificates can last, so others may still hear the store.
   if (store.lacks_tls()) {
     return MakeProblem(
-        "store-silent", store.id(),
+        "store-silent/no-tls", store.id(),
         absl::StrCat(name, " runs, but has no TLS with store ", survey.own_store_id, ": ",
-                     store.failure, ".", DescribeLostMajorities(survey, outages, ids)),
-        "Compare what `rasputin certs show` says of the two nodes' --certs-dir. If one node has "
-        "missed a renewal or a step of `rasputin certs rotate`, copy its new files to it.",
-        "rasputin cluster status");
+                     store.failure, ".", DescribeLostMajorities(survey, outages, ids)));
   }
   for (const uint64_t id : ids) {
     const uint64_t witness = WitnessOf(survey, id, /*besides=*/survey.own_store_id);
     if (witness == 0) continue;
-    return MakeProblem(
-        "store-silent", store.id(),
-        absl::StrCat(name, " does not answer store ", survey.own_store_id, ", but store ", witness,
-                     " still hears it."),
-        "It may have stopped a moment ago. If this lasts, check the network and the firewall "
-        "between the two nodes, and whether the silent one is overloaded.",
-        "rasputin cluster status");
+    return MakeProblem("store-silent/still-heard", store.id(),
+                       absl::StrCat(name, " does not answer store ", survey.own_store_id,
+                                    ", but store ", witness, " still hears it."));
   }
-  return MakeProblem("store-silent", store.id(),
-                     absl::StrCat(name, " does not answer: ", store.failure, ".",
-                                  DescribeLostMajorities(survey, outages, ids)),
-                     absl::StrCat(ids.size() == 1 ? "Start its node" : "Start it",
-                                  ", or mend the network.", if_lost),
-                     "rasputin cluster status");
+  const std::string text = absl::StrCat(name, " does not answer: ", store.failure, ".",
+                                        DescribeLostMajorities(survey, outages, ids));
+  return WithAdviceIfLost(store, outages, MakeProblem("store-silent", store.id(), text));
 }
 
 admin::v1::Problem DescribeSilenceBeside(const Survey& survey, const SurveyedStore& store,
                                          const SurveyedStore& sibling, const Outages& outages) {
   return MakeProblem(
-      "store-silent", store.id(),
+      "store-silent/sibling-runs", store.id(),
       absl::StrCat("Store ", store.id(), " at ", store.descriptor.peer_address(),
                    " does not answer: ", store.failure, ". Store ", sibling.id(),
                    " of the same node runs, so the cause may be the silent store's disk.",
                    DescribeLostMajorities(survey, outages, {store.id()})),
-      absl::StrCat("The node restarts the store by itself if it has ended. If that does not help, "
-                   "read what its "
-                   "log says of store number ",
-                   api::StoreNumberOf(store.descriptor),
-                   ", and check that disk and the firewall. Restart no other node."),
-      "rasputin store ls");
+      {{"number", absl::StrCat("store number ", api::StoreNumberOf(store.descriptor))}});
 }
 
 void DescribeSilentStores(const Survey& survey, const SurveyedNode& node, const Outages& outages,
@@ -244,7 +223,7 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
                                  const std::set<uint64_t>& ids) {
   const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
   admin::v1::Problem problem = MakeProblem(
-      "range-without-leader", 0,
+      down.empty() ? "range-without-leader/stores-up" : "range-without-leader", 0,
       absl::StrCat(
           AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
                                   " no leader")),
@@ -253,13 +232,7 @@ admin::v1::Problem DescribeUnled(const Survey& survey, const Evidence& evidence,
               ? ""
               : " Range 1 is the meta range, so the cluster cannot repair itself either, and "
                 "this node may not know of all ranges."),
-      down.empty()
-          ? "A range needs a majority of its stores. Check that they reach each other, and that "
-            "they have the same --lease-duration-ms."
-          : absl::StrCat("A range needs a majority of its stores, so bring ",
-                         NameIds("store", down),
-                         " back. If a majority is lost for good, see `rasputind recover --help`."),
-      absl::StrCat("rasputin range describe ", *ids.begin()));
+      {{"stores", NameIds("store", down)}, {"range", *ids.begin()}});
   AddLostReplicas(survey, ids, evidence.down, &problem);
   ListRangeIds(ids, &problem);
   return problem;
@@ -274,8 +247,15 @@ bool IsPlacementHalted(const Survey& survey) {
   });
 }
 
-// Returns what to do about a running store whose replicas cannot recover by themselves, or nothing.
-std::string AdviceForStuckMember(const Survey& survey, const std::set<uint64_t>& ids) {
+// A running store whose replica cannot recover by itself.
+struct StuckMember {
+  uint64_t store = 0;
+  uint64_t range = 0;
+  uint64_t leader = 0;
+  bool is_full = false;  // Otherwise it grants the leader no lease.
+};
+
+std::optional<StuckMember> FindStuckMember(const Survey& survey, const std::set<uint64_t>& ids) {
   std::set<uint64_t> full;
   for (const SurveyedStore& store : survey.stores) {
     if (store.answer.health().store().disk_full()) full.insert(store.id());
@@ -285,62 +265,45 @@ std::string AdviceForStuckMember(const Survey& survey, const std::set<uint64_t>&
     for (int i = 0; i < std::min(own.lagging_range_ids_size(), own.lagging_store_ids_size()); ++i) {
       if (ids.count(own.lagging_range_ids(i)) == 0) continue;
       const uint64_t member = own.lagging_store_ids(i);
-      if (full.count(member) > 0) {
-        return absl::StrCat("Store ", member,
-                            " is full and has fallen behind, so deletions do not "
-                            "reach it. Enlarge its disk. Or delete data, and have each of these "
-                            "ranges copied anew, "
-                            "as with `rasputin range replicas ",
-                            own.lagging_range_ids(i), " remove ", member, "`.");
-      }
-      if (!Supports(member, leader)) {
-        return absl::StrCat("Store ", member, " runs, but grants store ", leader.id(),
-                            " no lease. Check the network between the two, and the log of store ",
-                            member, ".");
+      if (full.contains(member) || !Supports(member, leader)) {
+        return StuckMember{member, own.lagging_range_ids(i), leader.id(), full.contains(member)};
       }
     }
   }
-  return "";
+  return std::nullopt;
 }
 
 admin::v1::Problem DescribeShort(const Survey& survey, const Evidence& evidence,
                                  const std::set<uint64_t>& ids) {
+  const std::string text = absl::StrCat(
+      AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
+                              " fewer working replicas than ", ids.size() == 1 ? "it" : "they",
+                              " should")),
+      " The next fault is more likely to interrupt service.");
+  const auto in_case = [&](const char* key, ProblemFacts facts) {
+    admin::v1::Problem problem = MakeProblem(key, 0, text, facts);
+    ListRangeIds(ids, &problem);
+    return problem;
+  };
   size_t wanted_max = 0;
   for (const SurveyedRange& range : survey.ranges) {
     if (ids.count(range.id) > 0) wanted_max = std::max<size_t>(wanted_max, range.voters_wanted);
   }
-  const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
-  std::string advice =
-      "The cluster copies the missing replicas by itself. The plan shows how far "
-      "that is, and what is in the way:";
   if (const size_t nodes = ListSurveyedNodes(survey).size(); wanted_max > nodes) {
-    advice = absl::StrCat(wanted_max, " replicas need as many ",
-                          nodes == survey.stores.size() ? "stores" : "nodes",
-                          ", but the cluster has ", nodes,
-                          ". Add nodes, or lower the number of replicas of the collection, which "
-                          "`rasputin range ls` names.");
-  } else if (std::string stuck = AdviceForStuckMember(survey, ids);
-             down.empty() && !stuck.empty()) {
-    advice = std::move(stuck);
-  } else if (IsPlacementHalted(survey)) {
-    advice =
-        "The placement is paused or off, so the cluster copies no replicas by itself. Bring "
-        "back the stores that are down, or let the placement run.";
-  } else if (!down.empty()) {
-    advice = absl::StrCat("Bring ", NameIds("store", down),
-                          " back. Otherwise the cluster copies the replicas to other stores after "
-                          "--store-dead-after-seconds, if it has enough stores.");
+    const char* const places = nodes == survey.stores.size() ? "stores" : "nodes";
+    return in_case("range-short-of-replicas/few-nodes",
+                   {{"replicas", wanted_max}, {"places", places}, {"count", nodes}});
   }
-  admin::v1::Problem problem = MakeProblem(
-      "range-short-of-replicas", 0,
-      absl::StrCat(
-          AsSentence(absl::StrCat(NameIds("range", ids), ids.size() == 1 ? " has" : " have",
-                                  " fewer working replicas than ", ids.size() == 1 ? "it" : "they",
-                                  " should")),
-          " The next fault is more likely to interrupt service."),
-      std::move(advice), "rasputin plan");
-  ListRangeIds(ids, &problem);
-  return problem;
+  const std::set<uint64_t> down = DownUnder(survey, evidence, ids);
+  if (const std::optional<StuckMember> stuck = FindStuckMember(survey, ids);
+      stuck && down.empty()) {
+    return in_case(
+        stuck->is_full ? "range-short-of-replicas/member-full" : "range-short-of-replicas/no-lease",
+        {{"store", stuck->store}, {"range", stuck->range}, {"leader", stuck->leader}});
+  }
+  if (IsPlacementHalted(survey)) return in_case("range-short-of-replicas/no-placement", {});
+  if (down.empty()) return in_case("range-short-of-replicas/copying", {});
+  return in_case("range-short-of-replicas", {{"stores", NameIds("store", down)}});
 }
 
 void DescribeSplitBrain(const Survey& survey, const std::set<uint64_t>& overlapping,
@@ -350,21 +313,16 @@ void DescribeSplitBrain(const Survey& survey, const std::set<uint64_t>& overlapp
     const uint64_t lost = store.declared_lost ? store.id() : survey.own_store_id;
     const uint64_t survivor = store.declared_lost ? survey.own_store_id : store.id();
     problems->push_back(
-        MakeProblem("split-brain", store.id(),
+        MakeProblem("split-brain/both-run", store.id(),
                     absl::StrCat("Store ", lost, " was declared lost in a recovery from store ",
                                  survivor, ", but both run. Their clients may see different data."),
-                    absl::StrCat("Stop the nodes of one side now, and keep their directories. Stop "
-                                 "those that were declared lost, unless store ",
-                                 survivor, " is a clone or the recovery was a mistake."),
-                    "rasputin store audit"));
+                    {{"survivor", NameIds("store", {survivor})}}));
   }
   if (overlapping.empty()) return;
-  problems->push_back(MakeProblem(
-      "split-brain", 0,
-      absl::StrCat("Some keys are served twice, by ", NameIds("range", overlapping),
-                   ". Clients may see old values or miss keys."),
-      "Stop the clients, and follow \"split-brain\" in docs/operate/troubleshooting.md.",
-      "rasputin range ls"));
+  problems->push_back(
+      MakeProblem("split-brain/overlap", 0,
+                  absl::StrCat("Some keys are served twice, by ", NameIds("range", overlapping),
+                               ". Clients may see old values or miss keys.")));
   ListRangeIds(overlapping, &problems->back());
 }
 

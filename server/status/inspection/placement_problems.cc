@@ -92,10 +92,7 @@ void CheckRequirements(const PlacedCollections& collections, const PlacedStores&
   if (ids.empty()) return;
   problems->push_back(MakeProblem(
       "requirement-unmet", 0,
-      absl::StrCat("The required labels are not met for ", NameIds("collection", ids), "."),
-      "If too few stores have the labels, start nodes with that --locality, or use `rasputin "
-      "collection update NAME --require`. The cluster then moves the replicas by itself:",
-      "rasputin plan"));
+      absl::StrCat("The required labels are not met for ", NameIds("collection", ids), ".")));
   for (std::string& detail : details) problems->back().add_details(std::move(detail));
 }
 
@@ -138,10 +135,7 @@ void CheckPreferences(const PlacedCollections& collections, const PlacedStores& 
   if (ids.empty()) return;
   problems->push_back(MakeProblem(
       "preference-unmet", 0,
-      absl::StrCat("The preferred stores cannot lead all of ", NameIds("collection", ids), "."),
-      "Other stores lead meanwhile. Start or undrain nodes with that --locality, or use `rasputin "
-      "collection update NAME --prefer-leaders`. The cluster then moves the leaders by itself:",
-      "rasputin plan"));
+      absl::StrCat("The preferred stores cannot lead all of ", NameIds("collection", ids), ".")));
   for (std::string& detail : details) problems->back().add_details(std::move(detail));
 }
 
@@ -178,13 +172,10 @@ std::set<uint64_t> CheckSiblings(const PlacedCollections& collections, const Pla
     }
   }
   if (ids.empty()) return ids;
-  problems->push_back(MakeProblem(
-      "range-badly-spread", 0,
-      absl::StrCat("The loss of one node can take two voters of ", NameIds("range", ids),
-                   ", which are on stores of the same node."),
-      "The cluster moves or removes one of them by itself, unless the placement is paused or off. "
-      "The plan shows how far that is:",
-      "rasputin plan"));
+  problems->push_back(
+      MakeProblem("range-badly-spread", 0,
+                  absl::StrCat("The loss of one node can take two voters of ",
+                               NameIds("range", ids), ", which are on stores of the same node.")));
   ListRangeIds(ids, &problems->back());
   return ids;
 }
@@ -224,10 +215,7 @@ void CheckSpread(const PlacedCollections& collections, const PlacedStores& store
     problems->push_back(MakeProblem(
         "range-badly-spread", 0,
         absl::StrCat("The loss of one ", label, " can take the majority of ", NameIds("range", ids),
-                     ", although the cluster has enough ", label, "s to avoid that."),
-        "The cluster spreads the replicas by itself within minutes, unless the placement is paused "
-        "or off. The plan shows how far that is:",
-        "rasputin plan"));
+                     ", although the cluster has enough ", label, "s to avoid that.")));
     ListRangeIds(ids, &problems->back());
   }
 }

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 
 #include "absl/strings/str_cat.h"
 #include "server/status/inspection/backup_problems.h"
@@ -18,6 +17,7 @@
 #include "server/status/inspection/log_problems.h"
 #include "server/status/inspection/placement_problems.h"
 #include "server/status/inspection/problem_kinds.h"
+#include "server/status/inspection/problem_table.h"
 #include "server/status/inspection/refusal_problems.h"
 #include "server/status/inspection/series_problems.h"
 #include "server/status/inspection/store_problems.h"
@@ -50,11 +50,11 @@ Survey WithoutRefusedStores(Survey survey) {
 }  // namespace
 
 void ProblemFinder::AddMetrics(MetricsRegistry* registry) const {
-  for (size_t i = 0; i < std::size(kProblemKinds); ++i) {
+  for (size_t i = 0; i < ProblemKinds().size(); ++i) {
     registry->AddGauge(
         "rasputin_problem", "1 while this node sees the problem anywhere in the cluster.",
         [this, i] { return static_cast<double>(present_ >> i & 1); },
-        absl::StrCat("id=\"", kProblemKinds[i].id, "\""));
+        absl::StrCat("id=\"", ProblemKinds()[i].id, "\""));
   }
 }
 

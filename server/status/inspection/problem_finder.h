@@ -37,7 +37,7 @@ class ProblemFinder {
   const Ports ports_;
   Outages outages_;
   consensus::Instant surveyed_at_ = consensus::Instant::min();
-  std::atomic<uint64_t> present_{0};  // It has a bit for each of kProblemKinds.
+  std::atomic<uint64_t> present_{0};  // It has a bit for each of ProblemKinds().
 };
 
 }  // namespace rasputin::server

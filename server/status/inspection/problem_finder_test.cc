@@ -324,8 +324,8 @@ TEST_F(ProblemsOfNodesTest, ANodeHasOneClockWithOneVote) {
   survey_.stores[0].clock_offset_ms = survey_.stores[3].clock_offset_ms = 3000;
   ASSERT_THAT(Ids(), ElementsAre("clock-differs"));
   EXPECT_EQ(Text(),
-            "The clock of store 1 is 3.0 s ahead of the others. That also holds for store 4 of the "
-            "same node.");
+            "The clock of store 1 is 3.0 s ahead of the others. That is also true of store 4 of "
+            "the same node.");
 }
 
 TEST_F(ProblemsOfNodesTest, ADiskThatSiblingsShareIsOneProblem) {

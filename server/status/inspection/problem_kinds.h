@@ -1,83 +1,43 @@
-// Lists the kinds of problems, and builds a problem of a kind.
+// Builds a problem from what a rule has found, and from the advice of problem_table.h.
 //
-// The ids are fixed, because alerts and scripts name them. docs/operate/troubleshooting.md explains
-// each one. The functions are pure.
+// A *key* names a piece of advice: it is the problem's id for the general advice, and otherwise has
+// the form "id/case". It must stand in the table. The functions are pure.
 
 #ifndef RASPUTIN_SERVER_STATUS_INSPECTION_PROBLEM_KINDS_H_
 #define RASPUTIN_SERVER_STATUS_INSPECTION_PROBLEM_KINDS_H_
 
 #include <cstdint>
+#include <initializer_list>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "rasputin/admin/v1/inspection.pb.h"
 
 namespace rasputin::server {
 
-struct ProblemKind {
-  const char* id;
-  bool critical;
-};
+// The value for the placeholder `name` in a piece of advice. An empty value counts as unknown.
+struct ProblemFact {
+  ProblemFact(const char* name, const absl::AlphaNum& value) : name(name), value(value.Piece()) {}
 
-// Problems are reported in this order, which puts causes before their effects.
-inline constexpr ProblemKind kProblemKinds[] = {
-    {"split-brain", true},
-    {"store-silent", true},
-    {"shard-hung", true},
-    {"disk-stalled", true},
-    {"disk-full", true},
-    {"replica-damaged", true},
-    {"replica-halted", true},
-    {"replicas-differ", true},
-    {"range-without-leader", true},
-    {"clock-unconfirmed", true},
-    {"range-in-the-future", true},
-    {"store-sick", false},
-    {"compactions-behind", false},
-    {"clients-suffer", true},
-    {"requirement-unmet", false},
-    {"range-short-of-replicas", false},
-    {"range-badly-spread", false},
-    {"preference-unmet", false},
-    {"disk-nearly-full", false},
-    {"backup-failing", false},
-    {"backup-overdue", false},
-    {"etcd-port-closed", false},
-    {"etcd-not-compacted", false},
-    {"collection-over-quota", false},
-    {"collection-near-quota", false},
-    {"metric-at-series-limit", false},
-    {"metric-many-series", false},
-    {"samples-slow", false},
-    {"log-group-stuck", false},
-    {"log-group-behind", false},
-    {"metrics-refused", false},
-    {"async-writes-lost", false},
-    {"store-quarantined", false},
-    {"replica-replaced", false},
-    {"messages-damaged", false},
-    {"flags-differ", false},
-    {"clock-differs", false},
-    {"certificate-expires", false},
-    {"tls-folder-refused", false},
-    {"token-expires", false},
-    {"open-to-network", false},
-    {"etcd-open-elsewhere", false},
-    {"etcd-tls-differs", false},
-    {"too-few-files", false},
-    {"placement-paused", false},
-    {"versions-differ", false},
-    {"upgrade-not-finished", false},
+  const char* name;
+  std::string value;
 };
+using ProblemFacts = std::initializer_list<ProblemFact>;
 
 using Problems = std::vector<admin::v1::Problem>;
 
-// Returns the place of `id` in kProblemKinds, where it must stand.
+// Returns the place of `id` in ProblemKinds(), where it must stand.
 size_t IndexOfProblem(absl::string_view id);
-admin::v1::Problem MakeProblem(absl::string_view id, uint64_t store_id, std::string text,
-                               std::string advice, std::string command = "");
+// `text` says what was found.
+admin::v1::Problem MakeProblem(absl::string_view key, uint64_t store_id, std::string text,
+                               ProblemFacts facts = {});
+// Appends a further piece of the same problem's advice.
+void AddAdvice(absl::string_view key, admin::v1::Problem* problem);
+// Returns a text of the table without its marks, and with the facts in their places.
+std::string FillAdvice(absl::string_view text, ProblemFacts facts);
 // Puts the first ten ids into the problem.
 void ListRangeIds(const std::set<uint64_t>& ids, admin::v1::Problem* problem);
 

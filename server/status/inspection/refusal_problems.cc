@@ -68,8 +68,7 @@ void FindRefusedMetrics(const Survey& survey, Problems* problems) {
   admin::v1::Problem problem =
       MakeProblem("metrics-refused", 0,
                   absl::StrCat("Metrics were refused at ", NameIds("store", stores),
-                               " in the last 10 minutes. Their senders may not say so."),
-                  "Do what each line says. A line goes 10 minutes after its last refusal.");
+                               " in the last 10 minutes. Their senders may not say so."));
   for (size_t i = 0; i < std::min(sorted.size(), kRefusalsShown); ++i)
     problem.add_details(DescribeRefusedMetrics(*sorted[i]));
   if (sorted.size() > kRefusalsShown)

@@ -72,10 +72,8 @@ void ReportMetrics(const char* id, const char* one, const char* several,
   if (metrics.empty()) return;
   std::stable_sort(metrics.begin(), metrics.end(),
                    [](const auto* a, const auto* b) { return a->series > b->series; });
-  admin::v1::Problem problem = MakeProblem(
-      id, 0, metrics.size() == 1 ? one : absl::StrCat(metrics.size(), several),
-      "Let the sender drop the label, and then delete its series; they also stop counting a day "
-      "after their last value. If they are all wanted, raise --metric-series-max at all nodes.");
+  admin::v1::Problem problem =
+      MakeProblem(id, 0, metrics.size() == 1 ? one : absl::StrCat(metrics.size(), several));
   metrics.resize(std::min(metrics.size(), kMetricsNamedMax));
   for (const CrowdedMetric* metric : metrics) AddDetails(*metric, &problem);
   problems->push_back(std::move(problem));
@@ -97,26 +95,28 @@ void ReportJournals(const Survey& survey, Problems* problems) {
   });
   if (sums.empty()) return;
   admin::v1::Problem problem = MakeProblem(
-      "samples-slow", 0, "Samples of Prometheus cannot take the fast way through their journal.",
-      "Do what each line says, or Prometheus may fall behind.");
+      "samples-slow", 0, "Samples of Prometheus cannot take the fast way through their journal.");
   size_t left = kMetricsNamedMax;
+  bool is_stalled = false;
+  bool is_bypassed = false;
   for (const auto& [collection, sum] : sums) {
     if (left-- == 0) break;
     if (sum.waiting_seconds() != 0) {
+      is_stalled = true;
       problem.add_details(absl::StrCat("Collection ", InQuotes(collection),
                                        " has not moved samples into their series for ",
-                                       sum.waiting_seconds(),
-                                       " s, and refuses new ones once its journal is full. Mend "
-                                       "its ranges, or free their disks."));
+                                       sum.waiting_seconds(), " s."));
     }
     if (sum.bypasses_per_second() < kShownBypassesPerSecond) continue;
+    is_bypassed = true;
     problem.add_details(
         absl::StrCat("Collection ", InQuotes(collection), " writes ", sum.bypasses_per_second(),
                      " samples a second one by one, because it has --history, a snapshot or a "
-                     "subscriber. Remove "
-                     "that option, or stop the readers and end their holds. This lists them:"));
+                     "subscriber. This lists the holds:"));
     problem.add_details(absl::StrCat("  rasputin collection holds ", InQuotes(collection)));
   }
+  if (is_stalled) AddAdvice("samples-slow/stalled", &problem);
+  if (is_bypassed) AddAdvice("samples-slow/bypassed", &problem);
   problems->push_back(std::move(problem));
 }
 

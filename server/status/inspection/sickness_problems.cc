@@ -34,28 +34,18 @@ void ReportSickness(const range::Health& health, const kv::EngineDebt& debt,
 void FindSicknessProblems(uint64_t store_id, const inspection::v1::StoreHealth& report,
                           Problems* problems) {
   if (!report.slowness().empty()) {
-    problems->push_back(MakeProblem(
-        "store-sick", store_id,
-        absl::StrCat("Store ", store_id, " is sick: ", report.slowness(), "."),
-        "It hands its leaderships to stores that fare better, and gets them back when it has been "
-        "well for a while. Mend that part of its machine, or replace the node.",
-        "rasputin cluster status"));
-  } else if (!report.shared_slowness().empty()) {
     problems->push_back(
         MakeProblem("store-sick", store_id,
-                    absl::StrCat("Store ", store_id, " is slow: ", report.shared_slowness(), "."),
-                    "It cannot step aside while most stores are as slow. Mend those disks, or "
-                    "replace the nodes.",
-                    "rasputin cluster status"));
+                    absl::StrCat("Store ", store_id, " is sick: ", report.slowness(), ".")));
+  } else if (!report.shared_slowness().empty()) {
+    problems->push_back(
+        MakeProblem("store-sick/majority", store_id,
+                    absl::StrCat("Store ", store_id, " is slow: ", report.shared_slowness(), ".")));
   }
   if (!report.backlog().empty()) {
-    problems->push_back(MakeProblem(
-        "compactions-behind", store_id,
-        absl::StrCat("The flushes or compactions of store ", store_id, " are behind, with ",
-                     report.backlog(), "."),
-        "Writes are slowed down to what it can take, unless it has stepped aside. Write less, add "
-        "nodes, or give it a faster disk or more cores (--compaction-threads).",
-        "rasputin cluster status"));
+    problems->push_back(MakeProblem("compactions-behind", store_id,
+                                    absl::StrCat("The flushes or compactions of store ", store_id,
+                                                 " are behind, with ", report.backlog(), ".")));
   }
 }
 

@@ -29,88 +29,64 @@ bool IsNearlyFull(const StoreHealth& store) {
 
 void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
   if (health.shard_hung()) {
-    problems->push_back(
-        MakeProblem("shard-hung", id,
-                    absl::StrCat("Store ", id, " is stuck in its main loop, and takes no calls."),
-                    "Other replicas take over if there are any. Look for errors of its disk in the "
-                    "kernel's log. "
-                    "Restart the node if it does not recover.",
-                    "journalctl --dmesg --priority=warning"));
+    problems->push_back(MakeProblem(
+        "shard-hung", id,
+        absl::StrCat("Store ", id, " is stuck in its event loop, and takes no calls.")));
   }
   if (health.disk_stalled()) {
     problems->push_back(MakeProblem(
         "disk-stalled", id,
-        absl::StrCat("The disk of store ", id, " is stalled: a write of its log does not end."),
-        "Other replicas take over if there are any. Look for errors of its disk in the kernel's "
-        "log. "
-        "Replace the node if stalls recur.",
-        "journalctl --dmesg --priority=warning"));
+        absl::StrCat("The disk of store ", id, " is stalled: a write of its log does not end.")));
   }
   const StoreHealth& store = health.store();
   if (store.disk_full()) {
     problems->push_back(
         MakeProblem("disk-full", id,
                     absl::StrCat("The disk of store ", id,
-                                 " is full. Ranges that need it for a majority refuse writes."),
-                    "Enlarge the disk, also if `df -i` shows that it lacks inodes. Or delete keys "
-                    "or collections, but no file in the storage folder. "
-                    "Readers may keep the space of deleted data; this lists them:",
-                    "rasputin collection holds"));
+                                 " is full. Ranges that need it for a majority refuse writes.")));
   } else if (IsNearlyFull(store)) {
     problems->push_back(MakeProblem(
         "disk-nearly-full", id,
         absl::StrCat("The disk of store ", id, " has only ", api::SizeText(store.disk_free_bytes()),
-                     " of ", api::SizeText(store.disk_bytes()), " free."),
-        "Enlarge the disk, add a node, or delete data. Writes are refused when the disk is full.",
-        "rasputin cluster status"));
+                     " of ", api::SizeText(store.disk_bytes()), " free.")));
   }
 }
 
 void FindDamage(uint64_t id, const std::string& name, const Health& health, Problems* problems) {
   if (range::TellsOfRollback(health.damage())) {
-    problems->push_back(MakeProblem(
-        "replica-damaged", id, absl::StrCat(name, " reports a rollback: ", health.damage(), "."),
-        "Start no older copy or clone of a directory. Follow \"A store that went back in time\" in "
-        "docs/operate/disasters.md.",
-        "rasputin cluster status"));
-  } else if (!health.damage().empty()) {
     problems->push_back(
-        MakeProblem("replica-damaged", id, absl::StrCat(name, " is damaged and does not serve."),
-                    absl::StrCat("Check its disk. Its node says: ", health.damage(), "."),
-                    "rasputin cluster status"));
+        MakeProblem("replica-damaged/rollback", id,
+                    absl::StrCat(name, " reports a rollback: ", health.damage(), ".")));
+  } else if (!health.damage().empty()) {
+    problems->push_back(MakeProblem(
+        "replica-damaged/corrupt", id,
+        absl::StrCat(name, " is damaged and does not serve. Its node says: ", health.damage(),
+                     ".")));
   }
   if (!health.missing_files().empty()) {
     problems->push_back(MakeProblem(
-        "replica-damaged", id,
+        "replica-damaged/files-lost", id,
         absl::StrCat(name, " has lost files while it ran, such as ",
                      absl::StrJoin(health.missing_files(), " and "),
-                     ". It may still serve, but its data would not survive a restart."),
-        "Restart no node yet. Stop whatever deletes files there, and take a backup at once. Then "
-        "follow \"replica-damaged\" in docs/operate/troubleshooting.md."));
+                     ". It may still serve, but its data would not survive a restart.")));
   }
   if (const uint64_t lost = health.store().lost_values(); lost > 0) {
-    problems->push_back(MakeProblem(
-        "replica-damaged", id,
-        absl::StrCat(name, " has large values that are damaged at every replica (", lost,
-                     "). Their readers get DATA_LOSS."),
-        "The node's log names the ranges in its lines with event=value-lost. Write those values "
-        "anew, or restore their collection from a backup, under another name or after a drop."));
+    problems->push_back(
+        MakeProblem("replica-damaged/values-lost", id,
+                    absl::StrCat(name, " has large values that are damaged at every replica (",
+                                 lost, "). Their readers get DATA_LOSS.")));
   } else if (const uint64_t damaged = health.store().damaged_values();
              damaged > 0 || health.store().lacks_values()) {
     problems->push_back(MakeProblem(
-        "replica-damaged", id,
+        "replica-damaged/values-damaged", id,
         absl::StrCat(name, " has damaged large values that no other store has sent yet (",
-                     damaged > 0 ? absl::StrCat(damaged) : "it is still counting", ")."),
-        "Start the stores that are down, so that the values can be repaired. Then check the disk.",
-        "rasputin cluster status"));
+                     damaged > 0 ? absl::StrCat(damaged) : "it is still counting", ").")));
   }
   if (!health.quarantined_folders().empty()) {
     problems->push_back(
         MakeProblem("store-quarantined", id,
                     absl::StrCat(name, " has replaced a damaged store, which it keeps in ",
-                                 absl::StrJoin(health.quarantined_folders(), " and "), "."),
-                    "Check that disk. The folder may hold the only copy of a range, so delete it "
-                    "only when every range has a leader and all its replicas."));
+                                 absl::StrJoin(health.quarantined_folders(), " and "), ".")));
   }
 }
 
@@ -121,46 +97,26 @@ void FindPortProblems(uint64_t id, const std::string& name, const Health& health
     const std::string text = absl::StrCat(name, " uses a certificate in ", certificate.file(),
                                           " that ", ExpiryText(left), ".");
     // Only the files of keyspaces are named by their paths.
-    if (certificate.file().find('/') != std::string::npos) {
-      problems->push_back(
-          MakeProblem("certificate-expires", id, text,
-                      "Renew that file of --etcd-tls with the tool that made it. For kubeadm's "
-                      "server.crt, that "
-                      "is `kubeadm certs renew etcd-server`. The node needs no restart."));
-      continue;
-    }
+    const bool of_keyspace = certificate.file().find('/') != std::string::npos;
     problems->push_back(MakeProblem(
-        "certificate-expires", id, text,
-        "Put a new one into the node's --certs-dir; it needs no restart. `rasputin certs node HOST "
-        "--renew` makes that of a node, and `rasputin certs rotate` a new authority.",
-        "rasputin certs node --help"));
+        of_keyspace ? "certificate-expires/keyspace" : "certificate-expires", id, text));
   }
   if (health.refuses_certificates()) {
     problems->push_back(MakeProblem(
         "tls-folder-refused", id,
         absl::StrCat(name, " refuses its new certificates. It goes on with the old ones, but may ",
-                     "not start again."),
-        "Mend the files in --certs-dir or --etcd-tls. The node's log names the fault, with "
-        "event=certificates-refused.",
-        "rasputin certs show --help"));
+                     "not start again.")));
   }
   if (!health.open_address().empty()) {
-    problems->push_back(MakeProblem(
-        "open-to-network", id,
-        absl::StrCat(name, " takes plaintext at ", health.open_address(),
-                     ". Anybody who reaches it can read and change all data."),
-        "Start the node with --certs-dir and without --tls=optional, or with --tls=off if the "
-        "network is trusted.",
-        "rasputin certs create --help"));
+    problems->push_back(
+        MakeProblem("open-to-network", id,
+                    absl::StrCat(name, " takes plaintext at ", health.open_address(),
+                                 ". Anybody who reaches it can read and change all data.")));
   }
   if (!health.too_few_files().empty()) {
-    problems->push_back(MakeProblem(
-        "too-few-files", id,
-        absl::StrCat(name, " has too little room for connections. ",
-                     AsSentence(health.too_few_files())),
-        "More connections need a higher hard limit of open files (LimitNOFILE= of systemd), and a "
-        "restart. This command shows the limit of a shell:",
-        "ulimit -Hn"));
+    problems->push_back(MakeProblem("too-few-files", id,
+                                    absl::StrCat(name, " has too little room for connections. ",
+                                                 AsSentence(health.too_few_files()))));
   }
 }
 

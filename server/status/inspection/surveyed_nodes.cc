@@ -50,7 +50,7 @@ void JoinProblemsOfKind(const SurveyedNode& node, const std::string& id, bool is
   for (const auto& [store, others] : joined) {
     for (admin::v1::Problem& problem : *problems) {
       if (others.empty() || problem.id() != id || problem.store_id() != store->id()) continue;
-      absl::StrAppend(problem.mutable_text(), " That also holds for ", NameIds("store", others),
+      absl::StrAppend(problem.mutable_text(), " That is also true of ", NameIds("store", others),
                       " of the same node", is_of_disk ? ", probably on the same disk." : ".");
     }
   }

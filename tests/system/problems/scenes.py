@@ -673,7 +673,7 @@ def _upgrade_not_finished(stage: Stage, watch: Watch) -> None:
     """This scene begins with the directories of version 0.1.0."""
     watch.see("upgrade-not-finished", r"still uses version 1.* by itself in 2[34]")
     stage.do("cluster upgrade --hold")
-    watch.see("upgrade-not-finished", "on hold")
+    watch.see("upgrade-not-finished", "upgrade is paused")
     stage.do("cluster upgrade --finish")
     watch.see_end("upgrade-not-finished")
 
