@@ -75,7 +75,8 @@ _METRIC_SECTIONS = (
     ("Time series", "timeseries_", "A cell is the histogram of one series for one interval."),
     ("Keyspaces of etcd", "etcd_", ""),
     ("Event loop", "turn|shard_|.*jobs_|worker_",
-     "One thread, the event loop, drives all ranges of a store. A turn is one pass of that loop.\n"
+     "One thread, the event loop, drives all ranges of a store. An iteration is one pass of that "
+     "loop,\nand the names of the metrics call it `turn`. "
      "A job is slow work that runs on another thread."),
     ("Process", "process_|build_", ""),
 )
@@ -165,7 +166,7 @@ def _flags(program: str) -> list[str]:
             "`rasputind` takes these flags on its command line, or from a "
             "[file](../operate/install.md#settings).\n"
             "Sizes and times may have a unit, as in `--split-size-bytes=64MiB`. "
-            "To turn a switch off, write for example `--autopilot=false`.",
+            "To disable a switch, write for example `--autopilot=false`.",
             *_tables(_FLAG_SECTIONS, ["flag", "default", "meaning"], rows)]
 
 

@@ -64,7 +64,7 @@ groups:
         for: 1m
         labels: {id: shard-hung, severity: critical}
         annotations:
-          summary: The main loop of a node of {{ $labels.job }} is stuck.
+          summary: The event loop of a node of {{ $labels.job }} is stuck.
           description: >-
             Run `rasputin doctor` to see the store, and check its disk. If the disk works, restart
             the node.
@@ -385,7 +385,7 @@ groups:
         for: 15m
         labels: {id: samples-slow, severity: warning}
         annotations:
-          summary: Samples of Prometheus cannot take their journal at {{ $labels.job }}.
+          summary: Samples of Prometheus cannot take the fast way into {{ $labels.job }}.
           description: Run `rasputin doctor` to find the collection and the cause.
           runbook: docs/operate/troubleshooting.md#samples-slow
 

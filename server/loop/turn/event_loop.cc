@@ -66,8 +66,8 @@ EventLoop::EventLoop(MetricsRegistry* registry, EventRecorder* recorder, Fatal f
     : recorder_(recorder),
       fatal_(std::move(fatal)),
       turn_seconds_(registry->AddHistogram("rasputin_turn_seconds",
-                                           "Time that a turn of the event loop took.")),
-      turns_(registry->AddCounter("rasputin_turns_total", "Turns of the event loop.")),
+                                           "Time that an iteration of the event loop took.")),
+      turns_(registry->AddCounter("rasputin_turns_total", "Iterations of the event loop.")),
       disk_waits_(
           registry->AddCounter("rasputin_turn_disk_waits_total",
                                "Times that the event loop had to wait for a read from the disk.")),

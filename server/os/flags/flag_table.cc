@@ -410,7 +410,7 @@ std::vector<Flag> SizeFlags() {
              "Large writes of logs and objects are refused when less disk space than this is free. "
              "The default is capped at a tenth of the disk."),
       Number("bulk-reserve-bytes", "BYTES", &Flags::bulk_reserve_bytes, 0, uint64_t{1} << 36,
-             "The node holds back at most this much space, so that data can be deleted on a full "
+             "The node reserves at most this much space, so that data can be deleted on a full "
              "disk."),
       Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
              "A range stops answering asynchronous writes early while one of them has waited this "
@@ -420,7 +420,7 @@ std::vector<Flag> SizeFlags() {
              "them. With 0, every write waits for its quorum."),
       Number(
           "scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0, uint64_t{1} << 36,
-          "How fast tables and bulk files are read to find damage early. 0 turns this check off."),
+          "How fast tables and bulk files are read to find damage early. 0 disables this check."),
       Number("compare-interval-seconds", "S", &Flags::compare_interval_seconds, 0, 86400 * 365ull,
              "How often the replicas of each range that this node leads are compared. With 0, they "
              "are compared only on command."),
@@ -450,9 +450,9 @@ std::vector<Flag> RangeFlags() {
              "Splits ranges that are too large or too busy, and merges those that are too small "
              "(default: true). The log, `rasputin explain` and `rasputin top` show the decisions."),
       Number("autopilot-splits-max", "COUNT", &Flags::autopilot_splits_max, 0, 1000,
-             "Most automatic splits that run at once on this store. 0 turns them off."),
+             "Most automatic splits that run at once on this store. 0 disables them."),
       Number("autopilot-merges-max", "COUNT", &Flags::autopilot_merges_max, 0, 1000,
-             "Most automatic merges that run at once on this store. 0 turns them off."),
+             "Most automatic merges that run at once on this store. 0 disables them."),
       Number("merge-age-seconds", "SECONDS", &Flags::merge_age_seconds, 0, 1000000,
              "How long a range waits after a split before it merges with its right neighbour. With "
              "0, it waits 60 seconds if the split was to relieve a busy store, and otherwise 600."),
@@ -466,7 +466,7 @@ std::vector<Flag> SeriesFlags() {
       Number("range-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
              "An older name of --metric-series-max."),
       Number("split-series", "COUNT", &Flags::split_series, 10, 1 << 30,
-             "A range splits when it holds more time series than this."),
+             "A range splits when it contains more time series than this."),
   };
 }
 
@@ -479,22 +479,22 @@ std::vector<Flag> SplitFlags() {
              "this threshold, and also those for requests, processor time, and bytes read and "
              "written."),
       Number("split-requests-per-second", "COUNT", &Flags::split_requests_per_second, 0, kMost,
-             "A range splits when it serves more reads and writes a second than this. 0 turns the "
-             "threshold off."),
+             "A range splits when it serves more reads and writes a second than this. 0 disables "
+             "the threshold."),
       Number("split-cpu-millicores", "MILLICORES", &Flags::split_cpu_millicores, 0, 1 << 20,
              "A range splits when it uses more processor time than this, in thousandths of a core. "
              "With 0, it splits when its node's processors are nearly busy and another node has "
              "room."),
       Number("split-read-bytes-per-second", "BYTES", &Flags::split_read_bytes_per_second, 0, kMost,
-             "A range splits when more bytes a second than this are read from it. 0 turns the "
-             "threshold off."),
+             "A range splits when more bytes a second than this are read from it. 0 disables "
+             "the threshold."),
       Number("split-written-bytes-per-second", "BYTES", &Flags::split_written_bytes_per_second, 0,
              kMost,
-             "A range splits when more bytes a second than this are written to it. 0 turns the "
-             "threshold off."),
+             "A range splits when more bytes a second than this are written to it. 0 disables "
+             "the threshold."),
       Number("split-small-size-bytes", "BYTES", &Flags::split_small_size_bytes, 0, kMost,
              "Makes ranges split earlier while there are few. The threshold is this size times the "
-             "number of ranges on the store, up to --split-size-bytes. 0 turns that off."),
+             "number of ranges on the store, up to --split-size-bytes. 0 disables that."),
       Number("split-sustained-seconds", "SECONDS", &Flags::split_sustained_seconds, 2, 10,
              "How long a load must last before its range splits. Half of this time is enough if "
              "the split relieves a busy store."),
@@ -576,9 +576,10 @@ std::vector<Flag> HistoryFlags() {
       Number("history-age-max-seconds", "S", &Flags::history_age_max_seconds, 1, 86400 * 365,
              "No snapshot or subscription keeps history that is older than this, so that none can "
              "fill the disk. A full backup must fit into this time."),
-      Number("clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
-             "Largest difference between clocks at which real-time order still holds. A collection "
-             "with that order delays each answer until its version is this old."),
+      Number(
+          "clock-distance-max-us", "US", &Flags::clock_distance_max_us, 0, 500000,
+          "Largest difference between clocks at which real-time order is still kept. A collection "
+          "with that order delays each answer until its version is this old."),
       Number(
           "downtime-max-seconds", "S", &Flags::downtime_max_seconds, 600, 86400 * 36500ull,
           "If its clock says that a node was off for longer than this, the node doubts the clock. "
@@ -593,7 +594,7 @@ std::vector<Flag> HistoryFlags() {
 std::vector<Flag> SingleNodeFlags() {
   return {
       Switch("single-node", &Flags::single_node,
-             "Makes a durable cluster of this node alone if --storage-dir holds no "
+             "Makes a durable cluster of this node alone if --storage-dir contains no "
              "store yet. It serves on the loopback unless --listen-host or "
              "--advertise-host is given. Nodes that name it in --seed-peers join it."),
       Switch("dev", &Flags::dev,

@@ -37,7 +37,7 @@ inline void AddBulkMetrics(const DiskEngine* disk, MetricsRegistry* registry) {
                              count(&kv::BulkCounts::checked_values));
   registry->AddGauge("rasputin_bulk_unsynced_bytes", "Bytes of bulk files that wait for a sync.",
                      [disk] { return static_cast<double>(disk->files->UnsyncedBytes()); });
-  registry->AddGauge("rasputin_bulk_reserve_bytes", "Space held back for deletions on a full disk.",
+  registry->AddGauge("rasputin_bulk_reserve_bytes", "Space reserved for deletions on a full disk.",
                      [disk] { return static_cast<double>(disk->files->ReserveBytes()); });
   registry->AddGauge(
       "rasputin_bulk_refusing",

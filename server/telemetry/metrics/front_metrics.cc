@@ -98,7 +98,7 @@ FrontMetrics::FrontMetrics(MetricsRegistry* registry)
   const auto gauge = [&](const char* name, const char* help, std::atomic<uint64_t>* value) {
     registry->AddGauge(name, help, [value] { return static_cast<double>(value->load()); });
   };
-  gauge("rasputin_requests_waiting", "Requests of clients that wait for their turn at this store.",
+  gauge("rasputin_requests_waiting", "Requests of clients that wait in a queue at this store.",
         &waiting_);
   gauge("rasputin_requests_held", "Requests that wait or run here.", &held_);
   gauge("rasputin_requests_held_bytes", "Size of the requests that wait or run here.",

@@ -43,12 +43,12 @@ void RenderTotal(const RangeLoad& total, std::string* out) {
   Line(kBytes, Label("kind", "read"), total.read_bytes_per_second(), out);
   Line(kBytes, Label("kind", "write"), total.written_bytes_per_second(), out);
   constexpr char kCpu[] = "rasputin_shard_cpu_cores";
-  Head(kCpu, "gauge", "Processor time of turns and of direct reads, in cores, over 10 seconds.",
-       out);
+  Head(kCpu, "gauge",
+       "Processor time of the event loop and of direct reads, in cores, over 10 seconds.", out);
   Line(kCpu, "", total.cpu_cores(), out);
   constexpr char kTurnCpu[] = "rasputin_turn_cpu_cores";
   Head(kTurnCpu, "gauge",
-       "Processor time of turns, in cores, in the quieter of the last 2 seconds.", out);
+       "Processor time of the event loop, in cores, in the quieter of the last 2 seconds.", out);
   Line(kTurnCpu, "", total.turn_cores(), out);
 }
 
