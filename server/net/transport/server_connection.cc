@@ -1,11 +1,13 @@
-// Implements server_connection.h, apart from the pacing at doors.
+// Implements server_connection.h.
 
 #include "server/net/transport/server_connection.h"
+
+#include <glog/logging.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstring>
-#include <iterator>
+#include <list>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -41,10 +43,8 @@ constexpr size_t kIdleConnectionBytes = kCipherBytes + (32 << 10);
 // The last answers of a retired connection may still be in the socket, on a slow link.
 constexpr Duration kRetiredLingerTime = std::chrono::seconds(30);
 
-// After the first GOAWAY, calls that are on their way are taken until this ping is answered. An
-// idle client may not look at its socket for seconds, so the wait is bounded.
+// After the first GOAWAY, calls that are on their way are taken until this ping is answered.
 constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
-constexpr Duration kDrainPingWait = std::chrono::milliseconds(200);
 
 // Deadlines are enforced at most this late, so that one wake-up serves many.
 constexpr Duration kDeadlineStep = std::chrono::milliseconds(5);
@@ -56,6 +56,12 @@ constexpr size_t kAnswerBytesPerRound = 1 << 20;
 constexpr absl::string_view kBuffersFull =
     "the buffers of this port are full; send less at a time, or raise "
     "--client-memory-bytes or --peer-memory-bytes";
+constexpr absl::string_view kWaitsForRoom =
+    "large requests wait for memory at the ports of keyspaces: send fewer at a time, or raise "
+    "--client-memory-bytes";
+constexpr absl::string_view kStoppedReading =
+    "the client has stopped reading its answers, and others need their memory: let it read or "
+    "cancel its calls, or raise --client-memory-bytes";
 
 }  // namespace
 
@@ -66,8 +72,11 @@ ServerConnection::ServerConnection(Socket socket, const Options& options, size_t
       streams_max_(options.streams_max),
       owner_(owner),
       door_(at_door() ? door_budget : nullptr),
+      streams_(streams_max_),
       conduct_(std::max(message_bytes_max, at_door() ? remote().door->message_bytes_max.load() : 0),
-               heard_at()) {
+               heard_at()),
+      pacer_(door_, fd()),
+      account_(door_) {
   set_yields(true);
 }
 
@@ -88,15 +97,13 @@ size_t ServerConnection::Screen(absl::Span<char> bytes) {
 
 void ServerConnection::OnRequestBegins(int32_t id) {
   // The last GOAWAY, even if it is still queued, promises that this call is not executed.
-  if (!takes_calls_) return;
-  ServerStream& stream = waiting_.emplace_back(
-      this, at_door() ? remote().door->message_bytes_max.load() : message_bytes_max_);
+  if (!closing_.takes_calls()) return;
+  ServerStream& stream =
+      streams_.Add(this, at_door() ? remote().door->message_bytes_max.load() : message_bytes_max_);
   stream.id = id;
   if (at_door()) stream.reader.UseWordsOfGo();
   stream.counts_output = !at_door();
   stream.began_ = heard_at();
-  stream.list_ = &waiting_;
-  stream.place_ = std::prev(waiting_.end());
   nghttp2_session_set_stream_user_data(session(), id, static_cast<StreamState*>(&stream));
 }
 
@@ -170,30 +177,26 @@ void ServerConnection::Admit(size_t block_bytes) {
   owner_->OnAdmitted(fd());
 }
 
-void ServerConnection::Move(ServerStream* stream, std::list<ServerStream>* list) {
-  list->splice(list->end(), *std::exchange(stream->list_, list), stream->place_);
-}
-
 void ServerConnection::MakeReady(ServerStream* stream) {
-  if (!stream->has_headers_ || stream->list_ == &queued_) return;
-  if (stream->list_ != &ready_) Move(stream, &ready_);
-  // Other connections may wait for its room, so nothing holds this stream back.
-  if (stream->covered_bytes > 0) ready_.splice(ready_.begin(), ready_, stream->place_);
+  // Other connections may wait for a stream's room, so nothing holds such a stream back.
+  if (stream->has_headers_) streams_.MakeReady(stream, /*goes_first=*/stream->covered_bytes > 0);
 }
 
 void ServerConnection::OnFrame(const nghttp2_frame& frame) {
   if (frame.hd.type != NGHTTP2_PING) return;
   if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) {
-    const bool awaited = drains_at_ != Instant::max() &&
+    const bool awaited = closing_.awaits_ping() &&
                          memcmp(frame.ping.opaque_data, kDrainPing, sizeof(kDrainPing)) == 0;
-    if (awaited) WakeAt(drains_at_ = Now());
-    return;
+    if (!awaited) return;
+    const Instant now = Now();
+    closing_.OnPingAnswered(now);
+    return WakeAt(now);
   }
   conduct_.OnPing(heard_at());
 }
 
 void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
-  if (frame.hd.type == NGHTTP2_GOAWAY && drains_at_ != Instant::max()) {
+  if (frame.hd.type == NGHTTP2_GOAWAY && closing_.awaits_ping()) {
     // If it were submitted together with the GOAWAY, the ping would overtake it.
     nghttp2_submit_ping(session(), 0, kDrainPing);
   }
@@ -239,13 +242,14 @@ void ServerConnection::OnStreamClosed(StreamState* state, uint32_t) {
   auto* stream = static_cast<ServerStream*>(state);
   if (!stream->finished_) {
     // A watch has no other end than a reset, however soon its client has what it wanted.
-    const bool has_served = at_door() && stream->endless_ && stream->served_;
+    const bool has_served = at_door() && stream->endless && stream->served_;
     has_served ? conduct_.OnLeft() : conduct_.OnAbandoned(stream->began_, heard_at());
   }
   stream->TellGone();
+  CHECK_GE(final_bytes_, stream->final_bytes_);
   final_bytes_ -= stream->final_bytes_;
   timers_.Set(stream, Instant::max());
-  stream->list_->erase(stream->place_);
+  streams_.Erase(stream);
 }
 
 // Only finished streams count, because a long scan could hold new calls back for ever.
@@ -254,7 +258,8 @@ bool ServerConnection::IsHeldBack() const {
 }
 
 bool ServerConnection::CanAdvance() const {
-  return !ready_.empty() && (ready_.front().covered_bytes > 0 || !IsHeldBack());
+  const ServerStream* first = streams_.first_ready();
+  return first != nullptr && (first->covered_bytes > 0 || !IsHeldBack());
 }
 
 void ServerConnection::Dispatch() {
@@ -264,26 +269,35 @@ void ServerConnection::Dispatch() {
     Unwatch(fd());
     return MoveTo(home);
   }
-  if (heard_at() > parked_at_) Unpark();
+  if (pacer_.Unpark(heard_at())) {
+    streams_.VisitWaiting([this](ServerStream* stream) {
+      if (std::exchange(stream->parked, false)) MakeReady(stream);
+    });
+  }
   const size_t final_bytes_max = final_bytes_ + kAnswerBytesPerRound;
   while (CanAdvance() && final_bytes_ < final_bytes_max) {
     AdvanceFirst();
     if (Now() >= queue()->round_ends()) break;
   }
-  if (door_ != nullptr && !ready_.empty() && !CanAdvance()) NarrowWindows();
+  if (door_ != nullptr && streams_.first_ready() != nullptr && !CanAdvance()) NarrowWindows();
   DecideWhetherToYield();
 }
 
 void ServerConnection::AdvanceFirst() {
-  ServerStream* stream = &ready_.front();
+  ServerStream* stream = streams_.first_ready();
   if (door_ != nullptr && !stream->finished_) {
-    if (!FindRoom(stream)) return Move(stream, &waiting_);
-    if (!FindTurn(stream)) return Move(stream, &queued_);
+    if (!FindRoom(stream)) return streams_.MakeWaiting(stream);
+    const bool needs_slot =
+        !stream->endless && stream->room == nullptr && stream->reader.HasMessage();
+    if (needs_slot && !streams_.TakeSlot(stream)) {
+      ReviewSoon();
+      return;
+    }
   }
   // The stream stays first meanwhile, so that a connection unpacks one message at a time.
   const Encoding encoding = stream->headers_.encoding;
   if (encoding == Encoding::kZlib && UnpackMessage(stream, encoding)) return;
-  Move(stream, &waiting_);
+  streams_.MakeWaiting(stream);
   if (!stream->finished_ && stream->handler_->Advance()) MakeReady(stream);
   // The handler may have taken a message, behind which the next one is arriving.
   if (door_ != nullptr && !stream->reader.ended()) FindRoom(stream);
@@ -294,7 +308,8 @@ void ServerConnection::DecideWhetherToYield() {
   if (wasteful && !std::exchange(waste_reported_, true)) {
     owner_->OnLimit(ConnectionLimit::kWastedCalls, remote());
   }
-  const bool unpacks_much = !ready_.empty() && ready_.front().reader.grows_unusually();
+  const ServerStream* first = streams_.first_ready();
+  const bool unpacks_much = first != nullptr && first->reader.grows_unusually();
   set_yields(conduct_.stranger() || wasteful || unpacks_much);
 }
 
@@ -321,7 +336,7 @@ void ServerConnection::OnFlush() {
 }
 
 void ServerConnection::ReportBufferedBytes() {
-  if (door_ != nullptr) ReportToDoor();
+  if (door_ != nullptr) account_.Report(open_calls(), ended() ? 0 : unsent_bytes());
   if (conduct_.stranger() || stranger_bytes_ > 0) {
     const size_t held = std::exchange(stranger_bytes_, MeasureStranger());
     if (held != stranger_bytes_) owner_->OnStrangerBytes(held, stranger_bytes_);
@@ -347,17 +362,15 @@ size_t ServerConnection::MeasureStranger() {
 void ServerConnection::OnTimer(Instant now) {
   Connection::OnTimer(now);
   if (ended()) return;
-  if (now >= closes_at_) {
+  if (closing_.MustClose(now)) {
     OnFlush();
     return Linger("the port closes");
   }
-  if (now >= drains_at_) BeginDraining();
-  RetireIfDue(now);
-  DrainIfIdle(now);
+  TakeClosingSteps(now);
   if (now >= reviews_at_) Review();
   RunStreamTimers(now);
   if (ended()) return;
-  WakeAt(std::min({drains_at_, closes_at_, reviews_at_, retires_at_, last_call_at_, idles_at_}));
+  WakeAt(std::min(closing_.NextDeadline(), reviews_at_));
   if (timers_.due() != Instant::max()) WakeAt(std::max(timers_.due() + kDeadlineStep, now));
 }
 
@@ -387,19 +400,13 @@ void ServerConnection::RunStreamTimers(Instant now) {
   }
 }
 
-void ServerConnection::DrainIfIdle(Instant now) {
-  if (now < idles_at_) return;
-  idles_at_ = now + kTranslatedIdleTime;
-  if (open_calls() == 0) Drain(now + kTranslatedBodyTime);
-}
-
 Instant ServerConnection::ReviewSoon() {
   if (reviews_at_ == Instant::max()) WakeAt(reviews_at_ = Now() + kReviewInterval);
   return reviews_at_;
 }
 
 void ServerConnection::ReviewStreamLimit() {
-  const bool is_full = at_door() ? !queued_.empty() : open_calls() >= streams_max_;
+  const bool is_full = at_door() ? streams_.HasQueued() : open_calls() >= streams_max_;
   if (!is_full || conduct_.stranger()) return;
   ReviewSoon();
   if (++full_reviews_ < 2) return;
@@ -414,7 +421,10 @@ void ServerConnection::ReviewStreamLimit() {
 void ServerConnection::Review() {
   const Instant due = std::exchange(reviews_at_, Instant::max());
   ReviewStreamLimit();
-  ReviewWindows();
+  if (pacer_.has_narrow_windows() && !IsHeldBack() && pacer_.ReviewNarrowWindows()) {
+    SetNarrowWindows(false);
+  }
+  if (pacer_.has_narrow_windows()) ReviewSoon();
   ReviewGroups(due);
 }
 
@@ -448,54 +458,42 @@ void ServerConnection::SubmitGoaway(uint32_t error, absl::string_view text) {
 }
 
 void ServerConnection::Drain(Instant closes_at) {
-  if (ended() || closes_at >= closes_at_) return;
-  if (std::exchange(closes_at_, closes_at) != Instant::max()) return WakeAt(closes_at);
-  drains_at_ = Now() + kDrainPingWait;
+  if (ended()) return;
+  const ClosingSchedule::Change change = closing_.Drain(Now(), closes_at);
+  if (change == ClosingSchedule::Change::kNone) return;
+  if (change == ClosingSchedule::Change::kCloseHastened) return WakeAt(closes_at);
   nghttp2_submit_shutdown_notice(session());
-  WakeAt(std::min(drains_at_, closes_at_));
+  WakeAt(closing_.NextOfDrain());
   ScheduleFlush();
 }
 
-void ServerConnection::RetireAt(Instant at, Duration grace) {
-  retires_at_ = at;
-  last_call_at_ = at + grace;
-}
-
-// Unlike Drain, this is in no hurry, so it does not rely on a ping. Some clients answer that before
-// they send a call that they have already begun.
-void ServerConnection::RetireIfDue(Instant now) {
-  if (now >= retires_at_) {
-    last_call_at_ += now - std::exchange(retires_at_, Instant::max());
+void ServerConnection::TakeClosingSteps(Instant now) {
+  const ClosingSchedule::Steps steps = closing_.TakeDue(now);
+  if (steps.begins_draining) {
+    StopNewStreams("the node stops");
+    streams_.VisitWaiting([this](ServerStream* stream) { MakeReady(stream); });
+  }
+  if (steps.retires) {
     owner_->OnLimit(ConnectionLimit::kAge, remote());
     set_linger_time(kRetiredLingerTime);
     nghttp2_submit_shutdown_notice(session());
     ScheduleFlush();
-  } else if (now >= last_call_at_) {
-    last_call_at_ = Instant::max();
-    StopNewStreams(NameOf(ConnectionLimit::kAge));
   }
+  if (steps.ends_grace) StopNewStreams(NameOf(ConnectionLimit::kAge));
+  if (steps.may_be_idle && open_calls() == 0) Drain(now + kTranslatedBodyTime);
 }
 
 void ServerConnection::StopNewStreams(absl::string_view reason) {
-  if (std::exchange(takes_calls_, false)) SubmitGoaway(NGHTTP2_NO_ERROR, reason);
+  if (closing_.StopCalls()) SubmitGoaway(NGHTTP2_NO_ERROR, reason);
   ScheduleFlush();
-}
-
-void ServerConnection::BeginDraining() {
-  drains_at_ = Instant::max();
-  draining_ = true;
-  StopNewStreams("the node stops");
-  for (auto next = waiting_.begin(); next != waiting_.end();) MakeReady(&*next++);
 }
 
 void ServerConnection::Shed(size_t bytes) {
   const size_t kept_max = buffered_bytes() - std::min(bytes, buffered_bytes());
   std::vector<ServerStream*> holders;
-  for (std::list<ServerStream>* streams : {&ready_, &waiting_, &queued_}) {
-    for (ServerStream& stream : *streams) {
-      if (stream.counted_bytes > 0) holders.push_back(&stream);
-    }
-  }
+  streams_.VisitAll([&holders](ServerStream* stream) {
+    if (stream->counted_bytes > 0) holders.push_back(stream);
+  });
   std::sort(holders.begin(), holders.end(), [](const ServerStream* a, const ServerStream* b) {
     return a->counted_bytes > b->counted_bytes;
   });
@@ -514,19 +512,101 @@ void ServerConnection::Shed(size_t bytes) {
 void ServerConnection::OnEnd(const std::string&) {
   // A handler that goes may resume another stream, which moves that to another list.
   std::list<ServerStream> gone;
-  while (open_calls() > 0) {
-    ServerStream* stream = &(!ready_.empty()    ? ready_
-                             : !queued_.empty() ? queued_
-                                                : waiting_)
-                                .front();
+  while (ServerStream* stream = streams_.MoveAnyTo(&gone)) {
     stream->has_headers_ = false;
-    Move(stream, &gone);
     stream->TellGone();
   }
   timers_ = TimerHeap();
   groups_.clear();
   ReportBufferedBytes();
   owner_->OnEnd();
+}
+
+bool ServerConnection::FindRoom(ServerStream* stream) {
+  const MessageReader& reader = stream->reader;
+  const size_t bytes = reader.MeasureNext(kFreeRequestBytes, stream->headers_.content_length);
+  if (!InputPacer::NeedsRoom(*stream, bytes)) {
+    stream->room.reset();
+  } else if (stream->room == nullptr) {
+    AskForRoom(stream, bytes);
+  }
+  if (stream->WaitsForRoom()) {
+    NarrowWindows();
+    return false;
+  }
+  if (InputPacer::Cover(stream, bytes)) Recount(stream);
+  if (!reader.ended() && !reader.HasMessage()) {
+    OpenWindow(stream, bytes - std::min(bytes, reader.bytes()));
+  }
+  return true;
+}
+
+void ServerConnection::AskForRoom(ServerStream* stream, size_t bytes) {
+  const auto on_granted = [events = queue(), connection_id = id(), stream_id = stream->id] {
+    events->Post([events, connection_id, stream_id] {
+      auto* connection = static_cast<ServerConnection*>(events->Find(connection_id));
+      if (connection == nullptr || connection->ended()) return;
+      auto* granted = static_cast<ServerStream*>(connection->FindStream(stream_id));
+      if (granted == nullptr || granted->room == nullptr) return;
+      if (connection->FindRoom(granted)) granted->Resume();
+    });
+    events->Interrupt();
+  };
+  pacer_.AskForRoom(stream, bytes, conduct_.stranger(), on_granted);
+  stream->ReviewSoon();
+}
+
+void ServerConnection::GiveBack(ServerStream* stream) {
+  InputPacer::TakeRoomFrom(stream);
+  stream->call_room.reset();
+  stream->counts_output = true;
+  const SlotFate fate = streams_.ReleaseSlot(stream, /*passes_on=*/!ended());
+  if (fate != SlotFate::kHadNone) full_reviews_ = 0;
+  if (fate == SlotFate::kPassedOn) Schedule();
+}
+
+void ServerConnection::NarrowWindows() {
+  if (pacer_.NarrowWindows()) SetNarrowWindows(true);
+  ReviewSoon();
+}
+
+void ServerConnection::ReviewInput(ServerStream* stream, Instant now) {
+  using Finding = InputPacer::Finding;
+  if (stream->room == nullptr) return;
+  stream->ReviewSoon();
+  const Finding finding = pacer_.Review(stream, now, heard_at());
+  switch (finding) {
+    case Finding::kNothing:
+      return;
+    case Finding::kWaits:
+    case Finding::kWaitsLong:
+      NarrowWindows();
+      stream->SetDeadline(now);
+      if (finding == Finding::kWaits) return;
+      return owner_->OnTrouble(remote(), stream->headers_.path, kWaitsForRoom, 1);
+    case Finding::kArrives:
+      return stream->SetDeadline(now);
+    case Finding::kClientStopped:
+      streams_.VisitWaiting([](ServerStream* waiting) { InputPacer::ParkStream(waiting); });
+      nghttp2_submit_ping(session(), 0, nullptr);
+      ScheduleFlush();
+      [[fallthrough]];
+    case Finding::kStopped:
+      InputPacer::TakeRoomFrom(stream);
+      return Recount(stream);
+  }
+}
+
+void ServerConnection::ReviewOutput(ServerStream* stream, Instant now) {
+  if (DoorAccount::NeedsReview(*stream)) stream->ReviewSoon();
+  // While its window is open, a stream waits only for the others of its connection.
+  const bool is_open = nghttp2_session_get_stream_remote_window_size(session(), stream->id) > 0;
+  const uint64_t mark = stream->sent_bytes + (is_open ? sent_bytes() : 0);
+  if (!account_.ReviewReader(stream, mark, now)) return;
+  owner_->OnTrouble(remote(), stream->headers_.path, kStoppedReading, 1);
+  if (is_open) return Close("the client has stopped reading");
+  stream->Abort(absl::UnavailableError(kStoppedReading),
+                stream->repeatable_ ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
 }
 
 }  // namespace rasputin::server

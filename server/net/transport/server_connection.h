@@ -5,8 +5,9 @@
 // admitted or refused as soon as its headers are read, so nothing of a refused message is kept.
 // Until a call is admitted, the connection is a *stranger* and yields to all others.
 //
-// At the port of a keyspace, a *door*, a request first waits for room or for a turn. No work of a
-// round or a second grows with the number of idle streams.
+// At the port of a keyspace, a *door*, a request goes to its handler once it has room, if it is
+// large (input_pacer.h), or else a slot (stream_lists.h). No work of a round or a second grows with
+// the number of idle streams.
 //
 // Everything here belongs to the socket side of the connection's queue.
 
@@ -15,10 +16,8 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -26,15 +25,19 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "consensus/core/types.h"
+#include "server/net/transport/closing_schedule.h"
 #include "server/net/transport/conduct.h"
 #include "server/net/transport/connection.h"
 #include "server/net/transport/connection_limit.h"
+#include "server/net/transport/door_account.h"
 #include "server/net/transport/door_budget.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/input_mender.h"
+#include "server/net/transport/input_pacer.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/server_stream.h"
 #include "server/net/transport/socket.h"
+#include "server/net/transport/stream_lists.h"
 #include "server/net/transport/timer_heap.h"
 
 namespace rasputin::server {
@@ -82,7 +85,7 @@ class ServerConnection final : public Connection {
   const Owner* owner() const { return owner_; }
   const Remote& remote() const { return socket().remote(); }
   const ClientFacts& visitor() const { return visitor_; }
-  size_t open_calls() const { return ready_.size() + waiting_.size() + queued_.size(); }
+  size_t open_calls() const { return streams_.size(); }
   // Tells the client to begin no more calls. The connection ends with its last stream, or at
   // the earliest `closes_at` that it was given.
   void Drain(consensus::Instant closes_at);
@@ -90,7 +93,7 @@ class ServerConnection final : public Connection {
   void Shed(size_t bytes);
   // Asks the client at `at` to use a new connection, and takes no call after `grace` more. Open
   // streams go on. It must be called before the connection is added to a queue.
-  void RetireAt(consensus::Instant at, consensus::Duration grace);
+  void RetireAt(consensus::Instant at, consensus::Duration grace) { closing_.RetireAt(at, grace); }
   // Returns the memory that the connection holds if it is a stranger, and else 0.
   size_t stranger_bytes() const { return stranger_bytes_; }
   // Ends the connection, and tells the client which limit it has met.
@@ -115,7 +118,6 @@ class ServerConnection final : public Connection {
   void Dispatch() override;
   void OnEnd(const std::string& reason) override;
 
-  static void Move(ServerStream* stream, std::list<ServerStream>* list);
   void MakeReady(ServerStream* stream);
   void Open(ServerStream* stream);
   void Admit(size_t block_bytes);
@@ -128,9 +130,7 @@ class ServerConnection final : public Connection {
   bool CanAdvance() const;
   void SubmitGoaway(uint32_t error, absl::string_view text);
   void StopNewStreams(absl::string_view reason);
-  void BeginDraining();
-  void RetireIfDue(consensus::Instant now);
-  void DrainIfIdle(consensus::Instant now);
+  void TakeClosingSteps(consensus::Instant now);
   void SetTimer(ServerStream* stream, consensus::Instant due);
   // These two may close the connection.
   void RunStreamTimers(consensus::Instant now);
@@ -144,27 +144,15 @@ class ServerConnection final : public Connection {
   void ReportBufferedBytes();
   size_t MeasureStranger();
 
-  // The following methods are for doors, and stand in server_connection_pacing.cc.
-  // These three return false if the stream may not go on. FindRoom also opens its window.
-  bool FindPlace(ServerStream* stream);
+  // The following methods are for doors. They carry out what `pacer_` and `account_` decide.
+  // Opens the stream's window, or returns false if the stream must wait for room.
   bool FindRoom(ServerStream* stream);
-  bool FindTurn(ServerStream* stream);
   void AskForRoom(ServerStream* stream, size_t bytes);
-  void OnRoom(int32_t stream_id);
-  // Passes the room and the turn of a finished stream on.
+  // Passes the room and the slot of a finished stream on.
   void GiveBack(ServerStream* stream);
-  // Lets new streams send hardly more than the size of their request, until nothing waits.
   void NarrowWindows();
-  void ReviewWindows();
-  void WatchOutput(ServerStream* stream);
-  // Takes the room from a request that has stopped arriving, if others wait for it.
   void ReviewInput(ServerStream* stream, consensus::Instant now);
-  // Takes the incomplete requests of a silent client out of the lines, until it is heard again.
-  void Park(consensus::Instant now);
-  void Unpark();
-  // Ends a stream whose client has stopped reading, if others need its memory.
   void ReviewOutput(ServerStream* stream, consensus::Instant now);
-  void ReportToDoor();
 
   const size_t message_bytes_max_;
   const size_t streams_max_;
@@ -172,10 +160,7 @@ class ServerConnection final : public Connection {
   DoorBudget* const door_;  // It is null unless the connection has a door.
   std::unique_ptr<ConnectionMemo> memo_;
   ClientFacts visitor_;
-  // Each stream is in one of the three lists.
-  std::list<ServerStream> ready_;
-  std::list<ServerStream> waiting_;
-  std::list<ServerStream> queued_;  // These wait for a turn.
+  StreamLists<ServerStream> streams_;
   TimerHeap timers_;
   std::map<std::string, ServerStream::ReviewGroup> groups_;  // A review removes the empty ones.
   size_t final_bytes_ = 0;                                   // The sum over all streams.
@@ -187,23 +172,11 @@ class ServerConnection final : public Connection {
   bool breach_reported_ = false;
   bool waste_reported_ = false;
   EventQueue* home_ = nullptr;  // The connection is about to move there.
-  consensus::Instant retires_at_ = consensus::Instant::max();
-  consensus::Instant last_call_at_ = consensus::Instant::max();
-  bool takes_calls_ = true;
-  consensus::Instant idles_at_ = consensus::Instant::max();  // A translated stream sets it.
   consensus::Instant reviews_at_ = consensus::Instant::max();
   int full_reviews_ = 0;  // So many in a row have found all streams taken, and no new call.
-  bool draining_ = false;
-  consensus::Instant drains_at_ = consensus::Instant::max();
-  consensus::Instant closes_at_ = consensus::Instant::max();
-
-  // These are used at a door.
-  size_t turns_ = 0;                      // So many streams have one.
-  std::array<uint64_t, 3> line_turns_{};  // See RoomLine::Ask.
-  int narrow_reviews_ = 0;                // The windows stay narrow for so many more reviews.
-  consensus::Instant parked_at_ = consensus::Instant::max();
-  size_t reported_streams_ = 0;
-  size_t reported_unsent_bytes_ = 0;
+  ClosingSchedule closing_;
+  InputPacer pacer_;
+  DoorAccount account_;
 };
 
 }  // namespace rasputin::server

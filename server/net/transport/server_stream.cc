@@ -40,7 +40,7 @@ std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connec
 
 bool ServerStream::of_stranger() const { return connection_->conduct_.stranger(); }
 
-bool ServerStream::draining() const { return connection_->draining_; }
+bool ServerStream::draining() const { return connection_->closing_.draining(); }
 
 void ServerStream::SetUser(const std::string& user) {
   if (connection_->visitor_.user != user) connection_->visitor_.user = user;
@@ -51,9 +51,14 @@ void ServerStream::MarkAsProbe(size_t message_bytes_max) {
   reader.Limit(message_bytes_max);
 }
 
-bool ServerStream::TakePlace(bool endless) {
-  endless_ = endless;
-  return connection_->door_ == nullptr || connection_->FindPlace(this);
+bool ServerStream::TakePlace(bool is_endless) {
+  endless = is_endless;
+  if (connection_->door_ == nullptr) return true;
+  const absl::Status place = connection_->account_.CheckPlace(endless, connection_->open_calls());
+  if (place.ok()) return true;
+  connection_->owner_->OnTrouble(remote(), headers_.path, place.message(), 1);
+  Finish(place);
+  return false;
 }
 
 void ServerStream::Translate(Translation translation) {
@@ -69,7 +74,7 @@ void ServerStream::Translate(Translation translation) {
   limits_body_time_ = !translation.endless_body;
   SetDeadline(began_);
   connection_->GatherLittle();
-  connection_->WakeAt(connection_->idles_at_ = began_ + kTranslatedIdleTime);
+  connection_->WakeAt(connection_->closing_.OnTranslatedRequest(began_));
 }
 
 void ServerStream::RefuseHeaders(absl::Status status) {
@@ -100,12 +105,11 @@ bool ServerStream::IsMalformed() const {
 
 std::optional<absl::Cord> ServerStream::Take() {
   // A handler may have been advanced by others, and will be again when the stream's wait is over.
-  if (list_ == &connection_->queued_ || (room_ != nullptr && !room_->granted()))
-    return std::nullopt;
-  if (reader.HasMessage() && room_ != nullptr) {
+  if (connection_->streams_.IsQueued(*this) || WaitsForRoom()) return std::nullopt;
+  if (reader.HasMessage() && room != nullptr) {
     covered_bytes = 0;
-    call_room_ = std::move(room_);
-    if (endless_) call_room_.reset();
+    call_room = std::move(room);
+    if (endless) call_room.reset();
   }
   std::optional<absl::Cord> message = connection_->TakeMessage(this, headers_.encoding);
   if (tally_ != nullptr && message.has_value()) tally_->OnReceived(message->size());
@@ -241,10 +245,10 @@ void ServerStream::Answer(absl::Cord response) {
 
 void ServerStream::NoteOutput() {
   served_ = true;
-  call_room_.reset();
+  call_room.reset();
   if (translated) WriteTranslation();
   connection_->NoteOutput(this);
-  if (connection_->door_ != nullptr) connection_->WatchOutput(this);
+  if (connection_->door_ != nullptr && DoorAccount::NeedsReview(*this)) ReviewSoon();
 }
 
 void ServerStream::WriteTranslation() {

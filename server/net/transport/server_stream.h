@@ -19,11 +19,12 @@
 #include "consensus/core/types.h"
 #include "server/net/transport/connection.h"
 #include "server/net/transport/door_budget.h"
+#include "server/net/transport/door_stream.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/net/transport/message_reader.h"
 #include "server/net/transport/remote.h"
-#include "server/net/transport/room_line.h"
+#include "server/net/transport/stream_lists.h"
 #include "server/net/transport/timer_heap.h"
 #include "server/net/transport/translated_output.h"
 #include "server/net/transport/translation.h"
@@ -37,9 +38,8 @@ class ServerConnection;
 // request in a later frame, and a proxy such as Envoy may drop an answer that a reset follows.
 inline constexpr consensus::Duration kResetDelay = std::chrono::seconds(1);
 // Clients of plain HTTP neither ping nor set deadlines. The body of a single request has so long to
-// arrive, and a connection without a request is closed within so long.
+// arrive.
 inline constexpr consensus::Duration kTranslatedBodyTime = std::chrono::seconds(30);
-inline constexpr consensus::Duration kTranslatedIdleTime = std::chrono::minutes(5);
 
 // What a service remembers from one call of a connection to the next, such as who is calling.
 class ConnectionMemo {
@@ -67,10 +67,12 @@ class StreamHandler {
   virtual void OnGone() = 0;
 };
 
-class ServerStream : private StreamState, private TimerHeap::Timer {
+class ServerStream : public ListedStream<ServerStream>,
+                     private DoorStream,
+                     private TimerHeap::Timer {
  public:
   ServerStream(ServerConnection* connection, size_t message_bytes_max)
-      : StreamState(message_bytes_max), connection_(connection) {}
+      : DoorStream(message_bytes_max), connection_(connection) {}
 
   const RequestHeaders& headers() const { return headers_; }
   consensus::Instant deadline() const { return deadline_; }
@@ -99,7 +101,7 @@ class ServerStream : private StreamState, private TimerHeap::Timer {
   void MarkAsRepeatable() { repeatable_ = true; }
   // Says whether the call lasts as long as its client likes. If the ports of keyspaces have no
   // place for another stream of that kind, this finishes the stream and returns false.
-  bool TakePlace(bool endless);
+  bool TakePlace(bool is_endless);
   // Reports the messages and the end of the call to `tally`, which must outlive the stream.
   void CountIn(MethodTally* tally) { tally_ = tally; }
   // One of these two must come first if the stream is not gRPC, which the port for nodes does not
@@ -174,8 +176,6 @@ class ServerStream : private StreamState, private TimerHeap::Timer {
   void Reset(uint32_t error);
 
   ServerConnection* const connection_;
-  std::list<ServerStream>* list_ = nullptr;  // It is one of the connection's.
-  std::list<ServerStream>::iterator place_;
   ReviewGroup* group_ = nullptr;
   std::list<ServerStream*>::iterator place_in_group_;
   RequestHeaders headers_;
@@ -191,24 +191,12 @@ class ServerStream : private StreamState, private TimerHeap::Timer {
   absl::Status status_;
   std::string details_;
 
-  // These are used at the ports of keyspaces.
-  std::unique_ptr<RoomLine::Claim> room_;       // It is for the next request, and may still wait.
-  std::unique_ptr<RoomLine::Claim> call_room_;  // It is for the request that is being executed.
-  // These four tell how far each direction had come at a review, and how many have followed.
-  uint64_t input_mark_ = 0;
-  uint64_t output_mark_ = 0;
-  uint32_t input_reviews_ = 0;
-  uint32_t output_reviews_ = 0;
-  bool has_turn_ = false;
-  bool parked_ = false;  // See ServerConnection::Park.
-
   bool has_headers_ = false;
   bool responding_ = false;
   bool finished_ = false;
   bool has_trailers_ = false;  // They have been submitted.
   bool reset_ = false;
   bool probe_ = false;
-  bool endless_ = false;
   bool repeatable_ = false;
   bool limits_body_time_ = false;
   bool reviewed_ = false;       // The handler takes part in every review.
