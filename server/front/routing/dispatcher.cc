@@ -1,8 +1,4 @@
-// The sending side of the dispatcher; see dispatcher.h. The receiving side is in
-// dispatcher_relay.cc.
-//
-// A PendingCall is one request with all its attempts. Each attempt is a LocalAttempt at this store
-// or a RemoteAttempt at a peer.
+// Implements dispatcher.h.
 
 #include "server/front/routing/dispatcher.h"
 
@@ -10,12 +6,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 
-#include "api/base/random/splitmix64.h"
 #include "client/route/full_key.h"
 #include "range/types/paced.h"
-#include "server/front/routing/dispatcher_internal.h"
-#include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {
 
@@ -31,10 +25,6 @@ constexpr Duration kAttemptTimeMin = std::chrono::milliseconds(20);
 constexpr Duration kHeldUpPauseMin = std::chrono::milliseconds(1);
 constexpr Duration kLeaderPollMax = std::chrono::milliseconds(100);
 
-// Each process starts its ids at another random number. Otherwise a late reply to this store's
-// previous process could pass for the answer to a new request. With 62 bits, ids never overflow.
-uint64_t FirstId(uint64_t seed) { return (api::SplitMix64(seed) >> 2) + 1; }
-
 // Returns whether the store that answered has an older range at the key than the pinned one.
 bool LagsBehind(const RangeCall& call, const Response& response) {
   return std::any_of(response.descriptors.begin(), response.descriptors.end(),
@@ -47,51 +37,25 @@ bool LagsBehind(const RangeCall& call, const Response& response) {
 
 }  // namespace
 
-void ParseAnswer(bool mutates, RangeAnswer* answer, google::protobuf::MessageLite* message) {
-  if (!answer->ok()) return;
-  const absl::string_view body = answer->response.body.Flatten();
-  if (message->ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-  message->Clear();
-  answer->response = range::Refuse(
-      mutates ? Outcome::kOutcomeUnknown : Outcome::kDataLoss,
-      "a store sent an answer that cannot be read: run `rasputin doctor`, and report this");
-}
-
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
                        Admission* admission, client::Router* router, FrontCounters* counters,
                        StoreRequestHandler* handler, Lookup lookup)
     : options_(options),
-      ports_(ports),
       scheduler_(scheduler),
-      admission_(admission),
       self_(ports.store->manifest().store_id()),
       router_(router),
       counters_(counters),
-      handler_(handler),
       lookup_(std::move(lookup)),
+      ids_(options.seed),
       reach_(self_, options.attempt_wait / 2, router),
-      next_id_(FirstId(options.seed)) {}
+      peers_(options.attempt_wait, ports.peers, &reach_, &ids_),
+      local_(admission, handler, &ids_),
+      receiver_(self_, router, ports.peers, handler, &local_, &peers_),
+      chooser_(self_, router, &reach_, &peers_),
+      patience_(router, ports.store, &reach_),
+      calls_(options.parked_requests_max, options.parked_bytes_max) {}
 
 Dispatcher::~Dispatcher() = default;
-
-Dispatcher::PendingCall* Dispatcher::Find(uint64_t id) {
-  const auto it = pending_calls_.find(id);
-  return it == pending_calls_.end() ? nullptr : it->second.get();
-}
-
-Dispatcher::LocalAttempt* Dispatcher::NewLocalAttempt() {
-  const uint64_t id = next_id_++;
-  auto attempt = std::make_unique<LocalAttempt>(id, &local_answers_);
-  return local_attempts_.emplace(id, std::move(attempt)).first->second.get();
-}
-
-void Dispatcher::SetTimer(PendingCall* pending, Instant at) {
-  if (pending->timer.has_value()) {
-    if ((*pending->timer)->first == at) return;
-    due_.erase(*pending->timer);
-  }
-  pending->timer = due_.insert(due_.end(), {at, pending->id});  // Most are the latest so far.
-}
 
 Promise<RangeAnswer> Dispatcher::Post(RangeCall&& call) {
   Promise<RangeAnswer> answer(scheduler_);
@@ -107,21 +71,23 @@ Task<RangeAnswer> Dispatcher::Send(RangeCall call) {
 void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
                       const range::RangeDescriptor* located) {
   CHECK(call.deadline < Instant::max()) << "every request ends";
-  const uint64_t id = next_id_++;
-  auto owned = std::make_unique<PendingCall>(id, std::move(call), std::move(done),
-                                             client::Backoff(options_.retry, options_.seed ^ id));
-  PendingCall* pending = pending_calls_.emplace(id, std::move(owned)).first->second.get();
+  const uint64_t id = ids_.Next();
+  PendingCall* pending = calls_.Add(id, std::move(call), std::move(done),
+                                    client::Backoff(options_.retry, options_.seed ^ id));
   pending->began = now.boot;
-  if (pending->call.patient_until != Instant::min()) BeginPatiently(now, pending);
-  SetTimer(pending, pending->call.deadline);
+  if (pending->call.patient_until != Instant::min()) {
+    Patience::Begin(now, &pending->call);
+    Prolong(now, pending);  // The call may have used up its time in a line.
+  }
+  calls_.SetTimer(pending, pending->call.deadline);
   if (located != nullptr && now.boot < pending->call.deadline) {
     CHECK(pending->call.kind == ForwardKind::kRange && !pending->call.pinned.has_value());
     SendToRange(now, pending, located);
   } else if (pending->call.kind == ForwardKind::kRange) {
     TrySend(now, pending, nullptr);
   } else {
-    pending->destination = pending->call.store;
-    SendTo(now, pending, NextHopFor(now, pending->call));
+    pending->route.destination = pending->call.store;
+    SendTo(now, pending, chooser_.ForStoreRequest(now, pending->call));
   }
 }
 
@@ -147,7 +113,7 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
     other.outcome = Outcome::kRangeMismatch;
     other.message = "the key lies in a range of another collection";
     pending->wrong_collection = true;
-    return Finish(pending, std::move(other));
+    return calls_.Finish(pending, std::move(other));
   }
   if (!pending->call.last_key.empty() &&
       !client::KeyInBounds(pending->call.last_key, range->start_key(), range->end_key())) {
@@ -155,10 +121,10 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
     split.outcome = Outcome::kRangeMismatch;
     split.message = "the keys lie in different ranges";
     pending->must_split = true;
-    return Finish(pending, std::move(split));
+    return calls_.Finish(pending, std::move(split));
   }
   if (pending->call.wants_descriptor) pending->descriptor = *range;
-  const StoreId store = ChooseStore(now, pending, *range);
+  const StoreId store = chooser_.ForRange(now, pending->call, *range, &pending->route);
   if (!store.IsSet()) {
     Response none;
     none.outcome = Outcome::kNotLeader;
@@ -168,163 +134,46 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
   SendTo(now, pending, store);
 }
 
-StoreId Dispatcher::ChooseStore(const ClockReading& now, PendingCall* pending,
-                                const range::RangeDescriptor& range) {
-  if (pending->call.only_local) {
-    return pending->destination = pending->call.store.IsSet() ? pending->call.store : self_;
-  }
-  pending->destination = StoreId(router_->Leader(range.range_id()));
-  StoreId near;
-  if (pending->call.any_replica && !pending->needs_leader) {
-    near = client::HasMember(range, self_.value()) ? self_ : HolderOnNode(*router_, range, self_);
-    if (!near.IsSet()) near = NearerVoter(*router_, range, self_, pending->destination);
-  }
-  const bool is_remote = near.IsSet() && near != self_;
-  if (is_remote) ProbeIfDue(now, near);
-  pending->at_follower =
-      near.IsSet() && near != pending->destination && (!is_remote || reach_.Answers(near));
-  if (pending->at_follower) return pending->destination = near;
-  if (pending->destination.IsSet()) {
-    ProbeIfDue(now, pending->destination);
-    return reach_.Via(range, pending->destination);
-  }
-  // No leader is known. Try the members in turn, and skip those that do not answer.
-  for (int i = 0; i < std::max(1, range.replicas_size()); ++i) {
-    pending->destination = CandidateOf(range, pending->members_tried++);
-    if (reach_.Answers(pending->destination)) break;
-    ProbeIfDue(now, pending->destination);
-  }
-  return pending->destination;
-}
-
-// The members take turns. The meta range cannot be looked up anywhere, so for it all other stores
-// follow. A store that does not hold a range answers with what its node knows about that range.
-StoreId Dispatcher::CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const {
-  const auto members = static_cast<uint32_t>(range.replicas_size());
-  if (range.range_id() != client::kMetaRangeId || members == 0) {
-    return StoreId(client::MemberToTry(range, self_.value(), attempt));
-  }
-  std::vector<uint64_t> others;
-  for (const auto& store : router_->Stores()) {
-    if (!client::HasMember(range, store.store_id()) && store.store_id() != self_.value()) {
-      others.push_back(store.store_id());
-    }
-  }
-  const uint32_t position = attempt % (members + static_cast<uint32_t>(others.size()));
-  if (position >= members) return StoreId(others[position - members]);
-  return StoreId(client::MemberToTry(range, self_.value(), position));
-}
-
-StoreId Dispatcher::NextHopFor(const ClockReading& now, const RangeCall& call) {
-  // A status request is never relayed, because it is meant to test the direct connection.
-  const bool direct = call.store == self_ || call.kind == ForwardKind::kStoreStatus;
-  if (direct || reach_.Answers(call.store)) return call.store;
-  ProbeIfDue(now, call.store);
-  if (call.kind == ForwardKind::kTransferLease) {
-    // The relay must be a member, because only members know the leader.
-    const range::RangeDescriptor* range = router_->Find(call.range.value());
-    return range == nullptr ? call.store : reach_.Via(*range, call.store);
-  }
-  range::RangeDescriptor all;
-  for (const auto& one : router_->Stores()) all.add_replicas()->set_store_id(one.store_id());
-  return reach_.Via(all, call.store);
-}
-
-void Dispatcher::ProbeIfDue(const ClockReading& now, StoreId peer) {
-  if (reach_.ProbeDue(now.boot, peer)) Probe(now, peer);
-}
-
-void Dispatcher::Probe(const ClockReading& now, StoreId peer) {
-  ForwardRequest request;
-  request.id = next_id_++;
-  request.hops = 1;
-  request.kind = ForwardKind::kStoreStatus;
-  request.time_left = options_.attempt_wait;
-  RemoteAttempt remote;
-  remote.peer = peer;
-  remote.expires_at = now.boot + options_.attempt_wait;
-  const uint64_t id = request.id;
-  if (!ports_.peers->Forward(peer, std::move(request))) return;
-  remote_attempts_[id] = remote;
-  due_.insert({remote.expires_at, id});
-}
-
-void Dispatcher::OnSilence(const ClockReading& now, const PendingCall& pending) {
-  const bool is_new = pending.destination == pending.next_hop
-                          ? reach_.OnSilent(now.boot, pending.next_hop)
-                          : reach_.OnRelaySilent(pending.destination, pending.next_hop);
-  if (pending.call.kind != ForwardKind::kRange) return;
-  const range::RangeDescriptor* range = router_->Find(pending.call.range.value());
-  if (!is_new || range == nullptr) return;
-  // Probing all members at once finds a relay without waiting for each unreachable one in turn.
-  for (const auto& replica : range->replicas()) {
-    const StoreId store(replica.store_id());
-    if (store != self_ && store != pending.next_hop) Probe(now, store);
-  }
-}
-
 void Dispatcher::SendTo(const ClockReading& now, PendingCall* pending, StoreId store) {
-  pending->next_hop = store;
+  CHECK(!pending->parked) << "a parked call is sent only after its timer";
+  pending->route.next_hop = store;
   pending->sent_at = now.boot;
-  if (store == self_) {
-    SubmitLocally(now, pending);
-  } else {
-    ForwardTo(now, pending, store);
-  }
-}
-
-void Dispatcher::SubmitLocally(const ClockReading& now, PendingCall* pending) {
-  const RangeCall& call = pending->call;
-  LocalAttempt* attempt = NewLocalAttempt();
-  attempt->call_id = pending->id;
   pending->state = PendingCall::State::kSent;
-  pending->admission_id = 0;
-  pending->attempt_id = attempt->id;
-  if (IsAnsweredLater(call.kind)) {
-    return handler_->AnswerLater(now, call.kind, call, attempt);
-  }
-  if (call.kind != ForwardKind::kRange) {
-    attempt->Done(handler_->Answer(now, call.kind, call, call.target));
-    return;
-  }
-  if (auto deferral = handler_->Defer(now, call)) return attempt->Done(*std::move(deferral));
-  pending->admission_id = admission_->Submit(now, range::Request{call, call.deadline, attempt});
+  if (store != self_) return ForwardTo(now, pending, store);
+  const LocalAttempts::Ticket ticket = local_.Submit(now, pending->id, pending->call);
+  pending->attempt_id = ticket.attempt_id;
+  pending->admission_id = ticket.admission_id;
 }
 
 void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store) {
   const RangeCall& call = pending->call;
   ForwardRequest request;
-  request.id = next_id_++;
+  request.id = ids_.Next();
   request.hops = 1;
   request.kind = call.kind;
   request.payload = call;
   const bool for_store =
       call.kind != ForwardKind::kRange && call.kind != ForwardKind::kTransferLease;
-  request.target = for_store && store != pending->destination ? pending->destination : call.target;
+  request.target =
+      for_store && store != pending->route.destination ? pending->route.destination : call.target;
   request.time_left = call.deadline - now.boot;
 
   ++counters_->forwarded;
-  pending->state = PendingCall::State::kSent;
   pending->attempt_id = request.id;
-  RemoteAttempt remote;
-  remote.peer = store;
-  remote.call_id = pending->id;
-  remote_attempts_[request.id] = remote;
-  const uint64_t id = request.id;
-  SetTimer(pending, std::min(call.deadline, now.boot + options_.attempt_wait + call.extra_wait));
-  if (ports_.peers->Forward(store, std::move(request))) return;
-  remote_attempts_.erase(id);
-  OnSilence(now, *pending);
+  calls_.SetTimer(pending,
+                  std::min(call.deadline, now.boot + options_.attempt_wait + call.extra_wait));
+  if (peers_.SendAttempt(store, pending->id, std::move(request))) return;
+  chooser_.OnSilence(now, pending->call, pending->route);
   router_->ForgetLeadersOn(store.value());
   OnFailure(now, pending, Failure::kNotSent, false, Unreachable(store));
 }
 
 void Dispatcher::LookUp(PendingCall* pending) {
   pending->state = PendingCall::State::kLookingUp;
-  SetTimer(pending, pending->call.deadline);
+  calls_.SetTimer(pending, pending->call.deadline);
   lookup_(pending->call.first_key,
           [this, id = pending->id](const ClockReading& when, const range::RangeDescriptor* range) {
-            PendingCall* waiting = Find(id);
+            PendingCall* waiting = calls_.Find(id);
             if (waiting == nullptr || waiting->state != PendingCall::State::kLookingUp) return;
             if (range != nullptr) return TrySend(when, waiting, range);
             Response none;
@@ -336,8 +185,48 @@ void Dispatcher::LookUp(PendingCall* pending) {
           });
 }
 
+void Dispatcher::OnForward(const ClockReading& now, StoreId from, ForwardRequest request) {
+  receiver_.OnForward(now, from, std::move(request));
+}
+
+void Dispatcher::OnLocalAnswer(const ClockReading& now, LocalAttempts::Origin* origin,
+                               Response&& response) {
+  if (origin->forwarded.has_value()) {
+    return receiver_.OnLocalAnswer(now, &*origin->forwarded, std::move(response));
+  }
+  PendingCall* pending = calls_.Find(origin->call_id);
+  if (pending == nullptr || pending->attempt_id != origin->attempt_id) return;
+  OnAnswer(now, pending, self_, std::move(response));
+}
+
+void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardReply reply) {
+  const std::optional<PeerRequests::Sent> sent = peers_.TakeAnswered(now, from, reply.id);
+  if (!sent.has_value()) return;  // The request may have been given up meanwhile.
+  if (sent->is_relayed()) return receiver_.OnRelayAnswered(*sent, std::move(reply));
+  if (!sent->is_attempt()) return;
+  PendingCall* pending = calls_.Find(sent->call_id);
+  if (pending == nullptr || pending->attempt_id != reply.id) return;
+  OnAnswer(now, pending, from, std::move(reply.response));
+}
+
+void Dispatcher::OnPeerBroken(const ClockReading& now, StoreId peer,
+                              const std::vector<uint64_t>& not_sent) {
+  router_->ForgetLeadersOn(peer.value());
+  const std::set<uint64_t> unsent(not_sent.begin(), not_sent.end());
+  for (const PeerRequests::Sent& broken : peers_.TakeAllTo(peer)) {
+    const bool was_sent = unsent.count(broken.id) == 0;
+    if (broken.is_relayed()) receiver_.OnRelayBroken(broken, was_sent);
+    PendingCall* pending = broken.is_attempt() ? calls_.Find(broken.call_id) : nullptr;
+    if (pending == nullptr) continue;
+    pending->attempt_id = 0;
+    const Failure failure = was_sent ? Failure::kBroken : Failure::kNotSent;
+    OnFailure(now, pending, failure, false, Unreachable(peer));
+  }
+}
+
 void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId from,
                           Response response) {
+  CHECK(pending->state == PendingCall::State::kSent) << "only a call that was sent has an answer";
   pending->attempt_id = 0;
   pending->seems_busy = false;
   // A store may know only the bounds of a range that absorbed the requested one. Such a descriptor
@@ -346,27 +235,31 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     if (!descriptor.replicas().empty()) router_->Learn(descriptor);
   }
   if (pending->call.kind != ForwardKind::kRange) {
-    const bool refused = from != pending->destination && response.outcome == Outcome::kNotLeader &&
-                         response.leader_store == pending->destination;
-    if (refused) reach_.OnRelayRefused(pending->destination, from);
-    return Finish(pending, std::move(response));
+    const bool refused = from != pending->route.destination &&
+                         response.outcome == Outcome::kNotLeader &&
+                         response.leader_store == pending->route.destination;
+    if (refused) reach_.OnRelayRefused(pending->route.destination, from);
+    return calls_.Finish(pending, std::move(response));
   }
-  if (pending->call.only_local) return Finish(pending, std::move(response));
+  if (pending->call.only_local) return calls_.Finish(pending, std::move(response));
   // A follower may lag or be cut off, so its refusal says nothing about the route.
-  if (pending->at_follower && IsNotExecuted(response.outcome)) {
-    pending->needs_leader = true;
+  if (pending->route.at_follower && IsNotExecuted(response.outcome)) {
+    pending->route.needs_leader = true;
     pending->state = PendingCall::State::kBackingOff;
     return TrySend(now, pending, nullptr);
   }
-  if (IsCrowdedOut(pending->call, response)) return OnCrowded(now, pending, std::move(response));
+  if (IsCrowdedOut(pending->call, response)) {
+    pending->seems_busy = true;
+    return OnHeldUp(now, pending, AsShortWait(std::move(response)));
+  }
   switch (response.outcome) {
     case Outcome::kOk:
-      if (response.leader_store.IsSet() && !pending->at_follower) {
+      if (response.leader_store.IsSet() && !pending->route.at_follower) {
         router_->LearnLeader(pending->call.range.value(), response.leader_store.value());
       } else if (!pending->call.any_replica) {
         router_->LearnLeader(pending->call.range.value(), from.value());
       }
-      return Finish(pending, std::move(response));
+      return calls_.Finish(pending, std::move(response));
     case Outcome::kLocked:
     case Outcome::kClocksDiffer:
       return OnHeldUp(now, pending, std::move(response));
@@ -382,9 +275,9 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     case Outcome::kNotFound:
       // The collection was dropped. Its name may belong to a new one by now.
       router_->ForgetCollectionById(client::CollectionOf(pending->call.first_key));
-      return Finish(pending, std::move(response));
+      return calls_.Finish(pending, std::move(response));
     default:
-      return Finish(pending, std::move(response));
+      return calls_.Finish(pending, std::move(response));
   }
 }
 
@@ -393,7 +286,7 @@ void Dispatcher::OnNotLeader(const ClockReading& now, PendingCall* pending, Stor
   const StoreId hint = response.leader_store;
   const bool better = hint.IsSet() && hint != from;
   // A relay that names our destination as the leader has failed to reach it.
-  if (better && hint == pending->destination) reach_.OnRelayRefused(hint, from);
+  if (better && hint == pending->route.destination) reach_.OnRelayRefused(hint, from);
   // A store that names itself does lead, but the range is frozen for a merge.
   const bool frozen = hint.IsSet() && hint == from && response.retry_after > Duration::zero();
   router_->LearnLeader(pending->call.range.value(), better || frozen ? hint.value() : 0);
@@ -406,11 +299,11 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
     if (!LagsBehind(pending->call, response)) {
       // The store may no longer hold the range, so the caller's next attempt must not go there.
       router_->LearnLeader(pending->call.range.value(), 0);
-      return Finish(pending, std::move(response));
+      return calls_.Finish(pending, std::move(response));
     }
     response.outcome = Outcome::kNotLeader;
     response.message = "a store has not yet applied the last change of the range";
-    return OnNotLeader(now, pending, pending->next_hop, std::move(response));
+    return OnNotLeader(now, pending, pending->route.next_hop, std::move(response));
   }
   const range::RangeDescriptor* range = router_->Locate(pending->call.first_key);
   const bool better = range != nullptr && (range->range_id() != pending->call.range.value() ||
@@ -419,7 +312,7 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
   // now.
   const range::RangeDescriptor* known = router_->Find(pending->call.range.value());
   const bool holds =
-      better && known != nullptr && client::HasMember(*known, pending->next_hop.value());
+      better && known != nullptr && client::HasMember(*known, pending->route.next_hop.value());
   if (!holds) router_->LearnLeader(pending->call.range.value(), 0);
   // Without a better route, the next attempt asks the directory. The route to the meta range is
   // kept, because it cannot be looked up.
@@ -436,18 +329,18 @@ void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Respons
   const Duration pause = std::max(response.retry_after, kHeldUpPauseMin);
   if ((pending->call.waits_once && !range::IsPaced(response)) || stopping_ ||
       pause >= pending->call.deadline - now.boot - kAttemptTimeMin) {
-    return Finish(pending, std::move(response));
+    return calls_.Finish(pending, std::move(response));
   }
   ++counters_->retries;
   pending->last_failure = std::move(response);
   pending->state = PendingCall::State::kBackingOff;
-  SetTimer(pending, now.boot + pause);
+  calls_.SetTimer(pending, now.boot + pause);
 }
 
 void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failure failure,
                            bool better_route, Response response) {
   if (client::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
-  pending->needs_leader |= pending->at_follower;
+  pending->route.needs_leader |= pending->route.at_follower;
   pending->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
   Prolong(now, pending);
   client::AttemptResult result;
@@ -458,8 +351,8 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   result.retry_after = response.retry_after;
   const client::RetryDecision decision = pending->backoff.Next(result);
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
-      (failure == Failure::kOverloaded && !Park(pending))) {
-    return Finish(pending, std::move(response));
+      (failure == Failure::kOverloaded && !calls_.Park(pending))) {
+    return calls_.Finish(pending, std::move(response));
   }
   ++counters_->retries;
   pending->last_failure = std::move(response);
@@ -470,60 +363,38 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
                         !client::HasMember(*range, self_.value()) &&
                         result.retry_after == Duration::zero();
   const Duration wait = must_ask ? std::min(decision.wait, kLeaderPollMax) : decision.wait;
-  if (!stopping_) return SetTimer(pending, now.boot + wait);
+  if (!stopping_) return calls_.SetTimer(pending, now.boot + wait);
   // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
   pending->call.deadline = std::min(pending->call.deadline, now.boot + kHeldUpPauseMin);
-  SetTimer(pending, pending->call.deadline);
-}
-
-bool Dispatcher::Park(PendingCall* pending) {
-  CHECK(!pending->parked);
-  Parked& parked = parked_[client::CollectionOf(pending->call.first_key)];
-  const uint64_t bytes = pending->call.body.size();
-  if (parked.requests >= options_.parked_requests_max ||
-      (parked.requests > 0 && parked.bytes + bytes > options_.parked_bytes_max)) {
-    return false;
-  }
-  ++parked.requests;
-  parked.bytes += bytes;
-  pending->parked = true;
-  return true;
-}
-
-void Dispatcher::Unpark(PendingCall* pending) {
-  if (!pending->parked) return;
-  pending->parked = false;
-  const auto parked = parked_.find(client::CollectionOf(pending->call.first_key));
-  parked->second.bytes -= pending->call.body.size();
-  if (--parked->second.requests == 0) parked_.erase(parked);
+  calls_.SetTimer(pending, pending->call.deadline);
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   const bool silent =
-      pending->state == PendingCall::State::kSent && pending->next_hop != self_ &&
+      pending->state == PendingCall::State::kSent && pending->route.next_hop != self_ &&
       now.boot >= pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
-  if (silent) OnSilence(now, *pending);
+  if (silent) chooser_.OnSilence(now, pending->call, pending->route);
   pending->seems_busy |= silent;
-  Unpark(pending);
+  calls_.Unpark(pending);
   const bool was_due = now.boot >= pending->call.deadline;
   Prolong(now, pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);
-  SetTimer(pending, pending->call.deadline);
+  calls_.SetTimer(pending, pending->call.deadline);
   if (was_due && !silent && pending->state == PendingCall::State::kSent) {
     // The deadline has moved, so the attempt goes on.
-    if (pending->next_hop == self_) return;
+    if (pending->route.next_hop == self_) return;
     const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
-    return SetTimer(pending, std::min(pending->call.deadline, silent_at));
+    return calls_.SetTimer(pending, std::min(pending->call.deadline, silent_at));
   }
   const bool outdated =
       pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !silent;
   if (outdated && stopping_) {
     // No other attempt will follow, so this one gets its usual time.
     const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
-    return SetTimer(pending, std::min(pending->call.deadline, silent_at));
+    return calls_.SetTimer(pending, std::min(pending->call.deadline, silent_at));
   }
   if (outdated) {
-    remote_attempts_.erase(std::exchange(pending->attempt_id, 0));
+    peers_.GiveUp(std::exchange(pending->attempt_id, 0));
     pending->call.maybe_executed = true;
     pending->state = PendingCall::State::kBackingOff;
     ++counters_->retries;
@@ -531,19 +402,23 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   if (pending->state == PendingCall::State::kBackingOff) return TrySend(now, pending, nullptr);
   if (pending->state != PendingCall::State::kSent || !pending->call.repeatable) return;
   // The peer is silent although its connection has not broken. Another store may know more.
-  remote_attempts_.erase(pending->attempt_id);
+  peers_.GiveUp(pending->attempt_id);
   pending->attempt_id = 0;
-  router_->ForgetLeadersOn(pending->next_hop.value());
-  OnFailure(now, pending, Failure::kBroken, false, Unreachable(pending->next_hop));
+  router_->ForgetLeadersOn(pending->route.next_hop.value());
+  OnFailure(now, pending, Failure::kBroken, false, Unreachable(pending->route.next_hop));
+}
+
+void Dispatcher::Prolong(const ClockReading& now, PendingCall* pending) {
+  if (!stopping_) patience_.Prolong(now, pending->seems_busy, &pending->call);
 }
 
 void Dispatcher::Expire(PendingCall* pending) {
   Response response;
   if (pending->state == PendingCall::State::kSent) {
     // A request that is still queued has the same deadline, so it will never be executed.
-    const bool queued = pending->next_hop == self_ && admission_->IsQueued(pending->admission_id);
+    const bool queued = pending->route.next_hop == self_ && local_.IsQueued(pending->admission_id);
     pending->call.maybe_executed |= !queued;
-    remote_attempts_.erase(pending->attempt_id);
+    peers_.GiveUp(pending->attempt_id);
   }
   if (pending->last_failure.has_value()) {
     response = *std::move(pending->last_failure);
@@ -551,72 +426,76 @@ void Dispatcher::Expire(PendingCall* pending) {
     response.outcome = Outcome::kDeadlineExceeded;
     response.message = "the deadline passed before the request was executed";
   }
-  Finish(pending, std::move(response));
+  calls_.Finish(pending, std::move(response));
 }
 
-void Dispatcher::Finish(PendingCall* pending, Response response) {
-  Unpark(pending);
-  Finished& finished = finished_.emplace_back();
-  finished.done = std::move(pending->done);
-  RangeAnswer& answer = finished.answer;
-  answer.maybe_executed = pending->call.maybe_executed;
-  answer.must_split = pending->must_split;
-  answer.wrong_collection = pending->wrong_collection;
-  answer.unreachable = pending->unreachable && response.outcome != Outcome::kOk;
-  answer.range = pending->call.range;
-  if (pending->call.wants_descriptor) answer.descriptor = std::move(pending->descriptor);
-  const bool not_executed =
-      IsNotExecuted(response.outcome) || response.outcome == Outcome::kOutcomeUnknown;
-  if (answer.maybe_executed && not_executed && !answer.must_split && !answer.wrong_collection) {
-    answer.unreachable = false;
-    if (IsRead(pending->call)) {
-      if (response.outcome == Outcome::kOutcomeUnknown) response.outcome = Outcome::kNotLeader;
-    } else {
-      response.outcome = Outcome::kOutcomeUnknown;
-      response.message = "the request may or may not have been executed";
+// A machine that is lost breaks no connection, so an attempt may still wait for the old leader.
+// After a handover that leader does answer, and it gets a tenth of the usual time to do so.
+void Dispatcher::WakeNewlyLed(const ClockReading& now) {
+  const std::set<RangeId> ranges = std::exchange(newly_led_, {});
+  if (stopping_) return;
+  for (PendingCall* pending : calls_.List()) {
+    if (pending->call.kind != ForwardKind::kRange) continue;
+    if (ranges.count(pending->call.range) == 0) continue;
+    if (pending->state == PendingCall::State::kBackingOff && pending->last_failure.has_value()) {
+      const Outcome failure = pending->last_failure->outcome;
+      if (failure != Outcome::kNotLeader && failure != Outcome::kOutcomeUnknown) continue;
+      calls_.Hasten(pending, now.boot);
+    } else if (pending->state == PendingCall::State::kSent && pending->route.next_hop != self_ &&
+               pending->call.repeatable) {
+      // Giving an attempt up loses its answer, so another one must have a better chance.
+      if (pending->route.destination.value() == router_->Leader(pending->call.range.value()))
+        continue;
+      const Duration patience = options_.attempt_wait / 10;
+      const Instant repeat_at =
+          std::max(now.boot, pending->sent_at + patience + pending->call.extra_wait);
+      if (repeat_at + patience > pending->call.deadline) continue;
+      pending->outdated_attempt = pending->attempt_id;
+      calls_.Hasten(pending, repeat_at);
     }
+    pending->backoff = client::Backoff(options_.retry, options_.seed ^ pending->id);
   }
-  answer.response = std::move(response);
-  if (pending->timer.has_value()) due_.erase(*pending->timer);
-  pending_calls_.erase(pending->id);
+}
+
+// A call that still waited for its next attempt would be cut off by the client port, which cannot
+// know that it was not executed.
+void Dispatcher::StopRepeating(const ClockReading& now) {
+  stopping_ = true;
+  for (PendingCall* pending : calls_.List()) {
+    if (pending->state == PendingCall::State::kSent) continue;
+    pending->last_failure = Unreachable(self_);
+    pending->last_failure->message = "the node is stopping: try another one; not executed";
+    pending->call.deadline = now.boot;
+    calls_.SetTimer(pending, now.boot);
+  }
 }
 
 bool Dispatcher::Run(const ClockReading& now) {
+  const auto take_answer = [this, &now](LocalAttempts::Origin* origin, Response&& response) {
+    OnLocalAnswer(now, origin, std::move(response));
+  };
   bool worked = false;
   if (!newly_led_.empty()) WakeNewlyLed(now);
   while (true) {
-    auto answered = std::exchange(local_answers_, std::move(spare_answers_));
-    for (auto& [attempt, response] : answered) OnLocalAnswer(now, attempt, std::move(response));
-    while (!due_.empty() && due_.begin()->first <= now.boot) {
-      const uint64_t id = due_.begin()->second;
-      due_.erase(due_.begin());
-      OnTimer(now, id);
+    const bool answered = local_.TakeAnswers(take_answer);
+    while (PendingCall* pending = calls_.TakeDue(now)) {
+      OnCallTimer(now, pending);
       worked = true;
     }
-    auto finished = std::exchange(finished_, std::move(spare_finished_));
-    for (Finished& done : finished) done.done(now, std::move(done.answer));
-    const bool is_idle = answered.empty() && finished.empty();
-    answered.clear();
-    finished.clear();
-    spare_answers_ = std::move(answered);
-    spare_finished_ = std::move(finished);
-    if (is_idle) return worked;
+    worked |= peers_.Expire(now);
+    const bool delivered = calls_.Deliver(now);
+    if (!answered && !delivered) return worked;
     worked = true;
   }
 }
 
-void Dispatcher::OnTimer(const ClockReading& now, uint64_t id) {
-  if (PendingCall* pending = Find(id); pending != nullptr) {
-    pending->timer.reset();
-    return OnCallTimer(now, pending);
-  }
-  remote_attempts_.erase(id);  // A relayed request or a probe has timed out.
+Instant Dispatcher::NextDeadline() const {
+  if (local_.HasAnswers() || !newly_led_.empty()) return Instant::min();
+  return std::min(calls_.NextDeadline(), peers_.NextDeadline());
 }
 
-Instant Dispatcher::NextDeadline() const {
-  if (!local_answers_.empty() || !finished_.empty()) return Instant::min();
-  if (!newly_led_.empty()) return Instant::min();
-  return due_.empty() ? Instant::max() : due_.begin()->first;
+void Dispatcher::CountWaits(const ClockReading& now, WaitTally* tally) const {
+  calls_.CountWaits(now, tally);
 }
 
 }  // namespace rasputin::server

@@ -1,17 +1,16 @@
-// Lets the calls of keyspaces outlast a range that is busy [E-10]; see dispatcher.h.
-//
-// etcd's clients do not try again after "too many requests", so the dispatcher does that for them.
+// Implements patience.h.
+
+#include "server/front/routing/patience.h"
+
+#include <glog/logging.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <utility>
 
 #include "absl/strings/match.h"
 #include "kv/format/operation.h"
 #include "range/types/paced.h"
-#include "server/front/routing/dispatcher.h"
-#include "server/front/routing/dispatcher_internal.h"
 
 namespace rasputin::server {
 namespace {
@@ -40,43 +39,38 @@ bool IsCrowdedOut(const RangeCall& call, const range::Response& response) {
          !absl::StartsWith(response.message, kDiskRefusalPrefix);
 }
 
-// If no time is left, the call has timed out, and was not refused.
-void Dispatcher::OnCrowded(const ClockReading& now, PendingCall* pending,
-                           range::Response response) {
+range::Response AsShortWait(range::Response response) {
   const Duration pause_min =
       range::IsPaced(response) ? std::chrono::milliseconds(1) : kCrowdedPauseMin;
-  pending->seems_busy = true;
   response.outcome = range::Outcome::kDeadlineExceeded;
   response.retry_after = std::clamp(response.retry_after, pause_min, kCrowdedPauseMax);
-  OnHeldUp(now, pending, std::move(response));
+  return response;
 }
 
-void Dispatcher::BeginPatiently(const ClockReading& now, PendingCall* pending) {
-  RangeCall& call = pending->call;
-  call.patient_until = std::min(call.patient_until, now.boot + kPatienceMax);
-  call.extra_wait += kWaitPerMebibyte * static_cast<int64_t>(call.body.size() >> 20);
-  Prolong(now, pending);  // The call may have used up its time in a line.
+void Patience::Begin(const ClockReading& now, RangeCall* call) {
+  CHECK(call->patient_until != Instant::min());
+  call->patient_until = std::min(call->patient_until, now.boot + kPatienceMax);
+  call->extra_wait += kWaitPerMebibyte * static_cast<int64_t>(call->body.size() >> 20);
 }
 
-void Dispatcher::Prolong(const ClockReading& now, PendingCall* pending) {
-  RangeCall& call = pending->call;
-  if (call.deadline >= call.patient_until || call.deadline > now.boot + kNearDeadline) return;
-  if (stopping_ || !call.repeatable || !SeemsLed(now, *pending)) return;
-  call.deadline = std::min(call.patient_until, now.boot + kProlongation);
+void Patience::Prolong(const ClockReading& now, bool seems_busy, RangeCall* call) const {
+  if (call->deadline >= call->patient_until || call->deadline > now.boot + kNearDeadline) return;
+  if (!call->repeatable || !SeemsLed(now, seems_busy, *call)) return;
+  call->deadline = std::min(call->patient_until, now.boot + kProlongation);
 }
 
 // Without a replica, this store knows only what its requests meet. A range without a leader refuses
 // them at once, whereas one that works on a long command is silent although its stores are up.
-bool Dispatcher::SeemsLed(const ClockReading& now, const PendingCall& pending) const {
-  const range::RangeDescriptor* const range = router_->Locate(pending.call.first_key);
+bool Patience::SeemsLed(const ClockReading& now, bool seems_busy, const RangeCall& call) const {
+  const range::RangeDescriptor* const range = router_->Locate(call.first_key);
   if (range == nullptr) return false;
-  if (const auto replica = ports_.store->FindReplica(now, RangeId(range->range_id()))) {
+  if (const auto replica = store_->FindReplica(now, RangeId(range->range_id()))) {
     return replica->leader_store.IsSet();
   }
   const auto answers = [this](const auto& member) {
-    return reach_.Answers(StoreId(member.store_id()));
+    return reach_->Answers(StoreId(member.store_id()));
   };
-  return (pending.seems_busy || router_->Leader(range->range_id()) != 0) &&
+  return (seems_busy || router_->Leader(range->range_id()) != 0) &&
          std::any_of(range->replicas().begin(), range->replicas().end(), answers);
 }
 

@@ -1,0 +1,103 @@
+// Implements peer_requests.h.
+
+#include "server/front/routing/peer_requests.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+namespace rasputin::server {
+
+bool PeerRequests::Send(const Sent& sent, ForwardRequest&& request) {
+  const auto [entry, is_new] = sent_.emplace(sent.id, sent);
+  CHECK(is_new) << "two requests have the same id";
+  if (!sent.is_attempt()) due_.insert({sent.expires_at, sent.id});
+  if (port_->Forward(sent.peer, std::move(request))) return true;
+  Take(entry);
+  return false;
+}
+
+PeerRequests::Sent PeerRequests::Take(std::map<uint64_t, Sent>::iterator entry) {
+  const Sent sent = entry->second;
+  sent_.erase(entry);
+  if (sent.is_attempt()) return sent;
+  const size_t timers = due_.erase({sent.expires_at, sent.id});
+  CHECK_EQ(timers, 1u) << "a relayed request or a probe had no timeout";
+  return sent;
+}
+
+bool PeerRequests::SendAttempt(StoreId to, uint64_t call_id, ForwardRequest&& request) {
+  CHECK_NE(call_id, 0u);
+  Sent sent;
+  sent.id = request.id;
+  sent.peer = to;
+  sent.call_id = call_id;
+  return Send(sent, std::move(request));
+}
+
+bool PeerRequests::Relay(const ClockReading& now, StoreId from, StoreId to, Instant deadline,
+                         ForwardRequest request) {
+  ProbeIfDue(now, to);
+  if (!reach_->Answers(to)) return false;
+  Sent sent;
+  sent.id = ids_->Next();
+  sent.peer = to;
+  sent.relay_from = from;
+  sent.relay_id = std::exchange(request.id, sent.id);
+  sent.expires_at = deadline;
+  request.time_left = deadline - now.boot;
+  ++request.hops;
+  if (Send(sent, std::move(request))) return true;
+  reach_->OnSilent(now.boot, to);
+  return false;
+}
+
+void PeerRequests::Probe(const ClockReading& now, StoreId peer) {
+  ForwardRequest request;
+  request.id = ids_->Next();
+  request.hops = 1;
+  request.kind = ForwardKind::kStoreStatus;
+  request.time_left = probe_wait_;
+  Sent sent;
+  sent.id = request.id;
+  sent.peer = peer;
+  sent.expires_at = now.boot + probe_wait_;
+  Send(sent, std::move(request));
+}
+
+void PeerRequests::GiveUp(uint64_t attempt_id) {
+  const auto entry = sent_.find(attempt_id);
+  if (entry == sent_.end()) return;
+  CHECK(entry->second.is_attempt()) << "a call gives up only its own requests";
+  sent_.erase(entry);
+}
+
+std::optional<PeerRequests::Sent> PeerRequests::TakeAnswered(const ClockReading& now, StoreId from,
+                                                             uint64_t id) {
+  const auto entry = sent_.find(id);
+  if (entry == sent_.end() || entry->second.peer != from) return std::nullopt;
+  reach_->OnAnswer(now.boot, from);
+  return Take(entry);
+}
+
+std::vector<PeerRequests::Sent> PeerRequests::TakeAllTo(StoreId peer) {
+  std::vector<Sent> taken;
+  for (auto next = sent_.begin(); next != sent_.end();) {
+    const auto entry = next++;
+    if (entry->second.peer == peer) taken.push_back(Take(entry));
+  }
+  return taken;
+}
+
+bool PeerRequests::Expire(const ClockReading& now) {
+  bool expired = false;
+  while (!due_.empty() && due_.begin()->first <= now.boot) {
+    const auto entry = sent_.find(due_.begin()->second);
+    CHECK(entry != sent_.end()) << "a timeout has outlived its request";
+    Take(entry);
+    expired = true;
+  }
+  return expired;
+}
+
+}  // namespace rasputin::server
