@@ -1702,7 +1702,7 @@ type StoreVersion struct {
 	DiskFull bool `protobuf:"varint,5,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	// Why the last attempt to write its manifest failed, if it did.
 	WriteError string `protobuf:"bytes,6,opt,name=write_error,json=writeError,proto3" json:"write_error,omitempty"`
-	// The version at which an operator holds the cluster, or 0 without a hold. See HoldUpgrade.
+	// The version at which an operator has paused the upgrade, or else 0. See HoldUpgrade.
 	HeldAt uint32 `protobuf:"varint,7,opt,name=held_at,json=heldAt,proto3" json:"held_at,omitempty"`
 }
 
@@ -1800,7 +1800,7 @@ type UpgradeStatus struct {
 	// Why it cannot be finished now, a sentence for each store.
 	Obstacles []string `protobuf:"bytes,3,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
 	// The time until the upgrade finishes automatically. It is absent while a store prevents that or
-	// has a hold on the upgrade.
+	// has paused the upgrade.
 	FinishesInSeconds *uint64 `protobuf:"varint,4,opt,name=finishes_in_seconds,json=finishesInSeconds,proto3,oneof" json:"finishes_in_seconds,omitempty"`
 	// The stores that were told never to finish an upgrade by themselves.
 	HoldingStoreIds []uint64 `protobuf:"varint,5,rep,packed,name=holding_store_ids,json=holdingStoreIds,proto3" json:"holding_store_ids,omitempty"`
@@ -1985,7 +1985,7 @@ type HoldUpgradeRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Ends the hold instead.
+	// Ends the pause instead.
 	Release bool `protobuf:"varint,1,opt,name=release,proto3" json:"release,omitempty"`
 }
 

@@ -681,7 +681,7 @@ type ClusterServiceClient interface {
 	// program or cannot write its manifest; the message names it. GetStatus shows the state of an
 	// upgrade.
 	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
-	// Keeps the cluster version from rising by itself, or allows that again. The hold outlasts
+	// Keeps the cluster version from rising by itself, or allows that again. The pause outlasts
 	// restarts, and ends when the version is raised. It needs no quorum. It is safe to repeat.
 	HoldUpgrade(ctx context.Context, in *HoldUpgradeRequest, opts ...grpc.CallOption) (*HoldUpgradeResponse, error)
 	// Everything that needs an operator, as the answering node sees it.
@@ -1005,7 +1005,7 @@ type ClusterServiceServer interface {
 	// program or cannot write its manifest; the message names it. GetStatus shows the state of an
 	// upgrade.
 	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
-	// Keeps the cluster version from rising by itself, or allows that again. The hold outlasts
+	// Keeps the cluster version from rising by itself, or allows that again. The pause outlasts
 	// restarts, and ends when the version is raised. It needs no quorum. It is safe to repeat.
 	HoldUpgrade(context.Context, *HoldUpgradeRequest) (*HoldUpgradeResponse, error)
 	// Everything that needs an operator, as the answering node sees it.
