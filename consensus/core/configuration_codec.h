@@ -1,6 +1,6 @@
 // The payload of a configuration entry as bytes, and back [H-14].
 //
-// Not responsible for what makes a change legal (core_membership.cc). Pure functions; thread-safe.
+// Not responsible for what makes a change legal (leadership.cc). Pure functions; thread-safe.
 //
 //   format (1 byte; 1, or 2 to 4 for one that was forced), number of voters, of outgoing voters, of
 //   learners (4 bytes each), then the members of the three lists in this order: replica id, store

@@ -1,7 +1,7 @@
 // What a leader knows of one follower: how far its log matches, what is on its way, what it vouched
 // for.
 //
-// Arithmetic only; what to send is decided in core_replication.cc. Valid for one term of one
+// Arithmetic only; what to send is decided in replicator.cc. Valid for one term of one
 // leader. Not thread-safe.
 //
 // Each append carries a round, a number that only grows; the answer echoes it. Rounds tell which of

@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """Edits and checks the patches that hold the mutants.
 
-SOURCE is a path from the root of the repository, such as consensus/core/core_read.cc. No command
+SOURCE is a path from the root of the repository, such as consensus/core/voter.cc. No command
 changes the source itself.
 """
 

@@ -33,83 +33,90 @@ void CoreInvariants::Check() {
 
 void CoreInvariants::CheckRole() {
   const Core::Impl& impl = *core_->impl_;
-  const bool bound = impl.IsBound();
-  switch (impl.role_) {
+  const CoreState& state = impl.state_;
+  const bool bound = state.IsBound();
+  switch (state.role) {
     case Role::kFollower:
-      Require(impl.election_at_ == Instant::max() || !bound || !impl.was_bound_,
+      Require(impl.campaign_.election_at() == Instant::max() || !bound || !state.was_bound,
               "[H-4] a bound replica has an election timer");
-      Require(bound || impl.damaged_ || impl.was_bound_ || !impl.AmVoter() ||
-                  impl.election_at_ != Instant::max(),
+      Require(bound || state.damaged || state.was_bound || !state.AmVoter() ||
+                  impl.campaign_.election_at() != Instant::max(),
               "[H-5] an unbound voter would never campaign");
       break;
     case Role::kProbing:
     case Role::kPulling:
       Require(!bound, "[H-4] a bound replica campaigns");
-      Require(impl.attempt_ends_ != Instant::max(), "[H-5] an attempt without an end");
+      Require(impl.campaign_.attempt_ends() != Instant::max(), "[H-5] an attempt without an end");
       break;
     case Role::kCandidate:
       Require(!bound, "[H-4] a bound replica campaigns");
-      Require(impl.hs_.vote == core_->self(), "[H-2] a candidate without its own vote");
+      Require(state.hs.vote == core_->self(), "[H-2] a candidate without its own vote");
       break;
     case Role::kLeader:
       Require(!bound, "[H-4] a leader is bound to another");
-      Require(impl.hs_.vote == core_->self(), "[H-2] a leader without its own vote");
-      Require(impl.leader_ == core_->self(), "a leader that does not know that it leads");
-      Require(impl.hs_.released_term < impl.hs_.term, "[H-11] leads a released term");
+      Require(state.hs.vote == core_->self(), "[H-2] a leader without its own vote");
+      Require(state.leader == core_->self(), "a leader that does not know that it leads");
+      Require(state.hs.released_term < state.hs.term, "[H-11] leads a released term");
       break;
   }
-  Require(impl.role_ == Role::kLeader || impl.reads_.empty(), "[H-10] reads without a leader");
+  Require(state.role == Role::kLeader || impl.replicator_.reads_.empty(),
+          "[H-10] reads without a leader");
 }
 
 void CoreInvariants::CheckProgress() {
   const Core::Impl& impl = *core_->impl_;
-  if (impl.role_ != Role::kLeader) {
-    Require(impl.progress_.empty(), "progress kept after the leadership ended");
+  const CoreState& state = impl.state_;
+  if (state.role != Role::kLeader) {
+    Require(impl.replicator_.progress_.empty(), "progress kept after the leadership ended");
     return;
   }
-  Require(core_->LeaseEnd() == impl.LeaseEndBy(/*held=*/false),
+  Require(core_->LeaseEnd() == impl.lease_.EndOver(state.configuration, /*held=*/false),
           "[H-6] the cached end of the lease is not the computed one");
-  const bool voting = impl.reelection_ == Core::Impl::Reelection::kVoting;
-  Require(voting ? impl.led_term_ < impl.hs_.term : impl.led_term_ == impl.hs_.term,
+  const bool voting = state.reelection == Reelection::kVoting;
+  Require(voting ? impl.leadership_.led_term() < state.hs.term
+                 : impl.leadership_.led_term() == state.hs.term,
           "[H-12] leads another term than its own without a campaign");
-  Require(!voting || impl.attempt_ends_ != Instant::max(), "[H-12] a campaign without an end");
-  for (const auto& [id, progress] : impl.progress_) {
+  Require(!voting || impl.campaign_.attempt_ends() != Instant::max(),
+          "[H-12] a campaign without an end");
+  for (const auto& [id, progress] : impl.replicator_.progress_) {
     Require(progress.match < progress.next, "next index not above the match index");
-    Require(progress.match <= impl.log_.Last().index, "match index beyond the log");
+    Require(progress.match <= state.log.Last().index, "match index beyond the log");
     Require(progress.acked_round <= progress.sent_round, "an answer to a round never sent");
-    const Member* member = impl.configuration_.Find(id);
+    const Member* member = state.configuration.Find(id);
     Require(member != nullptr, "[H-2] progress of a stranger");
-    if (member == nullptr || impl.flush_needed_ || progress.dormant || voting) continue;
-    Require(!impl.Outstanding(*member, progress) || progress.retry_at != Instant::max(),
+    if (member == nullptr || impl.replicator_.flush_needed_ || progress.dormant || voting) continue;
+    Require(!impl.replicator_.Outstanding(*member, progress) || progress.retry_at != Instant::max(),
             "something is unanswered and no timer runs");
-    Require(impl.Outstanding(*member, progress) || !impl.Reachable(progress) ||
-                progress.NeedsSnapshot() || impl.DefersAnnouncement(progress) ||
-                progress.sent_commit >= std::min(impl.Announced(), progress.match),
+    Require(impl.replicator_.Outstanding(*member, progress) ||
+                !impl.replicator_.Reachable(progress) || progress.NeedsSnapshot() ||
+                impl.replicator_.DefersAnnouncement(progress) ||
+                progress.sent_commit >= std::min(impl.replicator_.Announced(), progress.match),
             "[H-9] a member that has an entry is not told that it is committed");
   }
 }
 
 void CoreInvariants::CheckIndexes() {
   const Core::Impl& impl = *core_->impl_;
-  Require(impl.applied_ <= impl.handed_out_, "applied what was not handed out");
-  Require(impl.handed_out_ <= impl.commit_, "handed out what is not committed");
-  Require(impl.commit_ <= impl.log_.Last().index, "committed beyond the log");
-  Require(impl.log_.Persisted() <= impl.log_.Last().index, "persisted beyond the log");
-  Require(impl.log_.Last().term <= impl.hs_.term,
+  const CoreState& state = impl.state_;
+  Require(state.applied <= impl.handed_out_, "applied what was not handed out");
+  Require(impl.handed_out_ <= state.commit, "handed out what is not committed");
+  Require(state.commit <= state.log.Last().index, "committed beyond the log");
+  Require(state.log.Persisted() <= state.log.Last().index, "persisted beyond the log");
+  Require(state.log.Last().term <= state.hs.term,
           "[H-13] the log is of a later term than one's own");
-  Require(last_commit_ <= impl.commit_, "[H-9] the commit index went back");
-  const auto& configurations = impl.configurations_;
-  Require(!configurations.empty() && configurations.back().configuration == impl.configuration_ &&
-              configurations.back().index <= impl.log_.Last().index,
+  Require(last_commit_ <= state.commit, "[H-9] the commit index went back");
+  const auto& configurations = state.configurations;
+  Require(!configurations.empty() && configurations.back().configuration == state.configuration &&
+              configurations.back().index <= state.log.Last().index,
           "[H-14] another configuration is in force than the last one appended");
   // Once a leader has committed in its term, only the last configuration may be uncommitted.
   Require(configurations.size() < 2 ||
-              configurations[configurations.size() - 2].index <= impl.commit_ ||
-              impl.role_ != Role::kLeader || impl.commit_ < impl.term_start_,
+              configurations[configurations.size() - 2].index <= state.commit ||
+              state.role != Role::kLeader || state.commit < impl.replicator_.term_start_,
           "[H-14] two changes at once");
-  Require(last_applied_ <= impl.applied_, "the applied index went back");
-  last_commit_ = impl.commit_;
-  last_applied_ = impl.applied_;
+  Require(last_applied_ <= state.applied, "the applied index went back");
+  last_commit_ = state.commit;
+  last_applied_ = state.applied;
 }
 
 void CoreInvariants::CheckDurableState() {

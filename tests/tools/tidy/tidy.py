@@ -46,7 +46,7 @@ _RULES = (
 
 
 def has_header(path, paths):
-    """Whether a source is part of what a header of its folder declares: core_read.cc, core.h."""
+    """Whether a source is part of what a header of its folder declares: store_test.cc, store.h."""
     stem = os.path.splitext(path)[0]
     while "_" in os.path.basename(stem) and stem + ".h" not in paths:
         stem = stem.rsplit("_", 1)[0]
