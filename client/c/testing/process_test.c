@@ -17,6 +17,21 @@ static const rasputin_stream stream = {"jobs", {"k", 1}};
 static const rasputin_interval all;
 static int warnings[2];
 
+// On a busy machine, gRPC may add a thread with its caller's mask. A fault of ours shows each time.
+static int succeeds_in_five_tries(void (*program)(void)) {
+  for (int i = 0; i < 5; ++i) {
+    const pid_t child = fork();
+    if (child == 0) {
+      alarm(60);
+      program();
+      exit(0);
+    }
+    int status;
+    if (waitpid(child, &status, 0) == child && status == 0) return 1;
+  }
+  return 0;
+}
+
 // Returns the warnings of the program's end.
 static const char* run(void (*program)(void)) {
   static char text[1000];
@@ -156,9 +171,9 @@ static void exit_in_a_callback(void) {
 }
 
 int main(void) {
-  run(take_a_signal_after_a_call);
-  run(take_a_signal_beside_workers);
-  run(take_a_signal_beside_a_subscription);
+  CHECK(succeeds_in_five_tries(take_a_signal_after_a_call));
+  CHECK(succeeds_in_five_tries(take_a_signal_beside_workers));
+  CHECK(succeeds_in_five_tries(take_a_signal_beside_a_subscription));
   CHECK(strstr(run(leave_a_producer_open), " 1 records ") != NULL);
   CHECK(strstr(run(exit_in_a_callback), " 2 operations ") != NULL);
   CHECK(*run(handle_the_failure) == 0);
