@@ -165,7 +165,7 @@ bool Admission::Run(const ClockReading& now) {
       ++counters_->expired;
       Response response;
       response.outcome = Outcome::kDeadlineExceeded;
-      response.message = "the deadline passed while the request waited for its turn at store " +
+      response.message = "the deadline passed while the request waited in the queue of store " +
                          std::to_string(store_->manifest().store_id());
       Remove(popped->item.id)->completion->Done(std::move(response));
       continue;

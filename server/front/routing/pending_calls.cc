@@ -48,7 +48,7 @@ const char* ObstacleOf(Outcome last_failure) {
     case Outcome::kOverloaded:
       return "room at a store that is overloaded or has a full disk";
     case Outcome::kDeadlineExceeded:
-      return "its turn at a busy keyspace";
+      return "room at a busy keyspace";
     case Outcome::kClocksDiffer:
       return "the clock of the leader to catch up";
     case Outcome::kRangeMismatch:

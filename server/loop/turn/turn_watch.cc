@@ -37,7 +37,7 @@ void TurnWatch::Look(consensus::Instant now, std::optional<consensus::Instant> b
   if (!trouble.empty()) LOG(ERROR) << "This node is held up: " << trouble << ". event=shard-hung";
   if (took == consensus::Duration::zero()) return;
   LOG(WARNING) << "The store in --storage-dir " << folder_
-               << " goes on: a turn of its event loop took " << WholeMilliseconds(took)
+               << " goes on: an iteration of its event loop took " << WholeMilliseconds(took)
                << " ms. event=shard-recovered";
 }
 
@@ -48,7 +48,7 @@ std::string TurnWatch::Trouble(consensus::Instant now) const {
 
 std::string TurnWatch::Text(consensus::Instant now) const {
   return absl::StrCat("the store in --storage-dir ", folder_,
-                      " has not ended a turn of its event loop for ",
+                      " has not ended an iteration of its event loop for ",
                       WholeMilliseconds(now - hung_since_.value_or(now)),
                       " ms: its leases are not extended and ranges that it leads go to other "
                       "stores; look at the disk, and at what else the process waits for");

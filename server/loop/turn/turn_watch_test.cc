@@ -40,7 +40,7 @@ TEST_F(TurnWatchTest, ATurnThatHangsIsToldOfOnceAndOnceMoreWhenItEnds) {
   LookUntil(5100, std::nullopt);
   LookUntil(9000, At(5100));
   ASSERT_EQ(log_.lines.size(), 1u);
-  EXPECT_NE(log_.lines[0].find("/data has not ended a turn of its event loop for 1020 ms"),
+  EXPECT_NE(log_.lines[0].find("/data has not ended an iteration of its event loop for 1020 ms"),
             std::string::npos)
       << log_.lines[0];
   EXPECT_NE(watch_.Trouble(At(9100)).find("for 4000 ms"), std::string::npos);
