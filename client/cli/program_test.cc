@@ -523,11 +523,11 @@ TEST_F(ProgramTest, SaysPlainlyThatANodeIsTooOld) {
 TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {
   const Outcome held = Rasputin({"cluster", "upgrade", "--hold"});
   EXPECT_EQ(held.code, 0);
-  EXPECT_THAT(held.out, HasSubstr("cluster version 1 are paused at store 1;"));
+  EXPECT_THAT(held.out, HasSubstr("cluster version 1 is held at store 1;"));
   EXPECT_EQ(held.err, "rasputin: warning: store 2 does not answer\n");
   EXPECT_EQ(RasputinJson({"cluster", "upgrade", "--release"})["saved_store_ids"].dump(), "[1]");
   EXPECT_EQ(server_.Calls("ReleaseUpgrade"), 1);
-  EXPECT_EQ(Rasputin({"cluster", "upgrade", "--release"}).code, 1) << "store 2 may still be paused";
+  EXPECT_EQ(Rasputin({"cluster", "upgrade", "--release"}).code, 1) << "store 2 may still hold";
   EXPECT_EQ(Rasputin({"cluster", "upgrade", "--hold", "--finish"}).code, 2);
   server_.SetMetaAvailable(false);
   const Outcome lost = Rasputin({"cluster", "upgrade", "--hold"});

@@ -155,7 +155,7 @@ std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status) {
 }
 
 std::string HoldText(const std::vector<uint64_t>& stores) {
-  return absl::StrCat("an operator's pause of upgrades at ", StoresText(stores),
+  return absl::StrCat("an operator's hold at ", StoresText(stores),
                       " keeps the way back open; `rasputin cluster upgrade --release` ends it");
 }
 
@@ -163,12 +163,11 @@ std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool 
   const admin::v1::UpgradeStatus& upgrade = response.upgrade();
   const std::string stores = StoresText(response.saved_store_ids());
   if (!release) {
-    return absl::StrCat("upgrades from cluster version ", upgrade.cluster_version(),
-                        " are paused at ", stores,
-                        "; none finishes until `rasputin cluster upgrade --release` or "
+    return absl::StrCat("cluster version ", upgrade.cluster_version(), " is held at ", stores,
+                        "; no upgrade finishes until `rasputin cluster upgrade --release` or "
                         "`--finish`\n");
   }
-  std::string text = absl::StrCat("the pause has ended at ", stores);
+  std::string text = absl::StrCat("the hold has ended at ", stores);
   if (!upgrade.holding_store_ids().empty()) {
     absl::StrAppend(&text, "; the version is still kept by ",
                     StoresText(upgrade.holding_store_ids()),

@@ -26,10 +26,9 @@ TEST(UpgradeWarnings, TellAnOperatorsHoldFromTheFlag) {
   }
   status.mutable_stores(0)->mutable_version()->set_held_at(2);
   status.mutable_stores(2)->mutable_version()->set_held_at(1);  // That hold is over.
-  EXPECT_THAT(
-      UpgradeWarnings(status),
-      ElementsAre(HasSubstr("is unfinished"), HasSubstr("pause of upgrades at store 1 keeps"),
-                  HasSubstr("--finish-upgrade-after-seconds=0 at store 2 keeps")));
+  EXPECT_THAT(UpgradeWarnings(status),
+              ElementsAre(HasSubstr("is unfinished"), HasSubstr("hold at store 1 keeps"),
+                          HasSubstr("--finish-upgrade-after-seconds=0 at store 2 keeps")));
   EXPECT_EQ(UpgradeJson(status)["held_store_ids"].dump(), "[1]");
 }
 

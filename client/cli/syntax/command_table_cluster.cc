@@ -76,8 +76,7 @@ std::vector<CommandRow> AdminCommands() {
        "Shows the cluster version, what each store knows, and when an upgrade finishes by itself.",
        {{"hold", "", "",
          "Pauses upgrades, so that none finishes by itself and a rollback stays possible. Exit "
-         "code "
-         "4 if no store saves that."},
+         "code 4 if no store saves that."},
         {"release", "", "", "Ends the pause. Exit code 1 if some store may still keep it."},
         {"finish", "", "",
          "Finishes the upgrade now, even if it is paused. The older program cannot run "

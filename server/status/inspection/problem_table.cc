@@ -89,8 +89,8 @@ constexpr ProblemKind kProblemTable[] = {
      "A store has found corrupt bytes, has lost files or has gone back in time, and has not "
      "[healed](#a-store-is-damaged) yet.",
      {AdviceInCase(
-          "corrupt", "The store does not serve.",
-          "Check its disk. Do what its node says if it [waits for you](#a-store-is-damaged).",
+          "corrupt", "The store [does not serve](#a-store-is-damaged).",
+          "Check its disk. Its node says: {damage|what is damaged, and whether it waits for you}.",
           "rasputin cluster status"),
       AdviceInCase("rollback", "The store reports a rollback.",
                    "Start no older copy or clone of a directory. Follow \"A store that went back "

@@ -58,10 +58,9 @@ void FindDamage(uint64_t id, const std::string& name, const Health& health, Prob
         MakeProblem("replica-damaged/rollback", id,
                     absl::StrCat(name, " reports a rollback: ", health.damage(), ".")));
   } else if (!health.damage().empty()) {
-    problems->push_back(MakeProblem(
-        "replica-damaged/corrupt", id,
-        absl::StrCat(name, " is damaged and does not serve. Its node says: ", health.damage(),
-                     ".")));
+    problems->push_back(MakeProblem("replica-damaged/corrupt", id,
+                                    absl::StrCat(name, " is damaged and does not serve."),
+                                    {{"damage", health.damage()}}));
   }
   if (!health.missing_files().empty()) {
     problems->push_back(MakeProblem(
