@@ -5,6 +5,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -126,7 +127,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   bool ReserveIsLow() const override { return reserve_.IsLow(*rows_); }
   bool ReserveIsAmple() const override { return reserve_.IsAmple(*rows_); }
   bool HasRoomForTombstones() override { return reserve_.HasRoomForTombstones(*rows_); }
-  std::vector<DamagedValue> ListDamaged() override { return reader_.ListDamaged(); }
+  std::vector<DamagedValue> ListDamaged() override;
   bool SeeksMissing() const override {
     return sought_to_.has_value() && !ledger_.short_files().empty();
   }
@@ -469,9 +470,12 @@ void SeparatingEngine::TendReserve() {
 }
 
 absl::Status SeparatingEngine::SeekMissing() {
+  const uint64_t before = damaged_total();
+  uint64_t found = 0;
   std::string place = sought_to_.value_or("");
-  const absl::StatusOr<bool> more =
-      reader_.SeekMissing(ledger_.short_files(), &place, &missing_total_);
+  const absl::StatusOr<bool> more = reader_.SeekMissing(ledger_.short_files(), &place, &found);
+  // A repeated search counts no value again, but one that a reader has met first must count.
+  missing_total_ = std::max(missing_total_ + damaged_total() - before, found);
   if (!more.ok()) return more.status();
   stalled_slices_ = *more && place == sought_to_ ? stalled_slices_ + 1 : 0;
   sought_to_ = place;
@@ -487,6 +491,15 @@ absl::Status SeparatingEngine::SeekMissing() {
   sought_to_.reset();
   if (std::exchange(seeks_again_, false)) sought_to_.emplace();
   return absl::OkStatus();
+}
+
+std::vector<DamagedValue> SeparatingEngine::ListDamaged() {
+  std::vector<DamagedValue> listed = reader_.ListDamaged();
+  // Clients have replaced the listed values. Those that were passed over may still be missing.
+  if (listed.empty() && !sought_to_.has_value() && std::exchange(has_passed_over_, false)) {
+    sought_to_.emplace();
+  }
+  return listed;
 }
 
 absl::Status SeparatingEngine::Run(Time now) {

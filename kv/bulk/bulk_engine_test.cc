@@ -282,6 +282,9 @@ TEST_F(BulkEngineTest, CountsAMissingValueThatAReaderMeetsBeforeTheSearch) {
   Sweep();
   EXPECT_FALSE(engine->bulk()->SeeksMissing());
   EXPECT_EQ(engine->bulk()->missing_total(), 1u);
+  ASSERT_TRUE(engine->Ingest(engine->NewIngest({{Key(3), Key(4)}})->get()).ok());
+  Sweep();
+  EXPECT_EQ(engine->bulk()->missing_total(), 1u) << "another search counts it no second time";
 }
 
 TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
@@ -293,7 +296,13 @@ TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
   ASSERT_TRUE(engine->Ingest(staged.get()).ok());
   Settle(200);
   EXPECT_FALSE(engine->bulk()->SeeksMissing());
-  EXPECT_FALSE(engine->bulk()->ListDamaged().empty());
+  const std::vector<DamagedValue> listed = engine->bulk()->ListDamaged();
+  ASSERT_FALSE(listed.empty());
+  for (const DamagedValue& value : listed) ASSERT_TRUE(Put(value.key, "replaced").ok());
+  EXPECT_TRUE(engine->bulk()->ListDamaged().empty());
+  EXPECT_TRUE(engine->bulk()->SeeksMissing());
+  Settle(200);
+  EXPECT_EQ(engine->bulk()->ListDamaged().size(), kListed - listed.size());
 }
 
 TEST_F(BulkEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
