@@ -9,9 +9,9 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "consensus/core/core_state.h"
 
 namespace rasputin::consensus {
@@ -116,8 +116,8 @@ class Campaign {
   uint64_t attempt_;  // It names the present attempt. Answers to others are stale.
   Instant attempt_ends_ = Instant::max();
   Instant attempt_resend_ = Instant::max();
-  std::map<ReplicaId, ProbeAnswer> probe_answers_;
-  std::map<ReplicaId, bool> votes_;
+  absl::btree_map<ReplicaId, ProbeAnswer> probe_answers_;
+  absl::btree_map<ReplicaId, bool> votes_;
   bool own_vote_pending_ = false;   // It is not handed out yet.
   uint64_t own_vote_sequence_ = 0;  // It becomes durable with this Ready.
   Term campaign_released_;          // In a handover, the leader has released this term for us.

@@ -8,6 +8,7 @@
 
 #include <map>
 
+#include "absl/container/btree_map.h"
 #include "consensus/core/core_state.h"
 
 namespace rasputin::consensus {
@@ -37,7 +38,7 @@ class Releases {
 
   CoreState* const state_;
 
-  std::map<ReplicaId, PendingRelease> pending_releases_;
+  absl::btree_map<ReplicaId, PendingRelease> pending_releases_;
   ReplicaId release_target_;
   Instant release_retry_at_ = Instant::max();
   int release_failures_ = 0;

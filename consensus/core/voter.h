@@ -8,8 +8,8 @@
 #define RASPUTIN_CONSENSUS_CORE_VOTER_H_
 
 #include <cstdint>
-#include <map>
 
+#include "absl/container/btree_map.h"
 #include "consensus/core/campaign.h"
 #include "consensus/core/core_state.h"
 #include "consensus/core/follower.h"
@@ -44,7 +44,7 @@ class Voter {
 
   Instant vote_hold_until_ =
       Instant::min();  // After a vote, probes hear "not now" until then [H-2].
-  std::map<ReplicaId, IssuedNonce> nonces_;
+  absl::btree_map<ReplicaId, IssuedNonce> nonces_;
   uint64_t next_nonce_;  // Like the attempts, the nonces begin at a random place.
 };
 

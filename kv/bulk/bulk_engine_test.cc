@@ -289,6 +289,7 @@ TEST_F(BulkEngineTest, CountsAMissingValueThatAReaderMeetsBeforeTheSearch) {
 
 TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
   constexpr int kListed = 512;
+  ASSERT_TRUE(Put(Key(2), Value(2)).ok());  // The search stalls before this intact value.
   const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
   for (int i = 0; i < kListed; ++i) {
     ASSERT_TRUE(staged->PutLost(Key(10'000 + i), NameOf(Value(i))).ok());
@@ -297,7 +298,7 @@ TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
   Settle(200);
   EXPECT_FALSE(engine->bulk()->SeeksMissing());
   const std::vector<DamagedValue> listed = engine->bulk()->ListDamaged();
-  ASSERT_FALSE(listed.empty());
+  ASSERT_EQ(listed.size(), 1u);
   for (const DamagedValue& value : listed) ASSERT_TRUE(Put(value.key, "replaced").ok());
   EXPECT_TRUE(engine->bulk()->ListDamaged().empty());
   EXPECT_TRUE(engine->bulk()->SeeksMissing());

@@ -58,7 +58,7 @@ TEST_F(ClientMonitorTest, AClientThatFailsAtOneNodeAfterTheOtherIsNotMissed) {
   HealthAt(&survey, 1)->set_troubled_seconds(1 << 7);
   EXPECT_TRUE(Diagnose(survey).empty());
   HealthAt(&survey, 3)->set_troubled_seconds(1 << 14);
-  EXPECT_THAT(Diagnose(survey).at(0).advice(), testing::HasSubstr("they name --calls-max."));
+  EXPECT_THAT(Diagnose(survey).at(0).advice(), testing::HasSubstr("and check --calls-max."));
 }
 
 }  // namespace
