@@ -18,6 +18,7 @@ namespace {
 
 constexpr consensus::Duration kWaitMax = std::chrono::seconds(1);
 constexpr size_t kFarewellBytesMax = 128 << 10;
+constexpr uint32_t kAnswersMax = 32;
 
 constexpr size_t kHttp2HeaderBytes = 9;
 constexpr char kHeaders = 1;
@@ -43,12 +44,12 @@ void Farewell::OnAdded() {
     notice_ = Notice::kNone;
     Send(absl::StrCat("HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\n",
                       "connection: close\r\ncontent-length: ", kText.size(), "\r\n\r\n", kText));
-    Finish(0);
+    Finish();
   } else if (notice_ == Notice::kAnswer) {
     // After SETTINGS a client sends calls, whose outcome would be unknown without an answer.
     Send(Frame(kSettings, 0, 0, ""));
   } else {
-    Finish(0);
+    Finish();
   }
   Watch(socket_.fd(), EPOLLIN);  // If this fails, the timer still ends the connection.
   WakeAt(Now() + kWaitMax);
@@ -58,11 +59,11 @@ void Farewell::OnReady(uint32_t) {
   char bytes[16 << 10];
   const absl::StatusOr<size_t> count = ReceiveBytes(socket_.fd(), bytes, sizeof(bytes));
   if (!count.ok() || (received_bytes_ += *count) > kFarewellBytesMax) return Close();
-  if (notice_ == Notice::kAnswer) LookForCall(absl::string_view(bytes, *count));
+  LookForCalls(absl::string_view(bytes, *count));
 }
 
 void Farewell::OnTimer(consensus::Instant) {
-  Finish(0);
+  Finish();
   Close();
 }
 
@@ -74,36 +75,42 @@ bool Farewell::SpeaksHttp1() const {
   return method == "POST" || method == "GET " || method == "HEAD";
 }
 
-void Farewell::LookForCall(absl::string_view bytes) {
+void Farewell::LookForCalls(absl::string_view bytes) {
   for (const char byte : bytes) {
+    if (notice_ != Notice::kAnswer) return;
     if (skipped_bytes_ > 0) {
       --skipped_bytes_;
       continue;
     }
     frame_header_.push_back(byte);
     if (frame_header_.size() < kHttp2HeaderBytes) continue;
-    if (frame_header_[3] == kHeaders) return Finish(api::ReadBigEndian(frame_header_.substr(5)));
+    if (frame_header_[3] == kHeaders) Answer(api::ReadBigEndian(frame_header_.substr(5)));
     skipped_bytes_ = api::ReadBigEndian(frame_header_.substr(0, 3));
     frame_header_.clear();
   }
 }
 
-void Farewell::Finish(uint32_t stream) {
-  std::string frames;
-  if (stream != 0) {
-    frames = Frame(kSettings, kAcknowledges, 0, "") +
-             Frame(kHeaders, kEndsHeadersAndStream, stream,
-                   Literal(":status", "200") + Literal("content-type", "application/grpc") +
-                       Literal("grpc-status", absl::StrCat(status_.raw_code())) +
-                       Literal("grpc-message", status_.message()));
-  }
-  if (std::exchange(notice_, Notice::kNone) != Notice::kNone) {
-    Send(frames + Frame(kGoaway, 0, 0,
-                        absl::StrCat(api::BigEndian(stream, 4),
-                                     api::BigEndian(kInadequateSecurity, 4), status_.message())));
-  }
-  // A client that is still sending its call would report the end of the socket, not the status.
-  if (stream == 0) socket_.EndWriting();
+// A GOAWAY would leave the calls unanswered that are on their way, such as a write behind a lookup.
+void Farewell::Answer(uint32_t stream) {
+  if (stream <= answered_stream_) return;
+  if (std::exchange(answered_stream_, stream) == 0) Send(Frame(kSettings, kAcknowledges, 0, ""));
+  Send(Frame(kHeaders, kEndsHeadersAndStream, stream,
+             Literal(":status", "200") + Literal("content-type", "application/grpc") +
+                 Literal("grpc-status", absl::StrCat(status_.raw_code())) +
+                 Literal("grpc-message", status_.message())));
+  if (++answers_ == kAnswersMax) SendGoaway();
+}
+
+void Farewell::SendGoaway() {
+  if (std::exchange(notice_, Notice::kNone) == Notice::kNone) return;
+  Send(Frame(kGoaway, 0, 0,
+             absl::StrCat(api::BigEndian(answered_stream_, 4),
+                          api::BigEndian(kInadequateSecurity, 4), status_.message())));
+}
+
+void Farewell::Finish() {
+  SendGoaway();
+  socket_.EndWriting();
 }
 
 // A new socket has room for these few bytes, and a failure shows at the next read.

@@ -2,7 +2,7 @@
 //
 // Closing a socket with unread input would destroy the alert that is on its way. So the input is
 // dropped until the other side closes, within limits of time and size. A plaintext client of gRPC
-// can also get a status for its first call. For that, only the lengths and types of its frames are
+// can also get a status for its first calls. For that, only the lengths and types of its frames are
 // read. A plaintext client of HTTP/1.1 gets a response. The class belongs to the socket side of its
 // queue, and removes itself.
 
@@ -27,7 +27,7 @@ class Farewell final : public Watcher {
   enum class Notice : uint8_t {
     kNone,    // The other side has been told already.
     kGoaway,  // It gets the message in a GOAWAY of HTTP/2, which few clients show.
-    kAnswer,  // Its first call gets the status before that.
+    kAnswer,  // Its first calls get the status before that.
   };
 
   // The message of `status` is plain ASCII of less than 127 bytes, without a percent sign.
@@ -42,9 +42,11 @@ class Farewell final : public Watcher {
   void OnReady(uint32_t events) override;
   void OnTimer(consensus::Instant now) override;
   bool SpeaksHttp1() const;
-  void LookForCall(absl::string_view bytes);
-  // Sends the rest of the notice. `stream` is that of the first call, or 0.
-  void Finish(uint32_t stream);
+  void LookForCalls(absl::string_view bytes);
+  void Answer(uint32_t stream);
+  void SendGoaway();
+  // Sends the rest of the notice, and nothing after it.
+  void Finish();
   void Send(const std::string& frames);
   void Close();
 
@@ -52,6 +54,8 @@ class Farewell final : public Watcher {
   Notice notice_;
   const absl::Status status_;
   size_t received_bytes_ = 0;
+  uint32_t answers_ = 0;
+  uint32_t answered_stream_ = 0;
   size_t skipped_bytes_ = 24;  // What comes before the next frame. At first it is the preface.
   std::string frame_header_;
 };

@@ -138,9 +138,14 @@ def a_foreign_node_is_not_trusted(s):
 
 @scenario
 def plaintext_to_a_secure_node_says_why(s):
-    # With routing, a lookup runs beside the call and may be the one that meets the refusal.
+    # With routing, a lookup runs beside the call, and both must meet the refusal.
     for routing in (False, True):
-        assert "TLS" in s.check_refused("UNAUTHENTICATED", connect(s, routing=routing)).message
+        answer = connect(s, routing=routing)
+        # A node waits a second for the calls. A later one is cut off, and its outcome is unknown.
+        if error_of(answer).outcome_unknown:
+            assert "TLS" in answer.error.message, answer.error
+            answer = connect(s, routing=routing)
+        assert "TLS" in s.check_refused("UNAUTHENTICATED", answer).message
 
 
 @scenario
