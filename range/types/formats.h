@@ -35,7 +35,10 @@ inline constexpr uint32_t kSettingsClusterVersion = 12;  // It allows settings o
 inline constexpr uint32_t kRestoresClusterVersion = 13;  // It allows closed collections.
 // It allows cells that keep the points of cumulative streams, and handovers that leave series out.
 inline constexpr uint32_t kPointsClusterVersion = 14;
-inline constexpr uint32_t kNewestClusterVersion = kPointsClusterVersion;
+// It allows groups of commits, idempotency keys, sets that keep an expiry, and fingerprints of
+// requests.
+inline constexpr uint32_t kGroupsClusterVersion = 15;
+inline constexpr uint32_t kNewestClusterVersion = kGroupsClusterVersion;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

@@ -30,7 +30,7 @@ PARSER.add_argument("--commit", choices=CLUSTER_VERSIONS)
 ARGUMENTS, REST = PARSER.parse_known_args()
 TODAY = nodes.Programs(os.path.join(ARGUMENTS.bin, "server/rasputind"),
                        os.path.join(ARGUMENTS.bin, "client/rasputin"))
-NEW = 14  # The newest cluster version.
+NEW = 15  # The newest cluster version.
 OLD = CLUSTER_VERSIONS.get(ARGUMENTS.commit)
 NEEDS_NEWER = unittest.skipIf(OLD == NEW, "the release has today's cluster version")
 HOLD = ["--finish-upgrade-after-seconds=0"]
