@@ -11,7 +11,8 @@ import threading
 
 from tests.clients.hosts import Hosts
 
-_BYTES = {"key", "value", "previous_value", "stream", "name", "keys", "headers", "reads", "ok"}
+_BYTES = {"key", "value", "previous_value", "stream", "name", "keys", "headers", "reads",
+          "all_reads", "ok"}
 _LONG = {"version", "expected_version", "at", "after", "at_least_version", "lease", "claim"}
 _TEXT = {"code", "reason", "message", "runtime", "fork", "group", "metric", "content_type",
          "notes", "severity", "collection", "type"}

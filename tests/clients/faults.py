@@ -106,6 +106,15 @@ def preceded(action, then=forward):
     return fault
 
 
+def followed(action):
+    """Lets the action happen after the server has answered, and before the client knows that."""
+    def fault(call):
+        responses = list(call.forward())
+        action()
+        return responses
+    return fault
+
+
 def at(nodes, fault):
     """Applies the fault only at these nodes."""
     return lambda call: (fault if call.node in nodes else forward)(call)

@@ -34,6 +34,10 @@ async def repeat(attempts, call):
     return await call()
 
 
+def taken(fields, *names):
+    return {name: fields.pop(name) for name in names if name in fields}
+
+
 class Commands:
     def __init__(self, runner):
         self._runner = runner
@@ -142,36 +146,45 @@ class Commands:
         interval = rasputin.Interval(prefix=prefix, collection=collection)
         return {"version": await self._client.snapshot(interval, **options)}
 
-    async def commit(
-        self, comparisons=(), operations=(), otherwise=(), appends=(), timeout=None, **shared
-    ):
+    async def commit(self, comparisons=(), operations=(), otherwise=(), appends=(), **shared):
+        options = taken(shared, "timeout", "idempotency_key")
         result = await self._client.commit(
             [wire.operation(**shared | one) for one in operations],
             when=[wire.comparison(**shared | one) for one in comparisons],
             otherwise=[wire.operation(**shared | one) for one in otherwise],
             appends=[rasputin.Append(**wire.with_records(one)) for one in appends],
-            timeout=timeout,
+            **options,
         )
         return wire.result(result) | {"results": list(map(wire.outcome, result.results))}
 
-    async def transaction(self, steps, timeout=None, **shared):
-        report = {"runs": 0, "failed": False}
+    async def transaction(self, steps, swallow=False, **shared):
+        options = taken(shared, "timeout", "idempotency_key", "read_only", "collections")
+        reads_of_runs, failed = [], False
 
         async def function(transaction):
-            report["runs"] += 1
-            report["reads"] = []
+            reads_of_runs.append([])
             for step in steps:
-                await self._step(transaction, report["reads"], **shared | step)
+                with contextlib.suppress(*[rasputin.RasputinError] * swallow):
+                    await self._step(transaction, reads_of_runs[-1], **shared | step)
 
         try:
-            await self._client.transaction(function, timeout=timeout)
+            await self._client.transaction(function, **options)
         except OwnError:
-            report["failed"] = True
-        return report
+            failed = True
+        return {
+            "runs": len(reads_of_runs),
+            "failed": failed,
+            "reads": reads_of_runs[-1],
+            "all_reads": [read for reads in reads_of_runs for read in reads],
+        }
 
     async def _step(self, transaction, reads, op, amount=0, **fields):
         if op == "get":
             reads.append(await transaction.get(**fields))
+        elif op == "get_at_once":
+            reads += await self._runner.at_once(transaction.get, fields["keys"])
+        elif op == "sleep":
+            await self._runner.sleep(fields["wait"])
         elif op == "scan":
             rows = await transaction.scan(**fields)
             reads.append([{"key": key, "value": value} for key, value in rows.items()])

@@ -13,6 +13,7 @@ import os
 import pathlib
 import signal
 import sys
+import time
 import traceback
 
 import commands
@@ -55,7 +56,17 @@ class AsyncioRunner:
             return {"cancelled": True}
 
     async def in_parallel(self, several):
-        return await asyncio.gather(*map(self._answer, several))
+        return await self.at_once(self._answer, several)
+
+    async def at_once(self, function, several):
+        results = await asyncio.gather(*map(function, several), return_exceptions=True)
+        for one in results:
+            if isinstance(one, BaseException):
+                raise one
+        return results
+
+    async def sleep(self, seconds):
+        await asyncio.sleep(seconds)
 
 
 class BlockingRunner:
@@ -93,8 +104,14 @@ class BlockingRunner:
             return {"cancelled": True}
 
     def in_parallel(self, several):
+        return self.at_once(self.commands.answer, several)
+
+    def at_once(self, function, several):
         with concurrent.futures.ThreadPoolExecutor(len(several)) as pool:
-            return list(pool.map(self.commands.answer, several))
+            return list(pool.map(function, several))
+
+    def sleep(self, seconds):
+        time.sleep(seconds)
 
 
 def in_child(runner, several):

@@ -11,6 +11,7 @@ _EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 _MILLISECOND = datetime.timedelta(milliseconds=1)
 _BYTES = {
     "key",
+    "keys",
     "value",
     "expected_value",
     "start",

@@ -74,7 +74,8 @@ def producers_pipelines_and_queued_transactions_outlast_an_outage_that_ends_a_si
     s.call("connect", endpoints=[node.address for node in s.nodes])
     for name in (PRODUCE, "Kv/Pipeline", "Kv/Get"):
         s.always(name, faults.executed(faults.broken))
-    s.on(turns.COMMIT, turns.QUEUED, turns.without_turn)
+    s.on(turns.COMMIT, turns.QUEUED)
+    s.always(turns.COMMIT, turns.without_turn)
     s.always(turns.AWAIT, turns.NOT_YET)
     s.driver.send("parallel", commands=[
         dict(op="transaction", steps=[dict(op="scan", prefix=s.prefix + b"queued"),

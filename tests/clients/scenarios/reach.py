@@ -6,7 +6,7 @@ import time
 from tests.clients import api_reach, faults
 from tests.clients.driver import result_of
 from tests.clients.faults import answer, broken
-from tests.clients.scenarios import collections, objects, turns
+from tests.clients.scenarios import collections, idempotency, objects, runs, turns
 from tests.clients.scene import scenario, until
 
 HOUR = 3600000
@@ -47,10 +47,21 @@ def tour_transactions(s, lease):
     s.call("atomic_add", key=s.key, amount=1, expires_after_ms=HOUR)
     s.on(turns.COMMIT, faults.preceded(lambda: time.sleep(0.01), turns.QUEUED))
     s.on(turns.AWAIT, answer(dict(turn=b"turn")))
-    s.on(turns.COMMIT, turns.without_turn)
+    s.always(turns.COMMIT, turns.without_turn)
     s.call("transaction", steps=[dict(op="scan", prefix=s.prefix), dict(
         op="log_append", collection="log", stream=s.key, partition=1,
         records=[dict(key=b"k", value=b"v", headers=[[b"n", b"v"]])])])
+    s.on(turns.COMMIT, runs.with_summary(runs.SUMMARY), answer(dict(success=False)))
+    s.call("transaction", steps=list(map(runs.get, s.put_rows(3))))
+
+
+def tour_options_of_writes(s):
+    write = dict(key=s.prefix + b"kept", value=b"1", keep_expiry=True)
+    s.call("set", **write)
+    s.call("cas", expected_absent=True, **write)
+    s.call("commit", operations=[dict(op="set", **write)])
+    for _, command in idempotency.writes_of_each_kind(s):
+        s.call(**command)
 
 
 def tour_changes(s):
@@ -160,6 +171,7 @@ def each_call_and_field_is_reachable_or_excused(s):
     lease = s.direct.ok("LeaseService/Grant", ttl_ms=300000).lease_id
     tour_keys(s, lease)
     tour_transactions(s, lease)
+    tour_options_of_writes(s)
     tour_changes(s)
     tour_logs(s)
     tour_groups(s, lease)

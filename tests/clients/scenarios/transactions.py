@@ -10,6 +10,16 @@ def add(key, amount=1):
     return dict(op="add", key=key, amount=amount)
 
 
+def before_the_commit(s, action):
+    """Lets the action happen once, after all reads of a run."""
+    def fault(call):
+        if not call.request.within_run:
+            s.always("Txn/Commit", faults.forward)
+            action()
+        return call.forward()
+    s.always("Txn/Commit", fault)
+
+
 @scenario
 def a_commit_runs_one_branch(s):
     version, none = s.put(s.key, b"old"), s.prefix + b"none"
@@ -63,7 +73,7 @@ def a_transaction_runs_again_after_a_conflict(s):
 @scenario
 def a_new_key_in_a_scanned_interval_is_a_conflict(s):
     keys = s.put_rows(1100)
-    s.on("Txn/Commit", preceded(lambda: s.put(keys[1050] + b"new")))
+    before_the_commit(s, lambda: s.put(keys[1050] + b"new"))
     done = s.call("transaction", steps=[dict(op="scan", prefix=s.prefix), add(b"sum" + s.key)])
     same((done.runs, len(done.reads[0])), (2, 1101))
 
@@ -71,7 +81,7 @@ def a_new_key_in_a_scanned_interval_is_a_conflict(s):
 @scenario
 def a_key_behind_a_limited_scan_is_no_conflict(s):
     keys = s.put_rows(5)
-    s.on("Txn/Commit", preceded(lambda: s.put(keys[3], b"changed")))
+    before_the_commit(s, lambda: s.put(keys[3], b"changed"))
     same(s.call("transaction", steps=[dict(op="scan", prefix=s.prefix, limit=2),
                                       add(b"sum" + s.key)]).runs, 1)
 
@@ -110,10 +120,10 @@ def endless_conflicts_end_with_the_timeout(s):
 def a_failed_function_writes_nothing(s):
     same(s.call("transaction", steps=[add(s.key), dict(op="fail")]).pick("failed", "runs"),
          (True, 1))
-    s.on("Txn/Commit", preceded(lambda: s.put(s.key, b"5")))
+    s.on("Kv/Get", faults.followed(lambda: s.put(s.key, b"5")))
     same(s.call("transaction", steps=[add(s.key), dict(op="fail")]).pick("failed", "runs"),
-         (True, 2))
-    same(s.stored(s.key), b"5")
+         (True, 1))
+    same((s.stored(s.key), s.calls("Txn/Commit")), (b"5", []))
 
 
 @scenario

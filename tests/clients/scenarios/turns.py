@@ -50,8 +50,9 @@ def a_turn_is_awaited_and_used_once(s):
 def a_failed_function_hands_its_turn_on(s):
     s.on(COMMIT, QUEUED, without_turn)
     s.on(AWAIT, answer(dict(turn=b"turn")))
-    s.on("Kv/Get", *[faults.forward] * 3, faults.refuse("PERMISSION_DENIED"))
-    s.refused("PERMISSION_DENIED", "transaction", steps=[add(s.key), add(s.key + b"2")])
+    s.on("Kv/Get", faults.forward, faults.refuse("PERMISSION_DENIED"))
+    s.refused("PERMISSION_DENIED", "transaction", steps=[add(s.key)])
+    until(lambda: len(turns(s)) == 2, "the end of the turn")
     same(turns(s), [b"", b"turn"])
 
 
