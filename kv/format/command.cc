@@ -19,6 +19,7 @@ namespace {
 constexpr uint8_t kFormat = 1;
 // The layout is the same. No flag was left, and older programs must not apply such a command.
 constexpr uint8_t kUnlimitedFormat = 2;
+constexpr uint8_t kFingerprintedFormat = 3;
 constexpr uint8_t kHasSession = 1;
 constexpr uint8_t kHasEarlyWrites = 2;
 constexpr uint8_t kIsEarly = 4;
@@ -31,6 +32,12 @@ constexpr size_t kChecksumBegin = 3;
 constexpr size_t kChecksumEnd = 7;
 // A header has three single bytes (format, operation, flags), a checksum and at most 11 varints.
 constexpr size_t kHeaderBytesMax = kChecksumEnd + 11 * 10;
+
+uint8_t FormatOf(const Command& command) {
+  CHECK(!command.unlimited || !command.fingerprinted) << "[H-26] no format has both marks";
+  if (command.fingerprinted) return kFingerprintedFormat;
+  return command.unlimited ? kUnlimitedFormat : kFormat;
+}
 
 bool TakeVarint(absl::string_view* in, uint64_t* value) {
   const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
@@ -57,7 +64,7 @@ absl::Cord EncodeCommand(const Command& command) {
       << "operation " << static_cast<int>(command.operation) << " never belongs in a log";
   std::string header;
   header.reserve(kHeaderBytesMax);
-  header.push_back(static_cast<char>(command.unlimited ? kUnlimitedFormat : kFormat));
+  header.push_back(static_cast<char>(FormatOf(command)));
   header.push_back(static_cast<char>(command.operation));
   header.push_back(static_cast<char>(
       (command.session ? kHasSession : 0) | (command.early_writes_open != 0 ? kHasEarlyWrites : 0) |
@@ -115,10 +122,10 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   const uint8_t format = static_cast<uint8_t>(in[0]);
   const uint8_t operation = static_cast<uint8_t>(in[1]);
   const uint8_t flags = static_cast<uint8_t>(in[2]);
-  if (format != kFormat && format != kUnlimitedFormat) {
+  if (format < kFormat || format > kFingerprintedFormat) {
     return absl::InvalidArgumentError(absl::StrCat("a command has format ", format,
                                                    "; this program knows formats up to ",
-                                                   kUnlimitedFormat, ": is it older?"));
+                                                   kFingerprintedFormat, ": is it older?"));
   }
   if (!IsWrite(static_cast<Operation>(operation))) {
     return absl::InvalidArgumentError(absl::StrCat("a command has operation ", operation,
@@ -144,6 +151,7 @@ absl::StatusOr<Command> DecodeCommand(const absl::Cord& encoded) {
   command.bounded = (flags & kIsBounded) != 0;
   command.frugal = (flags & kIsFrugal) != 0;
   command.unlimited = format == kUnlimitedFormat;
+  command.fingerprinted = format == kFingerprintedFormat;
   if (!ok) return absl::InvalidArgumentError("not a command: its header is cut short");
   command.body = encoded.Subcord(head_size - in.size(), encoded.size());
   return command;

@@ -48,6 +48,9 @@ struct Command {
   // It is a command of a keyspace, and the leader knew cluster version 9 to be in force. No limit
   // on keys refuses it [E-19], and a jump of revisions raises the term [E-20].
   bool unlimited = false;
+  // The leader knew cluster version 15 to be in force, so the session table keeps fingerprints of
+  // the operations [H-26]. A command of a keyspace never has this.
+  bool fingerprinted = false;
 };
 
 absl::Cord EncodeCommand(const Command& command);

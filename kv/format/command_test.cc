@@ -118,12 +118,22 @@ TEST(Command, ThatIsUnlimitedHasAFormatThatOlderProgramsRefuse) {
   EXPECT_TRUE(DecodeCommand(bytes).value().unlimited);
 }
 
+TEST(Command, ThatIsFingerprintedHasAFormatThatOlderProgramsRefuse) {
+  Command command = Sample();
+  EXPECT_FALSE(DecodeCommand(EncodeCommand(command)).value().fingerprinted);
+  command.fingerprinted = true;
+  const absl::Cord bytes = EncodeCommand(command);
+  EXPECT_EQ(bytes[0], 3);
+  EXPECT_TRUE(DecodeCommand(bytes).value().fingerprinted);
+  EXPECT_FALSE(DecodeCommand(bytes).value().unlimited);
+}
+
 TEST(Command, OfANewerFormatIsRefusedByName) {
   std::string bytes(EncodeCommand(Sample()));
-  bytes[0] = 3;
+  bytes[0] = 4;
   const absl::Status status = DecodeCommand(absl::Cord(bytes)).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("format 3"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("format 4"));
 }
 
 TEST(Command, WithAnUnknownOperationOrFlagIsRefused) {

@@ -13,6 +13,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "kv/collection_type.h"
+#include "kv/format/fingerprint.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/change_sink.h"
@@ -106,6 +107,7 @@ class Appender {
            size_t record_bytes, LogHead* head, IndexedBatch* edits)
       : scope_(scope),
         version_(command.version),
+        fingerprinted_(command.fingerprinted),
         body_(command.body),
         appends_(appends),
         head_(head),
@@ -118,6 +120,16 @@ class Appender {
   }
 
   bool empty() const { return row_.size() == kLogBatchesAt; }
+
+  // [H-26] The time is left out, because a caller may take it anew for a repeat.
+  uint32_t FingerprintOf(const Append& append) const {
+    if (!fingerprinted_) return 0;
+    return Fingerprint()
+        .Add(appends_.partition_key)
+        .Add(append.expected_successor)
+        .Add(body_, append.records)
+        .value();
+  }
 
   // Returns the encoded response, which is valid until the next call.
   const std::string& Add(const Append& append) {
@@ -157,13 +169,14 @@ class Appender {
         answer(Add(append));
         continue;
       }
-      absl::StatusOr<std::optional<Outcome>> known = FindAnswer(append.id);
+      const uint32_t fingerprint = FingerprintOf(append);
+      absl::StatusOr<std::optional<Outcome>> known = FindAnswer(append.id, fingerprint);
       if (!known.ok()) return known.status();
       if (known->has_value()) {
         answer((*known)->response.Flatten());
       } else {
         answer(Add(append));
-        sessions_.Remember(append.id.sequence, Operation::kLogAppend, response_);
+        sessions_.Remember(append.id.sequence, Operation::kLogAppend, response_, fingerprint);
       }
     }
     sessions_.Save();
@@ -194,10 +207,10 @@ class Appender {
   }
 
  private:
-  absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id) {
+  absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, uint32_t fingerprint) {
     auto refusal = AdmitSession(id, version_, &sessions_);
     if (!refusal.ok() || refusal->has_value()) return refusal;
-    return AnswerRepeat(id.sequence, Operation::kLogAppend, &sessions_);
+    return AnswerRepeat(id.sequence, Operation::kLogAppend, &sessions_, fingerprint);
   }
 
   // [C-11] Deletes the small rows, and returns them joined with the new one, or "" if there are
@@ -237,6 +250,7 @@ class Appender {
 
   const RangeScope& scope_;
   const uint64_t version_;
+  const bool fingerprinted_;
   const CordBytes body_;
   const Appends& appends_;
   LogHead* const head_;
@@ -291,8 +305,10 @@ absl::StatusOr<Outcome> ApplyLogAppend(const RangeScope& scope, const Command& c
   const auto add_one = [&]() -> absl::StatusOr<Outcome> {
     return Outcome{OutcomeCode::kOk, absl::Cord(appender.Add(appends.list[0])), ""};
   };
-  absl::StatusOr<Outcome> outcome =
-      appends.list.size() == 1 ? ApplyOnce(scope, command, edits, add_one) : appender.AddAll();
+  const uint32_t fingerprint = command.session ? appender.FingerprintOf(appends.list[0]) : 0;
+  absl::StatusOr<Outcome> outcome = appends.list.size() == 1
+                                        ? ApplyOnce(scope, command, edits, add_one, fingerprint)
+                                        : appender.AddAll();
   if (!outcome.ok() || appender.empty()) return outcome;
   absl::Status status = appender.WriteRow();
   if (!status.ok()) return status;

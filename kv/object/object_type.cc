@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kv/format/fingerprint.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
 #include "kv/history/row_reader.h"
@@ -77,9 +78,10 @@ class Execution {
     data_ = std::move(parts->data);
     switch (command_.operation) {
       case Operation::kObjectPut:
-        return ApplyOnce(scope_, command_, batch_, [this] { return Put(); });
+        return PutOnce();
       case Operation::kObjectDelete:
-        return ApplyOnce(scope_, command_, batch_, [this] { return Delete(); });
+        return ApplyOnce(
+            scope_, command_, batch_, [this] { return Delete(); }, FingerprintOfRequest());
       case Operation::kObjectBegin:
         return Begin();
       case Operation::kObjectPiece:
@@ -140,6 +142,33 @@ class Execution {
   absl::Status RemoveBody(const Object& old, RowWriter* writer) const {
     if (old.row.version == 0 || old.head.has_upload()) return absl::OkStatus();
     return writer->Remove(ObjectBodyKey(name()), version_);
+  }
+
+  // [H-26] A repeat may have another upload, and a flawed one has the checksum of what is left of
+  // its pieces. So neither is included.
+  uint32_t FingerprintOfRequest() const {
+    if (!command_.fingerprinted) return 0;
+    return Fingerprint()
+        .Add(name())
+        .Add(body_.head().size())
+        .Add(body_.expected_version())
+        .Add(uint64_t{body_.expected_absent()})
+        .value();
+  }
+
+  // The first answer tells the checksum of the bytes that were put under this id.
+  absl::StatusOr<Outcome> PutOnce() {
+    absl::StatusOr<Outcome> outcome = ApplyOnce(
+        scope_, command_, batch_, [this] { return Put(); }, FingerprintOfRequest());
+    if (!outcome.ok() || !command_.fingerprinted || !command_.session || !body_.flaw().empty()) {
+      return outcome;
+    }
+    ::rasputin::object::v1::PutResponse first;
+    if (first.ParseFromString(std::string(outcome->response)) && first.success() &&
+        first.version() != version_ && first.crc32c() != body_.head().crc32c()) {
+      return RefuseReusedId();
+    }
+    return outcome;
   }
 
   absl::StatusOr<Outcome> Put() {

@@ -8,6 +8,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "kv/format/fingerprint.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
 #include "kv/history/row_writer.h"
@@ -175,8 +176,22 @@ class CommandApplier {
     return id_->sequence + operation.position;
   }
 
+  // [H-26] The expiry is left out, because a caller may count it down between his repeats.
+  uint32_t FingerprintOf(const ParsedOperation& operation, absl::string_view key) const {
+    if (!command_.fingerprinted) return 0;
+    Fingerprint fingerprint;
+    fingerprint.Add(key).Add(bytes_, operation.value);
+    if (operation.kind == Operation::kCas) {
+      fingerprint.Add(static_cast<uint64_t>(operation.expectation))
+          .Add(operation.expected_version)
+          .Add(bytes_, operation.expected_value);
+    }
+    return fingerprint.value();
+  }
+
   void Remember(const ParsedOperation& operation, absl::string_view response) {
-    if (id_ != nullptr) sessions_.Remember(SequenceOf(operation), operation.kind, response);
+    if (id_ == nullptr) return;
+    sessions_.Remember(SequenceOf(operation), operation.kind, response, fingerprint_);
   }
 
   absl::StatusOr<Outcome> RunOne(const ParsedOperation& operation, uint64_t budget) {
@@ -189,8 +204,9 @@ class CommandApplier {
       return AnswerGetOfBatch(*std::move(row), budget);
     }
     if (id_ != nullptr) {
+      fingerprint_ = FingerprintOf(operation, key);
       absl::StatusOr<std::optional<Outcome>> repeat =
-          AnswerRepeat(SequenceOf(operation), operation.kind, &sessions_);
+          AnswerRepeat(SequenceOf(operation), operation.kind, &sessions_, fingerprint_);
       if (!repeat.ok()) return repeat.status();
       if (repeat->has_value()) return WithOwnValue(operation, **std::move(repeat));
     }
@@ -306,6 +322,7 @@ class CommandApplier {
   RowWriter rows_;
   ParsedRequest parsed_;
   const RequestId* id_ = nullptr;   // The id of the present operation, if it has one.
+  uint32_t fingerprint_ = 0;        // That of the present operation, if it has an id.
   std::optional<Outcome> refusal_;  // The session table has not admitted that id.
 };
 

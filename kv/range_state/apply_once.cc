@@ -26,6 +26,14 @@ std::optional<Outcome> SessionExpired() {
 
 }  // namespace
 
+Outcome RefuseReusedId() {
+  return {OutcomeCode::kInvalidArgument,
+          {},
+          "the request_id was used before for a request of another kind, or with other keys or "
+          "values: choose a new random client_id at each start of your program, and a new sequence "
+          "for each request; not executed"};
+}
+
 absl::StatusOr<std::optional<Outcome>> AdmitSession(const RequestId& id, uint64_t version,
                                                     SessionTable* sessions) {
   const absl::StatusOr<SessionTable::Admission> admission = sessions->Admit(id);
@@ -40,10 +48,10 @@ absl::StatusOr<std::optional<Outcome>> AdmitSession(const RequestId& id, uint64_
 }
 
 absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation operation,
-                                                    SessionTable* sessions) {
+                                                    SessionTable* sessions, uint32_t fingerprint) {
   std::string remembered;
   const absl::StatusOr<SessionTable::LookupResult> lookup =
-      sessions->Lookup(sequence, operation, &remembered);
+      sessions->Lookup(sequence, operation, &remembered, fingerprint);
   if (!lookup.ok()) return lookup.status();
   switch (*lookup) {
     case SessionTable::LookupResult::kNew:
@@ -51,8 +59,7 @@ absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation
     case SessionTable::LookupResult::kForgotten:
       return SessionExpired();
     case SessionTable::LookupResult::kMismatch:
-      return RefuseCommand(OutcomeCode::kInvalidArgument,
-                           "request_id.sequence was used before for a request of another kind");
+      return std::optional<Outcome>(RefuseReusedId());
     case SessionTable::LookupResult::kRepeat:
       break;
   }
@@ -61,16 +68,18 @@ absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation
 
 absl::StatusOr<Outcome> ApplyOnce(const RangeScope& scope, uint64_t version, Operation operation,
                                   const std::optional<RequestId>& id, IndexedBatch* batch,
-                                  absl::FunctionRef<absl::StatusOr<Outcome>()> execute) {
+                                  absl::FunctionRef<absl::StatusOr<Outcome>()> execute,
+                                  uint32_t fingerprint) {
   if (!id.has_value()) return execute();
   SessionTable sessions(scope, version, batch);
   absl::StatusOr<std::optional<Outcome>> known = AdmitSession(*id, version, &sessions);
-  if (known.ok() && !known->has_value()) known = AnswerRepeat(id->sequence, operation, &sessions);
+  if (known.ok() && !known->has_value())
+    known = AnswerRepeat(id->sequence, operation, &sessions, fingerprint);
   if (!known.ok()) return known.status();
   if (known->has_value()) return **std::move(known);
   absl::StatusOr<Outcome> outcome = execute();
   if (outcome.ok() && outcome->code == OutcomeCode::kOk) {
-    sessions.Remember(id->sequence, operation, outcome->response.Flatten());
+    sessions.Remember(id->sequence, operation, outcome->response.Flatten(), fingerprint);
   }
   return outcome;
 }

@@ -21,13 +21,17 @@ namespace rasputin::kv {
 // Calls `execute` unless the request is a repeat, which gets the first response, or is refused.
 // Without an id it always calls it. Only kOk is remembered, so a failed condition must be a
 // response and not a refusal. Responses should be small. `version` is the command's.
+// See SessionTable::Lookup for `fingerprint`.
 absl::StatusOr<Outcome> ApplyOnce(const RangeScope& scope, uint64_t version, Operation operation,
                                   const std::optional<RequestId>& id, IndexedBatch* batch,
-                                  absl::FunctionRef<absl::StatusOr<Outcome>()> execute);
+                                  absl::FunctionRef<absl::StatusOr<Outcome>()> execute,
+                                  uint32_t fingerprint = 0);
 inline absl::StatusOr<Outcome> ApplyOnce(const RangeScope& scope, const Command& command,
                                          IndexedBatch* batch,
-                                         absl::FunctionRef<absl::StatusOr<Outcome>()> execute) {
-  return ApplyOnce(scope, command.version, command.operation, command.session, batch, execute);
+                                         absl::FunctionRef<absl::StatusOr<Outcome>()> execute,
+                                         uint32_t fingerprint = 0) {
+  return ApplyOnce(scope, command.version, command.operation, command.session, batch, execute,
+                   fingerprint);
 }
 
 // These are the two steps before `execute`, for a command with several operations. Each returns
@@ -35,7 +39,11 @@ inline absl::StatusOr<Outcome> ApplyOnce(const RangeScope& scope, const Command&
 absl::StatusOr<std::optional<Outcome>> AdmitSession(const RequestId& id, uint64_t version,
                                                     SessionTable* sessions);
 absl::StatusOr<std::optional<Outcome>> AnswerRepeat(uint64_t sequence, Operation operation,
-                                                    SessionTable* sessions);
+                                                    SessionTable* sessions,
+                                                    uint32_t fingerprint = 0);
+
+// [H-26] Returns the refusal of a request whose id was used for another one.
+Outcome RefuseReusedId();
 
 }  // namespace rasputin::kv
 

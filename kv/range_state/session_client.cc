@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "api/wire/field_head.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
@@ -16,6 +17,7 @@ namespace {
 
 constexpr char kTimesFormat = 1;
 constexpr char kListFormat = 2;
+constexpr char kFingerprintsFormat = 3;
 constexpr size_t kTimesBytes = 1 + 2 * 8;
 // A run with the outcome of a set takes about this much.
 constexpr size_t kUsualRunBytes = 16;
@@ -32,23 +34,31 @@ absl::Status SessionClient::Decode(absl::string_view row) {
   acked_below_ = 0;
   has_unlisted = true;
   runs_.clear();
-  if (row.size() < kTimesBytes ||
-      (row[0] != kTimesFormat && (row[0] != kListFormat || !DecodeRuns(row.substr(kTimesBytes))))) {
+  fingerprints_.clear();
+  if (row.size() < kTimesBytes || row[0] < kTimesFormat || row[0] > kFingerprintsFormat ||
+      (row[0] != kTimesFormat &&
+       !DecodeRuns(row.substr(kTimesBytes), row[0] == kFingerprintsFormat))) {
     return absl::DataLossError(
         absl::StrCat("a session client row has ", row.size(), " bytes and format ",
                      row.empty() ? 0 : static_cast<uint8_t>(row[0]),
-                     "; this program knows formats 1 and 2: it is older, or the data is damaged"));
+                     "; this program knows formats 1 to 3: it is older, or the data is damaged"));
   }
   remembered_since_ms = ReadFixed64(row.substr(1));
   last_used_ms = ReadFixed64(row.substr(9));
   return absl::OkStatus();
 }
 
-bool SessionClient::DecodeRuns(absl::string_view in) {
+bool SessionClient::DecodeRuns(absl::string_view in, bool has_fingerprints) {
   uint64_t unlisted = 0;
   if (!TakeNumber(&in, &unlisted) || !TakeNumber(&in, &acked_below_)) return false;
   if (unlisted > 1 || acked_below_ == 0 || acked_below_ > ~kSessionSlots) return false;
   has_unlisted = unlisted == 1;
+  if (has_fingerprints) {
+    uint64_t count = 0;
+    if (!TakeNumber(&in, &count) || count > in.size() / kFingerprintBytes) return false;
+    fingerprints_.assign(in.data(), count * kFingerprintBytes);
+    in.remove_prefix(fingerprints_.size());
+  }
   absl::string_view outcome;
   for (uint64_t next = acked_below_; !in.empty(); next = runs_.back().end) {
     uint64_t gap = 0;
@@ -66,18 +76,23 @@ bool SessionClient::DecodeRuns(absl::string_view in) {
     }
     runs_.back().outcome.assign(outcome.data(), outcome.size());
   }
-  return true;
+  return !has_fingerprints || fingerprints_.size() == CountBelow(~uint64_t{0}) * kFingerprintBytes;
 }
 
 std::string SessionClient::Encode() const {
   std::string row;
-  row.reserve(kTimesBytes + 6 + runs_.size() * kUsualRunBytes);
-  row.push_back(acked_below_ == 0 ? kTimesFormat : kListFormat);
+  row.reserve(kTimesBytes + 8 + fingerprints_.size() + runs_.size() * kUsualRunBytes);
+  const char list_format = fingerprints_.empty() ? kListFormat : kFingerprintsFormat;
+  row.push_back(acked_below_ == 0 ? kTimesFormat : list_format);
   AppendFixed64(remembered_since_ms, &row);
   AppendFixed64(last_used_ms, &row);
   if (acked_below_ == 0) return row;
   row.push_back(has_unlisted ? 1 : 0);
   AppendVarint(acked_below_, &row);
+  if (!fingerprints_.empty()) {
+    AppendVarint(fingerprints_.size() / kFingerprintBytes, &row);
+    row += fingerprints_;
+  }
   uint64_t next = acked_below_;
   absl::string_view outcome;
   for (const Run& run : runs_) {
@@ -111,6 +126,22 @@ size_t SessionClient::PlaceOf(uint64_t sequence) const {
          runs_.begin();
 }
 
+size_t SessionClient::CountBelow(uint64_t sequence) const {
+  size_t count = 0;
+  for (const Run& run : runs_) {
+    if (run.first >= sequence) break;
+    count += std::min(run.end, sequence) - run.first;
+  }
+  return count;
+}
+
+uint32_t SessionClient::FingerprintOf(uint64_t sequence) const {
+  if (fingerprints_.empty() || Find(sequence) == nullptr) return 0;
+  const size_t offset = CountBelow(sequence) * kFingerprintBytes;
+  return static_cast<uint32_t>(
+      api::ReadBigEndian(absl::string_view(fingerprints_).substr(offset, kFingerprintBytes)));
+}
+
 const SessionClient::Run* SessionClient::Find(uint64_t sequence) const {
   const size_t place = PlaceOf(sequence);
   return place < runs_.size() && runs_[place].first <= sequence ? &runs_[place] : nullptr;
@@ -119,6 +150,7 @@ const SessionClient::Run* SessionClient::Find(uint64_t sequence) const {
 void SessionClient::Acknowledge(uint64_t below, absl::FunctionRef<void(uint64_t)> on_slot) {
   if (below <= acked_below_) return;
   acked_below_ = below;
+  if (!fingerprints_.empty()) fingerprints_.erase(0, CountBelow(below) * kFingerprintBytes);
   for (Run& run : runs_) {
     if (run.first >= below) break;
     const uint64_t kept = std::min(run.end, below);
@@ -128,10 +160,19 @@ void SessionClient::Acknowledge(uint64_t below, absl::FunctionRef<void(uint64_t)
   runs_.erase(runs_.begin(), runs_.begin() + PlaceOf(below));
 }
 
-void SessionClient::Insert(uint64_t sequence, Operation kind, absl::string_view outcome) {
+void SessionClient::Insert(uint64_t sequence, Operation kind, absl::string_view outcome,
+                           uint32_t fingerprint) {
   const size_t place = PlaceOf(sequence);
   CHECK(CanList(sequence) && (place == runs_.size() || sequence < runs_[place].first))
       << "[H-21] a sequence is listed once, and only until it is acknowledged";
+  if (fingerprint != 0 && fingerprints_.empty()) {
+    fingerprints_.resize(CountBelow(~uint64_t{0}) * kFingerprintBytes);
+  }
+  if (fingerprint != 0 || !fingerprints_.empty()) {
+    fingerprints_.insert(
+        place == runs_.size() ? fingerprints_.size() : CountBelow(sequence) * kFingerprintBytes,
+        api::BigEndian(fingerprint, kFingerprintBytes));
+  }
   Run* const before = place == 0 ? nullptr : &runs_[place - 1];
   if (before != nullptr && before->end == sequence && before->kind == kind &&
       before->outcome == outcome) {
@@ -141,7 +182,8 @@ void SessionClient::Insert(uint64_t sequence, Operation kind, absl::string_view 
   }
 }
 
-bool SessionClient::Hold(uint64_t sequence, Operation kind, absl::string_view outcome) {
+bool SessionClient::Hold(uint64_t sequence, Operation kind, absl::string_view outcome,
+                         uint32_t fingerprint) {
   const size_t place = PlaceOf(sequence);
   const bool is_shared =
       place > 0 && !runs_[place - 1].in_slots() && runs_[place - 1].outcome == outcome;
@@ -149,12 +191,12 @@ bool SessionClient::Hold(uint64_t sequence, Operation kind, absl::string_view ou
                      OutcomeBytes() + outcome.size() > kOutcomeBytesMax)) {
     return false;
   }
-  Insert(sequence, kind, outcome);
+  Insert(sequence, kind, outcome, fingerprint);
   return true;
 }
 
 void SessionClient::ListInSlot(uint64_t sequence) {
-  if (Find(sequence) == nullptr) Insert(sequence, Operation::kNone, "");
+  if (Find(sequence) == nullptr) Insert(sequence, Operation::kNone, "", 0);
 }
 
 bool SessionClient::UsesSlots() const {
@@ -173,7 +215,7 @@ void SessionClient::Join(const SessionClient& other) {
     for (uint64_t sequence = run.first; sequence < run.end; ++sequence) {
       const Run* const own = Find(sequence);
       if (own == nullptr && CanList(sequence)) {
-        Insert(sequence, run.kind, run.outcome);
+        Insert(sequence, run.kind, run.outcome, other.FingerprintOf(sequence));
       } else if (run.in_slots() && (own == nullptr || !own->in_slots())) {
         has_unlisted = true;
       }

@@ -21,6 +21,7 @@
 namespace rasputin::kv {
 
 inline constexpr uint64_t kSessionSlots = 1024;
+inline constexpr size_t kFingerprintBytes = 4;
 
 class SessionClient {
  public:
@@ -50,8 +51,10 @@ class SessionClient {
   }
   // Returns null if the sequence is not listed. The result is valid until the next change.
   const Run* Find(uint64_t sequence) const;
+  // [H-26] Returns what Hold was given for a listed sequence, or else 0.
+  uint32_t FingerprintOf(uint64_t sequence) const;
   // Lists a new sequence with its outcome. Returns false instead if that does not fit.
-  bool Hold(uint64_t sequence, Operation kind, absl::string_view outcome);
+  bool Hold(uint64_t sequence, Operation kind, absl::string_view outcome, uint32_t fingerprint = 0);
   // Lists a sequence as being in its slot, unless it is listed already.
   void ListInSlot(uint64_t sequence);
   bool UsesSlots() const;
@@ -66,12 +69,17 @@ class SessionClient {
  private:
   // Returns the position of the first run that ends after `sequence`.
   size_t PlaceOf(uint64_t sequence) const;
-  void Insert(uint64_t sequence, Operation kind, absl::string_view outcome);
-  bool DecodeRuns(absl::string_view in);
+  // Returns how many listed sequences lie below `sequence`.
+  size_t CountBelow(uint64_t sequence) const;
+  void Insert(uint64_t sequence, Operation kind, absl::string_view outcome, uint32_t fingerprint);
+  bool DecodeRuns(absl::string_view in, bool has_fingerprints);
   size_t OutcomeBytes() const;
 
   uint64_t acked_below_ = 0;
   absl::InlinedVector<Run, 4> runs_;  // They ascend and do not overlap.
+  // It is empty, or has a fingerprint for each listed sequence. They stand apart from the runs, so
+  // that sets with different keys still share an outcome, and one copy decodes them all.
+  std::string fingerprints_;
 };
 
 }  // namespace rasputin::kv

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/session_client.h"
@@ -15,6 +16,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr char kSessionFormat = 1;
+constexpr char kFingerprintedSlotFormat = 2;
 constexpr size_t kSlotHeadBytes = 2 + 8;
 
 absl::Status CheckSessionRow(absl::string_view row, size_t size_min, absl::string_view what) {
@@ -22,7 +24,7 @@ absl::Status CheckSessionRow(absl::string_view row, size_t size_min, absl::strin
   return absl::DataLossError(
       absl::StrCat("a ", what, " row has ", row.size(), " bytes and format ",
                    row.empty() ? 0 : static_cast<uint8_t>(row[0]),
-                   "; this program knows format 1: it is older, or the data is damaged"));
+                   "; this program cannot read that: it is older, or the data is damaged"));
 }
 
 std::string NumberedKey(uint64_t range_id, uint8_t kind, uint64_t number) {
@@ -66,6 +68,12 @@ KeySpan SessionSlotSpan(uint64_t range_id, uint64_t client_id) {
 }
 
 absl::StatusOr<SessionSlot> SessionSlot::Decode(absl::string_view row) {
+  if (row.size() >= kSlotHeadBytes + kFingerprintBytes && row[0] == kFingerprintedSlotFormat) {
+    return SessionSlot{
+        static_cast<Operation>(row[1]), ReadFixed64(row.substr(2)),
+        row.substr(kSlotHeadBytes + kFingerprintBytes),
+        static_cast<uint32_t>(api::ReadBigEndian(row.substr(kSlotHeadBytes, kFingerprintBytes)))};
+  }
   const absl::Status status = CheckSessionRow(row, kSlotHeadBytes, "session outcome");
   if (!status.ok()) return status;
   return SessionSlot{static_cast<Operation>(row[1]), ReadFixed64(row.substr(2)),
@@ -74,10 +82,11 @@ absl::StatusOr<SessionSlot> SessionSlot::Decode(absl::string_view row) {
 
 std::string SessionSlot::Encode() const {
   std::string row;
-  row.reserve(kSlotHeadBytes + outcome.size());
-  row.push_back(kSessionFormat);
+  row.reserve(kSlotHeadBytes + kFingerprintBytes + outcome.size());
+  row.push_back(fingerprint == 0 ? kSessionFormat : kFingerprintedSlotFormat);
   row.push_back(static_cast<char>(kind));
   AppendFixed64(sequence, &row);
+  if (fingerprint != 0) row += api::BigEndian(fingerprint, kFingerprintBytes);
   row.append(outcome.data(), outcome.size());
   return row;
 }

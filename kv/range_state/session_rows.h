@@ -38,6 +38,7 @@ struct SessionSlot {
   Operation kind = Operation::kNone;
   uint64_t sequence = 0;
   absl::string_view outcome;
+  uint32_t fingerprint = 0;  // [H-26] It is 0 if it is not known.
 };
 
 // Lists the clients in the order in which they are checked for being idle. Every client with a row

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kv/engine/no_wait.h"
+#include "kv/format/fingerprint.h"
 #include "kv/range_state/brief_outcome.h"
 #include "kv/range_state/session_rows.h"
 
@@ -185,24 +186,28 @@ void SessionTable::WriteClient(uint64_t client_id, const SessionClient& client) 
 }
 
 absl::StatusOr<SessionTable::LookupResult> SessionTable::Lookup(uint64_t sequence, Operation kind,
-                                                                std::string* remembered) {
+                                                                std::string* remembered,
+                                                                uint32_t fingerprint) {
   if (sequence < client_.acked_below()) return LookupResult::kForgotten;
   const SessionClient::Run* const run = client_.Find(sequence);
   if (run != nullptr && !run->in_slots()) {
-    if (run->kind != kind) return LookupResult::kMismatch;
+    if (run->kind != kind || FingerprintsDiffer(client_.FingerprintOf(sequence), fingerprint)) {
+      return LookupResult::kMismatch;
+    }
     *remembered = run->outcome;
     return LookupResult::kRepeat;
   }
   const bool is_fresh = run == nullptr && IsInNoSlot(sequence);
   if (!is_fresh || (cache_ != nullptr && cache_->verifies)) {
     absl::StatusOr<LookupResult> found =
-        ReadSlot(SessionSlotKey(range_id_, id_.client_id, sequence), sequence, kind, remembered);
+        ReadSlot(SessionSlotKey(range_id_, id_.client_id, sequence), sequence, kind, fingerprint,
+                 remembered);
     if (!found.ok()) return found;
     CHECK(!is_fresh || *found == LookupResult::kNew)
         << "[H-17] the cache of range " << range_id_ << " takes a used sequence for fresh";
     if (*found == LookupResult::kRepeat && client_.has_unlisted && IsFinalOutcome(kind)) {
       const std::string key = SessionValueSlotKey(range_id_, id_.client_id, sequence);
-      if (auto whole = ReadSlot(key, sequence, kind, remembered); !whole.ok()) return whole;
+      if (auto whole = ReadSlot(key, sequence, kind, 0, remembered); !whole.ok()) return whole;
     }
     if (*found != LookupResult::kNew) return found;
     if (run != nullptr) return absl::DataLossError("a session lists an outcome that is missing");
@@ -222,6 +227,7 @@ bool SessionTable::IsInNoSlot(uint64_t unlisted_sequence) {
 
 absl::StatusOr<SessionTable::LookupResult> SessionTable::ReadSlot(const std::string& key,
                                                                   uint64_t sequence, Operation kind,
+                                                                  uint32_t fingerprint,
                                                                   std::string* remembered) const {
   const absl::StatusOr<std::optional<std::string>> row = batch_->Get(key);
   if (!row.ok()) return row.status();
@@ -230,7 +236,9 @@ absl::StatusOr<SessionTable::LookupResult> SessionTable::ReadSlot(const std::str
   if (!slot.ok()) return slot.status();
   if (slot->sequence < sequence) return LookupResult::kNew;
   if (slot->sequence > sequence) return LookupResult::kForgotten;
-  if (slot->kind != kind) return LookupResult::kMismatch;
+  if (slot->kind != kind || FingerprintsDiffer(slot->fingerprint, fingerprint)) {
+    return LookupResult::kMismatch;
+  }
   *remembered = std::string(slot->outcome);
   return LookupResult::kRepeat;
 }
@@ -256,7 +264,8 @@ void SessionTable::ScanSlots(SessionCache::Slots* slots) const {
   slots->is_complete = status.ok() && !no_wait.refused();
 }
 
-void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view outcome) {
+void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view outcome,
+                            uint32_t fingerprint) {
   is_dirty_ |= client_.acked_below() != 0;
   if (!client_.CanList(sequence)) {
     client_.has_unlisted = true;
@@ -267,10 +276,10 @@ void SessionTable::Remember(uint64_t sequence, Operation kind, absl::string_view
                   SessionSlot{kind, sequence, outcome}.Encode());
       outcome = brief;
     }
-    WriteSlot({kind, sequence, outcome});
-  } else if (!IsFinalOutcome(kind) || !client_.Hold(sequence, kind, outcome)) {
+    WriteSlot({kind, sequence, outcome, fingerprint});
+  } else if (!IsFinalOutcome(kind) || !client_.Hold(sequence, kind, outcome, fingerprint)) {
     client_.ListInSlot(sequence);
-    WriteSlot({kind, sequence, outcome});
+    WriteSlot({kind, sequence, outcome, fingerprint});
   }
   if (!defers_) Save();
 }

@@ -87,12 +87,15 @@ class SessionTable {
     kNew = 1,        // The operation was never executed.
     kRepeat = 2,     // The operation was executed, and `remembered` holds its response.
     kForgotten = 3,  // The operation may have been executed.
-    kMismatch = 4,   // The sequence was used for an operation of another kind.
+    kMismatch = 4,   // The sequence was used for another operation [H-26].
   };
   // Looks up an operation of the admitted client. Fails with DATA_LOSS or an error of the engine.
-  absl::StatusOr<LookupResult> Lookup(uint64_t sequence, Operation kind, std::string* remembered);
+  // A `fingerprint` of 0 is not known, and matches any. Others need cluster version 15.
+  absl::StatusOr<LookupResult> Lookup(uint64_t sequence, Operation kind, std::string* remembered,
+                                      uint32_t fingerprint = 0);
   // Stores the outcome of an operation for which Lookup returned kNew.
-  void Remember(uint64_t sequence, Operation kind, absl::string_view outcome);
+  void Remember(uint64_t sequence, Operation kind, absl::string_view outcome,
+                uint32_t fingerprint = 0);
 
   // From now on, a client's row is only written when another client is admitted, and by Save. A
   // command with many operations so writes it once.
@@ -117,7 +120,7 @@ class SessionTable {
   bool IsInNoSlot(uint64_t unlisted_sequence);
   // Returns kNew unless the slot holds the sequence or a higher one.
   absl::StatusOr<LookupResult> ReadSlot(const std::string& key, uint64_t sequence, Operation kind,
-                                        std::string* remembered) const;
+                                        uint32_t fingerprint, std::string* remembered) const;
   void WriteSlot(const SessionSlot& slot);
   absl::Status FreeSlot(uint64_t sequence);
   absl::Status ForEachSlot(uint64_t client_id, SlotVisitor visit) const;

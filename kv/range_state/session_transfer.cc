@@ -10,6 +10,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "kv/format/fingerprint.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/range_state/session_client.h"
@@ -132,6 +133,7 @@ struct TableMerge {
         if (!held.ok() || held->sequence > slot->sequence) return held.status();
         if (held->sequence == slot->sequence) {
           if (held->kind != Operation::kRecord || slot->kind != held->kind) return absl::OkStatus();
+          if (FingerprintsDiffer(held->fingerprint, slot->fingerprint)) return absl::OkStatus();
           slot->outcome = receipt = JoinReceipts(held->outcome, slot->outcome);
         }
       }

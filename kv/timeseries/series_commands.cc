@@ -80,7 +80,7 @@ absl::StatusOr<Outcome> FindReceipt(const Command& command, const RecordCommand&
   const RequestId& id = *command.session;
   absl::StatusOr<std::optional<Outcome>> known = AdmitSession(id, command.version, sessions);
   if (known.ok() && !known->has_value())
-    known = AnswerRepeat(id.sequence, Operation::kRecord, sessions);
+    known = AnswerRepeat(id.sequence, Operation::kRecord, sessions, record.fingerprint());
   if (!known.ok()) return known.status();
   if (!known->has_value()) return Outcome();
   Outcome outcome = **std::move(known);
@@ -139,7 +139,7 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
     if (!status.ok()) return status;
   }
   if (command.session.has_value())
-    sessions.Remember(command.session->sequence, Operation::kRecord, receipt);
+    sessions.Remember(command.session->sequence, Operation::kRecord, receipt, record.fingerprint());
 
   result.set_version(command.version);
   result.set_receipt(std::move(receipt));

@@ -170,6 +170,7 @@ absl::StatusOr<kv::Command> ReplicaProposer::MakeCommand(const ClockReading& now
   if (command.bounded) command.unconfirmed_ms = context_->versions->LoneJumpMs();
   command.unlimited = context_->cluster_version >= kKeyspaceUsersClusterVersion &&
                       kv::IsOfKeyspaces(request.operation);
+  command.fingerprinted = context_->cluster_version >= kGroupsClusterVersion && !command.unlimited;
   command.operation = request.operation;
   command.body = request.body;
   command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;
