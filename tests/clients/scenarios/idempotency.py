@@ -1,11 +1,14 @@
 """Idempotency keys [L-33], and writes that keep an expiry [L-34]."""
 
+import zlib
+
 from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.scenarios.runs import get, put
 from tests.clients.scenarios.transactions import add
 from tests.clients.scenarios.turns import COMMIT
 from tests.clients.scene import same, scenario
+from tests.clients.servers import PARTITIONS
 
 HOUR = dict(expires_after_ms=3600000)
 KEEP = dict(keep_expiry=True)
@@ -45,6 +48,15 @@ def a_write_with_a_used_idempotency_key_gets_the_first_answer(s):
         s.connect()
         fields = ("success", "found", "version", "sum", "partition", "first_offset")
         same((s.call(**command).pick(*fields), s.stored(s.key)), (first.pick(*fields), b"50"))
+
+
+@scenario
+def a_spread_append_with_an_idempotency_key_stays_in_its_partition(s):
+    key = named(s)
+    for _ in range(2):
+        done = s.call("log_append", collection="log", stream=s.key, records=[dict(value=b"v")],
+                      spread=True, **key)
+        same(done.partition or 0, zlib.crc32(key["idempotency_key"].encode()) % PARTITIONS)
 
 
 @scenario

@@ -112,6 +112,19 @@ def the_pages_of_a_first_scan_show_one_state(s):
 
 
 @scenario
+def a_first_scan_is_checked_unless_its_one_response_covers_all(s):
+    def pass_an_empty_range(response):
+        response.covered.start = late
+        s.put(early, b"new")
+
+    early, late = s.prefix + b"early", s.prefix + b"late"
+    s.put(late, b"new")
+    s.on("Kv/Scan", edited(pass_an_empty_range))
+    done = s.call("transaction", steps=[dict(op="scan", prefix=s.prefix)])
+    same(values(done.all_reads), [[b"new", b"new"]])
+
+
+@scenario
 def each_further_read_is_one_call_and_a_reader_does_not_commit(s):
     a, b, c = s.put_rows(3)
     s.always(COMMIT, with_summary())
