@@ -193,3 +193,34 @@ func (c *Client) UpdateCollection(ctx context.Context, name string, change func(
 		&adminv1.UpdateCollectionRequest{Name: name, Options: stored}, &response)
 	return collectionInfoOf(response.Collection), err
 }
+
+// RecordIsolation says whether a log delivers records alone, and counts their failures, when the
+// members of a group keep crashing. That is the default.
+func (c *Client) RecordIsolation(ctx context.Context, name string, options ...Option) (
+	bool, error) {
+	s, err := c.settings(options, "RecordIsolation", 0)
+	if err != nil {
+		return false, err
+	}
+	found, err := c.getCollection(ctx, s.plan, name)
+	return err == nil && !found.GetOptions().GetNoRecordIsolation(), err
+}
+
+// SetRecordIsolation turns [Client.RecordIsolation] on or off. It is an update of the collection,
+// like [Client.UpdateCollection].
+func (c *Client) SetRecordIsolation(ctx context.Context, name string, on bool,
+	options ...Option) error {
+	s, err := c.settings(options, "SetRecordIsolation", 0)
+	if err != nil {
+		return err
+	}
+	found, err := c.getCollection(ctx, s.plan, name)
+	if err != nil {
+		return err
+	}
+	stored := cmp.Or(found.GetOptions(), &typev1.CollectionOptions{})
+	stored.NoRecordIsolation = !on
+	return c.call(ctx, s.plan.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
+		&adminv1.UpdateCollectionRequest{Name: name, Options: stored},
+		&adminv1.UpdateCollectionResponse{})
+}

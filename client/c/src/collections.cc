@@ -59,6 +59,7 @@ void CopySettings(const rasputin_collection_settings& in, Arguments* arguments,
   out->set_quota_bytes(in.quota_bytes);
   out->set_retention_bytes(in.retention_bytes);
   out->set_partitions(in.partitions);
+  out->set_no_record_isolation(in.no_record_isolation);
   out->set_history_retention_ms(
       arguments->NotNegative(in.history_retention_ms, "history_retention_ms"));
   out->set_retention_ms(arguments->NotNegative(in.retention_ms, "retention_ms"));
@@ -94,6 +95,7 @@ rasputin_collection_settings ViewOfSettings(const type::v1::CollectionOptions& i
   out.quota_bytes = in.quota_bytes();
   out.retention_bytes = in.retention_bytes();
   out.partitions = in.partitions();
+  out.no_record_isolation = in.no_record_isolation();
   out.history_retention_ms = static_cast<int64_t>(in.history_retention_ms());
   out.retention_ms = static_cast<int64_t>(in.retention_ms());
   out.keep_ms = static_cast<int64_t>(in.keep_ms());

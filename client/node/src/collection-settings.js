@@ -90,6 +90,7 @@ const SETTINGS = groupOf({
     write: (given, what) => check.integer(given, what, 1, UINT32_MAX),
     read: (count) => count || undefined,
   },
+  noRecordIsolation: { write: Boolean, read: Boolean },
   keepMs: DURATION,
   levels: listOf(groupOf({ intervalMs: DURATION, keepMs: DURATION, bucketsJoined: SMALL })),
   resourceAttributes: listOf(TEXT),

@@ -54,6 +54,8 @@ export interface CollectionSettings {
   retentionBytes?: number | undefined;
   /** Each stream of a log has so many partitions. The default is 1, and it cannot change. */
   partitions?: number | undefined;
+  /** Members of a log's groups get whole batches even after crashes, and no failures count. */
+  noRecordIsolation?: boolean | undefined;
   /** Readers of a replaced or deleted object get so long to finish. The default is an hour. */
   keepMs?: number | undefined;
   /** A time series has 1 to 8 levels, from fine to coarse. Only their `keepMs` can change. */

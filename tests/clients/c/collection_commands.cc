@@ -33,6 +33,7 @@ void EditSettings(const Fields& in, CollectionSettings& out) {
   TakeField(in, "retention_ms", &out.retention);
   TakeField(in, "retention_bytes", &out.retention_bytes);
   TakeField(in, "partitions", &out.partitions);
+  TakeField(in, "no_record_isolation", &out.no_record_isolation);
   TakeField(in, "keep_ms", &out.keep);
   TakeField(in, "resource_attributes", &out.resource_attributes);
   TakeField(Fields(in.Get("placement")), "required_labels", &out.required_labels);

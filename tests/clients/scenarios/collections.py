@@ -79,6 +79,15 @@ def a_creation_and_an_update_carry_every_option(s):
         s.call("update_collection", collection="all", options=dict(placement=labels))
         same(s.requests("Collection/UpdateCollection")[-1].options,
              Options(**dict(stored, placement=ALL["placement"] | labels)))
+    for was_off, off in ((False, True), (True, False), (True, None)):
+        before = dict(stored, no_record_isolation=was_off)
+        described = answer(dict(collection=dict(
+            id=9, name="all", type="COLLECTION_TYPE_LOG", ready=True, options=before)))
+        for verb in ("Get", "Update"):
+            s.on(f"Collection/{verb}Collection", described)
+        changes = dict(quota_bytes=7) if off is None else dict(no_record_isolation=off)
+        s.call("update_collection", collection="all", options=changes)
+        same(s.requests("Collection/UpdateCollection")[-1].options, Options(**before | changes))
 
 
 @scenario

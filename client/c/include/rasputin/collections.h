@@ -72,7 +72,9 @@ typedef struct rasputin_collection_settings {
   // Stores with these labels, such as one zone, lead whenever they can.
   const rasputin_pair* leader_labels;
   size_t leader_label_count;
-  uint64_t reserved[10];
+  // Members of a log's groups get whole batches even after crashes, and no failures are counted.
+  bool no_record_isolation;
+  uint64_t reserved[9];
 } rasputin_collection_settings;
 
 // Describes a collection.

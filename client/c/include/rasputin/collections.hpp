@@ -58,6 +58,7 @@ struct CollectionSettings {
   std::vector<std::string> resource_attributes{};
   KeyspaceSettings keyspace{};
   std::map<std::string, std::string> leader_labels{};
+  bool no_record_isolation = false;
 };
 
 // The options of a new collection. See rasputin_collection_options.
@@ -102,6 +103,7 @@ inline CollectionSettings From(const rasputin_collection_settings& in) {
   out.quota_bytes = in.quota_bytes;
   out.retention_bytes = in.retention_bytes;
   out.partitions = in.partitions;
+  out.no_record_isolation = in.no_record_isolation;
   out.split = in.split;
   out.async_durability = in.async_durability;
   out.history_retention = std::chrono::milliseconds(in.history_retention_ms);
@@ -145,6 +147,7 @@ class SettingsLists {
     out->quota_bytes = in.quota_bytes;
     out->retention_bytes = in.retention_bytes;
     out->partitions = in.partitions;
+    out->no_record_isolation = in.no_record_isolation;
     out->split = in.split;
     out->async_durability = in.async_durability;
     out->history_retention_ms = in.history_retention.ms();

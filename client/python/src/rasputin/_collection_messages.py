@@ -48,7 +48,7 @@ def _field(name: str, given: Any) -> tuple[str, object]:
             return name, list(map(_level_fields, given))
         case "resource_attributes" | "client_urls":
             return name, arguments.listed(name, given)
-        case "real_time_order":
+        case "real_time_order" | "no_record_isolation":
             return name, given
         case "durability":
             if given not in _DURABILITIES:
@@ -118,6 +118,7 @@ def _options(message: Message) -> CollectionOptions:
         retention=timedelta(milliseconds=message.retention_ms),
         retention_bytes=message.retention_bytes,
         partitions=message.partitions,
+        no_record_isolation=message.no_record_isolation,
         keep=timedelta(milliseconds=message.keep_ms),
         levels=tuple(
             Level(

@@ -58,6 +58,7 @@ class CollectionOptions(TypedDict, total=False):
         retention: Records of a log are trimmed at this age. With 0 they stay.
         retention_bytes: A partition is trimmed beyond this size. 0 is no limit.
         partitions: Each stream of a log has so many, by default one. It cannot change.
+        no_record_isolation: Members get whole batches even after crashes, and no failures count.
         keep: Readers of a replaced or deleted object get so long to finish.
         levels: The resolutions of time series, from fine to coarse.
         resource_attributes: These attributes of OpenTelemetry's resources become labels.
@@ -75,6 +76,7 @@ class CollectionOptions(TypedDict, total=False):
     retention: Duration
     retention_bytes: int
     partitions: int | None
+    no_record_isolation: bool
     keep: Duration
     levels: Sequence[Level]
     resource_attributes: Sequence[str]

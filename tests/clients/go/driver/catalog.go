@@ -20,6 +20,10 @@ func (d *driver) catalog(ctx context.Context, c *command) (any, error) {
 		all = append(all, rasputin.WithCollectionOptions(wanted))
 		return nil, d.client.CreateCollection(ctx, c.Collection, c.Type, all...)
 	case "update_collection":
+		if off, ok := decoded[map[string]json.RawMessage](c.Options)["no_record_isolation"]; ok {
+			on := !decoded[bool](off)
+			return nil, d.client.SetRecordIsolation(ctx, c.Collection, on, c.timeout()...)
+		}
 		info, err := d.client.UpdateCollection(ctx, c.Collection, c.changeOptions, c.timeout()...)
 		return collectionOf(info), err
 	case "get_collection":

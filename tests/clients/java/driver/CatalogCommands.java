@@ -62,6 +62,7 @@ record CatalogCommands(Driver driver, Command command) {
         case "retention_ms" -> o.retention(c.duration(f));
         case "retention_bytes" -> o.retentionBytes(c.number(f));
         case "partitions" -> o.partitions(c.integer(f));
+        case "no_record_isolation" -> o.noRecordIsolation(c.flag(f));
         case "keep_ms" -> o.keep(c.duration(f));
         case "resource_attributes" -> o.resourceAttributes(List.of(c.texts(f)));
         case "required_labels" -> o.requiredLabels(c.map(f));

@@ -26,6 +26,8 @@ module Rasputin
       # @option options [Numeric] :retention the seconds for which a log keeps records, and a
       #   keyspace of etcd changes; 0 is for ever
       # @option options [Integer] :retention_bytes a partition is trimmed beyond this size, unless 0
+      # @option options [Boolean] :no_record_isolation members of groups get whole batches even
+      #   after crashes, and no failures are counted
       # @option options [Numeric] :keep the seconds that readers of a replaced object get to finish
       # @option options [Array<Hash>] :levels the resolutions of time series from fine to coarse,
       #   each with +:interval+ and +:keep+ in seconds, and +:buckets_joined+

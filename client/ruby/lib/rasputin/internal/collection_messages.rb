@@ -10,6 +10,7 @@ module Rasputin
         replication_factor: :small, history_retention: :seconds, real_time_order: :flag,
         durability: :durability, quota_bytes: :large, retention: :seconds,
         retention_bytes: :large, partitions: :partitions, keep: :seconds,
+        no_record_isolation: :flag,
         split: { size_bytes: :large, requests_per_second: :large, cpu_millicores: :large,
                  read_bytes_per_second: :large, written_bytes_per_second: :large },
         placement: { required_labels: :labels, leader_labels: :labels },

@@ -66,6 +66,16 @@ public final class CollectionOptions {
     return with(message.toBuilder().setRealTimeOrder(value));
   }
 
+  /** Returns whether members of groups get whole batches even after crashes, without failures. */
+  public boolean noRecordIsolation() {
+    return message.getNoRecordIsolation();
+  }
+
+  /** Sets {@link #noRecordIsolation()}, which is for logs. */
+  public CollectionOptions noRecordIsolation(boolean value) {
+    return with(message.toBuilder().setNoRecordIsolation(value));
+  }
+
   /** Returns the size of one copy beyond which writes that add data are refused. */
   public long quotaBytes() {
     return message.getQuotaBytes();
