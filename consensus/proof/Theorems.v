@@ -1,7 +1,7 @@
 (* What is proved. The definitions are in spec/, the proofs in lemmas/, and examples/ has runs that
    meet the premises. `first` is any configuration with which a group begins. *)
 Require Import SystemSafety.
-Require RangeSafety.
+Require RangeSafety CommitFinishing.
 
 (* These four hold whatever leases and clocks do. *)
 Section WithoutClocks.
@@ -91,3 +91,36 @@ Theorem same_rows_everywhere : forall n x r k,  (* 13. Rows depend on the applie
   rows x k = history (logs s r (applied x r)) k /\ prefix (rows x k) (written s k).
 Proof. exact (rows_are_history top s Reached). Qed.
 End SplitsAndMerges.
+
+(* Transactions. `plans` lists any attempts, and `home_key` gives each request id its home. *)
+Import Commits Commits.Commits.
+Section Transactions.
+Variables (plans : list plan) (home_key : nat -> nat) (s : state).
+Hypothesis Planned : Forall (well_planned home_key) plans.
+Hypothesis Reached : reachable start (step all_rules plans home_key) s.
+Let l := plan_of plans.
+Let takes_effect a q := (applied s a q \/ locked s a q) /\ ~ undone s a q.
+
+Theorem all_or_none : forall a p q,  (* 14. One write is applied only if none is ever undone. *)
+  applied s a p -> q < size (l a) -> takes_effect a q.
+Proof. exact (CommitSafety.all_or_none plans home_key Planned s Reached). Qed.
+
+Theorem at_most_once :  (* 15. A request runs as one member of one attempt, or as one command. *)
+  (forall a p, length (fates (attempts s a) p) <= 1) /\ (forall r, commands s r <= 1) /\
+  forall a p r, applied s a p -> request (l a) p = Some r -> commands s r = 0 /\
+    forall b q, applied s b q -> request (l b) q = Some r -> b = a /\ home (l b) q = home (l a) p.
+Proof. exact (CommitSafety.at_most_once plans home_key Planned s Reached). Qed.
+
+Theorem reports_are_true : forall a q, q < size (l a) ->  (* 16. A coordinator tells the truth. *)
+  (told s a true -> takes_effect a q) /\ (told s a false -> ~ applied s a q).
+Proof. exact (CommitSafety.outcomes_are_true plans home_key Planned s Reached). Qed.
+
+Theorem answers_are_true : forall r a,  (* 17. A repeat gets the answer of a commit. *)
+  answers s r = OfAttempt a -> exists p, id (l a) p = Some r /\ applied s a p.
+Proof. exact (CommitSafety.answers_are_true plans home_key Planned s Reached). Qed.
+
+Theorem finishers_suffice : forall a, a < length plans ->  (* 18. No lock needs its coordinator. *)
+  exists t, reachable s (step_without_coordinators all_rules plans home_key) t /\
+            forall p, p < size (l a) -> ~ locked t a p.
+Proof. exact (fun a H => CommitFinishing.can_finish plans home_key a H s). Qed.
+End Transactions.

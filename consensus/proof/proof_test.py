@@ -12,11 +12,15 @@ HERE = pathlib.Path("consensus/proof")
 SOURCES = sorted(path for path in HERE.rglob("*.v") if path.parent.name != "checker")
 EXAMPLES = [path for path in SOURCES if path.parent.name == "examples"]
 DEFINITIONS = [HERE / "Theorems.v", *sorted(HERE.glob("spec/*.v"))]
+COMMITS = HERE / "spec/Commits.v"
 CLOSED = "Closed under the global context"
+# The commit protocol is a model of its own, which is read apart from Harpoon's.
+COMMIT_THEOREMS_BEGIN = "(* Transactions."
 DEFINITION_LINES_MAX = 600
+COMMIT_DEFINITION_LINES_MAX = 230
 # What the definitions state. README.md says why the other rules are left out.
 RULES = ("S-2 S-3 S-4 S-5 S-6 H-1 H-2 H-3 H-4 H-6 H-7 H-8 H-9 H-10 H-11 H-12 H-13 H-14 H-15 H-19 "
-         "R-1 R-3 R-4 R-6").split()
+         "R-1 R-3 R-4 R-6 H-21 T-8 T-9 T-10 T-11 T-12 T-13 T-17 T-95").split()
 
 
 def code(path):
@@ -73,13 +77,22 @@ class TextTest(unittest.TestCase):
     def test_each_theorem_has_an_example_that_meets_its_premises(self):
         theorems = claims(HERE / "Theorems.v")
         examples = {name for path in EXAMPLES for name in claims(path)}
-        self.assertGreaterEqual(len(theorems), 15)
+        self.assertGreaterEqual(len(theorems), 20)
         self.assertEqual([name for name in theorems if f"{name}_premises" not in examples], [])
+
+    def test_each_rule_of_the_commit_protocol_has_a_counterexample(self):
+        rules = re.findall(r"\w+", re.findall(r"Inductive rule :=([^.]*)", code(COMMITS))[0])
+        broken = re.findall(r":\s+without (\w+)", code(HERE / "examples/CommitRuns.v"))
+        self.assertCountEqual(rules, set(broken))
 
     def test_the_definitions_are_short_and_cite_their_rules(self):
         text = "".join(path.read_text() for path in DEFINITIONS)
-        print(f"The definitions and theorems have {len(text.splitlines())} lines.")
-        self.assertLessEqual(len(text.splitlines()), DEFINITION_LINES_MAX)
+        theorems = (HERE / "Theorems.v").read_text()
+        commits = COMMITS.read_text() + theorems[theorems.index(COMMIT_THEOREMS_BEGIN):]
+        lines, commit_lines = len(text.splitlines()), len(commits.splitlines())
+        print(f"The definitions and theorems have {lines} lines, {commit_lines} on commits.")
+        self.assertLessEqual(lines - commit_lines, DEFINITION_LINES_MAX)
+        self.assertLessEqual(commit_lines, COMMIT_DEFINITION_LINES_MAX)
         self.assertEqual([rule for rule in RULES if f"[{rule}]" not in text], [])
 
     def test_the_definitions_need_no_other_file_and_no_line_is_long(self):
