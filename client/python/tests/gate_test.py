@@ -41,3 +41,21 @@ def test_calls_that_hang_hold_the_others_up_only_for_their_patience():
         assert [call.deadline for call in calls] == deadlines
 
     asyncio.run(main())
+
+
+def test_only_a_transaction_outlasts_its_timeout_in_a_burst():
+    async def main():
+        gate, first = Gate(1), new_call()
+        plain, queued = (Attempts(Rotation(["127.0.0.1:8880"]), 0.05, True) for _ in range(2))
+        deadline, queued.queued_deadline = plain.deadline, queued.deadline + 300
+        await gate.enter(first, Scope(), None)
+        waiting = asyncio.create_task(gate.enter(queued, Scope(), None))
+        await gate.enter(plain, Scope(), None)
+        await asyncio.sleep(0.2)
+        assert not waiting.done()
+        gate.leave(first)
+        await waiting
+        assert plain.deadline == deadline
+        assert queued.deadline > deadline + 0.1
+
+    asyncio.run(main())

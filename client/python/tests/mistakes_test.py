@@ -94,15 +94,32 @@ def test_a_file_that_would_block_truncates_nothing(client):
             client.objects("files").put("name", source)
 
 
-def test_reads_that_cannot_be_checked_hide_the_error_of_the_function(client):
-    def function(transaction):
-        transaction.get("key")
+def test_only_a_further_read_needs_a_check(client):
+    def function(transaction, keys):
+        for key in keys:
+            transaction.get(key)
         raise LookupError
 
     # The fake node knows no commits.
+    with pytest.raises(LookupError):
+        client.transaction(lambda transaction: function(transaction, ["a", "a"]))
     with pytest.raises(rasputin.RasputinError) as caught:
-        client.transaction(function)
+        client.transaction(lambda transaction: function(transaction, ["a", "b"]))
     assert caught.value.code is rasputin.Code.UNIMPLEMENTED
+
+
+@pytest.mark.parametrize(
+    ("call", "advice"),
+    [
+        (lambda client: client.set("k", "v", idempotency_key=""), "is empty"),
+        (lambda client: client.set("k", "v", keep_expiry=True, lease=1), "leave out lease"),
+        (lambda client: client.transaction(print, collections=["a"]), "needs read_only"),
+        (lambda client: client.transaction(print, read_only=True, idempotency_key="a"), "leave it"),
+    ],
+)
+def test_an_option_without_effect_is_refused(client, call, advice):
+    with pytest.raises(rasputin.InvalidArgumentError, match=advice):
+        call(client)
 
 
 def test_an_interrupted_scan_skips_no_page(client, monkeypatch):

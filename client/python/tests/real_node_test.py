@@ -2,11 +2,14 @@
 
 import asyncio
 import datetime
+import time
 from unittest import mock
 
 import pytest
 
 import rasputin
+from rasputin import _protocol
+from rasputin.blocking._caller import Caller
 from rasputin.testing import dev_node
 
 
@@ -83,3 +86,22 @@ def test_acquiring_a_lock_is_still_a_coroutine(rasputin_endpoints):
         double.lock.assert_awaited_once()
 
     asyncio.run(main())
+
+
+def test_a_read_only_transaction_prolongs_its_snapshot(rasputin_client, monkeypatch):
+    requests, call, now = [], Caller.call, time.monotonic
+
+    def note(caller, method, request, *arguments, **options):
+        if method is _protocol.SNAPSHOT:
+            requests.append((bool(request.at), request.hold_ms))
+        return call(caller, method, request, *arguments, **options)
+
+    def function(transaction):
+        rasputin_client.set("key", "new")
+        for late in (0, 25, 35, 40):
+            monkeypatch.setattr(time, "monotonic", lambda late=late: now() + late)
+            assert transaction.get("key") is None
+
+    monkeypatch.setattr(Caller, "call", note)
+    rasputin_client.transaction(function, read_only=True, timeout=90)
+    assert requests == [(False, 90000), (True, 90000)]

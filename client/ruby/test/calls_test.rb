@@ -72,6 +72,37 @@ module Rasputin
       assert_predicate lease, :lost?
     end
 
+    def test_a_read_only_transaction_prolongs_its_snapshot
+      now = Internal::Clock.method(:now)
+      @client.transaction(read_only: true) do |txn|
+        before = count("snapshots")
+        [10, 21, 25].each do |late|
+          Internal::Clock.stub(:now, -> { now.call + late }) { txn.get("k") }
+        end
+        assert_equal before + 1, count("snapshots")
+      end
+    end
+
+    def test_an_option_without_effect_is_refused
+      assert_raises(InvalidArgumentError) { @client.set("k", "v", idempotency_key: "") }
+      assert_raises(InvalidArgumentError) { @client.set("k", "v", keep_expiry: true, lease: 1) }
+      [{ collections: ["a"] }, { read_only: true, idempotency_key: "a" }].each do |options|
+        assert_raises(InvalidArgumentError) { @client.transaction(**options) { flunk } }
+      end
+    end
+
+    def test_a_commit_waits_in_a_burst_until_another_has_made_its_first_attempt
+      gate = Internal::CommitGate.new(1)
+      scope = Internal::Scope.new
+      gate.pass(scope, 0) do |place|
+        assert_raises(DeadlineExceededError) { gate.pass(scope, 0.01) { flunk } }
+        waiter = Thread.new { gate.pass(scope, PATIENCE) { :passed } }
+        assert_nil waiter.join(0.05)
+        Internal::Attempts.new(1, nil, write: true, place:).note(Internal::Failure.silent, nil)
+        assert_equal :passed, waiter.value
+      end
+    end
+
     def test_a_transaction_ends_with_its_block
       kept = @client.transaction(&:itself)
       assert_raises(FailedPreconditionError) { kept.set("a", "b") }

@@ -106,8 +106,11 @@ module Rasputin
       yield({ version: request.at.nonzero? || 77 })
     end
 
-    # Each commit has a conflict.
-    def txn_commit(*) = yield({})
+    # Each commit has a conflict, unless it is a get within a run.
+    def txn_commit(request, call)
+      get = request.operations.first&.get or return yield({})
+      kv_get(get, call) { |found| yield({ success: true, results: [{ get: found }] }) }
+    end
 
     def change_subscribe(request, call)
       yield({ complete_to: request.after + 1 })

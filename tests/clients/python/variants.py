@@ -4,13 +4,32 @@ Each function patches one plausible mistake into the library. As a program, this
 with a scenario that must catch it.
 """
 
+import contextlib
 import dataclasses
 from collections.abc import Callable
 from typing import NamedTuple
 
 import rasputin
-from rasputin import _arguments, _attempts, _backlog, _channels, _endpoints, _kv_messages
-from rasputin.blocking import _caller, _changes, _download, _feed, lease, transaction
+from rasputin import (
+    _arguments,
+    _attempts,
+    _backlog,
+    _channels,
+    _endpoints,
+    _kv_messages,
+    _protocol,
+)
+from rasputin.blocking import (
+    _caller,
+    _changes,
+    _commits,
+    _download,
+    _feed,
+    _run_reads,
+    _runs,
+    lease,
+    transaction,
+)
 
 
 class Variant(NamedTuple):
@@ -122,17 +141,72 @@ def omitted_value_shows_as_empty():
 
 @caught_by("a_transaction_of_unknown_outcome_does_not_run_again")
 def transaction_runs_again_after_an_unknown_outcome():
-    @replace(transaction.Transaction, "_commit")
-    def _(right, run):
+    @replace(_commits.RunCommits, "commit")
+    def _(right, commits, **fields):
         try:
-            return right(run)
+            return right(commits, **fields)
         except rasputin.OutcomeUnknownError:
-            return False
+            return _protocol.COMMIT.response()
 
 
 @caught_by("a_new_key_in_a_scanned_interval_is_a_conflict")
 def transaction_does_not_protect_its_scans():
-    replace(transaction.Transaction, "_protect")(lambda *_: None)
+    replace(_run_reads.CheckedReads, "protect")(lambda *_: None)
+
+
+@caught_by("a_run_never_gets_half_of_a_commit")
+def further_reads_are_not_checked():
+    @replace(_commits.RunCommits, "read")
+    def _(right, commits, comparisons, **fields):
+        return right(commits, **fields)
+
+
+@caught_by("a_first_scan_is_checked_unless_its_one_response_covers_all")
+def trusts_any_single_response():
+    replace(_run_reads, "_includes")(lambda *_: True)
+
+
+@caught_by("a_swallowed_conflict_still_ends_the_run")
+def run_goes_on_after_a_swallowed_conflict():
+    @replace(_run_reads.CheckedReads, "check_running")
+    def _(right, reads):
+        try:
+            right(reads)
+        finally:
+            reads._commits.conflict = None
+
+
+@caught_by("concurrent_reads_of_a_run_show_one_state")
+def reads_of_a_run_overlap():
+    transaction.runtime.Mutex = contextlib.nullcontext
+
+
+@caught_by("a_summary_stands_for_earlier_reads_until_it_fails")
+def takes_a_failed_summary_for_a_conflict():
+    @replace(_commits.RunCommits, "read")
+    def _(right, commits, **fields):
+        response = right(commits, **fields)
+        response.failed_comparison = len(fields["comparisons"])
+        return response
+
+
+@caught_by("reads_carry_the_turn_and_a_reader_hands_it_on")
+def reads_without_the_turn():
+    @replace(_caller.Caller, "call")
+    def _(right, caller, method, request, *args, **options):
+        if getattr(request, "within_run", False):
+            request.turn = b""
+        return right(caller, method, request, *args, **options)
+
+
+@caught_by("a_read_only_transaction_reads_a_snapshot_once")
+def read_only_transaction_takes_no_snapshot():
+    replace(_run_reads.SnapshotReads, "hold")(lambda *_: None)
+
+
+@caught_by("a_transaction_notices_a_twin_that_commits_first")
+def never_asks_for_its_idempotency_key():
+    replace(_runs.Runs, "_refuse_used_key")(lambda *_: None)
 
 
 @caught_by("deleting_an_object_of_version_zero_is_refused")
@@ -166,7 +240,7 @@ def trusts_a_lease_for_too_long():
 
 @caught_by("a_turn_is_awaited_and_used_once")
 def transaction_does_not_hand_its_turn_on():
-    replace(transaction.Transaction, "__init__")(lambda right, *args: right(*args[:3]))
+    replace(_commits.RunCommits, "__init__")(lambda right, *args: right(*args[:3], b"", args[4]))
 
 
 @caught_by("a_leader_gets_the_clusters_id_and_its_refusal_leads_to_the_endpoint")

@@ -33,7 +33,8 @@ module CollectionCommands
   def drop_collection(command) = @client.drop_collection(command[:collection], **command.within)
 
   def log_append(command)
-    options = command.within(:partition, :expected_offset, :spread, :quorum, time: :time_ms)
+    options = command.within(:partition, :expected_offset, :spread, :quorum, :idempotency_key,
+                             time: :time_ms)
     log(command).append(command[:stream], records(command), **options)
   end
 

@@ -6,26 +6,28 @@
 module KeyCommands
   READING = { at: :at, read_index: :read_index, at_least_version: :at_least_version,
               max_staleness: :staleness_ms }.freeze
+  WRITING = { lease: :lease, expires_in: :expires_after_ms, keep_expiry: :keep_expiry,
+              idempotency_key: :idempotency_key }.freeze
   CONDITIONS = %i[collection value version absent present].freeze
 
   # The four operations take a batch, a branch, a transaction or a pipeline instead of the client.
   def get(command, target = @client) = target.get(command[:key], **command.options(**READING))
 
   def set(command, target = @client)
-    target.set(command[:key], command[:value],
-               **command.options(:lease, :quorum, expires_in: :expires_after_ms))
+    target.set(command[:key], command[:value], **command.options(:quorum, **WRITING))
   end
 
   def cas(command, target = @client)
-    options = command.options(:expected_value, :expected_version, :expected_absent, :lease,
-                              expires_in: :expires_after_ms)
+    options = command.options(:expected_value, :expected_version, :expected_absent, **WRITING)
     target.compare_and_set(command[:key], command[:value], **options)
   end
 
-  def delete(command, target = @client) = target.delete(command[:key], **command.options)
+  def delete(command, target = @client)
+    target.delete(command[:key], **command.options(:idempotency_key))
+  end
 
   def atomic_add(command, target = @client)
-    options = command.options(expires_in: :expires_after_ms)
+    options = command.options(:idempotency_key, expires_in: :expires_after_ms)
     { sum: target.add(command[:key], command[:amount], **options) }
   end
 
@@ -58,7 +60,7 @@ module KeyCommands
   end
 
   def commit(command)
-    done = @client.commit(**command.within) do |commit|
+    done = @client.commit(**command.within(:idempotency_key)) do |commit|
       command.list(:comparisons).each { |one| commit.compare(one[:key], **one.pick(*CONDITIONS)) }
       add_all(command, :operations, commit)
       add_all(command, :otherwise, commit.otherwise)
@@ -68,16 +70,15 @@ module KeyCommands
   end
 
   def transaction(command)
-    runs = 0
-    reads = nil
-    @client.transaction(**command.within) do |transaction|
-      runs += 1
-      reads = []
-      command.list(:steps).each { |step| take_step(step, transaction, reads) }
+    runs = []
+    options = command.within(:read_only, :collections, :idempotency_key)
+    failed = begin
+      @client.transaction(**options) { take_steps(command, _1, runs.push([]).last) }
+      false
+    rescue Driver::Failed
+      true
     end
-    { runs:, reads:, failed: false }
-  rescue Driver::Failed
-    { runs:, reads:, failed: true }
+    { runs: runs.size, reads: runs.last, all_reads: runs.flatten(1), failed: }
   end
 
   def snapshot(command)
@@ -119,9 +120,19 @@ module KeyCommands
 
   def add_all(command, name, target) = command.list(name).each { public_send(_1[:op], _1, target) }
 
+  def take_steps(command, transaction, reads)
+    command.list(:steps).each do |step|
+      take_step(step, transaction, reads)
+    rescue Rasputin::Error
+      raise unless command[:swallow]
+    end
+  end
+
   def take_step(step, transaction, reads)
     case step[:op]
     when "get" then reads << get(step, transaction)
+    when "get_at_once" then reads.concat(get_at_once(step, transaction))
+    when "sleep" then sleep(step[:wait_ms])
     when "scan"
       rows = transaction.scan(**step.pick(:collection, :prefix, :limit))
       reads << rows.map { |key, value| { key:, value: } }
@@ -132,6 +143,17 @@ module KeyCommands
     when "fail" then raise Driver::Failed
     else public_send(step[:op], step, transaction)
     end
+  end
+
+  def get_at_once(step, transaction)
+    threads = step[:keys].map do |key|
+      Thread.new do
+        transaction.get(key.unpack1("m0"))
+      rescue Rasputin::Error => e
+        e
+      end
+    end
+    threads.map(&:value).each { |value| raise value if value.is_a?(Rasputin::Error) }
   end
 
   def append(step, target)

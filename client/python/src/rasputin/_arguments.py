@@ -58,6 +58,17 @@ def listed(name: str, items: Iterable[T]) -> list[T]:
     return _spent.drain(items)
 
 
+def idempotency_key(given: str | None) -> str:
+    """Returns the field. The API would take an empty key as none, and repeat the write [L-33]."""
+    if given is None:
+        return ""
+    if not isinstance(given, str):
+        raise TypeError(f"idempotency_key must be a str, not {type(given).__name__}")
+    if not given:
+        raise InvalidArgumentError("idempotency_key is empty; give it a name, or pass None")
+    return given
+
+
 def too_large(what: str, size: int, limit: int) -> InvalidArgumentError:
     """Returns the error that names a size and its limit."""
     return InvalidArgumentError(f"the {what} has {size} bytes, but the limit is {limit} bytes")

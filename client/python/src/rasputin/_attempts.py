@@ -41,7 +41,7 @@ class Attempts:
     bound_to: bytes | None = None
     # Refusals for overload end the call only at its timeout [L-16].
     outlasts_overload = False
-    # A conflict moves the deadline on to this time [L-21].
+    # A conflict or a wait in a burst moves the deadline on, up to this time [L-21].
     queued_deadline = -math.inf
     # The first attempt goes to the leader of this request's key [L-17].
     target: Message = None

@@ -54,7 +54,11 @@ def set_read_options(
 
 
 def set_fields(
-    key: Data, value: Data, expires_after: Duration | None, lease: LeaseOrId | None
+    key: Data,
+    value: Data,
+    expires_after: Duration | None,
+    lease: LeaseOrId | None,
+    keep_expiry: bool = False,
 ) -> Fields:
     """Returns the fields that SetRequest and SetOperation share."""
     fields: Fields = {"key": arguments.key(key), "value": arguments.value(value)}
@@ -62,6 +66,10 @@ def set_fields(
         fields["expires_after_ms"] = arguments.milliseconds("expires_after", expires_after)
     if lease is not None:
         fields["lease_id"] = arguments.lease_id(lease)
+    if keep_expiry:
+        if lease is not None:
+            raise InvalidArgumentError("keep_expiry keeps the key's own lease; leave out lease")
+        fields["keep_expiry"] = True
     return fields
 
 
@@ -110,12 +118,11 @@ def operation_fields(operation: Operation) -> Fields:
         raise InvalidArgumentError("a batch takes no Add; pass it to `commit`")
     if not isinstance(operation, Set | CompareAndSet):
         raise TypeError(f"expected an operation, not {type(operation).__name__}")
-    lease = operation.lease if isinstance(operation, Set) else None
-    fields = set_fields(operation.key, operation.value, operation.expires_after, lease)
+    write = operation.key, operation.value, operation.expires_after
     if isinstance(operation, Set):
-        return {"set": fields}
+        return {"set": set_fields(*write, operation.lease, operation.keep_expiry)}
     expected = operation.expected_value, operation.expected_version, operation.expected_absent
-    return {"cas": cas_fields(fields, *expected)}
+    return {"cas": cas_fields(set_fields(*write, None), *expected)}
 
 
 def batch_request(operations: Sequence[Operation], collection: str) -> Message:

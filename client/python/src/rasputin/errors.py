@@ -114,7 +114,7 @@ class NotFoundError(RasputinError):
 
 
 class AlreadyExistsError(RasputinError):
-    """A collection of another type has the name."""
+    """A collection of another type has the name, or the idempotency key was used before."""
 
     code, reason = Code.ALREADY_EXISTS, Reason.ALREADY_EXISTS
 

@@ -16,7 +16,7 @@ class Get:
 
 @dataclass(frozen=True, slots=True)
 class Set:
-    """Writes a key. Its result is a `SetResult`. A commit takes a lease, but a batch does not."""
+    """Writes a key. Its result is a `SetResult`. Only a commit takes `lease` and `keep_expiry`."""
 
     key: Data
     value: Data
@@ -24,6 +24,7 @@ class Set:
     collection: str = ""
     expires_after: Duration | None = None
     lease: LeaseOrId | None = None
+    keep_expiry: bool = False
 
 
 @dataclass(frozen=True, slots=True)

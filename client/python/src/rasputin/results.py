@@ -151,12 +151,14 @@ class CommitResult(Conditional):
         failed_comparison: The index of a comparison that failed, or None with success. Positions
             count behind the comparisons.
         appended: One item for each partition that got records.
+        repeated: The idempotency key was used before, and this is the answer of that commit.
     """
 
     version: int
     results: tuple[OperationResult, ...]
     failed_comparison: int | None
     appended: tuple[Appended, ...] = ()
+    repeated: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,8 +18,8 @@ module Rasputin
     def get(key, collection: nil) = push(collection, :get, Internal::Operations.key(key))
 
     # Adds a write as {Client#set} describes it, whose result is a {SetResult}.
-    def set(key, value, collection: nil, expires_in: nil, lease: nil)
-      push(collection, :set, Internal::Operations.set(key, value, expires_in, lease))
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false)
+      push(collection, :set, Internal::Operations.set(key, value, expires_in, lease, keep_expiry:))
     end
 
     # Adds a removal, whose result is a {DeleteResult}.

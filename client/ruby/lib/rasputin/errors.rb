@@ -44,7 +44,7 @@ module Rasputin
   # The collection does not exist, or the lease has ended. A missing key is not an error.
   class NotFoundError < Error; end
 
-  # A collection of another type has the name.
+  # A collection of another type has the name, or the idempotency key was used before.
   class AlreadyExistsError < Error; end
 
   # The state does not allow the call, or a required condition of a transaction does not hold.

@@ -95,11 +95,13 @@ module Rasputin
   #   @return [Integer, nil] the index of a comparison that failed; positions count behind them
   # @!attribute [r] appended
   #   @return [Array<LogAppended>] one for each partition that got records
+  # @!method repeated?
+  #   @return [Boolean] whether this is the answer of an earlier commit with the idempotency key
   class CommitResult < Value
-    fields :success?, :version, :results, :failed_comparison, :appended
+    fields :success?, :version, :results, :failed_comparison, :appended, :repeated?
 
-    # What was appended may be left out.
-    def self.new(appended: [], **) = super
+    # The last two fields may be left out.
+    def self.new(appended: [], repeated: false, **) = super
   end
 
   # One write or deletion that a subscription delivers.

@@ -31,10 +31,12 @@ module Rasputin
     # @param expected_offset [Integer, nil] appends only if the first record gets this offset
     # @param time [Time, nil] gives copied records their original time
     # @param quorum [Boolean] rules out an early answer
+    # @param idempotency_key [String, nil] see {Client#set}; not with +expected_offset+ or +time+
     # @return [AppendResult]
     def append(stream, records, partition: nil, expected_offset: nil, time: nil, quorum: false,
-               spread: false, timeout: nil)
+               spread: false, idempotency_key: nil, timeout: nil)
       fields = { records: Internal::LogMessages.records(records),
+                 idempotency_key: Internal::Arguments.idempotency_key(idempotency_key),
                  expected_offset: Internal::Arguments.number(expected_offset, "expected_offset"),
                  time_ms: Internal::Arguments.time(time, "time"),
                  durability: Internal::Arguments.durability(quorum), **place(stream) }

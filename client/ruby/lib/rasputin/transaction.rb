@@ -3,8 +3,9 @@
 # This file defines what the block of Client#transaction reads and writes through.
 
 module Rasputin
-  # One run of a transaction. It remembers what it has read, sees its own writes, and sends those
-  # only at its end. It is not thread-safe, and cannot be used after its block.
+  # One run of a transaction. It sees one state of the store and its own writes, and sends those
+  # only at its end. If a read raises {ConflictError}, the run is over, and the block runs again.
+  # Only its reads are thread-safe, and it cannot be used after its block.
   class Transaction
     # @api private
     def initialize(ledger)
@@ -25,9 +26,9 @@ module Rasputin
 
     # Writes a key at the end of the transaction, as {Client#set} describes it.
     # @return [nil]
-    def set(key, value, collection: nil, expires_in: nil, lease: nil)
-      @ledger.write(name_of(collection), :set,
-                    Internal::Operations.set(key, value, expires_in, lease))
+    def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false)
+      @ledger.set(name_of(collection),
+                  Internal::Operations.set(key, value, expires_in, lease, keep_expiry:))
     end
 
     # Removes a key at the end of the transaction.
@@ -72,9 +73,6 @@ module Rasputin
 
     private
 
-    def name_of(collection)
-      name = Internal::Arguments.collection(collection)
-      name.nil? || name.empty? ? "default" : name
-    end
+    def name_of(collection) = Internal::Arguments.full_collection(collection)
   end
 end

@@ -33,6 +33,8 @@ T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 P = ParamSpec("P")
 Future = asyncio.Future
+# Unlike a Lock, this is held while its holder waits.
+Mutex = asyncio.Lock
 Worker = asyncio.Task[None]
 INTERCEPTOR_KINDS = (grpc.aio.ClientInterceptor,)
 CANCELLATIONS = (asyncio.CancelledError,)

@@ -12,10 +12,12 @@ from rasputin._arguments import Data, Duration
 from rasputin._log_messages import append_fields
 from rasputin.aio._caller import Caller
 from rasputin.aio._changes import Subscription, Wait, Watch
+from rasputin.aio._commits import send_commit
 from rasputin.aio._draining import draining
 from rasputin.aio._feed import Feed
+from rasputin.aio._runs import Runs
 from rasputin.aio.cursor import Cursor, begun
-from rasputin.aio.transaction import Transaction, run, send_commit
+from rasputin.aio.transaction import Transaction
 from rasputin.errors import InvalidArgumentError
 from rasputin.logs import Append
 from rasputin.operations import (
@@ -39,20 +41,40 @@ class TransactionCalls:
     _caller: Caller
 
     async def transaction(
-        self, function: Callable[[Transaction], Awaitable[T]], *, timeout: Duration | None = None
+        self,
+        function: Callable[[Transaction], Awaitable[T]],
+        *,
+        read_only: bool = False,
+        collections: Iterable[str] = (),
+        idempotency_key: str | None = None,
+        timeout: Duration | None = None,
     ) -> T:
         """Runs a function as one transaction, and returns what the function returns.
 
-        If others change what it has read, the function runs again, so it must have no other
-        effects. No run begins after the timeout; `ConflictError` is raised instead. Each read and
-        the commit may take the timeout by themselves. If the function raises an error, nothing is
-        written and the error comes out. If its reads cannot be checked then, the error of that
-        check comes out instead.
+        Each run sees one state of the store. If others change what it has read, the function runs
+        again, so it must have no other effects. If it raises an error, nothing is written and the
+        error comes out.
 
-        Transactions that conflict on a key which they write take turns. Those have five minutes in
-        all, unless this call or the client names a timeout.
+        Args:
+            function: It takes a `Transaction`.
+            read_only: Runs the function exactly once, on a snapshot, with no limit on its reads.
+            collections: The collections of that snapshot. Without any, that is "default".
+            idempotency_key: Your own name for the transaction. For 24 hours after it has
+                committed, a call with this name writes nothing and raises `AlreadyExistsError`.
+            timeout: No run begins after this time; `ConflictError` is raised instead. Each read
+                and the commit may take it by themselves. A transaction that queues for a busy key
+                or in a burst has five minutes, unless this call or the client names a timeout.
         """
-        return await run(self._caller, function, timeout)
+        key = arguments.idempotency_key(idempotency_key)
+        names = [name or "default" for name in arguments.listed("collections", collections)]
+        if read_only and key:
+            raise InvalidArgumentError("a reader needs no idempotency_key; leave it out")
+        if names and not read_only:
+            raise InvalidArgumentError("collections needs read_only; pass both or neither")
+        runs = Runs(self._caller, timeout, key)
+        if read_only:
+            return await runs.read_only(function, names or ["default"])
+        return await runs.until_committed(function)
 
     async def add(
         self,
@@ -61,16 +83,18 @@ class TransactionCalls:
         *,
         collection: str = "",
         expires_after: Duration | None = None,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> int:
         """Adds to the number in a key, and returns the sum. Adds do not conflict with each other.
 
         The value is a decimal integer of 64 bits, and an absent key counts as 0. Any other value,
         or an overflow, raises `FailedPreconditionError`. `expires_after` applies only if the add
-        creates the key.
+        creates the key. See `set` for `idempotency_key`.
         """
         add = Add(key, amount, collection=collection, expires_after=expires_after)
         request = protocol.COMMIT.request(operations=messages.branch_fields([add]))
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return int((await send_commit(self._caller, request, timeout)).results[0].add.sum)
 
     @draining
@@ -82,12 +106,14 @@ class TransactionCalls:
         otherwise: Iterable[Get | Set | Delete | Add] = (),
         positions: Iterable[SetPosition] = (),
         appends: Iterable[Append] = (),
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> CommitResult:
         """Carries out the operations as one if all comparisons hold, and else those of `otherwise`.
 
         Gets see the state before the writes. The positions and appends go with the operations,
-        and the conditions of positions count as further comparisons.
+        and the conditions of positions count as further comparisons. Only a commit that succeeds
+        uses up its `idempotency_key`; see `set`. With one, `otherwise` must not write.
         """
         request = protocol.COMMIT.request(
             comparisons=[messages.comparison_fields(one) for one in _spent.drain(when)],
@@ -95,6 +121,7 @@ class TransactionCalls:
             otherwise=messages.branch_fields(_spent.drain(otherwise)),
             positions=[messages.position_fields(one) for one in _spent.drain(positions)],
             appends=append_fields(_spent.drain(appends)),
+            idempotency_key=arguments.idempotency_key(idempotency_key),
         )
         response = await send_commit(self._caller, request, timeout)
         branch = request.operations if response.success else request.otherwise
@@ -107,7 +134,9 @@ class TransactionCalls:
             Appended(one.collection, one.stream, one.partition, one.first_offset)
             for one in response.appended
         )
-        return CommitResult(response.success, response.version, tuple(results), failed, appended)
+        return CommitResult(
+            response.success, response.version, tuple(results), failed, appended, response.repeated
+        )
 
     async def snapshot(
         self,

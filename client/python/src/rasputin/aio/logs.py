@@ -65,6 +65,7 @@ class Logs:
         expected_offset: int | None = None,
         time: Time | None = None,
         quorum: bool = False,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> AppendResult:
         """Adds records to the end of a partition, all or none.
@@ -78,11 +79,13 @@ class Logs:
             expected_offset: Appends only if the first record gets this offset.
             time: Gives copied records their original time.
             quorum: Rules out an early answer.
+            idempotency_key: See `Client.set`. It excludes `expected_offset` and `time`.
             timeout: Replaces the client's timeout.
         """
         request = self._request(
             protocol.LOG_APPEND,
             stream,
+            idempotency_key=arguments.idempotency_key(idempotency_key),
             records=list(map(record_fields, arguments.listed("records", records))),
             time_ms=arguments.time_ms("time", time),
             durability=protocol.DURABILITY_QUORUM if quorum else 0,
@@ -323,6 +326,8 @@ class Logs:
         if not keys and (not spread or append.HasField("expected_offset")):
             return 0
         count = await self._partition_count(timeout)
+        if not keys and append.idempotency_key:
+            return partition_of(append.idempotency_key, count)
         if not keys:
             return next(self._turns) % count
         partitions = {partition_of(key, count) for key in keys}

@@ -29,9 +29,10 @@ class Gate:
         """Waits for the call's turn, or until no call has begun for `patience` seconds.
 
         The call gets the time back in which others began. It must leave, even after an exception.
-        Without a patience, it waits until its deadline and gets no time back.
+        Without a patience, it waits until its deadline. Only the commit of a transaction, which has
+        then queued, waits longer and gets the time back [L-21].
         """
-        came = time.monotonic()
+        came, latest = time.monotonic(), max(call.deadline, call.queued_deadline)
         with self._lock:
             if len(self._inside) < self._places:
                 self._inside.add(call)
@@ -39,7 +40,7 @@ class Gate:
             turn = self._line[call] = Scope(scope)
         try:
             while not turn.ended:
-                end = call.deadline if patience is None else max(came, self._last_begun) + patience
+                end = latest if patience is None else max(came, self._last_begun) + patience
                 left = end - time.monotonic()
                 if left <= 0:
                     break
@@ -48,7 +49,9 @@ class Gate:
             with self._lock:
                 self._line.pop(call, None)
             turn.end()
-        if patience is not None:
+        if patience is None:
+            call.deadline = min(call.deadline + time.monotonic() - came, latest)
+        else:
             call.deadline += max(self._last_begun - came, 0)
 
     def leave(self, call: Attempts, *, begun: bool = False) -> None:

@@ -62,7 +62,9 @@ class KeyCalls:
         collection: str = "",
         expires_after: Duration | None = None,
         lease: LeaseOrId | None = None,
+        keep_expiry: bool = False,
         quorum: bool = False,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> SetResult:
         """Writes a key, whatever was there.
@@ -73,11 +75,17 @@ class KeyCalls:
             collection: The name of the collection. Without it, that is "default".
             expires_after: The key expires after this time.
             lease: The key is deleted when this lease ends.
+            keep_expiry: An existing key keeps its expiry and its lease. `expires_after` then
+                applies only to a new key.
             quorum: Waits for a quorum also in a collection that allows early answers.
+            idempotency_key: Your own name for this write, of up to 256 bytes. For 24 hours, a
+                repeat from any process changes nothing and gets the first answer. Another write
+                with this name raises `AlreadyExistsError`.
             timeout: Replaces the client's timeout.
         """
-        fields = messages.set_fields(key, value, expires_after, lease)
+        fields = messages.set_fields(key, value, expires_after, lease, keep_expiry)
         request = messages.set_request(fields, collection, quorum)
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return messages.set_result(self._caller.write(protocol.SET, request, timeout))
 
     def compare_and_set(
@@ -91,19 +99,31 @@ class KeyCalls:
         collection: str = "",
         expires_after: Duration | None = None,
         lease: LeaseOrId | None = None,
+        keep_expiry: bool = False,
+        idempotency_key: str | None = None,
         timeout: Duration | None = None,
     ) -> CompareAndSetResult:
-        """Writes a key on exactly one of the `expected_` conditions. The result is true if so."""
-        fields = messages.set_fields(key, value, expires_after, lease)
+        """Writes a key on exactly one of the `expected_` conditions. The result is true if so.
+
+        The other options are as for `set`.
+        """
+        fields = messages.set_fields(key, value, expires_after, lease, keep_expiry)
         messages.cas_fields(fields, expected_value, expected_version, expected_absent)
         request = protocol.CAS.request(collection=collection, **fields)
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return messages.cas_result(self._caller.write(protocol.CAS, request, timeout))
 
     def delete(
-        self, key: Data, *, collection: str = "", timeout: Duration | None = None
+        self,
+        key: Data,
+        *,
+        collection: str = "",
+        idempotency_key: str | None = None,
+        timeout: Duration | None = None,
     ) -> DeleteResult:
-        """Removes a key. The result is true if it existed."""
+        """Removes a key. The result is true if it existed. The options are as for `set`."""
         request = protocol.DELETE.request(collection=collection, key=arguments.key(key))
+        request.idempotency_key = arguments.idempotency_key(idempotency_key)
         return messages.delete_result(self._caller.write(protocol.DELETE, request, timeout))
 
     def scan(

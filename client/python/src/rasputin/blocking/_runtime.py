@@ -21,6 +21,7 @@ from rasputin._intercepted_call import InterceptedCall
 T = TypeVar("T")
 Future = concurrent.futures.Future
 Lock = threading.RLock
+Mutex = threading.Lock
 Condition = threading.Condition
 # Nobody can cancel a thread.
 CANCELLATIONS: tuple[type[BaseException], ...] = ()

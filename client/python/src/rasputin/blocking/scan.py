@@ -45,6 +45,9 @@ class Pages:
                 "end": request.end,
             }
         self._held_at = 0.0
+        self._responses = 0
+        # If there has been a single response, it has read these keys at one instant.
+        self.covered: Message | None = None
         self._more = limit != 0 and not (request.end and request.start >= request.end)
         # This worker fetches the next page, in a scope that a cancelled reader ends.
         self._ahead: tuple[runtime.Worker, Scope] | None = None
@@ -96,6 +99,10 @@ class Pages:
             has_data=lambda response: bool(response.rows) or self._is_ahead(response.resume_key),
             bytes_max=_PAGE_BYTES_MAX,
         )
+        for response in responses:
+            self._responses += 1
+            single = self._responses == 1 and response.HasField("covered")
+            self.covered = response.covered if single else None
         values = not request.keys_only
         page = [
             Entry(

@@ -33,40 +33,51 @@ module Rasputin
       # Writes a key, whatever was there.
       # @param expires_in [Numeric, nil] the seconds after which the value expires
       # @param lease [ClientLease, Integer, nil] the lease, or its id, with which the key ends
+      # @param keep_expiry [Boolean] lets an existing key keep its expiry and its lease;
+      #   +expires_in+ then applies only to a new key
       # @param quorum [Boolean] rules out an early answer
+      # @param idempotency_key [String, nil] your own name for this write, of up to 256 bytes; for
+      #   24 hours, a repeat from any process changes nothing and gets the first answer
       # @return [SetResult]
-      def set(key, value, collection: nil, expires_in: nil, lease: nil, quorum: false, timeout: nil)
-        fields = Internal::Operations.set(key, value, expires_in, lease)
+      # @raise [AlreadyExistsError] if another write has used the idempotency key
+      def set(key, value, collection: nil, expires_in: nil, lease: nil, keep_expiry: false,
+              quorum: false, idempotency_key: nil, timeout: nil)
+        fields = Internal::Operations.set(key, value, expires_in, lease, keep_expiry:)
         fields[:durability] = Internal::Arguments.durability(quorum)
-        write_key(:set, fields, collection, timeout)
+        write_key(:set, fields, collection, idempotency_key, timeout)
       end
 
       # Writes a key on exactly one of three conditions. A failed condition is not an error.
       # @param expected_value [String, nil] the key must hold this value
       # @param expected_version [Integer, nil] the key must have this version
       # @param expected_absent [Boolean] the key must not exist
-      # @param expires_in [Numeric, nil] see {#set}, also for +lease+
+      # @param expires_in [Numeric, nil] see {#set}, also for the arguments that follow it
       # @return [CompareAndSetResult]
       def compare_and_set(key, value, collection: nil, expected_value: nil, expected_version: nil,
-                          expected_absent: false, expires_in: nil, lease: nil, timeout: nil)
+                          expected_absent: false, expires_in: nil, lease: nil, keep_expiry: false,
+                          idempotency_key: nil, timeout: nil)
         conditions = { expected_value:, expected_version:, expected_absent: }
         fields = Internal::Operations.cas(key, value, expires_in, lease, **conditions)
-        write_key(:cas, fields, collection, timeout)
+        Internal::Operations.keeping_expiry(fields) if keep_expiry
+        write_key(:cas, fields, collection, idempotency_key, timeout)
       end
 
       # Removes a key. A missing key is not an error.
+      # @param idempotency_key [String, nil] see {#set}
       # @return [DeleteResult]
-      def delete(key, collection: nil, timeout: nil)
-        write_key(:delete, Internal::Operations.key(key), collection, timeout)
+      def delete(key, collection: nil, idempotency_key: nil, timeout: nil)
+        write_key(:delete, Internal::Operations.key(key), collection, idempotency_key, timeout)
       end
 
       # Adds to the decimal integer of 64 bits that a key holds. An absent key counts as 0.
       # @param amount [Integer] it may be negative
       # @param expires_in [Numeric, nil] see {#set}; it applies only if the add creates the key
+      # @param idempotency_key [String, nil] see {#set}
       # @return [Integer] the sum
       # @raise [FailedPreconditionError] if the value is no such number, or the sum overflows
-      def add(key, amount, collection: nil, expires_in: nil, timeout: nil)
-        result, = commit(timeout:) { _1.add(key, amount, collection:, expires_in:) }.results
+      def add(key, amount, collection: nil, expires_in: nil, idempotency_key: nil, timeout: nil)
+        done = commit(idempotency_key:, timeout:) { _1.add(key, amount, collection:, expires_in:) }
+        result = done.results.first
         result.is_a?(Error) ? raise(result) : result.sum
       end
 
@@ -161,7 +172,8 @@ module Rasputin
         results.count(&:found?)
       end
 
-      def write_key(kind, fields, collection, timeout)
+      def write_key(kind, fields, collection, idempotency_key, timeout)
+        fields[:idempotency_key] = Internal::Arguments.idempotency_key(idempotency_key)
         fields[:collection] = Internal::Arguments.collection(collection)
         response = @transport.write(Internal::Api::KV[kind], fields, timeout)
         Internal::KeyMessages.result(kind, response.to_h, fields)

@@ -6,21 +6,35 @@ module Rasputin
   class Client
     # Transactions, commits and snapshots.
     module Transactions
-      # Runs the block, and commits its writes if nothing that it has read has changed. After a
-      # conflict the block runs again, so it should have no other effects. Transactions that
-      # conflict on a key which they write take turns, the oldest first.
+      # Runs the block, and commits its writes if nothing that it has read has changed. Each run
+      # sees one state of the store. After a conflict the block runs again, so it should have no
+      # other effects. Transactions that conflict on a key take turns, the oldest first.
       #
-      # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+. An
-      # error of the block comes out unless its reads were out of date, in which case it runs again.
+      # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+.
       # @example
       #   client.transaction { |txn| txn.set("visits", (txn.get("visits").to_i + 1).to_s) }
+      # @param read_only [Boolean] runs the block once, on a snapshot, with no limit on reads
+      # @param collections [Array<String>, nil] those of that snapshot; by default only "default"
+      # @param idempotency_key [String, nil] your own name for the transaction; see {#set}
       # @param timeout [Numeric, nil] the seconds for each call, after which no new run begins
       # @yieldparam transaction [Transaction]
-      # @return [Object] the value of the block in the run that has committed
+      # @return [Object] the value of the block in its last run
       # @raise [ConflictError] if each run until the timeout had a conflict
       # @raise [FailedPreconditionError] if a required condition or a position does not hold
-      def transaction(timeout: nil, &block)
-        Internal::TransactionRuns.new(@transport, timeout).run(&block)
+      # @raise [AlreadyExistsError] if a transaction with the idempotency key has committed before
+      def transaction(read_only: false, collections: nil, idempotency_key: nil, timeout: nil,
+                      &block)
+        key = Internal::Arguments.idempotency_key(idempotency_key)
+        names = Array(collections).map { Internal::Arguments.full_collection(_1) }
+        if read_only && key
+          Internal::Arguments.refuse("a reader needs no idempotency_key; leave it out")
+        elsif !read_only && names.any?
+          Internal::Arguments.refuse("collections needs read_only; pass both or neither")
+        end
+        runs = Internal::TransactionRuns.new(@transport, timeout, key)
+        return runs.until_committed(&block) unless read_only
+
+        runs.read_only(names.empty? ? ["default"] : names, &block)
       end
 
       # Runs one of two lists of operations atomically. A failed comparison is not an error.
@@ -29,15 +43,18 @@ module Rasputin
       #     commit.compare("lock", absent: true).set("lock", "mine", lease:)
       #     commit.otherwise.get("lock")
       #   end
+      # @param idempotency_key [String, nil] see {#set}; only a commit that succeeds uses it up, and
+      #   +otherwise+ must not write
       # @yieldparam commit [Commit]
       # @return [CommitResult]
-      def commit(timeout: nil)
+      def commit(idempotency_key: nil, timeout: nil)
         commit = Commit.new
         yield commit
         fields = { comparisons: commit.comparisons, operations: commit.operations,
                    otherwise: commit.otherwise.operations, positions: commit.positions,
-                   appends: commit.appends }
-        response = Internal::Ledger.commit(@transport, fields, timeout)
+                   appends: commit.appends,
+                   idempotency_key: Internal::Arguments.idempotency_key(idempotency_key) }
+        response = Internal::RunCommits.commit(@transport, fields, timeout)
         Internal::KeyMessages.committed(response, fields)
       end
 

@@ -42,6 +42,20 @@ module Rasputin
 
       def collection(given) = given.nil? ? nil : text(given, "collection")
 
+      # Names the default too, so that a transaction has one name for each collection.
+      def full_collection(given)
+        name = collection(given)
+        name.nil? || name.empty? ? "default" : name
+      end
+
+      # The API would take an empty key as none, and repeat the write [L-33].
+      def idempotency_key(given)
+        return if given.nil?
+
+        key = text(given, "idempotency_key")
+        key.empty? ? refuse("idempotency_key is empty; give it a name, or pass nil") : key
+      end
+
       # The first line is a shortcut for ordinary keys, which pipelines need.
       def key(given)
         return given.b if given.is_a?(String) && given.ascii_only? && Limits.key?(given)

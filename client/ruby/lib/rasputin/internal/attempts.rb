@@ -29,9 +29,11 @@ module Rasputin
       # The journal notes the time of the first failure here.
       attr_accessor :failing_since
 
-      # A conflict moves the deadline on to queued_deadline [L-21].
+      # A conflict moves the deadline on to queued_deadline [L-21]. A failure leaves the place,
+      # which is one of a CommitGate.
       def initialize(timeout, endpoints, write:, deadline: Clock.now + timeout,
-                     outlasts_overload: false, queued_deadline: deadline)
+                     outlasts_overload: false, queued_deadline: deadline, place: nil)
+        @place = place
         @queued_deadline = queued_deadline
         @deadline = deadline
         @time_min = Attempts.time_min(timeout)
@@ -53,6 +55,7 @@ module Rasputin
 
       # Notes how an attempt by this principal has failed.
       def note(failure, principal)
+        @place&.leave
         @last = failure
         @deadline = [@deadline, @queued_deadline].max if failure.reason == :conflict
         maybe_written! if failure.unknown?

@@ -75,6 +75,7 @@ module Rasputin
           outcome.is_a?(Failure) ? outcome.to_error : outcome
         end
         CommitResult.new(success:, version: response.version, results:,
+                         repeated: response.repeated,
                          appended: LogMessages.items([response], "appended", LogAppended),
                          failed_comparison: (response.failed_comparison unless success))
       end

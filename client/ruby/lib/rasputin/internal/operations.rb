@@ -19,11 +19,17 @@ module Rasputin
           at_least_version: Arguments.number(at_least_version, "at_least_version") }.compact
       end
 
-      def set(key, value, expires_in, lease)
+      def set(key, value, expires_in, lease, keep_expiry: false)
         fields = { key: Arguments.key(key), value: Arguments.value(value) }
         fields[:expires_after_ms] = Arguments.expiry(expires_in) unless expires_in.nil?
         fields[:lease_id] = Arguments.lease(lease) unless lease.nil?
-        fields
+        keep_expiry ? keeping_expiry(fields) : fields
+      end
+
+      def keeping_expiry(fields)
+        return fields.update(keep_expiry: true) unless fields[:lease_id]
+
+        Arguments.refuse("keep_expiry keeps the key's own lease; leave out lease")
       end
 
       def cas(key, value, expires_in, lease, expected_value:, expected_version:, expected_absent:)

@@ -24,6 +24,7 @@ module Rasputin
         return 0 if keys.empty? && (!spread || append[:expected_offset])
 
         count = count_of(collection, timeout)
+        keys << append[:idempotency_key] if keys.empty? && append[:idempotency_key]
         return @lock.synchronize { @turn += 1 } % count if keys.empty?
 
         partitions = keys.map { |key| Partitioner.of(key, count) }.uniq

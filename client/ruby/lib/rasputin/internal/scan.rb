@@ -38,7 +38,7 @@ module Rasputin
         @moving = fields[:reverse] ? :end : :start
         @left = limit || Float::INFINITY
         @ended = @left.zero? || Interval.empty?(*@rest.values)
-        @ahead = @held_at = nil
+        @ahead = @held_at = @covered = nil
       end
 
       def fetch
@@ -50,6 +50,12 @@ module Rasputin
         @ended = @left.zero? || page.resume.empty? || Interval.empty?(*@rest.values)
         @ahead = Task.new("scan") { read_page } unless @ended
         page.rows
+      end
+
+      # Tells whether a single response has read all these keys, and so at one instant.
+      def read_at_once?(start, stop)
+        first, last = @covered
+        !first.nil? && first <= start && (last.empty? || (!stop.empty? && stop <= last))
       end
 
       private
@@ -101,6 +107,7 @@ module Rasputin
 
       def add(page, response)
         keys_only = @fields[:keys_only]
+        @covered = @covered ? [] : [response.covered&.start, response.covered&.end]
         return pass(page, response.resume_key) if response.rows.empty?
 
         response.to_h[:rows].each do |row|

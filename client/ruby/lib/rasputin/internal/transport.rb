@@ -15,7 +15,7 @@ module Rasputin
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
-                         :producers, :pipelines, :turn_lines, :leaders, :nearest)
+                         :producers, :pipelines, :turn_lines, :leaders, :nearest, :commit_gate)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
@@ -59,6 +59,8 @@ module Rasputin
       def endpoints = state.endpoints
 
       def turn_lines = state.turn_lines
+
+      def commit_gate = state.commit_gate
 
       def crowd = state.crowd
 
@@ -220,7 +222,8 @@ module Rasputin
         end
         State.new(Process.pid, RequestIds.new, endpoints, scope, workers, connections,
                   Crowd.new(self), ObjectSpace::WeakMap.new, ObjectSpace::WeakMap.new,
-                  TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope))
+                  TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope),
+                  CommitGate.new)
       end
     end
   end

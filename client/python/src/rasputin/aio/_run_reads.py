@@ -1,0 +1,194 @@
+"""The two ways in which a run of a transaction reads one state of the store [L-31] [L-32].
+
+Neither knows the run's own writes. Collections are named in full here.
+"""
+
+import time
+from collections.abc import Iterable, Sequence
+
+from rasputin import _protocol as protocol
+from rasputin._kv_messages import Fields
+from rasputin._protocol import Message
+from rasputin.aio._caller import Caller
+from rasputin.aio._commits import RunCommits
+from rasputin.aio.scan import Pages, Scan
+from rasputin.errors import ConflictError, FailedPreconditionError, InvalidArgumentError
+from rasputin.results import Entry
+
+# These limits are those of rasputin/txn/v1/txn.proto.
+_INTERVAL_ROWS_MAX = 1000
+_KEY_BYTES_MAX = 1 << 20
+_HOLD_SECONDS_MIN = 60.0
+_HOLD_SECONDS_MAX = 600.0
+# With these words, an older node refuses `within_run`.
+_UNKNOWN_FIELD = "field 8 of CommitRequest"
+
+
+def _interval_comparisons(
+    name: str, start: bytes, end: bytes, seen: Iterable[Entry]
+) -> list[Fields]:
+    comparisons = []
+    rows: list[Fields] = []
+    for entry in seen:
+        if len(rows) == _INTERVAL_ROWS_MAX:
+            content = {"end": entry.key, "rows": rows}
+            comparisons.append({"collection": name, "key": start, "interval": content})
+            start, rows = entry.key, []
+        rows.append({"key": entry.key, "version": entry.version})
+    comparisons.append({"collection": name, "key": start, "interval": {"end": end, "rows": rows}})
+    return comparisons
+
+
+def _includes(span: Message, start: bytes, end: bytes) -> bool:
+    return bool(span.start <= start and (not span.end or b"" < end <= span.end))
+
+
+class CheckedReads:
+    """Reads the newest values, and has the cluster check that the earlier ones still hold.
+
+    The caller makes one read at a time. A scan counts as a read only after `protect`.
+    """
+
+    def __init__(self, commits: RunCommits) -> None:
+        self.comparisons: list[Fields] = []
+        self._commits = commits
+        self._values: dict[tuple[str, bytes], bytes | None] = {}
+        # If this is not empty, it stands for all the comparisons.
+        self._summary: Sequence[Message] = ()
+        self._within_run = True
+        # The last scan has read these keys at one instant.
+        self._covered: Message | None = None
+
+    def check_running(self) -> None:
+        """Fails if the run has met a conflict."""
+        if self._commits.conflict is not None:
+            raise ConflictError(
+                "others have changed what this run has read; let the function end to run it again"
+            )
+
+    def check_writable(self) -> None:
+        """Does nothing, because such a run may write."""
+
+    async def get(self, name: str, key: bytes) -> bytes | None:
+        """Returns the value of a key, or None if it is absent."""
+        if (name, key) in self._values:
+            return self._values[name, key]
+        if self.comparisons:
+            checked = await self._check([], [{"collection": name, "get": {"key": key}}])
+            response = checked.results[0].get
+        else:
+            request = protocol.GET.request(collection=name, key=key)
+            response = await self._commits.caller.call(protocol.GET, request, self._commits.timeout)
+        seen = {"version": response.version} if response.found else {"absent": True}
+        self.comparisons.append({"collection": name, "key": key, **seen})
+        self._values[name, key] = response.value if response.found else None
+        return self._values[name, key]
+
+    async def scan(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
+        """Returns rows that the function must not see before `protect`."""
+        request = protocol.SCAN.request(collection=name, start=start, end=end)
+        pages = Pages(self._commits.caller, request, self._commits.timeout, limit=limit)
+        seen = []
+        key_bytes = 0
+        async with Scan(pages) as scan:
+            async for entry in scan:
+                seen.append(entry)
+                key_bytes += len(entry.key)
+                if key_bytes > _KEY_BYTES_MAX:
+                    raise InvalidArgumentError(
+                        f"the scan has more than {_KEY_BYTES_MAX} bytes of keys, which a commit "
+                        "cannot compare; give it a limit, or use read_only"
+                    )
+        self._covered = pages.covered
+        return seen
+
+    async def protect(self, name: str, start: bytes, end: bytes, seen: Iterable[Entry]) -> None:
+        """Adds the part of the last scan on which its result depends."""
+        further = _interval_comparisons(name, start, end, seen)
+        if self.comparisons or self._covered is None or not _includes(self._covered, start, end):
+            await self._check(further, [])
+        self.comparisons += further
+
+    async def _check(self, further: list[Fields], gets: list[Fields]) -> Message:
+        while True:
+            summary, self._summary = self._summary, ()
+            try:
+                response = await self._commits.read(
+                    within_run=self._within_run,
+                    comparisons=[*(summary or self.comparisons), *further],
+                    operations=gets,
+                )
+            except InvalidArgumentError as error:
+                if not self._within_run or _UNKNOWN_FIELD not in error.message:
+                    raise
+                self._within_run = False
+                continue
+            if response.success:
+                self._summary = response.summary
+                return response
+            if response.failed_comparison >= len(summary):
+                self._commits.lose(response, within_run=self._within_run)
+                self.check_running()
+
+
+class SnapshotReads:
+    """Reads a snapshot of whole collections, and keeps it readable. Reads may overlap."""
+
+    def __init__(self, caller: Caller, timeout: float, names: Sequence[str]) -> None:
+        self._caller = caller
+        self._timeout = timeout
+        self._names = names
+        self._hold_seconds = min(max(timeout, _HOLD_SECONDS_MIN), _HOLD_SECONDS_MAX)
+        self._version = 0
+        self._held_at = 0.0
+
+    def check_running(self) -> None:
+        """Does nothing, because such a run meets no conflict."""
+
+    def check_writable(self) -> None:
+        """Always fails."""
+        raise FailedPreconditionError(
+            "a read-only transaction takes no writes or conditions; leave out read_only"
+        )
+
+    async def hold(self) -> None:
+        """Takes the snapshot, or prolongs it if that is due."""
+        now = time.monotonic()
+        if self._version and now - self._held_at < self._hold_seconds / 3:
+            return
+        request = protocol.SNAPSHOT.request(
+            intervals=[{"collection": name} for name in self._names],
+            at=self._version,
+            hold_ms=round(self._hold_seconds * 1000),
+        )
+        self._version = (await self._caller.call(protocol.SNAPSHOT, request, self._timeout)).version
+        self._held_at = now
+
+    async def get(self, name: str, key: bytes) -> bytes | None:
+        """Returns the value of a key, or None if it is absent."""
+        await self._prepare(name)
+        request = protocol.GET.request(collection=name, key=key, at=self._version)
+        response = await self._caller.call(protocol.GET, request, self._timeout)
+        return bytes(response.value) if response.found else None
+
+    async def scan(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
+        """Returns the rows of an interval."""
+        await self._prepare(name)
+        request = protocol.SCAN.request(collection=name, start=start, end=end, at=self._version)
+        seen = []
+        async with Scan(Pages(self._caller, request, self._timeout, limit=limit)) as scan:
+            async for entry in scan:
+                seen.append(entry)
+                await self.hold()
+        return seen
+
+    async def protect(self, name: str, start: bytes, end: bytes, seen: Iterable[Entry]) -> None:
+        """Does nothing, because a snapshot does not change."""
+
+    async def _prepare(self, name: str) -> None:
+        if name not in self._names:
+            raise InvalidArgumentError(
+                f"the read-only transaction has no snapshot of the collection {name}; "
+                "name it in `collections`"
+            )
+        await self.hold()

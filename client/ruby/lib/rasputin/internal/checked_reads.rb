@@ -1,0 +1,108 @@
+# frozen_string_literal: true
+
+# This file lets each run of a transaction read one state of the store [L-31].
+
+module Rasputin
+  module Internal
+    # It reads the newest values, and has the cluster check that the earlier ones still hold. Each
+    # read must lie within #in_order. A scan counts as a read only after #protect.
+    class CheckedReads
+      # These limits are those of rasputin/txn/v1/txn.proto.
+      INTERVAL_ROWS = 1000
+      KEY_BYTES = 1 << 20
+      # With these words, an older node refuses within_run.
+      UNKNOWN_FIELD = "field 8 of CommitRequest"
+
+      attr_reader :comparisons
+
+      def initialize(transport, timeout, commits)
+        @transport = transport
+        @timeout = timeout
+        @commits = commits
+        @lock = Mutex.new
+        @values = {}
+        @comparisons = []
+        # If this is not empty, it stands for all the comparisons.
+        @summary = []
+        @within_run = true
+        @scan = nil
+      end
+
+      def in_order(&) = @lock.synchronize(&)
+
+      def check_running
+        return unless @commits.conflict
+
+        raise ConflictError.new("others have changed what this run has read; let the block end " \
+                                "to run it again", code: :aborted, reason: :conflict)
+      end
+
+      def check_writable = nil
+
+      def get(collection, key)
+        @values.fetch([collection, key]) { |place| @values[place] = read(collection, key) }
+      end
+
+      # Returns rows that the block must not see before #protect.
+      def scan(collection, start, stop, limit)
+        bytes = 0
+        cursor = Cursor.new(@transport) do |scope|
+          @scan = Scan.new(@transport, scope, { collection:, start:, end: stop }, @timeout, limit:)
+        end
+        rows = cursor.take_while { |entry| (bytes += entry.key.bytesize) <= KEY_BYTES }
+        return rows if bytes <= KEY_BYTES
+
+        Arguments.refuse("the scan has more than #{KEY_BYTES} bytes of keys, which a commit " \
+                         "cannot compare; give it a limit, or use read_only")
+      end
+
+      # Adds the part of the last scan on which its result depends.
+      def protect(collection, start, stop, seen)
+        parts = seen.empty? ? [[]] : seen.each_slice(INTERVAL_ROWS).to_a
+        bounds = [start, *parts.drop(1).map { |part| part.first.key }, stop]
+        further = parts.each_with_index.map do |part, index|
+          Operations.interval(collection, bounds[index], bounds[index + 1], part)
+        end
+        check(further, []) unless @comparisons.empty? && @scan.read_at_once?(start, stop)
+        @comparisons.concat(further)
+      end
+
+      private
+
+      def read(collection, key)
+        found = if @comparisons.empty?
+                  @transport.call(Api::KV[:get], { collection:, key: }, @timeout)
+                else
+                  check([], [{ collection:, get: { key: } }]).results.first.get
+                end
+        expected = found.found ? { version: found.version } : { absent: true }
+        @comparisons << { collection:, key:, **expected }
+        found.value.freeze if found.found
+      end
+
+      def check(further, operations)
+        summary = @summary
+        @summary = []
+        response = ask((summary.empty? ? @comparisons : summary) + further, operations)
+        if response&.success
+          @summary = response.summary.to_a
+          return response
+        end
+        return check(further, operations) if !response || response.failed_comparison < summary.size
+
+        @commits.lose(response, within_run: @within_run)
+        check_running
+      end
+
+      # Returns nil if the node turns out to be an older one.
+      def ask(comparisons, operations)
+        @commits.read(within_run: @within_run, comparisons:, operations:)
+      rescue InvalidArgumentError => e
+        raise unless @within_run && e.message.include?(UNKNOWN_FIELD)
+
+        @within_run = false
+        nil
+      end
+    end
+  end
+end
