@@ -19,15 +19,16 @@ func (r OpResult) Sum() int64 {
 
 // Add adds to a key atomically, and returns the sum. The value is a decimal 64-bit integer as text,
 // and an absent key counts as 0. Any other value, or an overflow, gives [ErrFailedPrecondition]. It
-// takes [InCollection], and [WithTTL], which applies only if the add creates the key.
+// takes [InCollection], [WithIdempotencyKey], and [WithTTL], which applies only if the add creates
+// the key.
 func (c *Client) Add(ctx context.Context, key string, amount int64, options ...Option) (
 	int64, error) {
-	s, err := c.settings(options, "Add", deleteOptions|expiryOption)
+	s, err := c.settings(options, "Add", deleteOptions|expiryOption|idempotencyOption)
 	if err != nil {
 		return 0, err
 	}
 	add := AddOp(key, amount, WithTTL(durationOf(s.expiryMs)))
-	result, err := c.commit(ctx, &s, Commit{Then: []Op{add}}, new(turn))
+	result, err := c.commit(ctx, &s, Commit{Then: []Op{add}})
 	if err != nil {
 		return 0, err
 	} else if !result.Success {
@@ -44,6 +45,8 @@ func AddOp(key string, amount int64, options ...Option) Op {
 // Add is [Client.Add] for a transaction. It reads nothing, so it conflicts with nobody unless the
 // transaction also reads the key. It takes [InCollection] and [WithTTL].
 func (tx *Tx) Add(key string, amount int64, options ...Option) {
+	tx.lockToChange()
+	defer tx.mu.Unlock()
 	add := AddOp(key, amount, slices.Clone(options)...)
 	where := tx.placeOfWrite(add)
 	var err error

@@ -4,6 +4,7 @@ package rasputin
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -28,6 +29,8 @@ type plan struct {
 	queuedDeadline time.Time
 	// It is a read with a bound on its staleness, for which a near endpoint pays [L-25].
 	stale bool
+	// The first attempt waits for one of the places of commits.
+	needsPlace bool
 }
 
 // planFor returns the plan of a call on one key.
@@ -59,6 +62,14 @@ type attemptFunc func(ctx context.Context, l link) *failure
 func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 	now := time.Now()
 	a := beginAttempts(ctx, now, p.timeout)
+	leave := func() {}
+	if p.needsPlace {
+		if err := c.takePlace(ctx, p, &a); err != nil {
+			return err
+		}
+		now, leave = time.Now(), sync.OnceFunc(c.leavePlace)
+		defer leave()
+	}
 	for ; ; now = time.Now() {
 		if err := c.interruption(ctx); err != nil {
 			return a.end(err)
@@ -71,7 +82,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 			return err
 		}
 		f := c.attemptOnce(ctx, p, &a, credentials, attempt)
-		if f == nil {
+		if leave(); f == nil {
 			c.noteAnswer()
 			if p.stale {
 				c.seekNearest(now)

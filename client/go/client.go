@@ -76,6 +76,7 @@ type Client struct {
 	endpoints   *endpoints
 	credentials *credentialFiles
 	ids         requestIDs
+	places      chan struct{} // It has an item for each commit that makes its first attempt.
 	routes      routes
 	appendTurn  atomic.Uint64 // It counts the appends that have taken the partitions in turn.
 	partitions  sync.Map      // It maps the names of log collections to their partitionCount.
@@ -107,7 +108,8 @@ func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 	config.Timeout = cmp.Or(config.Timeout, 10*time.Second)
 	config.AttemptTimeout = cmp.Or(config.AttemptTimeout, 3*time.Second)
 	config.SilenceTimeout = cmp.Or(config.SilenceTimeout, 10*time.Second)
-	c := &Client{config: clientSettings{config, options}, delivery: delivery}
+	c := &Client{config: clientSettings{config, options}, delivery: delivery,
+		places: make(chan struct{}, commitPlaces)}
 	var err error
 	if c.endpoints, err = newEndpoints(config.Endpoints); err != nil {
 		return nil, err

@@ -10,6 +10,8 @@ import (
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 )
 
+const commitMethod = txnv1.TxnService_Commit_FullMethodName
+
 // Comparison is a condition on a key, for a commit or a transaction.
 type Comparison struct {
 	// Collection may be empty, which means the collection of the call.
@@ -46,49 +48,69 @@ type CommitResult struct {
 }
 
 // Commit compares, reads and writes several keys as one. A failed comparison is not an error. It
-// takes [InCollection] and [WithAppended]. To compute writes from reads, use [Client.Transact].
+// takes [InCollection], [WithAppended], [WithIdempotencyKey] and [WithRepeated]. To compute writes
+// from reads, use [Client.Transact].
 func (c *Client) Commit(ctx context.Context, commit Commit, options ...Option) (
 	CommitResult, error) {
-	s, err := c.settings(options, "Commit", collectionOption|appendedOption)
+	s, err := c.settings(options, "Commit",
+		collectionOption|appendedOption|idempotencyOption|repeatedOption)
 	if err != nil {
 		return CommitResult{}, err
 	}
-	return c.commit(ctx, &s, commit, new(turn))
+	return c.commit(ctx, &s, commit)
 }
 
-// commit uses the turn up, and notes there where the next one can be had.
-func (c *Client) commit(ctx context.Context, s *settings, commit Commit, t *turn) (
-	CommitResult, error) {
-	request, err := commit.request(s.collection)
+func (c *Client) commit(ctx context.Context, s *settings, commit Commit) (CommitResult, error) {
+	response, err := c.sendCommit(ctx, s, commit, new(turn))
 	if err != nil {
 		return CommitResult{}, err
 	}
-	request.Turn = t.granted
-	p := s.plan
-	p.queuedDeadline = t.deadline
-	const method = txnv1.TxnService_Commit_FullMethodName
-	var response txnv1.CommitResponse
-	writes := len(request.Positions) > 0 ||
-		slices.ContainsFunc(commit.Then, Op.writes) || slices.ContainsFunc(commit.Else, Op.writes)
-	if writes {
-		err = c.write(ctx, p, method, &request.RequestId, request, &response)
-	} else {
-		err = c.call(ctx, p, method, request, &response)
+	if response.Repeated && len(commit.Then) == 0 {
+		response.Results = nil // This commit has only asked, and they belong to the first one.
 	}
-	if err != nil {
-		return CommitResult{}, err
-	}
-	*t = turn{queue: response.Queue}
-	result, f := commit.result(&response)
-	if f != nil && writes {
+	result, f := commit.result(response)
+	if f != nil && commit.writes(s) {
 		return CommitResult{}, f.err.afterUnknown()
 	} else if f != nil {
 		return CommitResult{}, f.err
 	}
 	if s.appended != nil {
-		*s.appended = appendedOf(&response)
+		*s.appended = appendedOf(response)
+	}
+	if s.repeated != nil {
+		*s.repeated = response.Repeated
 	}
 	return result, nil
+}
+
+// sendCommit uses the turn up, and notes there where the next one can be had.
+func (c *Client) sendCommit(ctx context.Context, s *settings, commit Commit, t *turn) (
+	*txnv1.CommitResponse, error) {
+	request, err := commit.request(s.collection)
+	if err != nil {
+		return nil, err
+	}
+	request.Turn, request.IdempotencyKey = t.granted, s.idempotencyKey
+	p, response := s.plan, new(txnv1.CommitResponse)
+	p.queuedDeadline = t.deadline
+	if commit.writes(s) {
+		p.needsPlace = len(t.granted) == 0 // Others wait for the end of a turn.
+		err = c.write(ctx, p, commitMethod, &request.RequestId, request, response)
+	} else {
+		err = c.call(ctx, p, commitMethod, request, response)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.noteAnswer(request, response)
+	return response, nil
+}
+
+// writes counts an idempotency key too, unless the commit has nothing else and so only asks.
+func (c Commit) writes(s *settings) bool {
+	return len(c.Positions) > 0 ||
+		slices.ContainsFunc(c.Then, Op.writes) || slices.ContainsFunc(c.Else, Op.writes) ||
+		s.idempotencyKey != "" && len(c.If)+len(c.Then)+len(c.Else) > 0
 }
 
 func (c Commit) request(collection string) (*txnv1.CommitRequest, error) {

@@ -56,7 +56,8 @@ var (
 	ErrInvalidArgument = errors.New("rasputin: invalid argument")
 	// ErrNotFound means that a collection does not exist, or that a client lease has ended.
 	ErrNotFound = errors.New("rasputin: not found")
-	// ErrAlreadyExists means that a collection of another type has the name.
+	// ErrAlreadyExists means that a collection of another type has the name, or that an
+	// idempotency key was used before.
 	ErrAlreadyExists = errors.New("rasputin: already exists")
 	// ErrFailedPrecondition means that the state of the cluster or a required condition is in the
 	// way.

@@ -12,7 +12,7 @@ import (
 const (
 	// Only sets can be answered early, so the other writes have the quorum that they may ask for.
 	deleteOptions = collectionOption | quorumOption
-	setOptions    = deleteOptions | expiryOption | leaseOption
+	setOptions    = deleteOptions | expiryOption | leaseOption | keepExpiryOption
 )
 
 // Get reads a key. If the key does not exist, [Entry.Found] is false and there is no error. It
@@ -35,11 +35,11 @@ func (c *Client) get(ctx context.Context, s *settings, key string) (Entry, error
 	return entryOf(key, &response), nil
 }
 
-// Set writes a key, whatever it held. It takes [InCollection], [WithTTL], [WithLease] and
-// [WithQuorum].
+// Set writes a key, whatever it held. It takes [InCollection], [WithTTL], [WithLease],
+// [WithKeepExpiry], [WithQuorum] and [WithIdempotencyKey].
 func (c *Client) Set(ctx context.Context, key string, value []byte, options ...Option) (
 	SetResult, error) {
-	s, err := c.settings(options, "Set", setOptions)
+	s, err := c.settings(options, "Set", setOptions|idempotencyOption)
 	if err := cmp.Or(err, checkKeyAndValue(key, value)); err != nil {
 		return SetResult{}, err
 	}
@@ -57,7 +57,7 @@ func (c *Client) Set(ctx context.Context, key string, value []byte, options ...O
 // the options of [Client.Set].
 func (c *Client) CompareAndSet(ctx context.Context, key string, value []byte, condition Condition,
 	options ...Option) (CompareAndSetResult, error) {
-	s, err := c.settings(options, "CompareAndSet", setOptions)
+	s, err := c.settings(options, "CompareAndSet", setOptions|idempotencyOption)
 	if err := cmp.Or(err, checkCompareAndSet(key, value, condition)); err != nil {
 		return CompareAndSetResult{}, err
 	}
@@ -70,9 +70,10 @@ func (c *Client) CompareAndSet(ctx context.Context, key string, value []byte, co
 	return compareAndSetResultOf(response), nil
 }
 
-// Delete removes a key. A missing key is not an error. It takes [InCollection] and [WithQuorum].
+// Delete removes a key. A missing key is not an error. It takes [InCollection], [WithQuorum] and
+// [WithIdempotencyKey].
 func (c *Client) Delete(ctx context.Context, key string, options ...Option) (DeleteResult, error) {
-	s, err := c.settings(options, "Delete", deleteOptions)
+	s, err := c.settings(options, "Delete", deleteOptions|idempotencyOption)
 	if err := cmp.Or(err, checkKey(key)); err != nil {
 		return DeleteResult{}, err
 	}
@@ -99,12 +100,14 @@ func (s *settings) getRequest(key string) *kvv1.GetRequest {
 
 func (s *settings) setRequest(key string, value []byte) *kvv1.SetRequest {
 	return &kvv1.SetRequest{Collection: s.collection, Key: []byte(key), Value: value,
-		ExpiresAfterMs: s.expiryMs, LeaseId: s.lease, Durability: s.durability}
+		ExpiresAfterMs: s.expiryMs, LeaseId: s.lease, Durability: s.durability,
+		KeepExpiry: s.has(keepExpiryOption), IdempotencyKey: s.idempotencyKey}
 }
 
 func (s *settings) compareAndSetRequest(key string, value []byte, c Condition) *kvv1.CasRequest {
 	request := &kvv1.CasRequest{Collection: s.collection, Key: []byte(key), Value: value,
-		ExpiresAfterMs: s.expiryMs, LeaseId: s.lease}
+		ExpiresAfterMs: s.expiryMs, LeaseId: s.lease, KeepExpiry: s.has(keepExpiryOption),
+		IdempotencyKey: s.idempotencyKey}
 	switch c.kind {
 	case ifValue:
 		request.Expected = &kvv1.CasRequest_ExpectedValue{ExpectedValue: c.value}
@@ -117,5 +120,6 @@ func (s *settings) compareAndSetRequest(key string, value []byte, c Condition) *
 }
 
 func (s *settings) deleteRequest(key string) *kvv1.DeleteRequest {
-	return &kvv1.DeleteRequest{Collection: s.collection, Key: []byte(key)}
+	return &kvv1.DeleteRequest{Collection: s.collection, Key: []byte(key),
+		IdempotencyKey: s.idempotencyKey}
 }

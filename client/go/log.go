@@ -92,11 +92,12 @@ func PartitionOf(key string, count int) int {
 
 // Append adds 1 to 1,024 records to the end of one partition, all or none. Their keys choose the
 // partition and must agree on it, and appends without any key go to partition 0. It takes
-// [InPartition], [WithSpread], [WithQuorum], [WithRecordTime] and [WithExpectedOffset].
+// [InPartition], [WithSpread], [WithQuorum], [WithRecordTime], [WithExpectedOffset] and
+// [WithIdempotencyKey].
 func (l *Log) Append(ctx context.Context, stream string, records []Record, options ...Option) (
 	AppendResult, error) {
-	s, err := l.client.settings(options, "Append",
-		partitionOption|expectedOffsetOption|quorumOption|spreadOption|recordTimeOption)
+	s, err := l.client.settings(options, "Append", partitionOption|expectedOffsetOption|
+		quorumOption|spreadOption|recordTimeOption|idempotencyOption)
 	if err == nil && !s.has(partitionOption) {
 		s.partition, err = l.choosePartition(ctx, &s, records)
 	}
@@ -104,7 +105,8 @@ func (l *Log) Append(ctx context.Context, stream string, records []Record, optio
 		return AppendResult{}, err
 	}
 	request := &logv1.AppendRequest{Collection: l.collection, Stream: []byte(stream),
-		Partition: uint32(s.partition), Durability: s.durability, TimeMs: s.recordTimeMs}
+		Partition: uint32(s.partition), Durability: s.durability, TimeMs: s.recordTimeMs,
+		IdempotencyKey: s.idempotencyKey}
 	for _, record := range records {
 		request.Records = append(request.Records, record.encode())
 	}
@@ -148,7 +150,9 @@ func (l *Log) choosePartition(ctx context.Context, s *settings, records []Record
 	if err != nil {
 		return 0, err
 	}
-	if first < 0 {
+	if first < 0 && s.idempotencyKey != "" { // A repeat must choose the same partition.
+		return PartitionOf(s.idempotencyKey, count), nil
+	} else if first < 0 {
 		return int((l.client.appendTurn.Add(1) - 1) % uint64(count)), nil
 	}
 	partition := PartitionOf(records[first].Key, count)

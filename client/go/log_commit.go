@@ -45,7 +45,8 @@ type LogAppended struct {
 // Append adds records to a stream if the transaction commits, and places them as [AppendOp] says.
 // It takes [InPartition].
 func (tx *Tx) Append(collection, stream string, records []Record, options ...Option) {
-	tx.checkOpen()
+	tx.lockToChange()
+	defer tx.mu.Unlock()
 	_, err := settings{}.with(options, "Tx.Append", partitionOption)
 	if tx.mistake = cmp.Or(tx.mistake, err); len(records) == 0 {
 		return

@@ -22,6 +22,8 @@ type Op struct {
 	options   []Option
 }
 
+const inCommitOptions = collectionOption | leaseOption | keepExpiryOption
+
 type opKind uint8
 
 const (
@@ -36,7 +38,8 @@ const (
 // GetOp reads a key. In a commit it takes [InCollection].
 func GetOp(key string, options ...Option) Op { return Op{kind: getOp, key: key, options: options} }
 
-// SetOp writes a key. It takes [WithTTL], and in a commit also [InCollection] and [WithLease].
+// SetOp writes a key. It takes [WithTTL], and in a commit also [InCollection], [WithLease] and
+// [WithKeepExpiry].
 func SetOp(key string, value []byte, options ...Option) Op {
 	return Op{kind: setOp, key: key, value: value, options: options}
 }
@@ -117,14 +120,14 @@ func (op Op) inBatch() (*kvv1.BatchOperation, error) {
 }
 
 func (op Op) inCommit(collection string) (*txnv1.Operation, error) {
-	s, err := op.settings("this operation of a commit", collection, collectionOption|leaseOption)
+	s, err := op.settings("this operation of a commit", collection, inCommitOptions)
 	key, encoded := []byte(op.key), &txnv1.Operation{Collection: s.collection}
 	switch op.kind {
 	case getOp:
 		encoded.Operation = &txnv1.Operation_Get{Get: &kvv1.GetOperation{Key: key}}
 	case setOp:
-		encoded.Operation = &txnv1.Operation_Set{Set: &kvv1.SetOperation{
-			Key: key, Value: op.value, ExpiresAfterMs: s.expiryMs, LeaseId: s.lease}}
+		encoded.Operation = &txnv1.Operation_Set{Set: &kvv1.SetOperation{Key: key, Value: op.value,
+			ExpiresAfterMs: s.expiryMs, LeaseId: s.lease, KeepExpiry: s.has(keepExpiryOption)}}
 	case compareAndSetOp:
 		err = invalid("a commit takes no CompareAndSetOp; use a Comparison and SetOp")
 	case deleteOp:

@@ -58,6 +58,10 @@ const (
 	groupOption
 	appendedOption
 	patternOption
+	keepExpiryOption
+	idempotencyOption
+	repeatedOption
+	readOnlyOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -80,6 +84,9 @@ type settings struct {
 	group                              string
 	creation                           *CollectionOptions
 	appended                           *[]LogAppended
+	repeated                           *bool
+	idempotencyKey                     string
+	readCollections                    []string
 	patterns                           []labelPattern
 	holder                             []byte
 	maxBytes                           int
@@ -106,6 +113,9 @@ func (s settings) with(options []Option, call string, allowed optionKinds) (sett
 		if option.apply != nil {
 			option.apply(&changed)
 		}
+	}
+	if changed.has(keepExpiryOption) && changed.has(leaseOption) {
+		return s, invalid("WithKeepExpiry also keeps the key's lease; leave it or WithLease out")
 	}
 	return changed, nil
 }
@@ -188,6 +198,10 @@ func WithLease(id LeaseID) Option {
 	return Option{"WithLease", leaseOption, checkNotZero("the lease", id),
 		func(s *settings) { s.lease = uint64(id) }}
 }
+
+// WithKeepExpiry lets a key that exists keep its expiry and its lease. [WithTTL] then applies only
+// if the write creates the key. It excludes [WithLease], and a batch refuses it.
+func WithKeepExpiry() Option { return Option{name: "WithKeepExpiry", kind: keepExpiryOption} }
 
 // WithQuorum waits for a quorum even in a collection that allows early answers.
 func WithQuorum() Option {

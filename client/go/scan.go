@@ -53,23 +53,32 @@ func iterate[T any](refusal error, run func(yield func(T) bool) error) iter.Seq2
 
 func (c *Client) scan(ctx context.Context, s settings, interval Interval,
 	yield func(Entry) bool) error {
+	return c.newPageReader(s, interval).each(ctx, yield)
+}
+
+func (c *Client) newPageReader(s settings, interval Interval) *pageReader {
 	interval.Collection = cmp.Or(interval.Collection, s.collection)
-	reader := &pageReader{client: c, settings: s, whole: interval, rest: interval}
+	return &pageReader{client: c, settings: s, whole: interval, rest: interval}
+}
+
+// each reads the next page while yield takes the entries of the present one.
+func (r *pageReader) each(ctx context.Context, yield func(Entry) bool) error {
+	c, s := r.client, &r.settings
 	if s.has(snapshotOption) {
-		if err := reader.holdSnapshot(ctx); err != nil {
+		if err := r.holdSnapshot(ctx); err != nil {
 			return err
 		}
 		if s.snapshotVersion != nil {
-			*s.snapshotVersion = Version(reader.settings.at)
+			*s.snapshotVersion = Version(s.at)
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	next := make(chan page, 1)
-	for current := reader.read(ctx); ; current = <-next {
-		more := current.err == nil && !reader.done
+	for current := r.read(ctx); ; current = <-next {
+		more := current.err == nil && !r.done
 		if more {
-			if err := c.spawn(func() { next <- reader.read(ctx) }); err != nil {
+			if err := c.spawn(func() { next <- r.read(ctx) }); err != nil {
 				return err
 			}
 		}
@@ -100,6 +109,9 @@ type pageReader struct {
 	count    uint64
 	heldAt   time.Time
 	done     bool
+	answered bool
+	// instant is the version of an ascending scan that one response has covered, and otherwise 0.
+	instant Version
 }
 
 // holdSnapshot takes the snapshot, or prolongs it.
@@ -161,6 +173,11 @@ func (r *pageReader) take(response *kvv1.ScanResponse, p *page) bool {
 			ReadVersion: Version(response.ReadVersion)})
 		p.bytes += len(row.Key) + len(row.Value)
 	}
+	// A node sends no response for an empty range, so even the only one may cover just a part.
+	if r.instant = 0; !r.answered && string(response.Covered.GetStart()) == r.whole.Start {
+		r.instant = Version(response.ReadVersion)
+	}
+	r.answered = true
 	r.count += uint64(len(response.Rows))
 	r.done = !response.More || r.settings.limit != 0 && r.count >= r.settings.limit
 	switch reverse, resume := r.settings.has(reverseOption), string(response.ResumeKey); {

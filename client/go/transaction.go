@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,16 +22,22 @@ const (
 	commitKeyBytesMax = 1 << 20
 )
 
-// Tx is one run of a transaction's function. It sees its own writes, which take effect only when
-// the function has returned nil. It is not safe for concurrent use, and ends with the function.
+// Tx is one run of a transaction's function. All its reads show one state of the store, together
+// with its own writes, which take effect only when the function has returned nil. Concurrent calls
+// run one after another. It ends with the function.
 //
-// The methods without a result check their arguments, and a mistake fails the transaction.
+// If an earlier read is out of date, a read gives [ErrConflict], and so do all later ones. Return
+// that error, and the function runs again. The methods without a result check their arguments, and
+// a mistake fails the transaction.
 type Tx struct {
-	client    *Client
-	settings  settings
+	client   *Client
+	settings settings
+	snapshot *heldSnapshot // Only a read-only transaction has one.
+
+	mu        sync.Mutex
 	known     map[place]Entry
 	writes    map[place]Op
-	reads     []Comparison
+	reads     runReads
 	required  []Comparison
 	positions []LogPosition
 	appends   []Op
@@ -40,38 +48,55 @@ type Tx struct {
 
 type place struct{ collection, key string }
 
-func placeOf(collection, key string) place { return place{cmp.Or(collection, "default"), key} }
+func placeOf(collection, key string) place { return place{fullName(collection), key} }
+
+func fullName(collection string) string { return cmp.Or(collection, "default") }
+
+func (c *Client) newTx(s settings, t turn) *Tx {
+	tx := &Tx{client: c, settings: s, known: map[place]Entry{}, writes: map[place]Op{}, turn: t}
+	tx.reads = runReads{client: c, turn: &tx.turn}
+	return tx
+}
 
 // Transact runs a function as a strictly serializable transaction, and returns the version of its
-// commit. That is 0 if the function has neither read nor written.
+// commit, or else of the state that it has read. That is 0 if it has neither read nor written. It
+// takes [InCollection], [WithReadOnly] and [WithIdempotencyKey].
 //
-// If something that the function has read changes before the commit, it runs again, so it should
-// have no other effects. When the timeout has passed, the error is [ErrConflict]. If the function
-// returns an error, nothing is written, and Transact returns that error unless the reads were out
-// of date. An unknown outcome never leads to another run. It takes [InCollection].
+// If something that the function has read changes before its last read, or before the commit of its
+// writes, it runs again, so it should have no other effects. When the timeout has passed, the error
+// is [ErrConflict]. If the function returns an error of its own, nothing is written, and Transact
+// returns that error. An unknown outcome never leads to another run.
 //
-// Transactions that collide on a key which they write queue for it, and the oldest goes first. They
-// then have five minutes, unless the call or the client names a timeout.
+// Transactions that collide on a key queue for it, and the oldest goes first. They then have five
+// minutes, unless the call or the client names a timeout, or a run outlasts its turn of about 2 s.
 func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, options ...Option) (
 	Version, error) {
-	s, err := c.settings(options, "Transact", collectionOption)
+	s, err := c.settings(options, "Transact", collectionOption|readOnlyOption|idempotencyOption)
 	if err := cmp.Or(err, c.ended(ctx)); err != nil {
 		return 0, err
+	} else if s.has(readOnlyOption) {
+		return c.transactReadOnly(ctx, s, function)
 	}
 	began := time.Now()
 	runs := beginAttempts(ctx, began, s.plan.timeout)
 	queued := beginAttempts(ctx, began, c.deliveryTimeout(&s))
+	if err := c.checkUnused(ctx, &s); err != nil {
+		return 0, err
+	}
 	var granted []byte
 	for waits := 0; ; waits++ {
-		tx := &Tx{client: c, settings: s, known: map[place]Entry{}, writes: map[place]Op{}}
-		tx.turn, granted = turn{granted: granted, deadline: queued.deadline}, nil
+		tx := c.newTx(s, turn{granted: granted, deadline: queued.deadline})
 		version, outdated, err := tx.finish(ctx, function(tx))
 		if !outdated {
 			return version, err
+		} else if tx.turn.tooSlow != "" && time.Since(began) >= s.plan.timeout {
+			return 0, tx.turn.lastConflict(waits + 1)
 		}
-		if len(tx.turn.queue) > 0 {
-			runs = queued
-			granted = c.awaitTurn(ctx, s.plan, tx.turn.queue, began, &runs)
+		if granted = nil; len(tx.turn.queue) > 0 {
+			granted, err = c.awaitTurn(ctx, s.plan, tx.turn.queue, began, &queued)
+			if !errors.Is(err, ErrPermissionDenied) {
+				runs = queued
+			}
 			if err := c.interruption(ctx); err != nil {
 				return 0, err
 			} else if granted != nil {
@@ -81,9 +106,7 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 		left := time.Until(runs.deadline)
 		wait, ok := waitBeforeRepeat(waits, conflictWaitMax, 0, left)
 		if !ok || left-wait < runs.least {
-			return 0, newError(codes.Aborted, ReasonConflict, "others have changed what the "+
-				"transaction read, in each of its %d runs", waits+1).
-				because(context.DeadlineExceeded)
+			return 0, tx.turn.lastConflict(waits + 1)
 		}
 		c.sleep(ctx, wait)
 		if err := c.ended(ctx); err != nil {
@@ -92,73 +115,107 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 	}
 }
 
-// finish commits, or after an error of the function only checks whether its reads still hold.
-func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated bool, _ error) {
+// end waits for a call that is under way, and returns the error of the run.
+func (tx *Tx) end(failed error) error {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
 	tx.ended = true
-	if failed = cmp.Or(failed, tx.mistake); failed != nil {
-		if len(tx.reads) == 0 {
-			return 0, false, failed
-		}
-		result, err := tx.client.commit(ctx, &tx.settings, Commit{If: tx.reads}, &tx.turn)
-		return 0, err == nil && !result.Success, failed
+	return cmp.Or(failed, tx.mistake)
+}
+
+// finish commits if the run needs that, and in any case ends its turn.
+func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated bool, _ error) {
+	failed = tx.end(failed)
+	parts := len(tx.writes) + len(tx.appends) + len(tx.positions) + len(tx.required)
+	if tx.reads.lost == nil && failed == nil && parts > 0 {
+		return tx.commit(ctx)
 	}
-	commit := Commit{If: slices.Concat(tx.required, tx.reads), Positions: tx.positions,
+	tx.client.endTurn(ctx, tx.settings.plan, tx.turn.granted)
+	switch {
+	case errors.Is(failed, ErrOutcomeUnknown):
+		return 0, false, failed
+	case tx.reads.lost != nil:
+		return 0, true, nil
+	case failed != nil:
+		return 0, false, tx.unlessCommitted(ctx, failed)
+	}
+	return tx.reads.finalVersion(ctx, &tx.settings), false, nil
+}
+
+func (tx *Tx) commit(ctx context.Context) (_ Version, outdated bool, _ error) {
+	commit := Commit{If: slices.Concat(tx.required, tx.reads.all), Positions: tx.positions,
 		Then: tx.appends}
 	for _, where := range slices.SortedFunc(maps.Keys(tx.writes), comparePlaces) {
 		commit.Then = append(commit.Then, tx.writes[where])
 	}
-	if len(commit.If)+len(commit.Then)+len(commit.Positions) == 0 {
-		return 0, false, nil
+	response, err := tx.client.sendCommit(ctx, &tx.settings, commit, &tx.turn)
+	unmet := func(format string, arguments ...any) error {
+		return tx.unlessCommitted(ctx, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
+			format+", so nothing was written", arguments...))
 	}
-	result, err := tx.client.commit(ctx, &tx.settings, commit, &tx.turn)
-	switch {
-	case err != nil || result.Success:
-		return result.Version, false, err
-	case result.FailedComparison < len(tx.required):
-		return 0, false, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
-			"required condition %d does not hold, so nothing was written",
-			result.FailedComparison+1)
-	case result.FailedComparison >= len(commit.If):
-		return 0, false, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
-			"the claim or the position of a partition has changed, so nothing was written")
+	switch failed := int(response.GetFailedComparison()); {
+	case response.GetRepeated(),
+		tx.settings.has(idempotencyOption) && errors.Is(err, ErrAlreadyExists):
+		return 0, false, committedBefore()
+	case err != nil || response.Success:
+		return Version(response.GetVersion()), false, err
+	case failed < len(tx.required):
+		return 0, false, unmet("required condition %d does not hold", failed+1)
+	case failed >= len(commit.If):
+		return 0, false, unmet("the claim or the position of a partition has changed")
 	}
 	return 0, true, nil
+}
+
+// unlessCommitted returns a run's error, unless that may come from the writes of a twin.
+func (tx *Tx) unlessCommitted(ctx context.Context, failed error) error {
+	return cmp.Or(tx.client.checkUnused(ctx, &tx.settings), failed)
 }
 
 func comparePlaces(a, b place) int {
 	return cmp.Or(cmp.Compare(a.collection, b.collection), cmp.Compare(a.key, b.key))
 }
 
-func (tx *Tx) checkOpen() {
+// lock begins a call of the function, which must then unlock the mutex.
+func (tx *Tx) lock() {
+	tx.mu.Lock()
 	if tx.ended {
+		tx.mu.Unlock()
 		panic("rasputin: a Tx was used after its function had returned")
+	}
+}
+
+// lockToChange is lock for a call that adds to the commit.
+func (tx *Tx) lockToChange() {
+	tx.lock()
+	if tx.snapshot != nil {
+		tx.mistake = cmp.Or(tx.mistake, refusedByReadOnly())
 	}
 }
 
 // Get reads a key, and gives the same answer each time. An entry that the transaction has written
 // itself has no version yet. It takes [InCollection].
 func (tx *Tx) Get(ctx context.Context, key string, options ...Option) (Entry, error) {
-	tx.checkOpen()
+	tx.lock()
+	defer tx.mu.Unlock()
 	s, err := tx.settings.with(options, "Tx.Get", collectionOption|timeoutOption)
-	if err := cmp.Or(err, checkKey(key)); err != nil {
+	if err := cmp.Or(tx.reads.lost, err, checkKey(key)); err != nil {
 		return Entry{}, err
 	}
-	where := placeOf(s.collection, key)
+	if s.collection = fullName(s.collection); tx.snapshot != nil {
+		return tx.snapshot.get(ctx, &s, key)
+	}
+	where := place{s.collection, key}
 	op, written := tx.writes[where]
 	if written && op.kind != addOp {
 		return op.writtenEntry(), nil
 	}
 	entry, ok := tx.known[where]
 	if !ok {
-		if entry, err = tx.client.get(ctx, &s, key); err != nil {
+		if entry, err = tx.reads.get(ctx, &s, key); err != nil {
 			return Entry{}, err
 		}
-		condition := IfAbsent()
-		if entry.Found {
-			condition = IfVersion(entry.Version)
-		}
 		tx.known[where] = entry
-		tx.reads = append(tx.reads, Comparison{where.collection, key, condition})
 	}
 	if written {
 		return op.addedTo(entry)
@@ -172,20 +229,25 @@ func (op Op) writtenEntry() Entry {
 }
 
 // Scan reads an interval in ascending order, and protects it against new, changed and deleted keys.
-// The keys may have 1 MiB together. It takes [InCollection] and [WithLimit].
+// The keys may have 1 MiB together, except with [WithReadOnly]. It takes [InCollection] and
+// [WithLimit].
 func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([]Entry, error) {
-	tx.checkOpen()
+	tx.lock()
+	defer tx.mu.Unlock()
 	s, err := tx.settings.with(options, "Tx.Scan", collectionOption|limitOption|timeoutOption)
-	if err := cmp.Or(err, interval.check()); err != nil || interval.isEmpty() {
+	if err := cmp.Or(tx.reads.lost, err, interval.check()); err != nil || interval.isEmpty() {
 		return nil, err
 	}
-	interval.Collection = placeOf(cmp.Or(interval.Collection, s.collection), "").collection
+	s.collection = fullName(cmp.Or(interval.Collection, s.collection))
+	if interval.Collection = s.collection; tx.snapshot != nil {
+		return tx.snapshot.scan(ctx, s, interval)
+	}
 	limit := int(s.limit)
 	entries, deletions := tx.writtenIn(interval)
 	if limit != 0 {
 		s.limit += uint64(deletions)
 	}
-	stored, err := tx.readStored(ctx, s, interval)
+	stored, instant, err := tx.readStored(ctx, s, interval)
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +266,9 @@ func (tx *Tx) Scan(ctx context.Context, interval Interval, options ...Option) ([
 		interval.End = keyAfter(entries[limit-1].Key)
 		stored = slices.DeleteFunc(stored, func(e Entry) bool { return !interval.contains(e.Key) })
 	}
-	tx.protect(interval, stored)
+	if err := tx.reads.addScan(ctx, &s, comparisonsOf(interval, stored), instant); err != nil {
+		return nil, err
+	}
 	for i, entry := range entries {
 		if op := tx.writes[place{interval.Collection, entry.Key}]; op.kind == addOp {
 			if entries[i], err = op.addedTo(replaced[entry.Key]); err != nil {
@@ -228,35 +292,39 @@ func (tx *Tx) writtenIn(interval Interval) (entries []Entry, deletions int) {
 	return entries, deletions
 }
 
-func (tx *Tx) readStored(ctx context.Context, s settings, interval Interval) ([]Entry, error) {
-	var stored []Entry
+// readStored also returns the version of the whole interval, if it was read at one instant.
+func (tx *Tx) readStored(ctx context.Context, s settings, interval Interval) (
+	stored []Entry, instant Version, _ error) {
 	keyBytes := 0
-	err := tx.client.scan(ctx, s, interval, func(entry Entry) bool {
+	reader := tx.client.newPageReader(s, interval)
+	err := reader.each(ctx, func(entry Entry) bool {
 		stored = append(stored, entry)
 		keyBytes += len(entry.Key)
 		return keyBytes <= commitKeyBytesMax
 	})
 	if keyBytes > commitKeyBytesMax {
-		return nil, invalid("the scan has more than %d bytes of keys, which a commit cannot "+
-			"compare; give it a limit, or read a snapshot", commitKeyBytesMax)
+		return nil, 0, invalid("the scan has more than %d bytes of keys, which a commit cannot "+
+			"compare; give it a limit, or use WithReadOnly", commitKeyBytesMax)
+	} else if err != nil {
+		return nil, 0, err
 	}
-	return stored, err
+	return stored, reader.instant, nil
 }
 
-// protect divides the interval into parts that a commit can compare.
-func (tx *Tx) protect(interval Interval, stored []Entry) {
+// comparisonsOf divides the interval into parts that a commit can compare.
+func comparisonsOf(interval Interval, stored []Entry) (parts []Comparison) {
 	start := interval.Start
 	for ; len(stored) > intervalRowsMax; stored = stored[intervalRowsMax:] {
 		end := stored[intervalRowsMax].Key
-		tx.reads = append(tx.reads,
+		parts = append(parts,
 			Comparison{interval.Collection, start, IfEntries(end, stored[:intervalRowsMax])})
 		start = end
 	}
-	tx.reads = append(tx.reads,
-		Comparison{interval.Collection, start, IfEntries(interval.End, stored)})
+	return append(parts, Comparison{interval.Collection, start, IfEntries(interval.End, stored)})
 }
 
-// Set writes a key. It takes [InCollection], [WithTTL] and [WithLease].
+// Set writes a key. It takes [InCollection], [WithTTL], [WithLease] and [WithKeepExpiry], which
+// keeps the expiry that the transaction's own writes have left.
 func (tx *Tx) Set(key string, value []byte, options ...Option) {
 	tx.write(SetOp(key, bytes.Clone(value), slices.Clone(options)...))
 }
@@ -266,13 +334,27 @@ func (tx *Tx) Delete(key string, options ...Option) {
 	tx.write(DeleteOp(key, slices.Clone(options)...))
 }
 
-func (tx *Tx) write(op Op) { tx.writes[tx.placeOfWrite(op)] = op }
+func (tx *Tx) write(op Op) {
+	tx.lockToChange()
+	defer tx.mu.Unlock()
+	where := tx.placeOfWrite(op)
+	keepsExpiry := func(option Option) bool { return option.kind == keepExpiryOption }
+	if slices.ContainsFunc(op.options, keepsExpiry) { // [L-34]
+		switch earlier := tx.writes[where]; earlier.kind {
+		case setOp:
+			op.options = earlier.options
+		case addOp:
+			op.options = append(earlier.options, WithKeepExpiry())
+		case deleteOp:
+			op.options = slices.DeleteFunc(op.options, keepsExpiry)
+		}
+	}
+	tx.writes[where] = op
+}
 
 // placeOfWrite also checks the operation.
 func (tx *Tx) placeOfWrite(op Op) place {
-	tx.checkOpen()
-	s, err := op.settings("this write of a transaction", tx.settings.collection,
-		collectionOption|leaseOption)
+	s, err := op.settings("this write of a transaction", tx.settings.collection, inCommitOptions)
 	tx.mistake = cmp.Or(tx.mistake, err)
 	return placeOf(s.collection, op.key)
 }
@@ -280,14 +362,16 @@ func (tx *Tx) placeOfWrite(op Op) place {
 // Require adds a condition that must hold at the commit, such as that a lock is still held. If it
 // does not, the transaction fails with [ErrFailedPrecondition] and does not run again.
 func (tx *Tx) Require(comparison Comparison) {
-	tx.checkOpen()
+	tx.lockToChange()
+	defer tx.mu.Unlock()
 	tx.required = append(tx.required, comparison)
 }
 
 // SetPosition moves a group of readers in a log together with the writes. If its conditions do not
 // hold, the transaction fails with [ErrFailedPrecondition].
 func (tx *Tx) SetPosition(position LogPosition) {
-	tx.checkOpen()
+	tx.lockToChange()
+	defer tx.mu.Unlock()
 	if expected := position.ExpectedOffset; expected != nil {
 		copied := *expected
 		position.ExpectedOffset = &copied

@@ -4,7 +4,10 @@ package rasputin
 
 import (
 	"context"
+	"fmt"
 	"time"
+
+	"google.golang.org/grpc/codes"
 
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 )
@@ -15,23 +18,51 @@ const turnAttemptTimeMin = 3 * time.Second
 // A turn is what one run of a transaction passes to the next.
 type turn struct {
 	queue, granted []byte
+	tooSlow        string
 	deadline       time.Time // It holds once the transaction has queued.
 }
 
-// awaitTurn returns nil after any failure, and when the time of the runs is over.
+// noteAnswer takes the call that has ended a run, and with it the turn if it carried one.
+func (t *turn) noteAnswer(request *txnv1.CommitRequest, response *txnv1.CommitResponse) {
+	if t.queue, t.tooSlow = response.Queue, response.TooSlow; len(request.Turn) > 0 {
+		t.granted = nil
+	}
+}
+
+// lastConflict returns the error of a transaction that gives up after this run.
+func (t *turn) lastConflict(runs int) error {
+	message := fmt.Sprintf("others have changed what the transaction read, in each of its %d runs",
+		runs)
+	if t.tooSlow != "" {
+		message += "; " + t.tooSlow
+	}
+	return newError(codes.Aborted, ReasonConflict, "%s", message).because(context.DeadlineExceeded)
+}
+
+// awaitTurn returns no turn after any failure, and when the time of the runs is over.
 func (c *Client) awaitTurn(ctx context.Context, p plan, queue []byte, began time.Time,
-	runs *attempts) []byte {
+	runs *attempts) ([]byte, error) {
 	p.lane, p.attemptTimeout = waitingCalls, max(p.attemptTimeout, turnAttemptTimeMin)
 	for time.Until(runs.deadline) >= runs.least {
 		p.timeout = min(p.timeout, time.Until(runs.deadline))
 		request := &txnv1.AwaitTurnRequest{Queue: queue, WaitedMs: milliseconds(time.Since(began))}
 		var response txnv1.AwaitTurnResponse
-		if c.call(ctx, p, txnv1.TxnService_AwaitTurn_FullMethodName, request, &response) != nil {
-			break
-		}
-		if len(response.Turn) > 0 {
-			return response.Turn
+		err := c.call(ctx, p, txnv1.TxnService_AwaitTurn_FullMethodName, request, &response)
+		if err != nil {
+			return nil, err
+		} else if len(response.Turn) > 0 {
+			return response.Turn, nil
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+// endTurn hands on the turn of a run without a commit, if it has one.
+func (c *Client) endTurn(ctx context.Context, p plan, granted []byte) {
+	if len(granted) > 0 {
+		p.timeout = min(p.timeout, p.attemptTimeout)
+		// After a failure the turn ends by itself.
+		_ = c.call(ctx, p, commitMethod, &txnv1.CommitRequest{Turn: granted},
+			new(txnv1.CommitResponse))
+	}
 }

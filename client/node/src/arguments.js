@@ -201,6 +201,30 @@ function expiry(options) {
   return positiveDuration(options.expiresAfterMs, 'expiresAfterMs');
 }
 
+/** @param {{keepExpiry?: boolean | undefined, lease?: unknown}} options */
+function keepExpiry(options) {
+  if (!options.keepExpiry) return undefined;
+  if (options.lease === undefined) return true;
+  throw invalid("keepExpiry also keeps the key's lease; leave it or the lease out");
+}
+
+/**
+ * Refuses an empty text, which the API would take for "none" [L-33].
+ * @param {{idempotencyKey?: string | undefined}} options
+ */
+function idempotencyKey(options) {
+  if (options.idempotencyKey !== '') return text(options.idempotencyKey, 'idempotencyKey');
+  throw invalid('idempotencyKey is empty; give it a text, or leave it out');
+}
+
+/**
+ * Checks the options of a write that travels with others.
+ * @param {Record<string, any>} given
+ */
+function asPart(given) {
+  without(given, ['idempotencyKey'], 'give it to a single write, a commit or a transaction');
+}
+
 /** @param {{readIndex?: boolean | undefined}} options */
 function consistency(options) {
   return options.readIndex ? CONSISTENCY_READ_INDEX : undefined;
@@ -220,6 +244,7 @@ module.exports = {
   KEY_BYTES_MAX,
   REQUEST_BYTES_MAX,
   amount,
+  asPart,
   bytes,
   checkSize,
   collection,
@@ -229,7 +254,9 @@ module.exports = {
   duration,
   expiry,
   id,
+  idempotencyKey,
   integer,
+  keepExpiry,
   key,
   list,
   options,

@@ -187,7 +187,9 @@ class Caller {
     let underWay = false;
     try {
       const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);
-      if (!free) await this.#gate.wait(repeats, scope);
+      // A write that began at the last moment would have an unknown outcome.
+      const reserveMs = plan.write ? Math.min(plan.timeoutMs / 8, plan.attemptMs) : 0;
+      if (!free) await this.#gate.wait(repeats, scope, reserveMs);
       for (;;) {
         scope.check();
         const leader = target && !repeats.last ? this.leaders?.find(target) : undefined;

@@ -28,7 +28,7 @@ const { Scan, countKeys, deleteInterval } = require('./scan');
 const { holdSnapshot } = require('./snapshots');
 const { consuming } = require('./spent');
 const { Timeseries } = require('./timeseries');
-const { runTransaction } = require('./transaction');
+const { runTransaction } = require('./transaction-runs');
 
 /** @import * as api from '../types' */
 
@@ -55,6 +55,7 @@ class Client {
   /** @type {api.Client['set']} */
   async set(key, value, options = {}) {
     const request = setRequest(key, value, options);
+    request.idempotencyKey = check.idempotencyKey(options);
     const response = await this.#caller.write(kv.Set, request, this.#caller.plan(options));
     return SET.resultOf(response, request.key);
   }
@@ -62,6 +63,7 @@ class Client {
   /** @type {api.Client['compareAndSet']} */
   async compareAndSet(key, value, options) {
     const request = casRequest(key, value, options ?? {});
+    request.idempotencyKey = check.idempotencyKey(options);
     const response = await this.#caller.write(kv.Cas, request, this.#caller.plan(options));
     return CAS.resultOf(response, request.key);
   }
@@ -69,15 +71,17 @@ class Client {
   /** @type {api.Client['delete']} */
   async delete(key, options = {}) {
     const request = keyRequest(key, options);
+    request.idempotencyKey = check.idempotencyKey(options);
     const response = await this.#caller.write(kv.Delete, request, this.#caller.plan(options));
     return DELETE.resultOf(response, request.key);
   }
 
   /** @type {api.Client['add']} */
   async add(key, amount, options = {}) {
+    const { idempotencyKey: _, ...ofTheAdd } = options;
     /** @type {api.FullCommit} */
-    const given = { operations: [{ ...options, type: 'add', key, amount }] };
-    const { results } = await commit(this.#caller, given, this.#caller.plan(options));
+    const given = { operations: [{ ...ofTheAdd, type: 'add', key, amount }] };
+    const { results } = await commit(this.#caller, given, options);
     return /** @type {api.AddResult} */ (results[0]).sum;
   }
 
@@ -108,13 +112,14 @@ class Client {
   /** @type {api.Client['pipeline']} */
   pipeline(options = {}) {
     check.without(options, ['collection'], 'name it in each operation');
+    check.asPart(options);
     return new Pipeline(this.#caller, this.#caller.plan(options, this.#caller.deliveryMs));
   }
 
   /** @type {api.Client['commit']} */
   async commit(given, options = {}) {
     check.without(options, ['collection'], 'name it in each comparison and operation');
-    return consuming(() => commit(this.#caller, given, this.#caller.plan(options)));
+    return consuming(() => commit(this.#caller, given, options));
   }
 
   /** @type {api.Client['transaction']} */

@@ -49,6 +49,7 @@ function positionOf(position) {
  * @param {api.LogAppend} append
  */
 function appendsOf(append) {
+  check.asPart(append);
   check.without(append, ['expectedOffset', 'spread', 'time'], 'use the append of a log');
   const request = {
     collection: check.required(check.collection(append), 'the collection of an append'),
@@ -69,6 +70,7 @@ function appendedOf({ collection, stream, partition, firstOffset }) {
  * @returns {ReturnType<typeof parseOperation>}
  */
 function parseStep(operation) {
+  check.asPart(operation ?? {});
   if (operation?.type !== 'add') return parseOperation(operation);
   return { kind: ADD, request: addRequest(operation.key, operation.amount, operation) };
 }
@@ -80,26 +82,30 @@ function operationOf({ kind, request }) {
 }
 
 /**
- * Sends a CommitRequest. One that only reads needs no id, and has no unknown outcome.
+ * Sends a CommitRequest. One that only reads needs no id, and has no unknown outcome. An
+ * idempotency key is written too, unless the request has nothing else and so only asks.
  * @param {Caller} caller
  * @param {Message} request
  * @param {Plan} plan
  */
 function sendCommit(caller, request, plan) {
   const { operations = [], otherwise = [], positions = [], appends = [] } = request;
+  const steps = [...operations, ...otherwise];
   const writes =
     positions.length + appends.length > 0 ||
-    [...operations, ...otherwise].some((each) => !each.get);
+    steps.some((each) => !each.get) ||
+    (request.idempotencyKey && (steps.length > 0 || request.comparisons?.length > 0));
   return writes ? caller.write(txn.Commit, request, plan) : caller.call(txn.Commit, request, plan);
 }
 
 /**
  * @param {Caller} caller
  * @param {api.FullCommit} given
- * @param {Plan} plan
+ * @param {api.CallOptions & api.Idempotent} options
  * @returns {Promise<api.CommitResult>}
  */
-async function commit(caller, given, plan) {
+async function commit(caller, given, options) {
+  const plan = caller.plan(options);
   // Under a misspelt name, comparisons would be dropped and the operations would always run.
   if (!given || Object.keys(given).some((name) => !PARTS.includes(name))) {
     throw invalid(`a commit must be an object with no other fields than ${PARTS.join(', ')}`);
@@ -112,13 +118,17 @@ async function commit(caller, given, plan) {
     otherwise: otherwise.map(operationOf),
     positions: check.list(given.positions ?? [], 'positions').map(positionOf),
     appends: check.list(given.appends ?? [], 'appends').flatMap(appendsOf),
+    idempotencyKey: check.idempotencyKey(options),
   };
   const response = await sendCommit(caller, request, plan);
-  const { success, version, failedComparison, results } = response;
+  const { success, version, failedComparison, repeated } = response;
+  // If this commit has only asked for its idempotency key, the results belong to the first one.
+  const results = repeated && operations.length === 0 ? [] : response.results;
   return {
     success,
     version: toBigInt(version),
     failedComparison: success ? undefined : failedComparison,
+    repeated,
     appended: response.appended.map(appendedOf),
     results: results.map((/** @type {Message} */ answer, /** @type {number} */ index) => {
       const { kind, request: sent } = (success ? operations : otherwise)[index];

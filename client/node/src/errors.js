@@ -106,6 +106,11 @@ function unmet(message) {
   return refusal(message, { code: 'FAILED_PRECONDITION', reason: 'FAILED_PRECONDITION' });
 }
 
+/** @param {string} message */
+function conflict(message) {
+  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
+}
+
 /** @param {string} what */
 function closed(what) {
   return new ClosedError(`the ${what} is closed`, { code: 'CANCELLED' });
@@ -131,6 +136,7 @@ module.exports = {
   UnauthenticatedError,
   UnavailableError,
   closed,
+  conflict,
   ignore,
   invalid,
   refusal,

@@ -26,21 +26,28 @@ class Gate {
   }
 
   /**
-   * Waits until the call has a place, or its time or its scope has ended.
+   * Waits until the call has a place, or its time or its scope has ended. A transaction has
+   * queued meanwhile, so its timeout begins anew within the time for that [L-21].
    * @param {Repeats} call
    * @param {Scope} scope
+   * @param {number} reserveMs The wait ends so long before the time of the call.
    * @returns {Promise<void>}
    */
-  wait(call, scope) {
+  wait(call, scope, reserveMs) {
+    const timeoutMs = call.deadline - performance.now();
+    const latest = Math.max(call.deadline, call.queuedDeadline);
     return new Promise((resolve) => {
       const wake = () => {
         forget();
         stop();
         this.#line.delete(call);
+        // A call that has got no place ends without an attempt.
+        const now = performance.now();
+        call.deadline = this.#inside.has(call) ? Math.min(latest, now + timeoutMs) : now;
         resolve();
       };
       const forget = scope.onEnd(wake);
-      const stop = startTimer(call.deadline - performance.now(), wake);
+      const stop = startTimer(latest - reserveMs - performance.now(), wake);
       this.#line.set(call, wake);
     });
   }

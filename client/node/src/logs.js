@@ -104,6 +104,7 @@ class Logs {
       expectedOffset: check.uint64(options.expectedOffset, 'expectedOffset'),
       durability: check.durability(options),
       timeMs: check.time(options.time, 'time'),
+      idempotencyKey: check.idempotencyKey(options),
     });
     request.partition =
       partitionIn(options) ?? (await this.#partitionOf(request, plan, options.spread));
@@ -132,6 +133,8 @@ class Logs {
     // A condition on a changing partition would be useless.
     if (keys.length === 0 && (!spread || append.expectedOffset !== undefined)) return 0;
     const count = await this.#partitions.get(this.#collection, plan);
+    // A repeat under an idempotency key must choose the same partition.
+    if (keys.length === 0 && append.idempotencyKey) keys.push(Buffer.from(append.idempotencyKey));
     if (keys.length === 0) return this.#partitions.turns++ % count;
     const [first, ...others] = keys.map((key) => partitionOf(key, count));
     if (others.every((other) => other === first)) return first;
@@ -141,6 +144,7 @@ class Logs {
   /** @type {api.Logs['producer']} */
   producer(stream, options = {}) {
     const plan = this.#caller.plan(options, this.#caller.deliveryMs);
+    check.asPart(options);
     const fields = this.#request(stream, { durability: check.durability(options) });
     return new Producer(this.#caller, fields, plan);
   }

@@ -51,6 +51,7 @@ function setRequest(key, value, options) {
     value: check.value(value),
     expiresAfterMs: check.expiry(options),
     leaseId: check.id(options.lease, 'lease'),
+    keepExpiry: check.keepExpiry(options),
     durability: check.durability(options),
     requestId: undefined,
   };
@@ -77,6 +78,7 @@ function casRequest(key, value, options) {
     expectedAbsent,
     expiresAfterMs: check.expiry(options),
     leaseId: check.id(options.lease, 'lease'),
+    keepExpiry: check.keepExpiry(options),
     requestId: undefined,
   };
 }

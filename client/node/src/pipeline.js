@@ -199,6 +199,7 @@ class Pipeline {
     try {
       this.#checkOpen();
       check.options(options);
+      check.asPart(options);
       const request = requestOf();
       const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.#timeoutMs;
       const signal = checkSignal(options.signal);

@@ -10,7 +10,7 @@ const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { entryOf, kv, readFields } = require('./operations');
 const { holdSnapshot } = require('./snapshots');
 const { collect } = require('./streams');
-const { toBuffer, toLong } = require('./wire');
+const { EMPTY, toBuffer, toLong } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -44,6 +44,9 @@ function weightOf(response, request) {
 
 /** The position of one scan. */
 class Pager {
+  /** One response has covered all that an ascending scan has read. */
+  ofOneInstant = false;
+  #answered = false;
   #heldAt = -Infinity;
   #finished;
   #caller;
@@ -109,6 +112,10 @@ class Pager {
     /** @type {api.PartialEntry[]} */
     const page = [];
     for (const response of responses) {
+      // A node sends no response for an empty range, so even the only one may cover just a part.
+      const start = toBuffer(response.covered?.start ?? EMPTY);
+      this.ofOneInstant = !this.#answered && start.equals(request.start);
+      this.#answered = true;
       for (const row of response.rows) page.push(entryOf(row, row.key));
     }
     if (request.keysOnly) for (const entry of page) entry.value = undefined;
@@ -188,4 +195,4 @@ function deleteInterval(caller, options) {
   });
 }
 
-module.exports = { Scan, countKeys, deleteInterval };
+module.exports = { Pager, Scan, countKeys, deleteInterval };

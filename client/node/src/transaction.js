@@ -1,23 +1,24 @@
-// Transactions: a run remembers its reads and writes, and commits if nothing that it has read has
-// changed. After a conflict the user's function runs again [L-11].
+// One run of a transaction, as its function sees it. The run remembers its reads and its writes,
+// which take effect only at the commit [L-11].
 'use strict';
 
-const { setImmediate: nextTurn } = require('node:timers/promises');
+const { setImmediate: nextIteration } = require('node:timers/promises');
 const { addRequest, joinAdd, valueAfter } = require('./adds');
 const check = require('./arguments');
-const { inScope } = require('./caller');
-const { appendsOf, comparisonOf, operationOf, positionOf, sendCommit } = require('./commit');
-const { ConflictError, RasputinError, invalid, unmet } = require('./errors');
+const { appendsOf, comparisonOf, operationOf, positionOf } = require('./commit');
+const { ignore, invalid, unmet } = require('./errors');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
-const { DELETE, SET, keyRequest, kv, setRequest } = require('./operations');
-const { Scan } = require('./scan');
-const { noting, spend } = require('./spent');
-const { Turns } = require('./turns');
-const { toBuffer, toLong } = require('./wire');
+const { DELETE, SET, keyRequest, setRequest } = require('./operations');
+const { Pager } = require('./scan');
+const { noting } = require('./spent');
+const { toLong } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
+/** @import { RasputinError } from './errors' */
+/** @import { HeldSnapshot } from './held-snapshot' */
 /** @import { Span } from './intervals' */
+/** @import { RunReads } from './run-reads' */
 /** @import { Message } from './wire' */
 
 // These limits are those of a commit.
@@ -37,8 +38,6 @@ class Footprint {
   /** @type {Message[]} */
   required = [];
   /** @type {Message[]} */
-  reads = [];
-  /** @type {Message[]} */
   positions = [];
   /** @type {Map<string, Message>} */
   writes = new Map();
@@ -49,15 +48,14 @@ class Footprint {
    * @type {object[]}
    */
   sources = [];
-  /**
-   * The next run waits in this queue, if the commit has named one.
-   * @type {Buffer | undefined}
-   */
-  queue;
 
-  /** @param {Buffer | undefined} turn */
-  constructor(turn) {
-    this.turn = turn;
+  /**
+   * @param {RunReads} reads
+   * @param {HeldSnapshot | undefined} snapshot takes their place in a read-only transaction.
+   */
+  constructor(reads, snapshot) {
+    this.reads = reads;
+    this.snapshot = snapshot;
   }
 
   /**
@@ -75,7 +73,7 @@ class Footprint {
    */
   async end() {
     this.ended = true;
-    if (this.#readsUnderWay.size > 0) await Promise.all(this.#readsUnderWay).then(nextTurn);
+    if (this.#readsUnderWay.size > 0) await Promise.all(this.#readsUnderWay).then(nextIteration);
     if (this.lateUse) throw this.lateUse;
   }
 
@@ -86,24 +84,38 @@ class Footprint {
       return write.collection === collection && key.compare(start) >= 0 && isBelow(key, end);
     });
   }
+}
 
-  /**
-   * Notes that a span holds exactly these entries.
-   * @param {Span} span
-   * @param {api.Entry[]} entries
-   */
-  protect({ collection, start, end }, entries) {
-    for (let first = 0; first === 0 || first < entries.length; first += INTERVAL_ROWS_MAX) {
-      const rows = entries
-        .slice(first, first + INTERVAL_ROWS_MAX)
-        .map(({ key, version }) => ({ key, version: toLong(version) }));
-      this.reads.push({
-        collection,
-        key: first === 0 ? start : entries[first].key,
-        interval: { end: entries[first + INTERVAL_ROWS_MAX]?.key ?? end, rows },
-      });
-    }
+/**
+ * Returns comparisons that hold while a span has exactly these entries.
+ * @param {Span} span
+ * @param {api.PartialEntry[]} entries
+ */
+function comparisonsOf({ collection, start, end }, entries) {
+  const parts = [];
+  for (let first = 0; first === 0 || first < entries.length; first += INTERVAL_ROWS_MAX) {
+    const rows = entries
+      .slice(first, first + INTERVAL_ROWS_MAX)
+      .map(({ key, version }) => ({ key, version: toLong(version) }));
+    parts.push({
+      collection,
+      key: first === 0 ? start : entries[first].key,
+      interval: { end: entries[first + INTERVAL_ROWS_MAX]?.key ?? end, rows },
+    });
   }
+  return parts;
+}
+
+/**
+ * Joins an earlier Operation and a set, which may keep the expiry that the former has left [L-34].
+ * @param {Message | undefined} earlier
+ * @param {Message} set
+ */
+function joinSet(earlier, set) {
+  if (!earlier || !set.keepExpiry) return set;
+  if (earlier.set) return { ...earlier.set, value: set.value };
+  if (earlier.add) return { ...set, expiresAfterMs: earlier.add.expiresAfterMs };
+  return { ...set, keepExpiry: undefined };
 }
 
 /** @param {Message} write is an Operation. */
@@ -113,7 +125,7 @@ function keyOf(write) {
 
 /**
  * Returns the rows after some writes, in order. A row keeps its `add`, which may fail.
- * @param {api.Entry[]} stored
+ * @param {api.PartialEntry[]} stored
  * @param {Message[]} writes
  */
 function overlay(stored, writes) {
@@ -156,89 +168,114 @@ class Transaction {
   }
 
   /** @type {api.Transaction['get']} */
-  async get(key, options = {}) {
+  get(key, options = {}) {
+    return this.#lenient(this.#get(key, options));
+  }
+
+  /** @type {api.Transaction['get']} */
+  async #get(key, options = {}) {
     const request = this.#inCollection(keyRequest(key, options));
+    const { reads, snapshot, writes } = this.#footprint;
+    if (snapshot) return this.#footprint.track(snapshot.get(request));
     const place = placeOf(request);
-    const own = this.#footprint.writes.get(place);
+    const own = writes.get(place);
     if (own && !own.add) return own.set ? Buffer.from(own.set.value) : null;
     if (!this.#values.has(place)) {
-      this.#values.set(place, this.#footprint.track(this.#read(request)));
+      const read = reads.get(request).catch((error) => {
+        this.#values.delete(place);
+        throw error;
+      });
+      this.#values.set(place, this.#footprint.track(read));
     }
     const value = await this.#values.get(place);
     if (own) return valueAfter(value, own.add);
     return value ? Buffer.from(value) : null;
   }
 
-  /** @param {Message} request */
-  async #read(request) {
-    const { found, version, value } = await this.#caller
-      .call(kv.Get, request, this.#plan)
-      .catch((error) => {
-        this.#values.delete(placeOf(request));
-        throw error;
-      });
-    this.#footprint.reads.push({ ...request, ...(found ? { version } : { absent: true }) });
-    return found ? toBuffer(value) : null;
+  /** @type {api.Transaction['scan']} */
+  scan(options = {}) {
+    return this.#lenient(this.#scan(options));
   }
 
   /** @type {api.Transaction['scan']} */
-  async scan(options = {}) {
+  async #scan(options = {}) {
     const span = this.#inCollection(spanOf(options));
     const limit = check.integer(options.limit, 'limit', 1);
     check.without(options, ['reverse'], 'a transaction scans in ascending order');
     if (!isBelow(span.start, span.end)) return [];
+    const { snapshot } = this.#footprint;
+    return this.#footprint.track(snapshot?.scan(span, limit) ?? this.#scanPresent(span, limit));
+  }
+
+  /**
+   * @param {Span} span
+   * @param {number | undefined} limit
+   */
+  async #scanPresent(span, limit) {
     const own = this.#footprint.writesIn(span);
     const deletions = own.filter((write) => write.delete).length;
-    const stored = await this.#footprint.track(this.#scanStored(span, limit && limit + deletions));
+    const pager = new Pager(this.#caller, { ...span, limit: limit && limit + deletions });
+    const stored = await this.#drain(pager);
     const rows = overlay(stored, own).slice(0, limit);
     // What lies behind the last row of a full result has no effect on it, and may change.
     const end = rows.length === limit ? keyAfter(rows[limit - 1].key) : span.end;
-    this.#footprint.protect(
-      { ...span, end },
-      stored.filter(({ key }) => isBelow(key, end)),
-    );
+    const seen = stored.filter(({ key }) => isBelow(key, end));
+    await this.#footprint.reads.addScan(comparisonsOf({ ...span, end }, seen), pager.ofOneInstant);
     return rows.map(({ key, value, add }) => ({
       key: Buffer.from(key),
       value: add ? valueAfter(value, add) : Buffer.from(value),
     }));
   }
 
-  /**
-   * @param {Span} span
-   * @param {number | undefined} limit
-   * @returns {Promise<api.Entry[]>}
-   */
-  async #scanStored(span, limit) {
+  /** @param {Pager} pager */
+  async #drain(pager) {
     const entries = [];
     let keyBytes = 0;
-    for await (const entry of new Scan(this.#caller, { ...span, limit }, this.#plan)) {
-      entries.push(entry);
-      keyBytes += entry.key.length;
+    for await (const page of pager.pages(this.#plan)) {
+      entries.push(...page);
+      for (const { key } of page) keyBytes += key.length;
       if (keyBytes > KEY_BYTES_MAX) {
         throw invalid(
           `the scan has more than ${KEY_BYTES_MAX} bytes of keys, which a commit cannot compare; ` +
-            'give it a limit, or read a snapshot',
+            'give it a limit, or use the option readOnly',
         );
       }
     }
     return entries;
   }
 
+  /**
+   * A conflict rejects all reads that are under way, but the function may await only the first.
+   * The others must not end the process as unhandled rejections.
+   * @template T
+   * @param {Promise<T>} read
+   */
+  #lenient(read) {
+    /** @type {Promise<T>} */
+    const given = read.catch((error) => {
+      if (this.#footprint.reads.lost) given.catch(ignore);
+      throw error;
+    });
+    return given;
+  }
+
   /** @type {api.Transaction['set']} */
   set(key, value, options = {}) {
-    const request = this.#inCollection(setRequest(key, value, options));
-    this.#footprint.writes.set(placeOf(request), operationOf({ kind: SET, request }));
+    const set = this.#change(setRequest(key, value, options), options);
+    const { writes } = this.#footprint;
+    const request = joinSet(writes.get(placeOf(set)), set);
+    writes.set(placeOf(set), operationOf({ kind: SET, request }));
   }
 
   /** @type {api.Transaction['delete']} */
   delete(key, options = {}) {
-    const request = this.#inCollection(keyRequest(key, options));
+    const request = this.#change(keyRequest(key, options), options);
     this.#footprint.writes.set(placeOf(request), operationOf({ kind: DELETE, request }));
   }
 
   /** @type {api.FullTransaction['add']} */
   add(key, amount, options = {}) {
-    const request = this.#inCollection(addRequest(key, amount, options));
+    const request = this.#change(addRequest(key, amount, options), options);
     const { writes } = this.#footprint;
     writes.set(placeOf(request), joinAdd(writes.get(placeOf(request)), request));
   }
@@ -248,18 +285,32 @@ class Transaction {
     check.options(options);
     const given = { ...options, collection, stream, records };
     for (const append of noting(this.#footprint.sources, () => appendsOf(given))) {
-      this.#footprint.appends.push(this.#inCollection(append));
+      this.#footprint.appends.push(this.#change(append));
     }
   }
 
   /** @type {api.Transaction['require']} */
   require(condition) {
-    this.#footprint.required.push(this.#inCollection(comparisonOf(condition)));
+    this.#footprint.required.push(this.#change(comparisonOf(condition)));
   }
 
   /** @type {api.Transaction['setPosition']} */
   setPosition(position) {
-    this.#footprint.positions.push(this.#inCollection(positionOf(position)));
+    this.#footprint.positions.push(this.#change(positionOf(position)));
+  }
+
+  /**
+   * Does what #inCollection does, for a part of the commit.
+   * @template {Message} T
+   * @param {T} request
+   */
+  #change(request, options = {}) {
+    check.asPart(options);
+    if (!this.#footprint.snapshot) return this.#inCollection(request);
+    throw unmet(
+      'a read-only transaction takes no writes, appends, positions or conditions; run it without ' +
+        'the option readOnly',
+    );
   }
 
   /**
@@ -268,6 +319,7 @@ class Transaction {
    * @param {T} request
    */
   #inCollection(request) {
+    if (this.#footprint.reads.lost) throw this.#footprint.reads.lost;
     if (this.#footprint.ended) {
       const message = 'the function of this transaction has returned; await all its work within it';
       this.#footprint.lateUse = unmet(message);
@@ -277,83 +329,4 @@ class Transaction {
   }
 }
 
-/**
- * Returns false if the reads are out of date.
- * @param {Caller} caller
- * @param {Footprint} footprint
- * @param {Plan} plan
- */
-async function commitRun(caller, footprint, plan) {
-  const { required, reads, writes, positions, appends, turn } = footprint;
-  const comparisons = [...required, ...reads];
-  if (comparisons.length + writes.size + positions.length + appends.length === 0) return true;
-  const request = { comparisons, operations: [...writes.values()], positions, appends, turn };
-  const { success, failedComparison, queue } = await sendCommit(caller, request, plan);
-  if (success) return true;
-  if (failedComparison < required.length) {
-    throw unmet(`required condition ${failedComparison + 1} does not hold, so nothing was written`);
-  }
-  if (positions.length > 0 && failedComparison >= comparisons.length) {
-    throw unmet('the claim or the position of a partition has changed, so nothing was written');
-  }
-  footprint.queue = queue;
-  return false;
-}
-
-/**
- * Says whether the error of a function may come from reads that never were one state.
- * @param {Caller} caller
- * @param {Footprint} footprint
- * @param {Plan} plan
- * @param {unknown} error
- */
-async function isOutOfDate(caller, { reads, turn }, plan, error) {
-  if (reads.length === 0 || (error instanceof RasputinError && error.outcomeUnknown)) return false;
-  try {
-    return !(await sendCommit(caller, { comparisons: [...reads], turn }, plan)).success;
-  } catch (unchecked) {
-    if (error instanceof RasputinError) return false;
-    throw unchecked;
-  }
-}
-
-/**
- * @template T
- * @param {Caller} caller
- * @param {api.TransactionBody<T>} body
- * @param {api.TransactionOptions} options
- * @returns {Promise<T>}
- */
-function runTransaction(caller, body, options) {
-  if (typeof body !== 'function') throw invalid('a transaction needs a function');
-  const collection = check.collection(options);
-  return inScope(caller.plan(options), async (plan) => {
-    const queuedMs = caller.plan(options, caller.deliveryMs).timeoutMs;
-    const turns = new Turns(caller, plan, queuedMs);
-    const committing = { ...plan, queuedDeadline: performance.now() + queuedMs };
-    /** @type {Buffer | undefined} */
-    let turn;
-    for (;;) {
-      const footprint = new Footprint(turn);
-      try {
-        const result = await plan.scope.race(
-          body(new Transaction(caller, plan, collection, footprint)),
-        );
-        await footprint.end();
-        if (await commitRun(caller, footprint, committing)) return result;
-        spend(footprint.sources);
-      } catch (error) {
-        const inBody = !footprint.ended;
-        footprint.ended = true;
-        spend(footprint.sources);
-        const again =
-          error instanceof ConflictError ||
-          (inBody && (await isOutOfDate(caller, footprint, committing, error)));
-        if (!again) throw error;
-      }
-      turn = await turns.next(footprint.queue);
-    }
-  });
-}
-
-module.exports = { runTransaction };
+module.exports = { Footprint, Transaction };

@@ -2,7 +2,7 @@
 'use strict';
 
 const { inScope } = require('./caller');
-const { refusal } = require('./errors');
+const { PermissionDeniedError, conflict } = require('./errors');
 const { nextWait } = require('./repeats');
 const { startTimer } = require('./scope');
 const { txn } = require('./snapshots');
@@ -15,14 +15,10 @@ const WAIT_MAX_MS = 64;
 // A node answers within about two seconds, so a shorter attempt would leave a healthy one.
 const ASKING = { attemptMs: 5000, timeoutMs: 10_000, lasting: true };
 
-function conflict() {
-  const message = 'others have changed what the transaction read, until its time was over';
-  return refusal(message, { code: 'ABORTED', reason: 'CONFLICT' });
-}
-
 class Turns {
   #beganAt = performance.now();
   #waits = 0;
+  #tooSlow = '';
   #caller;
   #plan;
   #allowedMs;
@@ -44,24 +40,36 @@ class Turns {
     return this.#beganAt + this.#allowedMs - performance.now();
   }
 
+  #lastConflict() {
+    const message = 'others have changed what the transaction read, until its time was over';
+    return conflict(this.#tooSlow ? `${message}; ${this.#tooSlow}` : message);
+  }
+
   /**
    * Waits until the next run may begin, and returns its turn if it has one.
-   * @param {Buffer | undefined} queue comes from the commit that has failed.
+   * @param {Message | undefined} defeat is the answer to the commit or the read that has failed.
    * @returns {Promise<Buffer | undefined>}
    */
-  async next(queue) {
+  async next(defeat) {
     this.#caller.journal.log('debug', 'a transaction has met a conflict');
+    this.#tooSlow = defeat?.tooSlow ?? '';
+    if (this.#tooSlow && performance.now() - this.#beganAt >= this.#plan.timeoutMs) {
+      throw this.#lastConflict();
+    }
+    const queue = defeat?.queue;
     if (queue?.length) {
+      const allowedBefore = this.#allowedMs;
       this.#allowedMs = this.#queuedMs;
       try {
         if (this.#leftMs > 0) return await inScope(this.#plan, (plan) => this.#await(queue, plan));
-      } catch {
+      } catch (error) {
         // Turns only save work, so the backoff takes their place.
         this.#plan.scope.check();
+        if (error instanceof PermissionDeniedError) this.#allowedMs = allowedBefore;
       }
     }
     const wait = nextWait(this.#waits++, 0, this.#leftMs, WAIT_MAX_MS);
-    if (wait === undefined) throw conflict();
+    if (wait === undefined) throw this.#lastConflict();
     await this.#plan.scope.sleep(wait);
     return undefined;
   }
@@ -71,7 +79,7 @@ class Turns {
    * @param {Plan} plan has a scope of its own.
    */
   async #await(queue, plan) {
-    plan.scope.onEnd(startTimer(this.#leftMs, () => plan.scope.end(conflict())));
+    plan.scope.onEnd(startTimer(this.#leftMs, () => plan.scope.end(this.#lastConflict())));
     await this.#caller.turnLines.reachFront(queue, this.#beganAt, plan.scope);
     /** @type {Attempt<Message>} */
     const attempt = ({ link, credentials }, ms, scope) => {

@@ -21,6 +21,7 @@ import type {
   DeleteResult,
   Entry,
   Expiry,
+  Idempotent,
   KeyCalls,
   PartialEntry,
   Pipeline,
@@ -123,7 +124,7 @@ export class Client implements KeyCalls, AsyncDisposable {
   add(
     key: Bytes,
     amount: bigint | number,
-    options?: CallOptions & InCollection & Expiry,
+    options?: CallOptions & InCollection & Expiry & Idempotent,
   ): Promise<bigint>;
   /** Counts the keys of an interval by scanning them without their values. */
   count(options?: CountOptions): Promise<number>;
@@ -145,12 +146,13 @@ export class Client implements KeyCalls, AsyncDisposable {
   pipeline(options?: CallOptions): Pipeline;
 
   /** Executes comparisons and operations as one. A failed comparison is not an error. */
-  commit(commit: FullCommit, options?: CallOptions): Promise<CommitResult>;
+  commit(commit: FullCommit, options?: CallOptions & Idempotent): Promise<CommitResult>;
   /**
    * Runs `body`, commits its writes if nothing that it has read has changed, and resolves to its
    * result. After a conflict `body` runs again, so it should have no other effects. If it throws,
    * nothing is written. The timeout applies to each read and commit, and no run begins after it.
-   * Transactions that conflict on a key which they write take turns, the oldest first.
+   * A run without writes needs no commit. Transactions that conflict on a key take turns of about
+   * two seconds, the oldest first.
    */
   transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T>;
   /** Chooses one version for the intervals, and keeps it readable. Pass it as `at` or `after`. */

@@ -45,6 +45,25 @@ export interface Leased {
   lease?: bigint | undefined;
 }
 
+/** Updates a value without changing when it ends. */
+export interface KeptExpiry {
+  /**
+   * A key that exists keeps its expiry and its lease, and `expiresAfterMs` applies only if the
+   * write creates the key. It excludes `lease`, and a batch refuses it.
+   */
+  keepExpiry?: boolean | undefined;
+}
+
+/** Makes a write safe to repeat. Batches, pipelines and producers refuse this. */
+export interface Idempotent {
+  /**
+   * This names the write with at most 256 bytes, such as the number of an order. For 24 hours after
+   * a success, a repeat from any process of the same user changes nothing and gets the first
+   * answer. Another write under that name, or a repeated transaction, gets `AlreadyExistsError`.
+   */
+  idempotencyKey?: string | undefined;
+}
+
 /** Says when a write may be answered. */
 export interface Durability {
   /** The answer waits for a quorum, even if the collection allows early answers. */
@@ -52,7 +71,14 @@ export interface Durability {
 }
 
 /** The options of a set. */
-export interface SetOptions extends CallOptions, InCollection, Expiry, Leased, Durability {}
+export interface SetOptions
+  extends CallOptions,
+    InCollection,
+    Expiry,
+    Leased,
+    Durability,
+    KeptExpiry,
+    Idempotent {}
 
 /** The result of a set. */
 export interface SetResult {
@@ -68,7 +94,13 @@ export type Expectation =
   | { expectedAbsent: true; expectedValue?: never; expectedVersion?: never };
 
 /** The options of a compare-and-set hold exactly one expectation. */
-export type CompareAndSetOptions = Expectation & CallOptions & InCollection & Expiry & Leased;
+export type CompareAndSetOptions = Expectation &
+  CallOptions &
+  InCollection &
+  Expiry &
+  Leased &
+  KeptExpiry &
+  Idempotent;
 
 /** Says whether the value was written, and what the key holds now. */
 export interface CompareAndSetResult {
@@ -84,7 +116,7 @@ export interface CompareAndSetResult {
 }
 
 /** The options of a delete. */
-export interface DeleteOptions extends CallOptions, InCollection {}
+export interface DeleteOptions extends CallOptions, InCollection, Idempotent {}
 
 /** Says what a delete has removed. */
 export interface DeleteResult {

@@ -1,7 +1,7 @@
 // The types for collections of the type `log`, which hold streams of records.
 
 import type { Bytes, CallOptions, Cursor, Offset, Time } from './basics';
-import type { Durability, ReadOptions } from './keys';
+import type { Durability, Idempotent, ReadOptions } from './keys';
 import type { LogPosition } from './transactions';
 
 /** A record to append. */
@@ -26,7 +26,7 @@ export interface LogRecord {
 }
 
 /** The options of an append. */
-export interface AppendOptions extends CallOptions, Durability {
+export interface AppendOptions extends CallOptions, Durability, Idempotent {
   /** The default is the partition of the records' keys, or 0 without keys. */
   partition?: number | undefined;
   /** Appends without keys and `expectedOffset` take the partitions in turn. */

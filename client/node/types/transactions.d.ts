@@ -1,7 +1,15 @@
 // The types for commits, transactions and snapshots.
 
 import type { Bytes, CallOptions, InCollection, Interval } from './basics';
-import type { DeleteResult, Expiry, Leased, PartialEntry, SetResult } from './keys';
+import type {
+  DeleteResult,
+  Expiry,
+  Idempotent,
+  KeptExpiry,
+  Leased,
+  PartialEntry,
+  SetResult,
+} from './keys';
 import type { NewPosition, NewRecord } from './logs';
 
 /** A key has this value or this version, or it is absent or present. */
@@ -16,7 +24,7 @@ export type Comparison = InCollection & { key: Bytes } & (
 export type CommitOperation = InCollection &
   (
     | { type: 'get'; key: Bytes }
-    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased)
+    | ({ type: 'set'; key: Bytes; value: Bytes } & Expiry & Leased & KeptExpiry)
     | { type: 'delete'; key: Bytes }
   );
 
@@ -83,12 +91,26 @@ export interface CommitResult {
   results: (PartialEntry | null | SetResult | DeleteResult | AddResult)[];
   /** There is one item for each partition that got records. The client always sets it. */
   appended?: LogAppended[];
+  /** The idempotency key was used before, and this is the first result. The client sets it. */
+  repeated?: boolean;
 }
 
 /** The options of a transaction. Its `collection` is the default of its reads and writes. */
-export interface TransactionOptions extends CallOptions, InCollection {}
+export interface TransactionOptions extends CallOptions, InCollection, Idempotent {
+  /**
+   * The function reads one snapshot, runs exactly once, and may read without limit. A write or a
+   * required condition gives a `FailedPreconditionError`.
+   */
+  readOnly?: boolean | undefined;
+  /** With `readOnly`, the function may read only these. The default is `collection` alone. */
+  collections?: readonly string[] | undefined;
+}
 
-/** One run of a transaction. It sees its own writes, which wait in memory for the commit. */
+/**
+ * One run of a transaction. All its reads show one state of the store, together with its own
+ * writes, which wait in memory for the commit. If an earlier read is out of date, a read rejects
+ * with a `ConflictError`, and so do all later calls. Let it pass, and the function runs again.
+ */
 export interface Transaction {
   /** Reads the value of a key, and resolves to `null` if it does not exist. */
   get(key: Bytes, options?: InCollection): Promise<Buffer | null>;
@@ -96,8 +118,8 @@ export interface Transaction {
   scan(
     options?: Interval & { limit?: number | undefined },
   ): Promise<{ key: Buffer; value: Buffer }[]>;
-  /** Writes a key at the commit. */
-  set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased): void;
+  /** Writes a key at the commit. `keepExpiry` keeps the expiry that its own writes have left. */
+  set(key: Bytes, value: Bytes, options?: InCollection & Expiry & Leased & KeptExpiry): void;
   /** Removes a key at the commit. */
   delete(key: Bytes, options?: InCollection): void;
   /** Adds a condition. If it fails, the transaction ends with a `FailedPreconditionError`. */

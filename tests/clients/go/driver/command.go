@@ -43,6 +43,9 @@ type command struct {
 	Offset, Length                      int64
 	Quorum, Snapshot, Follow, Spread    bool
 	Absent, Present, Routing, Campaign  bool
+	Keys                                []binary
+	Collections                         []string
+	Swallow                             bool
 	Reverse, Observed                   bool
 	Options                             json.RawMessage
 	Metadata                            map[string]string
@@ -102,6 +105,9 @@ type command struct {
 	TimeMs         int64    `json:"time_ms"`
 	BeyondEnd      bool     `json:"beyond_end"`
 	WithBuckets    bool     `json:"with_buckets"`
+	KeepExpiry     bool     `json:"keep_expiry"`
+	ReadOnly       bool     `json:"read_only"`
+	IdempotencyKey *string  `json:"idempotency_key"`
 }
 
 type record struct {
@@ -156,6 +162,7 @@ func (c *command) guarantees() options {
 	all = optional(all, c.AtLeastVersion, rasputin.AtLeast)
 	all = timed(all, c.StalenessMs, rasputin.WithStaleness)
 	all = flagged(all, c.ReadIndex, rasputin.WithReadIndex)
+	all = optional(all, c.IdempotencyKey, rasputin.WithIdempotencyKey)
 	return flagged(all, c.Quorum, rasputin.WithQuorum)
 }
 
@@ -169,6 +176,9 @@ func (c *command) keyOptions() options {
 	all = timed(all, c.ExpiresAfterMs, rasputin.WithTTL)
 	all = timed(all, c.HoldMs, rasputin.WithHold)
 	all = timed(all, c.WaitMs, rasputin.WithMaxWait)
+	all = flagged(all, c.KeepExpiry, rasputin.WithKeepExpiry)
+	all = flagged(all, c.ReadOnly,
+		func() rasputin.Option { return rasputin.WithReadOnly(c.Collections...) })
 	all = flagged(all, c.Reverse, rasputin.WithReverse)
 	all = flagged(all, c.KeysOnly, rasputin.WithKeysOnly)
 	all = flagged(all, c.ByKey, rasputin.WithOrderByKey)

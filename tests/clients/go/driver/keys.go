@@ -3,10 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"strconv"
+	"sync"
 	"time"
 
 	rasputin "rasputin.example/rasputin.git/client/go"
@@ -132,14 +134,16 @@ func (d *driver) transactions(ctx context.Context, c *command) (any, error) {
 	switch c.Op {
 	case "commit":
 		var appended []rasputin.LogAppended
+		var repeated bool
 		r, err := d.client.Commit(ctx, rasputin.Commit{If: each(c.Comparisons, command.comparison),
 			Then: append(each(c.Appends, appendOf), each(c.Operations, opOf)...),
-			Else: each(c.Otherwise, opOf)}, append(c.keyOptions(), rasputin.WithAppended(&appended))...)
+			Else: each(c.Otherwise, opOf)},
+			append(c.keyOptions(), rasputin.WithAppended(&appended), rasputin.WithRepeated(&repeated))...)
 		ran := c.Otherwise
 		if r.Success {
 			ran, r.Results = c.Operations, r.Results[len(c.Appends):]
 		}
-		return object{"success": r.Success, "version": r.Version,
+		return object{"success": r.Success, "version": r.Version, "repeated": repeated,
 			"failed_comparison": r.FailedComparison, "results": answersOf(ran, r.Results),
 			"appended": each(appended, appendedOf)}, err
 	case "transaction":
@@ -170,40 +174,70 @@ func appendedOf(a rasputin.LogAppended) object {
 }
 
 func (d *driver) transaction(ctx context.Context, c *command) (any, error) {
-	var reads []any
-	runs := 0
-	_, err := d.client.Transact(ctx, func(tx *rasputin.Tx) error {
+	reads, allReads, runs := []any{}, []any{}, 0
+	version, err := d.client.Transact(ctx, func(tx *rasputin.Tx) error {
 		reads = []any{}
 		runs++
+		defer func() { allReads = append(allReads, reads...) }()
 		for _, s := range c.Steps {
-			if err := step(ctx, tx, &s, &reads); err != nil {
+			if err := step(ctx, tx, &s, &reads); err == errPlanned || err != nil && !c.Swallow {
 				return err
 			}
 		}
 		return nil
 	}, c.keyOptions()...)
-	result := object{"runs": runs, "failed": err == errPlanned, "reads": reads}
+	result := object{"runs": runs, "failed": err == errPlanned, "reads": reads,
+		"all_reads": allReads, "version": version}
 	if err == errPlanned {
 		return result, nil
 	}
 	return result, err
 }
 
+func getAtOnce(ctx context.Context, tx *rasputin.Tx, c *command, reads *[]any) error {
+	values, errs := make([]any, len(c.Keys)), make([]error, len(c.Keys))
+	var group sync.WaitGroup
+	for i, key := range c.Keys {
+		group.Add(1)
+		go func() {
+			defer group.Done()
+			entry, err := tx.Get(ctx, string(key), c.keyOptions()...)
+			values[i], errs[i] = available(entry.Value, entry.Found), err
+		}()
+	}
+	group.Wait()
+	err := cmp.Or(errs...)
+	if err == nil {
+		*reads = append(*reads, values...)
+	}
+	return err
+}
+
 func step(ctx context.Context, tx *rasputin.Tx, c *command, reads *[]any) error {
 	switch key := string(c.Key); c.Op {
 	case "get":
 		entry, err := tx.Get(ctx, key, c.keyOptions()...)
+		if err != nil {
+			return err
+		}
 		*reads = append(*reads, available(entry.Value, entry.Found))
-		return err
+	case "get_at_once":
+		return getAtOnce(ctx, tx, c, reads)
 	case "scan":
 		entries, err := tx.Scan(ctx, c.interval(), c.keyOptions()...)
+		if err != nil {
+			return err
+		}
 		*reads = append(*reads, each(entries, entryOf))
-		return err
+	case "sleep":
+		time.Sleep(c.WaitMs.duration())
 	case "add":
 		entry, err := tx.Get(ctx, key, c.keyOptions()...)
+		if err != nil {
+			return err
+		}
 		number, _ := strconv.ParseInt(string(entry.Value), 10, 64)
 		tx.Set(key, strconv.AppendInt(nil, number+c.Amount, 10), c.keyOptions()...)
-		return err
 	case "set":
 		tx.Set(key, c.Value, c.keyOptions()...)
 	case "delete":

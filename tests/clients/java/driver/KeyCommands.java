@@ -5,6 +5,8 @@ package driver;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
 import rasputin.client.AddOperation;
 import rasputin.client.Bytes;
 import rasputin.client.ChangeBatch;
@@ -27,6 +29,7 @@ import rasputin.client.SetOperation;
 import rasputin.client.Snapshot;
 import rasputin.client.SubscribeOptions;
 import rasputin.client.Transaction;
+import rasputin.client.TransactionOptions;
 import rasputin.client.WaitResult;
 
 /** Runs one command on a collection of keys. */
@@ -35,6 +38,7 @@ final class KeyCommands {
   private final Command command;
   private final KeyCollection keys;
   private final List<Object> reads = new ArrayList<>();
+  private final List<Object> allReads = new ArrayList<>();
   private int runs;
 
   /** The error that a transaction's step {@code fail} raises. */
@@ -112,32 +116,48 @@ final class KeyCommands {
     for (Command one : command.parts("appends")) {
       built = built.append(append(one));
     }
-    Commit commit = built;
+    Commit commit =
+        command.with(built, "idempotency_key", (o, f) -> o.idempotencyKey(command.text(f)));
     CommitResult result = driver.call(() -> keys.commit(commit), () -> keys.async().commit(commit));
     return Answers.fields("success", result.success(), "version", result.version(),
         "failed_comparison", result.failedCondition().orElse(0), "results", result.results(),
-        "appended", result.appended());
+        "appended", result.appended(), "repeated", result.repeated());
   }
 
   private Object transaction() {
     Transaction.Body<Void, RuntimeException> body = transaction -> {
       runs++;
       reads.clear();
-      steps(transaction);
+      try {
+        steps(transaction);
+      } finally {
+        allReads.addAll(reads);
+      }
       return null;
     };
+    var mode = command.with(TransactionOptions.defaults(), "read_only",
+        (o, f) -> o.readOnly(command.texts("collections")));
+    var options =
+        command.with(mode, "idempotency_key", (o, f) -> o.idempotencyKey(command.text(f)));
     boolean failed = false;
     try {
-      driver.call(() -> keys.inTransaction(body), () -> keys.async().inTransaction(body));
+      driver.call(() -> keys.inTransaction(options, body),
+          () -> keys.async().inTransaction(options, body));
     } catch (Failed e) {
       failed = true;
     }
-    return Answers.fields("runs", runs, "failed", failed, "reads", reads);
+    return Answers.fields("runs", runs, "failed", failed, "reads", reads, "all_reads", allReads);
   }
 
   void steps(Transaction transaction) {
     for (Command step : command.parts("steps")) {
-      step(step.with(transaction, "collection", (t, f) -> t.in(step.text(f))), step);
+      try {
+        step(step.with(transaction, "collection", (t, f) -> t.in(step.text(f))), step);
+      } catch (RasputinException e) {
+        if (!command.flag("swallow")) {
+          throw e;
+        }
+      }
     }
   }
 
@@ -145,6 +165,8 @@ final class KeyCommands {
     Bytes key = c.bytes("key");
     switch (c.op()) {
       case "get" -> reads.add(transaction.get(key));
+      case "get_at_once" -> getAtOnce(transaction, c);
+      case "sleep" -> sleep(c);
       case "set" -> transaction.set(set(c));
       case "delete" -> transaction.delete(key);
       case "scan" -> {
@@ -161,6 +183,27 @@ final class KeyCommands {
       case "require" -> transaction.require(condition(c));
       case "log_set_position" -> transaction.setPosition(new LogCommands(driver, c).position());
       default -> throw new Failed();
+    }
+  }
+
+  private void getAtOnce(Transaction transaction, Command c) {
+    var gets = List.of(c.texts("keys")).stream()
+        .map(key -> CompletableFuture.supplyAsync(
+            () -> transaction.get(Command.decode(key)), task -> new Thread(task).start()))
+        .toList();
+    try {
+      CompletableFuture.allOf(gets.toArray(CompletableFuture<?>[]::new)).join();
+    } catch (CompletionException e) {
+      throw e.getCause() instanceof RasputinException error ? error : e;
+    }
+    gets.forEach(get -> reads.add(get.join()));
+  }
+
+  private static void sleep(Command c) {
+    try {
+      TimeUnit.NANOSECONDS.sleep(c.duration("wait_ms").toNanos());
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     }
   }
 
@@ -211,7 +254,8 @@ final class KeyCommands {
       case "set" -> set(c);
       case "atomic_add" -> atomicAdd(c);
       case "cas" -> compareAndSet(c);
-      case "delete" -> Operation.delete(c.bytes("key"));
+      case "delete" -> c.with(Operation.delete(c.bytes("key")), "idempotency_key",
+          (o, f) -> o.idempotencyKey(c.text(f)));
       default -> throw new IllegalArgumentException("unknown command " + c.op());
     };
     return c.has("collection") ? operation.in(c.text("collection")) : operation;
@@ -219,6 +263,7 @@ final class KeyCommands {
 
   private static AddOperation atomicAdd(Command c) {
     AddOperation add = Operation.add(c.bytes("key"), c.number("amount"));
+    add = c.with(add, "idempotency_key", (o, f) -> o.idempotencyKey(c.text(f)));
     return c.with(add, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
   }
 
@@ -240,6 +285,8 @@ final class KeyCommands {
     SetOperation set = Operation.set(c.bytes("key"), c.bytes("value"));
     set = c.with(set, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
     set = c.with(set, "lease", (o, f) -> o.lease(c.number(f)));
+    set = c.with(set, "idempotency_key", (o, f) -> o.idempotencyKey(c.text(f)));
+    set = c.with(set, "keep_expiry", (o, f) -> o.keepExpiry());
     return c.with(set, "quorum", (o, f) -> o.quorum());
   }
 
@@ -249,6 +296,8 @@ final class KeyCommands {
     expected = c.with(expected, "expected_version", (e, f) -> Expected.version(c.number(f)));
     var cas = Operation.compareAndSet(c.bytes("key"), expected, c.bytes("value"));
     cas = c.with(cas, "lease", (o, f) -> o.lease(c.number(f)));
+    cas = c.with(cas, "idempotency_key", (o, f) -> o.idempotencyKey(c.text(f)));
+    cas = c.with(cas, "keep_expiry", (o, f) -> o.keepExpiry());
     return c.with(cas, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
   }
 

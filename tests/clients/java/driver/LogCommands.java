@@ -67,6 +67,7 @@ final class LogCommands {
     var placed = c.with(AppendOptions.defaults(), "partition", (o, f) -> o.partition(partition));
     placed = c.with(placed, "quorum", (o, f) -> o.quorum());
     placed = c.with(placed, "time_ms", (o, f) -> o.time(c.time(f)));
+    placed = c.with(placed, "idempotency_key", (o, f) -> o.idempotencyKey(c.text(f)));
     var spread = c.with(placed, "spread", (o, f) -> o.spread());
     var options = c.with(spread, "expected_offset", (o, f) -> o.expectedOffset(c.number(f)));
     AppendResult result =

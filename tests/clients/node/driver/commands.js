@@ -2,6 +2,7 @@
 
 const { createReadStream, createWriteStream } = require('node:fs');
 const { pipeline: pipe } = require('node:stream/promises');
+const { setTimeout: sleep } = require('node:timers/promises');
 const { InterceptingCall } = require('@grpc/grpc-js');
 const { Client, RasputinError } = require('rasputin-client');
 const { errorOf } = require('./json');
@@ -84,11 +85,11 @@ async function commit({ client }, c) {
   const operations = c.operations?.map(operationOf);
   const otherwise = c.otherwise?.map(operationOf);
   const given = { comparisons: c.comparisons, operations, otherwise, appends: c.appends };
-  const done = await client.commit(given, callOptions(c));
+  const done = await client.commit(given, { ...callOptions(c), idempotencyKey: c.idempotencyKey });
   return { ...done, results: done.results.map((ok) => ({ ok })) };
 }
 
-/** A step returns `undefined` unless it is a read. */
+/** A step returns `undefined` unless it reads. */
 const STEPS = {
   get: (tx, step) => tx.get(step.key, step),
   scan: (tx, step) => tx.scan(step),
@@ -102,6 +103,12 @@ const STEPS = {
     const before = Number(String((await tx.get(step.key, step)) ?? 0));
     tx.set(step.key, String(before + step.amount), step);
   },
+  async get_at_once(tx, step) {
+    const gets = step.keys.map((key) => tx.get(key, step));
+    await Promise.allSettled(gets);
+    return Promise.all(gets);
+  },
+  sleep: (_tx, step) => sleep(step.waitMs),
   fail() {
     throw new OwnError();
   },
@@ -113,13 +120,20 @@ function failedIfOwn(error) {
 }
 
 async function transaction({ client }, c) {
-  const state = { runs: 0, reads: [] };
+  const state = { runs: 0, reads: [], allReads: [] };
   const body = async (tx) => {
     state.runs++;
     state.reads = [];
     for (const step of c.steps) {
-      const read = await STEPS[step.op](tx, step);
-      if (read !== undefined) state.reads.push(read);
+      try {
+        const read = await STEPS[step.op](tx, step);
+        if (read === undefined) continue;
+        const reads = step.op === 'get_at_once' ? read : [read];
+        state.reads.push(...reads);
+        state.allReads.push(...reads);
+      } catch (error) {
+        if (!c.swallow || !(error instanceof RasputinError)) throw error;
+      }
     }
     return { failed: false };
   };

@@ -3,6 +3,7 @@
 
 const BYTES = new Set([
   'key',
+  'keys',
   'value',
   'expectedValue',
   'start',

@@ -4,6 +4,7 @@ package rasputin.client;
 
 import com.google.protobuf.ByteString;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import rasputin.client.internal.KvProto;
@@ -19,20 +20,34 @@ public final class AddOperation extends Operation<Long> {
 
   final KvProto.AddOperation request;
 
+  /** This is the idempotency key, or empty. */
+  private final String idempotencyKey;
+
   AddOperation(String collection, KvProto.AddOperation request) {
+    this(collection, request, "");
+  }
+
+  private AddOperation(String collection, KvProto.AddOperation request, String idempotencyKey) {
     super(collection);
     this.request = request;
+    this.idempotencyKey = idempotencyKey;
   }
 
   /** Lets the key expire after a time if this add creates it. Otherwise its expiry stays. */
   public AddOperation expiresAfter(Duration time) {
     return new AddOperation(
-        collection, request.toBuilder().setExpiresAfterMs(Limits.expiry(time)).build());
+        collection, request.toBuilder().setExpiresAfterMs(Limits.expiry(time)).build(),
+        idempotencyKey);
+  }
+
+  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  public AddOperation idempotencyKey(String key) {
+    return new AddOperation(collection, request, Limits.idempotencyKey(key));
   }
 
   @Override
   public AddOperation in(String name) {
-    return new AddOperation(Caller.canonical(name), request);
+    return new AddOperation(Caller.canonical(name), request, idempotencyKey);
   }
 
   static RasputinException misplaced() {
@@ -76,13 +91,20 @@ public final class AddOperation extends Operation<Long> {
   }
 
   @Override
+  boolean hasIdempotencyKey() {
+    return !idempotencyKey.isEmpty();
+  }
+
+  @Override
   int check() {
     return Limits.key(request.getKey()).size();
   }
 
   @Override
   Work<Long> start(Caller caller) {
-    return Commit.when().then(this).start(caller).map(done -> done.results().get(this));
+    AddOperation part = new AddOperation(collection, request);
+    return new Commit(List.of(), List.of(part), List.of(), List.of(), List.of(), idempotencyKey)
+        .start(caller).map(done -> done.results().get(part));
   }
 
   @Override

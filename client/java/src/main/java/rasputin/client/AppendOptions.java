@@ -53,6 +53,11 @@ public final class AppendOptions {
     return with(request.toBuilder().setTimeMs(Limits.epochMillis(time)));
   }
 
+  /** Makes a repeat safe; see {@link Commit#idempotencyKey}. It excludes an offset and a time. */
+  public AppendOptions idempotencyKey(String key) {
+    return with(request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key)));
+  }
+
   private AppendOptions with(LogProto.AppendRequest.Builder changed) {
     return new AppendOptions(changed, hasPartition, spreads);
   }

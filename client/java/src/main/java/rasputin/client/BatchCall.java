@@ -44,7 +44,10 @@ final class BatchCall extends UnaryCall<KvProto.BatchResponse, Results> {
     Limits.batch(operations.size());
     var request = KvProto.BatchRequest.newBuilder().setCollection(collection);
     for (Operation<?> operation : operations) {
-      operation.check();
+      operation.checkAsPart();
+      if (operation instanceof SetOperation set && set.request.getKeepExpiry()) {
+        throw Limits.invalid("a batch does not take keepExpiry; use a single call or a commit");
+      }
       if (!operation.collectionOr(collection).equals(collection)) {
         throw Limits.invalid("a batch stays within its collection; use a commit or a pipeline");
       }

@@ -12,6 +12,10 @@ import rasputin.client.internal.RequestProto.RequestId;
  * the responses mean. All state belongs to the serial context, so no lock is held around gRPC.
  */
 abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
+  private static final Failure NO_PLACE = Failure.of(Code.DEADLINE_EXCEEDED,
+      Reason.DEADLINE_EXCEEDED, "the time ran out before the commit could be sent; make fewer "
+          + "commits at once, or give them a longer timeout");
+
   final Caller caller;
   final Repeats repeats;
   final SynchronizationContext serial = new SynchronizationContext((thread, e) -> crash(e));
@@ -19,6 +23,8 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   MessageLite request;
   /** This is the attempt that is under way, or null between attempts. */
   Exchange<R> exchange;
+  /** The first attempt waits for a place of the {@link CommitGate}. Set this before the start. */
+  boolean needsPlace;
 
   private final Method<R> method;
   private RequestId id;
@@ -40,7 +46,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
 
   final Work<T> start() {
     caller.cluster().enter(this);
-    serial.execute(() -> attempt(true));
+    serial.execute(this::takePlace);
     return this;
   }
 
@@ -91,6 +97,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   final void retry(Failure failure) {
     long wait = repeats.after(failure, exchange.route, exchange.isConnected());
     exchange = null;
+    leavePlace();
     if (wait == Repeats.END) {
       release();
       giveUp();
@@ -131,7 +138,39 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     if (id != null) {
       caller.cluster().session.end(id);
     }
+    leavePlace();
     caller.cluster().leave(this);
+  }
+
+  private void takePlace() {
+    if (released || !needsPlace || caller.cluster().gate.enter(this)) {
+      attempt(true);
+      return;
+    }
+    // An attempt that began at the last moment would have an unknown outcome.
+    long reserve = Math.min(caller.timeout() / 8, caller.attemptTimeout());
+    setTimer(repeats.latestDeadline() - reserve - System.nanoTime(), () -> {
+      repeats.note(NO_PLACE, null, false);
+      release();
+      giveUp();
+    });
+  }
+
+  private void admit() {
+    serial.execute(() -> {
+      stopTimer();
+      repeats.restart(caller.timeout());
+      attempt(true);
+    });
+  }
+
+  private void leavePlace() {
+    Call<?, ?> next = needsPlace ? caller.cluster().gate.leave(this) : null;
+    needsPlace = false;
+    if (next != null) {
+      // On this thread, calls that fail at once would admit each other in one deep recursion.
+      caller.cluster().threads.schedule(0, next::admit);
+    }
   }
 
   private void attempt(boolean first) {

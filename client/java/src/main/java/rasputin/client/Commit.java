@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.function.Function;
 import java.util.stream.Stream;
 import rasputin.client.internal.KvProto;
 import rasputin.client.internal.TxnProto;
@@ -29,14 +30,17 @@ public final class Commit {
   private final List<Operation<?>> otherwise;
   private final List<GroupPosition> positions;
   private final List<LogAppend> appends;
+  /** This is empty if there is none. */
+  private final String name;
 
   Commit(List<Condition> conditions, List<Operation<?>> operations, List<Operation<?>> otherwise,
-      List<GroupPosition> positions, List<LogAppend> appends) {
+      List<GroupPosition> positions, List<LogAppend> appends, String name) {
     this.conditions = conditions;
     this.operations = operations;
     this.otherwise = otherwise;
     this.positions = positions;
     this.appends = appends;
+    this.name = name;
   }
 
   /** Begins a commit with these conditions, of which there may be none. */
@@ -46,7 +50,7 @@ public final class Commit {
 
   /** Begins a commit with these conditions, of which there may be none. */
   public static Commit when(List<Condition> conditions) {
-    return new Commit(List.copyOf(conditions), List.of(), List.of(), List.of(), List.of());
+    return new Commit(List.copyOf(conditions), List.of(), List.of(), List.of(), List.of(), "");
   }
 
   /** Adds gets, sets, adds and deletes that run if all conditions hold. */
@@ -56,7 +60,7 @@ public final class Commit {
 
   /** Adds gets, sets, adds and deletes that run if all conditions hold. */
   public Commit then(List<? extends Operation<?>> added) {
-    return new Commit(conditions, joined(operations, added), otherwise, positions, appends);
+    return new Commit(conditions, joined(operations, added), otherwise, positions, appends, name);
   }
 
   /** Adds gets, sets, adds and deletes that run if a condition fails. */
@@ -66,50 +70,70 @@ public final class Commit {
 
   /** Adds gets, sets, adds and deletes that run if a condition fails. */
   public Commit otherwise(List<? extends Operation<?>> added) {
-    return new Commit(conditions, operations, joined(otherwise, added), positions, appends);
+    return new Commit(conditions, operations, joined(otherwise, added), positions, appends, name);
   }
 
   /** Also sets the position of a group. It counts as a further condition, behind the others. */
   public Commit setPosition(GroupPosition position) {
     return new Commit(
-        conditions, operations, otherwise, joined(positions, List.of(position)), appends);
+        conditions, operations, otherwise, joined(positions, List.of(position)), appends, name);
   }
 
   /** Also appends records if all conditions hold. */
   public Commit append(LogAppend records) {
     return records.isEmpty() ? this : new Commit(
-        conditions, operations, otherwise, positions, joined(appends, List.of(records)));
+        conditions, operations, otherwise, positions, joined(appends, List.of(records)), name);
+  }
+
+  /**
+   * Names the commit with at most 256 bytes, such as the number of an order. For 24 hours after a
+   * success, a repeat from any process of the same user changes nothing and gets the first answer.
+   * Other writes under that name give {@link Code#ALREADY_EXISTS}.
+   */
+  public Commit idempotencyKey(String key) {
+    return new Commit(
+        conditions, operations, otherwise, positions, appends, Limits.idempotencyKey(key));
   }
 
   Work<CommitResult> start(Caller caller) {
-    return start(caller, new Turn(System.nanoTime()));
+    return send(caller, new Turn(System.nanoTime())).map(this::resultOf);
   }
 
-  /** Uses the turn up, and notes there where the next one can be had. */
-  Work<CommitResult> start(Caller caller, Turn turn) {
-    String collection = caller.collection();
-    var request = TxnProto.CommitRequest.newBuilder().setTurn(turn.take());
+  Work<TxnProto.CommitResponse> send(Caller caller, Turn turn) {
+    var request = request(caller.collection()).setTurn(turn.granted());
+    return writes()
+        ? caller.numbered(1, id -> call(caller, request.setRequestId(id).build(), turn))
+        : call(caller, request.build(), turn).start();
+  }
+
+  TxnProto.CommitRequest.Builder request(String collection) {
+    var request = TxnProto.CommitRequest.newBuilder().setIdempotencyKey(name);
     conditions.forEach(condition -> request.addComparisons(condition.encode(collection)));
     operations.forEach(operation -> request.addOperations(encode(operation, collection)));
     otherwise.forEach(operation -> request.addOtherwise(encode(operation, collection)));
     positions.forEach(position -> request.addPositions(position.inCommit()));
     appends.forEach(append -> request.addAppends(append.request));
-    boolean writes = !positions.isEmpty() || !appends.isEmpty()
-        || Stream.concat(operations.stream(), otherwise.stream()).anyMatch(Operation::writes);
-    return writes
-        ? caller.numbered(1, id -> call(caller, request.setRequestId(id).build(), turn))
-        : call(caller, request.build(), turn).start();
+    return request;
   }
 
-  private Call<?, CommitResult> call(Caller caller, TxnProto.CommitRequest request, Turn turn) {
-    Call<?, CommitResult> call = new UnaryCall<>(
-        caller, COMMIT, request.hasRequestId(), request, got -> resultOf(got, turn));
+  static Call<?, TxnProto.CommitResponse> call(
+      Caller caller, TxnProto.CommitRequest request, Turn turn) {
+    Call<?, TxnProto.CommitResponse> call =
+        new UnaryCall<>(caller, COMMIT, request.hasRequestId(), request, Function.identity());
     call.repeats.queueUntil(turn.deadline);
+    // Others wait for the end of a turn.
+    call.needsPlace = request.hasRequestId() && request.getTurn().isEmpty();
     return call;
   }
 
-  private CommitResult resultOf(TxnProto.CommitResponse response, Turn turn) {
-    turn.queueAt(response.getQueue());
+  /** An idempotency key counts too, unless the commit has nothing else and so only asks. */
+  private boolean writes() {
+    return !positions.isEmpty() || !appends.isEmpty()
+        || Stream.concat(operations.stream(), otherwise.stream()).anyMatch(Operation::writes)
+        || !name.isEmpty() && conditions.size() + operations.size() + otherwise.size() > 0;
+  }
+
+  private CommitResult resultOf(TxnProto.CommitResponse response) {
     var appended = response.getAppendedList().stream()
         .map(one -> new CommitResult.Appended(one.getCollection(), new Bytes(one.getStream()),
             one.getPartition(), one.getFirstOffset()))
@@ -121,11 +145,12 @@ public final class Commit {
     boolean success = response.getSuccess();
     return new CommitResult(success, response.getVersion(),
         success ? OptionalInt.empty() : OptionalInt.of(response.getFailedComparison()),
-        new Results(success ? operations : otherwise, results, errors, appended));
+        new Results(success ? operations : otherwise, results, errors, appended,
+            response.getRepeated()));
   }
 
   private static TxnProto.Operation encode(Operation<?> operation, String fallback) {
-    operation.check();
+    operation.checkAsPart();
     var encoded = TxnProto.Operation.newBuilder().setCollection(operation.collectionOr(fallback));
     if (operation instanceof AddOperation add) {
       return encoded.setAdd(add.request).build();

@@ -29,4 +29,9 @@ public record CommitResult(
   public List<Appended> appended() {
     return results == null ? List.of() : results.appended;
   }
+
+  /** Tells whether the idempotency key was used before, so that this is the first result. */
+  public boolean repeated() {
+    return results != null && results.repeated;
+  }
 }

@@ -32,6 +32,20 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
     return new CompareAndSetOperation(collection, changed.build());
   }
 
+  /**
+   * Lets a key that exists keep its expiry and its lease. {@link #expiresAfter} then applies only
+   * if this creates the key. It excludes {@link #lease}, and a batch refuses it.
+   */
+  public CompareAndSetOperation keepExpiry() {
+    return new CompareAndSetOperation(collection, request.toBuilder().setKeepExpiry(true).build());
+  }
+
+  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  public CompareAndSetOperation idempotencyKey(String key) {
+    var changed = request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key));
+    return new CompareAndSetOperation(collection, changed.build());
+  }
+
   @Override
   public CompareAndSetOperation in(String name) {
     return new CompareAndSetOperation(Caller.canonical(name), request);
@@ -43,7 +57,13 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
   }
 
   @Override
+  boolean hasIdempotencyKey() {
+    return !request.getIdempotencyKey().isEmpty();
+  }
+
+  @Override
   int check() {
+    Limits.expiryAndLease(request.getKeepExpiry(), request.getLeaseId());
     return Limits.key(request.getKey()).size() + Limits.value(request.getValue()).size()
         + Limits.value(request.getExpectedValue()).size();
   }
@@ -62,6 +82,9 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
   KvProto.BatchOperation inBatch() {
     if (request.getLeaseId() != 0) {
       throw Limits.invalid("a batch takes no lease; use a single call or a pipeline");
+    }
+    if (request.getKeepExpiry()) {
+      throw Limits.invalid("a batch does not take keepExpiry; use a single call or a pipeline");
     }
     var cas = KvProto.CasOperation.newBuilder()
         .setKey(request.getKey())

@@ -19,6 +19,12 @@ public final class DeleteOperation extends Operation<DeleteResult> {
     this.request = request;
   }
 
+  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  public DeleteOperation idempotencyKey(String key) {
+    var changed = request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key));
+    return new DeleteOperation(collection, changed.build());
+  }
+
   @Override
   public DeleteOperation in(String name) {
     return new DeleteOperation(Caller.canonical(name), request);
@@ -27,6 +33,11 @@ public final class DeleteOperation extends Operation<DeleteResult> {
   @Override
   ByteString leadersKey() {
     return request.getKey();
+  }
+
+  @Override
+  boolean hasIdempotencyKey() {
+    return !request.getIdempotencyKey().isEmpty();
   }
 
   @Override

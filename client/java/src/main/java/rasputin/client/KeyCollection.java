@@ -106,20 +106,35 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
   }
 
   /**
-   * Runs a function as a serializable transaction, and returns its result. After a conflict the
-   * function runs again. If it throws, nothing is written, and its exception comes out unchanged.
-   * Transactions that collide on a key which they write queue for it, and the oldest goes first.
-   * They then have five minutes, unless the client or the view names a timeout.
+   * Runs a function as a serializable transaction, and returns its result. If something that it has
+   * read changes before its last read, or before the commit of its writes, the function runs again.
+   * If it throws an exception of its own, nothing is written, and that comes out unchanged.
+   *
+   * <p>Transactions that collide on a key queue for it, and the oldest goes first. They then have
+   * five minutes, unless the client or the view names a timeout, or a run outlasts its turn of
+   * about two seconds.
    *
    * @throws RasputinException.Conflict The conflicts went on until the timeout.
    */
   public <T, E extends Exception> T inTransaction(Transaction.Body<T, E> body) throws E {
-    return TransactionRun.untilCommitted(caller, body);
+    return inTransaction(TransactionOptions.defaults(), body);
+  }
+
+  /** Does the same with options, such as the read-only mode. */
+  public <T, E extends Exception> T inTransaction(
+      TransactionOptions options, Transaction.Body<T, E> body) throws E {
+    return TransactionRun.untilCommitted(caller, options, body);
   }
 
   /** Does the same as {@link #inTransaction} for a function without a result. */
   public <E extends Exception> void useTransaction(Transaction.Action<E> action) throws E {
-    inTransaction(transaction -> {
+    useTransaction(TransactionOptions.defaults(), action);
+  }
+
+  /** Does the same with options, such as an idempotency key. */
+  public <E extends Exception> void useTransaction(
+      TransactionOptions options, Transaction.Action<E> action) throws E {
+    inTransaction(options, transaction -> {
       action.run(transaction);
       return null;
     });
@@ -243,6 +258,12 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
     /** Starts {@link KeyCollection#inTransaction} on a thread of the client. */
     public <T> CompletableFuture<T> inTransaction(Transaction.Body<T, ?> body) {
       return caller.onThread(() -> KeyCollection.this.inTransaction(body));
+    }
+
+    /** Does the same with options. */
+    public <T> CompletableFuture<T> inTransaction(
+        TransactionOptions options, Transaction.Body<T, ?> body) {
+      return caller.onThread(() -> KeyCollection.this.inTransaction(options, body));
     }
 
     /** Starts {@link KeyCollection#snapshot(Snapshot)}. */

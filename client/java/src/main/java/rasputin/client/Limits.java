@@ -77,6 +77,20 @@ final class Limits {
     return id;
   }
 
+  /** Refuses an empty text, which the API would take for "not set" [L-33]. */
+  static String idempotencyKey(String key) {
+    if (key.isEmpty()) {
+      throw invalid("the idempotency key is empty; give it a text, or leave the option out");
+    }
+    return key;
+  }
+
+  static void expiryAndLease(boolean keepsExpiry, long lease) {
+    if (keepsExpiry && lease != 0) {
+      throw invalid("keepExpiry also keeps the key's lease; leave it or the lease out");
+    }
+  }
+
   static int partition(int partition) {
     return (int) notNegative("the partition", partition);
   }

@@ -39,7 +39,7 @@ record LogCalls(Caller caller, ByteString stream) {
     Work<AppendResult> work = Catalog.partitionCount(caller).then(count -> {
       Duration left = Duration.ofNanos(Math.max(1, deadline - System.nanoTime()));
       return new LogCalls(caller.withTimeout(left), stream)
-          .append(request.setPartition(partitionOf(keys, count)));
+          .append(request.setPartition(partitionOf(keys, request.getIdempotencyKey(), count)));
     });
     // The collection may have been dropped, and created again with other partitions.
     work.exceptionally(error -> {
@@ -122,7 +122,11 @@ record LogCalls(Caller caller, ByteString stream) {
     });
   }
 
-  private int partitionOf(List<Bytes> keys, int count) {
+  private int partitionOf(List<Bytes> keys, String idempotencyKey, int count) {
+    if (keys.isEmpty() && !idempotencyKey.isEmpty()) {
+      // A repeat must choose the same partition.
+      return LogCollection.partitionOf(Bytes.of(idempotencyKey), count);
+    }
     if (keys.isEmpty()) {
       return Math.floorMod(caller.cluster().appendTurn.getAndIncrement(), count);
     }

@@ -103,6 +103,19 @@ public abstract sealed class Operation<R>
   /** Checks the limits [L-7], and returns the bytes of key and values. */
   abstract int check();
 
+  /** Does the same for a part of a batch, a pipeline, a commit or a transaction. */
+  final int checkAsPart() {
+    if (hasIdempotencyKey()) {
+      throw Limits.invalid("an operation with an idempotency key must be executed by itself; or "
+          + "give the key to a whole commit or transaction");
+    }
+    return check();
+  }
+
+  boolean hasIdempotencyKey() {
+    return false;
+  }
+
   abstract Work<R> start(Caller caller);
 
   /** The id is null for a read. */

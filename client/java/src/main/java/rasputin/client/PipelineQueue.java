@@ -61,7 +61,7 @@ final class PipelineQueue implements Cluster.Abortable {
   <R> CompletableFuture<R> add(Operation<R> operation, long timeout) {
     lock.lock();
     try {
-      int bytes = operation.check();
+      int bytes = operation.checkAsPart();
       if (operation instanceof AddOperation) {
         throw AddOperation.misplaced();
       }

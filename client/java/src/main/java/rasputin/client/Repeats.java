@@ -66,6 +66,17 @@ final class Repeats {
     queuedDeadline = time;
   }
 
+  /** Returns the end of the time for a call that queues [L-21]. */
+  long latestDeadline() {
+    return queuedDeadline - deadline > 0 ? queuedDeadline : deadline;
+  }
+
+  /** Lets the timeout begin anew after a wait in the client, as far as a queue allows that. */
+  void restart(long timeout) {
+    long now = System.nanoTime();
+    deadline = now + Math.min(timeout, latestDeadline() - now);
+  }
+
   long deadline() {
     return deadline;
   }

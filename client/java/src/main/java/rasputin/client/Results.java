@@ -10,8 +10,9 @@ import rasputin.client.internal.KvProto;
 
 /** A result or an error for each operation of a batch or a commit, in their order. */
 public final class Results {
-  /** This is {@link CommitResult#appended}. A new component there would break record patterns. */
+  /** These belong to {@link CommitResult}, where new components would break record patterns. */
   final List<CommitResult.Appended> appended;
+  final boolean repeated;
 
   private final List<Operation<?>> operations;
   private final List<KvProto.BatchResult> results;
@@ -20,11 +21,12 @@ public final class Results {
   /** Each operation has a result where its error is null. */
   Results(List<Operation<?>> operations, List<KvProto.BatchResult> results,
       RasputinException[] errors) {
-    this(operations, results, errors, List.of());
+    this(operations, results, errors, List.of(), false);
   }
 
   Results(List<Operation<?>> operations, List<KvProto.BatchResult> results,
-      RasputinException[] errors, List<CommitResult.Appended> appended) {
+      RasputinException[] errors, List<CommitResult.Appended> appended, boolean repeated) {
+    this.repeated = repeated;
     this.appended = appended;
     this.operations = operations;
     this.results = results;

@@ -31,6 +31,8 @@ public final class Scan extends Cursor<Entry> {
   private long remaining;
   private Work<PageCall.Page<KvProto.ScanResponse>> page;
   private Failure refusal;
+  private boolean answered;
+  private boolean ofOneInstant;
 
   private Scan(Caller caller, KvProto.ScanRequest.Builder request, Snapshot held) {
     super(caller);
@@ -67,6 +69,11 @@ public final class Scan extends Cursor<Entry> {
     return Entry.ifSet(at);
   }
 
+  /** Tells whether one response has covered all that an ascending scan has read. */
+  boolean isOfOneInstant() {
+    return ofOneInstant;
+  }
+
   @Override
   List<Entry> fetch() {
     if (refusal != null) {
@@ -79,6 +86,9 @@ public final class Scan extends Cursor<Entry> {
     page = null;
     List<Entry> entries = new ArrayList<>();
     for (KvProto.ScanResponse response : got.responses()) {
+      // A node sends no response for an empty range, so even the only one may cover just a part.
+      ofOneInstant = !answered && response.getCovered().getStart().equals(request.getStart());
+      answered = true;
       for (KvProto.KeyValue row : response.getRowsList()) {
         ByteString value = request.getKeysOnly() ? null : row.getValue();
         entries.add(

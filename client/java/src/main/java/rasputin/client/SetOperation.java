@@ -35,9 +35,35 @@ public final class SetOperation extends Operation<SetResult> {
     return with(request.toBuilder().setDurability(RequestProto.Durability.DURABILITY_QUORUM));
   }
 
+  /**
+   * Lets a key that exists keep its expiry and its lease. {@link #expiresAfter} then applies only
+   * if this creates the key. It excludes {@link #lease}, and a batch refuses it.
+   */
+  public SetOperation keepExpiry() {
+    return with(request.toBuilder().setKeepExpiry(true));
+  }
+
+  /** Makes a repeat safe if this is executed by itself; see {@link Commit#idempotencyKey}. */
+  public SetOperation idempotencyKey(String key) {
+    return with(request.toBuilder().setIdempotencyKey(Limits.idempotencyKey(key)));
+  }
+
   @Override
   public SetOperation in(String name) {
     return new SetOperation(Caller.canonical(name), request);
+  }
+
+  /** Returns one write with the effect of an earlier one of the same key and this set [L-34]. */
+  SetOperation after(Operation<?> earlier) {
+    if (!request.getKeepExpiry()) {
+      return this;
+    }
+    if (earlier instanceof SetOperation set) {
+      return with(set.request.toBuilder().setValue(request.getValue()));
+    }
+    return with(earlier instanceof AddOperation add
+        ? request.toBuilder().setExpiresAfterMs(add.request.getExpiresAfterMs())
+        : request.toBuilder().setKeepExpiry(false));
   }
 
   @Override
@@ -46,7 +72,13 @@ public final class SetOperation extends Operation<SetResult> {
   }
 
   @Override
+  boolean hasIdempotencyKey() {
+    return !request.getIdempotencyKey().isEmpty();
+  }
+
+  @Override
   int check() {
+    Limits.expiryAndLease(request.getKeepExpiry(), request.getLeaseId());
     return Limits.key(request.getKey()).size() + Limits.value(request.getValue()).size();
   }
 
@@ -66,6 +98,7 @@ public final class SetOperation extends Operation<SetResult> {
         .setKey(request.getKey())
         .setValue(request.getValue())
         .setExpiresAfterMs(request.getExpiresAfterMs())
+        .setKeepExpiry(request.getKeepExpiry())
         .setLeaseId(request.getLeaseId());
     return KvProto.BatchOperation.newBuilder().setSet(set).build();
   }

@@ -9,8 +9,12 @@ import java.util.Optional;
 import java.util.TreeMap;
 
 /**
- * One run of a transaction. It remembers what it has read, and sees its own writes, which stay in
- * the client until the function returns. It belongs to one thread, and ends with its function.
+ * One run of a transaction. All its reads show one state of the store, together with its own
+ * writes, which stay in the client until the function returns. Calls from several threads run one
+ * after another. It ends with its function.
+ *
+ * <p>If an earlier read is out of date, a read throws {@link RasputinException.Conflict}, and so do
+ * all later calls. Let that exception pass, and the function runs again.
  */
 public final class Transaction {
   private static final int INTERVAL_ROWS_MAX = 1000;
@@ -54,6 +58,10 @@ public final class Transaction {
 
   /** Returns the value of a key, and protects it against changes by others. */
   public Optional<Bytes> get(Bytes key) {
+    return run.read(() -> run.snapshot == null ? present(key) : run.snapshot.get(caller, key));
+  }
+
+  private Optional<Bytes> present(Bytes key) {
     String collection = caller.collection();
     Operation<?> written = run.writes(collection).get(key);
     if (written instanceof AddOperation add) {
@@ -63,13 +71,8 @@ public final class Transaction {
   }
 
   private Optional<Bytes> stored(Bytes key) {
-    return run.values(caller.collection()).computeIfAbsent(key, unread -> {
-      Optional<Entry> entry = new KeyCollection(caller).execute(Operation.get(key));
-      protect(entry.isEmpty()
-          ? Condition.absent(key)
-          : Condition.hasVersion(key, entry.get().version()));
-      return entry.map(Entry::value);
-    });
+    return run.values(caller.collection())
+        .computeIfAbsent(key, unread -> run.reads.get(caller, key).map(Entry::value));
   }
 
   /** Returns the value of a key, and protects it against changes by others. */
@@ -85,6 +88,12 @@ public final class Transaction {
   /** Returns at most so many keys with their values, and protects the interval up to the last. */
   public NavigableMap<Bytes, Bytes> scan(KeyRange range, int limit) {
     Limits.positive("the limit", limit);
+    return run.read(() -> run.snapshot == null
+        ? present(range, limit)
+        : run.snapshot.scan(caller, range, limit));
+  }
+
+  private NavigableMap<Bytes, Bytes> present(KeyRange range, int limit) {
     NavigableMap<Bytes, Operation<?>> writes = run.writes(caller.collection());
     NavigableMap<Bytes, Bytes> rows = new TreeMap<>();
     if (range.isEmpty()) {
@@ -95,7 +104,8 @@ public final class Transaction {
         : writes.subMap(range.start(), range.end());
     own.forEach((key, write) -> valueOf(write).ifPresent(value -> rows.put(key, value)));
     long deletions = own.size() - rows.size();
-    List<Entry> seen = read(range, limit + deletions);
+    Scan scan = Scan.open(caller, range, ScanOptions.defaults().limit(limit + deletions));
+    List<Entry> seen = drain(scan);
     seen.stream()
         .filter(entry -> !own.containsKey(entry.key()))
         .forEach(entry -> rows.put(entry.key(), entry.value()));
@@ -108,7 +118,7 @@ public final class Transaction {
       seen.removeIf(entry -> entry.key().compareTo(rows.lastKey()) > 0);
       end = new Bytes(KeyRange.after(rows.lastKey().raw));
     }
-    protect(range.start(), end, seen);
+    run.reads.addScan(caller, parts(range.start(), end, seen), scan.isOfOneInstant());
     for (Entry entry : seen) {
       if (own.get(entry.key()) instanceof AddOperation add) {
         rows.put(entry.key(), add.addedTo(Optional.of(entry.value())));
@@ -127,11 +137,15 @@ public final class Transaction {
     set(Operation.set(key, value));
   }
 
-  /** Writes a key with an expiry or a lease when the transaction commits. */
+  /**
+   * Writes a key with options when the transaction commits. {@link SetOperation#keepExpiry} keeps
+   * the expiry that the transaction's own writes have left.
+   */
   public void set(SetOperation set) {
-    set.check();
-    String collection = set.collectionOr(caller.collection());
-    run.writes(collection).put(new Bytes(set.request.getKey()), set.in(collection));
+    set.checkAsPart();
+    SetOperation placed = set.in(set.collectionOr(caller.collection()));
+    run.change(() -> run.writes(placed.collection)
+        .merge(new Bytes(set.request.getKey()), placed, (earlier, same) -> placed.after(earlier)));
   }
 
   /** Adds to a key when the transaction commits; see {@link #add(AddOperation)}. */
@@ -146,21 +160,26 @@ public final class Transaction {
 
   /** Adds without reading, and so conflicts with nobody unless the key is also read. */
   public void add(AddOperation add) {
-    add.check();
+    add.checkAsPart();
     AddOperation placed = add.in(add.collectionOr(caller.collection()));
-    run.writes(placed.collection)
-        .merge(new Bytes(add.request.getKey()), placed, (earlier, same) -> placed.after(earlier));
+    run.change(() -> run.writes(placed.collection)
+        .merge(new Bytes(add.request.getKey()), placed, (earlier, same) -> placed.after(earlier)));
   }
 
   /** Appends records to a log when the transaction commits. */
   public void append(LogAppend records) {
-    run.append(records);
+    run.change(() -> {
+      if (!records.isEmpty()) {
+        run.appends.add(records);
+      }
+    });
   }
 
   /** Removes a key when the transaction commits. */
   public void delete(Bytes key) {
     Limits.key(key.raw);
-    run.writes(caller.collection()).put(key, Operation.delete(key).in(caller.collection()));
+    String collection = caller.collection();
+    run.change(() -> run.writes(collection).put(key, Operation.delete(key).in(collection)));
   }
 
   /** Removes a key when the transaction commits. */
@@ -173,23 +192,23 @@ public final class Transaction {
    * run again, and the error is {@link RasputinException.FailedPrecondition}.
    */
   public void require(Condition condition) {
-    run.require(condition.inOr(caller.collection()));
+    run.change(() -> run.required.add(condition.inOr(caller.collection())));
   }
 
   /** Sets the position of a group with the writes. Its conditions count as required ones. */
   public void setPosition(GroupPosition position) {
-    run.setPosition(position);
+    run.change(() -> run.positions.add(position));
   }
 
-  private List<Entry> read(KeyRange range, long limit) {
+  private static List<Entry> drain(Scan scan) {
     List<Entry> seen = new ArrayList<>();
     int keyBytes = 0;
-    try (Scan scan = Scan.open(caller, range, ScanOptions.defaults().limit(limit))) {
+    try (scan) {
       for (Entry entry : scan) {
         keyBytes += entry.key().size();
         if (keyBytes > KEY_BYTES_MAX) {
           throw Limits.invalid("the scan has more than " + KEY_BYTES_MAX
-              + " bytes of keys, which a commit cannot compare; give it a limit");
+              + " bytes of keys, which a commit cannot compare; give it a limit, or use readOnly");
         }
         seen.add(entry);
       }
@@ -197,20 +216,19 @@ public final class Transaction {
     return seen;
   }
 
-  private void protect(Bytes start, Bytes end, List<Entry> seen) {
+  /** Divides an interval into parts that a commit can compare. */
+  private static List<Condition> parts(Bytes start, Bytes end, List<Entry> seen) {
+    List<Condition> parts = new ArrayList<>();
     Bytes from = start;
     List<Entry> rest = seen;
     while (rest.size() > INTERVAL_ROWS_MAX) {
       Bytes to = rest.get(INTERVAL_ROWS_MAX).key();
-      protect(Condition.unchanged(new KeyRange(from, to), rest.subList(0, INTERVAL_ROWS_MAX)));
+      parts.add(Condition.unchanged(new KeyRange(from, to), rest.subList(0, INTERVAL_ROWS_MAX)));
       rest = rest.subList(INTERVAL_ROWS_MAX, rest.size());
       from = to;
     }
-    protect(Condition.unchanged(new KeyRange(from, end), rest));
-  }
-
-  private void protect(Condition read) {
-    run.protect(read.in(caller.collection()));
+    parts.add(Condition.unchanged(new KeyRange(from, end), rest));
+    return parts;
   }
 
   /** Returns what a write makes of an absent key. */

@@ -11,69 +11,107 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import rasputin.client.internal.TxnProto;
 
-/** The state that all views of one {@link Transaction} share. */
+/** The state that all views of one {@link Transaction} share. They use it under its lock. */
 final class TransactionRun {
   /** A longer pause would leave a busy key to those who have just won it. */
   private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(64);
   private static final int CAUSES_MAX = 100;
 
+  final Reads reads;
+  /** This is null unless the transaction is read-only. */
+  final HeldSnapshot snapshot;
+  final List<Condition> required = new ArrayList<>();
+  final List<GroupPosition> positions = new ArrayList<>();
+  final List<LogAppend> appends = new ArrayList<>();
+
+  private final ReentrantLock lock = new ReentrantLock();
   private final Caller caller;
+  private final String idempotencyKey;
   private final Map<String, NavigableMap<Bytes, Operation<?>>> writes = new TreeMap<>();
   private final Map<String, Map<Bytes, Optional<Bytes>>> values = new HashMap<>();
-  private final List<Condition> required = new ArrayList<>();
-  private final List<Condition> reads = new ArrayList<>();
-  private final List<GroupPosition> positions = new ArrayList<>();
-  private final List<LogAppend> appends = new ArrayList<>();
   private final Turn turn;
   private boolean ended;
 
-  private TransactionRun(Caller caller, Turn turn) {
+  private TransactionRun(Caller caller, TransactionOptions options, Turn turn) {
     this.turn = turn;
     this.caller = caller;
+    idempotencyKey = options.idempotencyKey;
+    reads = new Reads(turn);
+    snapshot =
+        options.readCollections == null ? null : new HeldSnapshot(caller, options.readCollections);
   }
 
-  static <T, E extends Exception> T untilCommitted(Caller caller, Transaction.Body<T, E> body)
-      throws E {
+  /** A read-only run has nothing to check or to commit, and so is the only one. */
+  static <T, E extends Exception> T untilCommitted(
+      Caller caller, TransactionOptions options, Transaction.Body<T, E> body) throws E {
     caller.cluster().checkOpen();
     long began = System.nanoTime();
-    long deadline = began + caller.timeout();
     Turn turn = new Turn(began + caller.deliveryTimeout());
+    checkUnused(caller, options.idempotencyKey);
     for (int waits = 0; ; waits++) {
-      TransactionRun run = new TransactionRun(caller, turn);
+      TransactionRun run = new TransactionRun(caller, options, turn);
       T result = null;
-      boolean returned = false;
       try {
-        result = body.run(new Transaction(run, caller));
-        returned = true;
+        result = run.play(body);
       } catch (Exception e) {
-        if (forbidsAnotherRun(e) || !run.readsAreOutOfDate()) {
+        if (!run.runsAgainAfter(e)) {
           throw e;
         }
-      } finally {
-        run.ended = true;
       }
-      if (returned && run.commit()) {
+      if (run.finish()) {
         return result;
       }
-      if (turn.hasQueue()) {
-        deadline = turn.deadline;
-        if (turn.await(caller, began)) {
-          continue;
-        }
+      if (turn.isTooSlow() && System.nanoTime() - began >= caller.timeout()) {
+        throw turn.lastConflict();
       }
+      if (turn.await(caller, began)) {
+        continue;
+      }
+      long deadline = turn.hasQueued() ? turn.deadline : began + caller.timeout();
       long pause = Repeats.backoff(waits, PAUSE_NANOS_MAX);
       if (pause >= deadline - System.nanoTime()) {
-        throw Failure.of(Code.ABORTED, Reason.CONFLICT,
-            "others kept changing what the transaction read, so nothing was written").toException();
+        throw turn.lastConflict();
       }
       caller.await(() -> Pause.of(caller.cluster(), pause));
     }
   }
 
+  /** Does one call of the function, after those of other threads. */
+  <T> T read(Supplier<T> call) {
+    lock.lock();
+    try {
+      if (ended) {
+        throw new IllegalStateException(
+            "a transaction cannot be used after its function has ended");
+      }
+      if (reads.areLost()) {
+        throw Reads.conflict();
+      }
+      return call.get();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Does the same for a call that adds to the commit. */
+  void change(Runnable call) {
+    read(() -> {
+      if (snapshot != null) {
+        throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, "a read-only "
+            + "transaction takes no writes, appends, positions or conditions; run it without the "
+            + "option readOnly").toException();
+      }
+      call.run();
+      return null;
+    });
+  }
+
   NavigableMap<Bytes, Operation<?>> writes(String collection) {
-    checkRunning();
     return writes.computeIfAbsent(collection, name -> new TreeMap<>());
   }
 
@@ -81,31 +119,26 @@ final class TransactionRun {
     return values.computeIfAbsent(collection, name -> new HashMap<>());
   }
 
-  void protect(Condition read) {
-    reads.add(read);
-  }
-
-  void require(Condition condition) {
-    checkRunning();
-    required.add(condition);
-  }
-
-  void setPosition(GroupPosition position) {
-    checkRunning();
-    positions.add(position);
-  }
-
-  void append(LogAppend records) {
-    checkRunning();
-    if (!records.isEmpty()) {
-      appends.add(records);
+  private <T, E extends Exception> T play(Transaction.Body<T, E> body) throws E {
+    try {
+      return body.run(new Transaction(this, caller));
+    } finally {
+      lock.lock();
+      ended = true;
+      lock.unlock();
     }
   }
 
-  private void checkRunning() {
-    if (ended) {
-      throw new IllegalStateException("a transaction cannot be used after its function has ended");
+  /** Throws another error if the function's own may come from the writes of a twin. */
+  private boolean runsAgainAfter(Exception error) {
+    turn.end(caller);
+    if (forbidsAnotherRun(error)) {
+      return false;
     }
+    if (!reads.areLost()) {
+      checkUnused(caller, idempotencyKey);
+    }
+    return reads.areLost();
   }
 
   /** An unknown outcome or an interrupt counts even if a future or the user has wrapped it. */
@@ -116,37 +149,52 @@ final class TransactionRun {
             || link instanceof InterruptedException);
   }
 
-  /** If the cluster cannot tell, the function's own error is the more useful one. */
-  private boolean readsAreOutOfDate() {
+  /** Commits if the run needs that, and in any case ends its turn. Returns false for a conflict. */
+  private boolean finish() {
+    List<Operation<?>> operations = new ArrayList<>();
+    writes.values().forEach(collection -> operations.addAll(collection.values()));
+    if (reads.areLost()
+        || Stream.of(required, operations, positions, appends).allMatch(List::isEmpty)) {
+      turn.end(caller);
+      return !reads.areLost();
+    }
+    List<Condition> conditions = Stream.concat(required.stream(), reads.all().stream()).toList();
+    TxnProto.CommitResponse response =
+        send(new Commit(conditions, operations, List.of(), positions, appends, idempotencyKey));
+    if (response.getRepeated()) {
+      throw committedBefore();
+    }
+    int failed = response.getFailedComparison();
+    if (response.getSuccess() || failed >= required.size() && failed < conditions.size()) {
+      return response.getSuccess();
+    }
+    checkUnused(caller, idempotencyKey);
+    throw unmet(failed < required.size()
+        ? "required condition " + (failed + 1) + " does not hold"
+        : "the claim or the position of a partition has changed");
+  }
+
+  private TxnProto.CommitResponse send(Commit commit) {
     try {
-      return !reads.isEmpty()
-          && !caller.await(() -> Commit.when(reads).start(caller, turn)).success();
+      var response = caller.await(() -> commit.send(caller, turn));
+      turn.noteAnswer(response, true);
+      return response;
     } catch (RasputinException e) {
-      return false;
+      throw e.code() == Code.ALREADY_EXISTS && !idempotencyKey.isEmpty() ? committedBefore() : e;
     }
   }
 
-  /** Returns false after a conflict. */
-  private boolean commit() {
-    List<Condition> conditions = Stream.concat(required.stream(), reads.stream()).toList();
-    List<Operation<?>> operations = new ArrayList<>();
-    writes.values().forEach(collection -> operations.addAll(collection.values()));
-    if (conditions.isEmpty() && operations.isEmpty() && positions.isEmpty() && appends.isEmpty()) {
-      return true;
+  private static void checkUnused(Caller caller, String key) {
+    if (!key.isEmpty()
+        && caller.await(() -> Commit.when().idempotencyKey(key).start(caller)).repeated()) {
+      throw committedBefore();
     }
-    Commit commit = new Commit(conditions, operations, List.of(), positions, appends);
-    CommitResult result = caller.await(() -> commit.start(caller, turn));
-    if (result.success()) {
-      return true;
-    }
-    int failed = result.failedCondition().orElseThrow();
-    if (failed < required.size()) {
-      throw unmet("required condition " + (failed + 1) + " does not hold");
-    }
-    if (failed >= conditions.size()) {
-      throw unmet("the claim or the position of a partition has changed");
-    }
-    return false;
+  }
+
+  private static RasputinException committedBefore() {
+    return Failure.of(Code.ALREADY_EXISTS, Reason.ALREADY_EXISTS, "a transaction with this "
+        + "idempotency key was committed before, so nothing was done again; read what it has "
+        + "written").toException();
   }
 
   private static RasputinException unmet(String what) {

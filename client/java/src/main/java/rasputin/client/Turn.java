@@ -19,29 +19,68 @@ final class Turn {
 
   private ByteString queue = ByteString.EMPTY;
   private ByteString granted = ByteString.EMPTY;
+  private String tooSlow = "";
+  private boolean queued;
 
   Turn(long deadline) {
     this.deadline = deadline;
   }
 
-  /** Returns the turn for one commit, or no bytes. */
-  ByteString take() {
-    ByteString taken = granted;
+  /** Returns the turn of the present run, or no bytes. */
+  ByteString granted() {
+    return granted;
+  }
+
+  /** Takes the answer that has ended a run, and with it the turn if the call carried that. */
+  void noteAnswer(TxnProto.CommitResponse response, boolean carried) {
+    queue = response.getQueue();
+    tooSlow = response.getTooSlow();
+    if (carried) {
+      granted = ByteString.EMPTY;
+    }
+  }
+
+  /** Hands on the turn of a run without a commit, if it has one. */
+  void end(Caller caller) {
+    if (granted.isEmpty()) {
+      return;
+    }
+    var request = TxnProto.CommitRequest.newBuilder().setTurn(granted).build();
     granted = ByteString.EMPTY;
-    return taken;
+    Caller brief =
+        caller.withTimeout(Duration.ofNanos(Math.min(caller.timeout(), caller.attemptTimeout())));
+    try {
+      brief.await(() -> Commit.call(brief, request, new Turn(System.nanoTime())).start());
+    } catch (RasputinException e) {
+      // The turn ends by itself.
+    }
   }
 
-  /** Takes no bytes if the commit has named no queue. */
-  void queueAt(ByteString named) {
-    queue = named;
+  boolean hasQueued() {
+    return queued;
   }
 
-  boolean hasQueue() {
-    return !queue.isEmpty();
+  boolean isTooSlow() {
+    return !tooSlow.isEmpty();
   }
 
-  /** Returns false at the deadline and after any failure, but throws an interrupt or a closing. */
+  /** Returns the error of a transaction that gives up. */
+  RasputinException lastConflict() {
+    String message = "others kept changing what the transaction read, so nothing was written";
+    String whole = isTooSlow() ? message + "; " + tooSlow : message;
+    return Failure.of(Code.ABORTED, Reason.CONFLICT, whole).toException();
+  }
+
+  /**
+   * Returns false without a queue, at the deadline and after any failure, but throws an interrupt
+   * or a closing.
+   */
   boolean await(Caller caller, long began) {
+    if (queue.isEmpty()) {
+      return false;
+    }
+    boolean queuedBefore = queued;
+    queued = true;
     while (granted.isEmpty()) {
       long now = System.nanoTime();
       if (deadline - now <= 0) {
@@ -61,6 +100,7 @@ final class Turn {
         if (Thread.currentThread().isInterrupted()) {
           throw e;
         }
+        queued = queuedBefore || e.code() != Code.PERMISSION_DENIED;
         return false;
       }
     }

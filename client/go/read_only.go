@@ -1,0 +1,114 @@
+// This file has the read-only mode of transactions, which reads a snapshot [L-32].
+
+package rasputin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+)
+
+const (
+	readOnlyHoldMin = time.Minute
+	readOnlyHoldMax = 10 * time.Minute
+)
+
+// WithReadOnly lets [Client.Transact] read one snapshot of these collections, or of the call's own
+// if it names none. The function then runs exactly once, and may read without limit. A write or a
+// required condition gives [ErrFailedPrecondition], and another collection [ErrInvalidArgument].
+func WithReadOnly(collections ...string) Option {
+	collections = slices.Clone(collections)
+	return Option{"WithReadOnly", readOnlyOption, nil,
+		func(s *settings) { s.readCollections = collections }}
+}
+
+// A heldSnapshot is used by one goroutine at a time.
+type heldSnapshot struct {
+	client    *Client
+	intervals []Interval
+	hold      time.Duration
+	version   Version
+	heldAt    time.Time
+}
+
+func (c *Client) transactReadOnly(ctx context.Context, s settings, function func(*Tx) error) (
+	Version, error) {
+	if s.has(idempotencyOption) {
+		return 0, invalid("a read-only transaction writes nothing; leave its idempotency key out")
+	}
+	held := &heldSnapshot{client: c,
+		hold: min(max(s.plan.timeout, readOnlyHoldMin), readOnlyHoldMax)}
+	names := s.readCollections
+	if len(names) == 0 {
+		names = []string{s.collection}
+	}
+	for _, name := range names {
+		held.intervals = append(held.intervals, Interval{Collection: fullName(name)})
+	}
+	if err := held.keep(ctx, s.plan); err != nil {
+		return 0, err
+	}
+	tx := c.newTx(s, turn{})
+	tx.snapshot = held
+	if err := tx.end(function(tx)); err != nil {
+		return 0, err
+	}
+	return held.version, nil
+}
+
+// keep takes the snapshot, or prolongs it if that is due.
+func (h *heldSnapshot) keep(ctx context.Context, p plan) error {
+	now := time.Now()
+	if h.version != 0 && now.Sub(h.heldAt) < h.hold/3 {
+		return nil
+	}
+	s := settings{plan: p, at: uint64(h.version), holdMs: milliseconds(h.hold)}
+	version, err := h.client.snapshot(ctx, &s, h.intervals)
+	if err == nil {
+		h.version, h.heldAt = version, now
+	}
+	return err
+}
+
+// prepare makes a read with these settings see the snapshot.
+func (h *heldSnapshot) prepare(ctx context.Context, s *settings) error {
+	if !slices.Contains(h.intervals, Interval{Collection: s.collection}) {
+		return invalid("this read-only transaction has no snapshot of the collection %q; name it "+
+			"in WithReadOnly", s.collection)
+	}
+	s.at = uint64(h.version)
+	return h.keep(ctx, s.plan)
+}
+
+func (h *heldSnapshot) get(ctx context.Context, s *settings, key string) (Entry, error) {
+	if err := h.prepare(ctx, s); err != nil {
+		return Entry{}, err
+	}
+	return h.client.get(ctx, s, key)
+}
+
+func (h *heldSnapshot) scan(ctx context.Context, s settings, interval Interval) ([]Entry, error) {
+	if err := h.prepare(ctx, &s); err != nil {
+		return nil, err
+	}
+	var entries []Entry
+	for entry, err := range iterate(nil, func(yield func(Entry) bool) error {
+		return h.client.scan(ctx, s, interval, yield)
+	}) {
+		if err == nil {
+			err = h.keep(ctx, s.plan)
+		}
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, entry)
+	}
+	return entries, nil
+}
+
+func refusedByReadOnly() error {
+	return newError(codes.FailedPrecondition, ReasonFailedPrecondition, "a read-only transaction "+
+		"takes no writes, appends, positions or conditions; run it without WithReadOnly")
+}

@@ -1,0 +1,107 @@
+// This file tests what the shared scenarios cannot see of transactions and their options.
+
+package rasputin
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
+	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
+)
+
+func TestABurstOfCommitsWaitsUnsent(t *testing.T) {
+	var arrived atomic.Int64
+	released := make(chan struct{})
+	c := connect(t, fakeNode{commitMethod: unary(
+		func(context.Context, *txnv1.CommitRequest) (*txnv1.CommitResponse, error) {
+			arrived.Add(1)
+			<-released
+			return &txnv1.CommitResponse{Success: true}, nil
+		})})
+	write := func(tx *Tx) error { tx.Set("k", nil); return nil }
+	ends := make(chan error, commitPlaces+100)
+	for range cap(ends) {
+		go func() { ends <- errorOf(c.Transact(background, write)) }()
+	}
+	eventually(t, "the first commits", func() bool { return arrived.Load() >= commitPlaces })
+	_, err := c.Transact(background, write, WithTimeout(20*time.Millisecond))
+	checkIs(t, err, context.DeadlineExceeded)
+	if errors.Is(err, ErrOutcomeUnknown) || arrived.Load() != commitPlaces {
+		t.Errorf("got %v, with %d commits at the node", err, arrived.Load())
+	}
+	close(released)
+	for range cap(ends) {
+		check(t, <-ends)
+	}
+}
+
+func TestARunGoesOnAtAnOlderNodeThatRefusesItsSummary(t *testing.T) {
+	c := connect(t, fakeNode{
+		kvv1.KvService_Get_FullMethodName: always[kvv1.GetRequest](&kvv1.GetResponse{}),
+		commitMethod: unary(func(_ context.Context, r *txnv1.CommitRequest) (
+			*txnv1.CommitResponse, error) {
+			if len(r.Comparisons[0].GetUnchanged()) > 0 {
+				return nil, status.Error(codes.InvalidArgument, "field 8 of Comparison is unknown")
+			}
+			response := &txnv1.CommitResponse{Success: true, Version: uint64(len(r.Comparisons)),
+				Results: []*kvv1.BatchResult{{Result: &kvv1.BatchResult_Get{Get: &kvv1.GetResponse{}}}}}
+			if r.WithinRun {
+				response.Summary = []*txnv1.Comparison{
+					{Expected: &txnv1.Comparison_Unchanged{Unchanged: []byte("s")}}}
+			}
+			return response, nil
+		})})
+	version, err := c.Transact(background, func(tx *Tx) error {
+		return errors.Join(errorOf(tx.Get(background, "a")), errorOf(tx.Get(background, "b")),
+			errorOf(tx.Get(background, "c")))
+	})
+	if check(t, err); version != 2 {
+		t.Errorf("the last read has compared %d earlier ones", version)
+	}
+}
+
+func TestAReadOnlyTransactionProlongsItsSnapshot(t *testing.T) {
+	asked := make(chan *txnv1.SnapshotRequest, 4)
+	c := connect(t, fakeNode{
+		kvv1.KvService_Get_FullMethodName: always[kvv1.GetRequest](&kvv1.GetResponse{}),
+		txnv1.TxnService_Snapshot_FullMethodName: unary(
+			func(_ context.Context, r *txnv1.SnapshotRequest) (*txnv1.SnapshotResponse, error) {
+				asked <- r
+				return &txnv1.SnapshotResponse{Version: 7}, nil
+			})})
+	_, err := c.Transact(background, func(tx *Tx) error {
+		tx.snapshot.heldAt = time.Now().Add(-readOnlyHoldMax / 3)
+		return errors.Join(errorOf(tx.Get(background, "a")), errorOf(tx.Get(background, "b")))
+	}, WithReadOnly(), WithTimeout(time.Hour))
+	if check(t, err); len(asked) != 2 {
+		t.Fatalf("got %d calls of Snapshot", len(asked))
+	}
+	if first, second := <-asked, <-asked; first.At != 0 || second.At != 7 || second.HoldMs != 600000 {
+		t.Errorf("got %v and %v", first, second)
+	}
+}
+
+func TestAnIdempotencyKeyOrAKeptExpiryIsNeverDropped(t *testing.T) {
+	c, named := connect(t, fakeNode{}), WithIdempotencyKey("order")
+	p := c.Pipeline()
+	defer p.Close()
+	for _, err := range []error{
+		errorOf(c.Set(background, "k", nil, WithIdempotencyKey(""))),
+		errorOf(c.Set(background, "k", nil, WithKeepExpiry(), WithLease(1))),
+		errorOf(c.Batch(background, []Op{SetOp("k", nil, named)})),
+		errorOf(c.Batch(background, []Op{CompareAndSetOp("k", nil, IfAbsent(), WithKeepExpiry())})),
+		errorOf(c.Commit(background, Commit{Then: []Op{DeleteOp("k", named)}})),
+		errorOf(p.Set(background, "k", nil, named).Result()),
+		errorOf(c.Transact(background, func(tx *Tx) error { tx.Add("k", 1, named); return nil })),
+		errorOf(c.Transact(background, func(*Tx) error { return nil }, named, WithReadOnly())),
+	} {
+		checkIs(t, err, ErrInvalidArgument)
+	}
+}

@@ -1,0 +1,103 @@
+// Tests what the shared scenarios cannot see of transactions and their options.
+
+package rasputin.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import io.grpc.Metadata;
+import io.grpc.Status;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.function.Executable;
+import rasputin.client.internal.KvProto;
+import rasputin.client.internal.TxnProto;
+
+@Timeout(120)
+class TransactionsTest {
+  private final AtomicReference<Instant> now = new AtomicReference<>(Instant.now());
+  private FakeNode node;
+  private RasputinClient client;
+
+  @BeforeEach
+  void connect() throws IOException {
+    node = new FakeNode();
+    Duration patience = Duration.ofMinutes(1);
+    client = RasputinClient.builder().endpoints(node.address())
+        .timeout(patience).attemptTimeout(patience).build(now::get);
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+    node.close();
+  }
+
+  @Test
+  void aBurstOfCommitsWaitsUnsent() throws InterruptedException {
+    var released = new CompletableFuture<Void>();
+    node.stream("TxnService/Commit", TxnProto.CommitRequest.parser(),
+        (request, call) -> released.thenRun(() -> {
+          call.sendMessage(TxnProto.CommitResponse.newBuilder().setSuccess(true).build());
+          call.close(Status.OK, new Metadata());
+        }));
+    Commit commit = Commit.when().then(Operation.set("k", "v"));
+    var burst = Stream.generate(() -> client.async().commit(commit))
+        .limit(CommitGate.PLACES + 100).toList();
+    node.requests.acquire(CommitGate.PLACES);
+    assertThrows(RasputinException.Unavailable.class,
+        () -> client.withTimeout(Duration.ofMillis(20)).commit(commit));
+    assertEquals(0, node.requests.availablePermits());
+    released.complete(null);
+    burst.forEach(CompletableFuture::join);
+  }
+
+  @Test
+  void aReadOnlyTransactionProlongsItsSnapshot() {
+    List<Long> asked = new CopyOnWriteArrayList<>();
+    node.unary("KvService/Get", KvProto.GetRequest.parser(),
+        request -> KvProto.GetResponse.getDefaultInstance());
+    node.unary("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(), request -> {
+      asked.add(request.getAt());
+      return TxnProto.SnapshotResponse.newBuilder().setVersion(7).build();
+    });
+    client.useTransaction(TransactionOptions.defaults().readOnly(), transaction -> {
+      now.set(now.get().plusSeconds(20));
+      transaction.get("a");
+      transaction.get("b");
+    });
+    assertEquals(List.of(0L, 7L), asked);
+  }
+
+  @Test
+  void anIdempotencyKeyOrAKeptExpiryIsNeverDropped() {
+    SetOperation set = Operation.set("k", "v");
+    SetOperation named = set.idempotencyKey("order");
+    var cas = Operation.compareAndSet("k", Expected.absent(), "v");
+    Stream.<Executable>of(
+        () -> set.idempotencyKey(""),
+        () -> client.execute(set.keepExpiry().lease(1)),
+        () -> client.batch(List.of(named)),
+        () -> client.batch(List.of(cas.keepExpiry())),
+        () -> client.commit(Commit.when().then(Operation.delete("k").idempotencyKey("order"))),
+        () -> client.useTransaction(t -> t.add(Operation.add("k", 1).idempotencyKey("order"))),
+        () -> TransactionOptions.defaults().idempotencyKey("order").readOnly())
+        .forEach(call -> assertThrows(RasputinException.InvalidArgument.class, call));
+    try (Pipeline pipeline = client.pipeline()) {
+      assertInstanceOf(RasputinException.InvalidArgument.class,
+          assertThrows(CompletionException.class, pipeline.execute(named)::join).getCause());
+    }
+  }
+}

@@ -1,0 +1,193 @@
+// Keeps all reads of one run of a transaction at one state of the store: the cluster checks the
+// earlier reads with each further one [L-31]. Reads that start together take place in order.
+'use strict';
+
+const {
+  InvalidArgumentError,
+  NotFoundError,
+  PermissionDeniedError,
+  conflict,
+  ignore,
+} = require('./errors');
+const { kv } = require('./operations');
+const { txn } = require('./snapshots');
+const { toBuffer } = require('./wire');
+
+/** @import { Caller, Plan } from './caller' */
+/** @import { Message } from './wire' */
+
+/**
+ * @typedef {object} WaitingGet
+ * @property {Message} request
+ * @property {(value: Buffer | null) => void} resolve
+ * @property {(error: unknown) => void} reject
+ */
+
+// A node names the first unknown field that it meets, which may be that of a summary.
+const FROM_OLDER_NODE = /field 8 of (CommitRequest|Comparison)/;
+
+/**
+ * Says whether some gets of a refused call may succeed by themselves.
+ * @param {unknown} error
+ */
+function mayConcernOneGet(error) {
+  return [InvalidArgumentError, NotFoundError, PermissionDeniedError].some(
+    (kind) => error instanceof kind,
+  );
+}
+
+class RunReads {
+  /**
+   * These comparisons hold as long as nothing that was read has changed.
+   * @type {Message[]}
+   */
+  all = [];
+  /**
+   * This is set once a read is out of date, which ends the run.
+   * @type {Error | undefined}
+   */
+  lost;
+  /**
+   * The answer that has ended the run says where the next one waits.
+   * @type {Message | undefined}
+   */
+  defeat;
+  /** @type {Message[]} */
+  #summary = [];
+  /** The summary stands for so many of the first reads. */
+  #summarised = 0;
+  #olderNode = false;
+  /** @type {WaitingGet[]} */
+  #waiting = [];
+  /** @type {Promise<unknown>} */
+  #last = Promise.resolve();
+  #caller;
+  #plan;
+
+  /**
+   * @param {Caller} caller
+   * @param {Plan} plan
+   * @param {Buffer | undefined} turn is forgotten once it has ended.
+   */
+  constructor(caller, plan, turn) {
+    this.#caller = caller;
+    this.#plan = plan;
+    this.turn = turn;
+  }
+
+  /**
+   * @param {Message} request
+   * @returns {Promise<Buffer | null>}
+   */
+  get(request) {
+    return new Promise((resolve, reject) => {
+      if (this.#waiting.push({ request, resolve, reject }) > 1) return;
+      this.#inOrder(async () => {
+        while (this.#waiting.length > 0) {
+          await this.#answer(this.#waiting.splice(0, this.all.length === 0 ? 1 : Infinity));
+        }
+      });
+    });
+  }
+
+  /**
+   * Takes the parts of a scanned interval. This must succeed before the function sees the rows.
+   * @param {Message[]} parts
+   * @param {boolean} ofOneInstant
+   */
+  addScan(parts, ofOneInstant) {
+    return this.#inOrder(async () => {
+      if (this.all.length > 0 || this.lost || !ofOneInstant) await this.#check(parts, []);
+      this.all.push(...parts);
+    });
+  }
+
+  /** @param {() => Promise<void>} work */
+  #inOrder(work) {
+    const done = this.#last.then(work);
+    this.#last = done.catch(ignore);
+    return done;
+  }
+
+  /** @param {WaitingGet[]} gets share one call. */
+  async #answer(gets) {
+    try {
+      const responses = await this.#fetch(gets.map(({ request }) => request));
+      for (const [index, { request, resolve }] of gets.entries()) {
+        const { found, version, value } = responses[index];
+        this.all.push({ ...request, ...(found ? { version } : { absent: true }) });
+        resolve(found ? toBuffer(value) : null);
+      }
+    } catch (error) {
+      for (const get of gets) {
+        if (gets.length > 1 && mayConcernOneGet(error)) await this.#answer([get]);
+        else get.reject(error);
+      }
+    }
+  }
+
+  /**
+   * @param {Message[]} requests
+   * @returns {Promise<Message[]>}
+   */
+  async #fetch(requests) {
+    if (this.all.length === 0 && !this.lost) {
+      const plan = { ...this.#plan, queuedDeadline: 0 };
+      return [await this.#caller.call(kv.Get, requests[0], plan)];
+    }
+    const operations = requests.map((get) => ({ collection: get.collection, get }));
+    const { results } = await this.#check([], operations);
+    return results.map((/** @type {Message} */ result) => result.get);
+  }
+
+  /**
+   * Runs comparisons and gets behind the earlier reads, and returns only a success. The caller
+   * must then add one read for each of them.
+   * @param {Message[]} parts
+   * @param {Message[]} operations
+   */
+  async #check(parts, operations) {
+    while (!this.lost) {
+      const comparisons = [...this.#summary, ...this.all.slice(this.#summarised), ...parts];
+      const response = await this.#send({ comparisons, operations });
+      if (response?.success) {
+        this.#summary = response.summary;
+        const count = this.all.length + parts.length + operations.length;
+        this.#summarised = response.summary.length > 0 ? count : 0;
+        return response;
+      }
+      if (response && response.failedComparison >= this.#summary.length) this.#lose(response);
+      this.#summary = [];
+      this.#summarised = 0;
+    }
+    throw this.lost;
+  }
+
+  /**
+   * Returns nothing if the request must be sent again for an older node.
+   * @param {Message} request
+   */
+  async #send(request) {
+    const sent = this.#olderNode ? request : { ...request, withinRun: true, turn: this.turn };
+    try {
+      return await this.#caller.call(txn.Commit, sent, this.#plan);
+    } catch (error) {
+      const older = error instanceof InvalidArgumentError && FROM_OLDER_NODE.test(error.message);
+      if (this.#olderNode || !older) throw error;
+      this.#olderNode = true;
+      return undefined;
+    }
+  }
+
+  /** @param {Message} response */
+  #lose(response) {
+    this.defeat = response;
+    if (!this.#olderNode) this.turn = undefined;
+    this.lost = conflict(
+      'others have changed what this run has read; let this error leave the function of the ' +
+        'transaction, which then runs again',
+    );
+  }
+}
+
+module.exports = { RunReads };

@@ -1,0 +1,74 @@
+// Tests what the shared scenarios cannot see of transactions and their options.
+'use strict';
+
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { InvalidArgumentError } = require('..');
+const { answer, connect, refuse } = require('./fake-node');
+
+const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
+
+/** Answers each get of a commit with its key. */
+const echo = ({ operations }) => ({
+  success: true,
+  results: operations.map(({ get }) => ({ get: { found: true, version: 1, value: get.key } })),
+});
+
+test('gets that wait share a call, and one that is refused does not fail the others', async (t) => {
+  const calls = [];
+  const commit = (request, call) => {
+    calls.push(request.operations.map(({ get }) => get.key).join(''));
+    return (calls.at(-1).includes('x') ? refuse(7) : answer(echo))(request, call);
+  };
+  const client = await connect(t, { 'kv/Get': answer(), 'txn/Commit': commit }, PATIENT);
+  const values = await client.transaction(async (tx) => {
+    const getAll = (keys) => Promise.all([...keys].map((key) => tx.get(key).catch(() => '!')));
+    return [...(await getAll('abc')), ...(await getAll('dxe'))];
+  });
+  assert.equal(values.join(''), 'bcd!e');
+  assert.deepEqual(calls, ['bc', 'dxe', 'd', 'x', 'e']);
+});
+
+test('a conflict leaves no unhandled rejection in reads that are awaited in order', async (t) => {
+  let commits = 0;
+  const commit = answer((request) => (commits++ === 0 ? { success: false } : echo(request)));
+  const client = await connect(t, { 'kv/Get': answer(), 'txn/Commit': commit }, PATIENT);
+  const values = await client.transaction(async (tx) => {
+    const [a, b, c] = [tx.get('a'), tx.get('b'), tx.get('c')];
+    return [await a, await b, await c];
+  });
+  assert.equal(values.join(''), 'bc');
+});
+
+test('a read-only transaction prolongs its snapshot', async (t) => {
+  const asked = [];
+  const snapshot = answer(({ at }) => ({ version: asked.push(Number(at)) && 7 }));
+  const client = await connect(t, { 'kv/Get': answer(), 'txn/Snapshot': snapshot }, PATIENT);
+  const now = performance.now.bind(performance);
+  const body = (tx) => {
+    t.mock.method(performance, 'now', () => now() + 20_000);
+    return Promise.all([tx.get('a'), tx.get('b')]);
+  };
+  await client.transaction(body, { readOnly: true });
+  assert.deepEqual(asked, [0, 7]);
+});
+
+test('an idempotency key or a kept expiry is never dropped', async (t) => {
+  const client = await connect(t, {});
+  const named = { idempotencyKey: 'order' };
+  const set = { type: 'set', key: 'k', value: 'v' };
+  for (const call of [
+    () => client.set('k', 'v', { idempotencyKey: '' }),
+    () => client.set('k', 'v', { keepExpiry: true, lease: 1n }),
+    () => client.batch([set], named),
+    () => client.batch([{ ...set, ...named }]),
+    () => client.batch([{ ...set, type: 'compareAndSet', expectedAbsent: true, keepExpiry: true }]),
+    () => client.commit({ operations: [{ ...set, ...named }] }),
+    () => client.pipeline().set('k', 'v', named),
+    () => client.logs('l').producer('s', named),
+    () => client.transaction((tx) => tx.add('k', 1, named)),
+    () => client.transaction(() => {}, { ...named, readOnly: true }),
+  ]) {
+    await assert.rejects(async () => call(), InvalidArgumentError);
+  }
+});
